@@ -12,7 +12,7 @@ export interface ArchiveCallOptions {
 export interface ArchivedMessage extends StoredMessage {
   /** True if a store node has the message. Otherwise it was only pushed live, or only added by the app. */
   readonly isConfirmed?: boolean | undefined
-  /** True if somebody may have read past the message: it was missing when its time was compared with a store node. */
+  /** True if the message was missing when its time range was compared with a store node, so the user may have read past it. */
   readonly isLate?: boolean | undefined
 }
 
@@ -35,12 +35,12 @@ export interface PutOptions extends ArchiveCallOptions {
   readonly coverage?: Readonly<Record<string, CoverageUpdate>> | undefined
 }
 
-/** Returns the new coverage; gets undefined if there is none. */
+/** Computes the new coverage from the current one, which is undefined if there is none yet. */
 export type CoverageUpdate = (coverage: Coverage | undefined) => Coverage | undefined
 
 /**
- * What an archive contains of the history of some topics. It is saved with the messages, and {@link Archive.prune} cuts it in the
- * same transaction.
+ * Records which parts of the history of some topics an archive contains. It is saved with the messages, and {@link Archive.prune}
+ * cuts it in the same transaction.
  */
 export interface Coverage {
   /** The archive should contain everything from this time on, in nanoseconds. */
@@ -138,7 +138,7 @@ export interface Archive {
    * @returns the number of messages removed
    */
   prune(limits: PruneLimits, options?: ArchiveCallOptions): Promise<number>
-  /** Returns the coverage with a name, or undefined if there is none. */
+  /** Returns the named coverage, or undefined if there is none. */
   getCoverage(name: string, options?: ArchiveCallOptions): Promise<Coverage | undefined>
   /** Returns the value of a mark, or undefined if it is not set. */
   getMark(key: string, options?: ArchiveCallOptions): Promise<unknown>

@@ -47,11 +47,11 @@ export function upgradeSchema({ result, transaction }: IDBOpenDBRequest, oldVers
   }
 }
 
-/** What a transaction has changed. */
+/** The changes made by a transaction. */
 export interface Changes {
-  /** Messages that were stored already are not in them. */
+  /** The new chunks, without the messages that were stored already. */
   readonly added: readonly Chunk[]
-  /** Messages that were stored already, but not confirmed. */
+  /** Messages that were stored before, and that this transaction confirmed. */
   readonly confirmed: readonly ArchivedMessage[]
 }
 
@@ -181,7 +181,6 @@ export async function readMessages(
   return hashes.map((hash) => byHash.get(toHex(hash)))
 }
 
-/** Counts all messages. */
 export async function countMessages(database: IDBDatabase): Promise<number> {
   return await resultOf(storeOf(database, 'chunks').index('hashes').count())
 }

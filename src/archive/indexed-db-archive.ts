@@ -143,11 +143,11 @@ class Connection {
   }
 }
 
-/** What other tabs are told about a transaction. */
+/** Notifies other tabs of a transaction. */
 interface Notice {
   /** Keys of new chunks. */
   readonly added: readonly Uint8Array<ArrayBuffer>[]
-  /** Hashes of messages. */
+  /** Hashes of newly confirmed messages. */
   readonly confirmed: readonly Uint8Array<ArrayBuffer>[]
 }
 
@@ -235,7 +235,7 @@ function toArchive(
   function toError(error: unknown): WakuLightError {
     const converted = toStorageError(error)
     if (hasErrorCode(converted, 'ERR_STORAGE') && converted.reason === 'lost') {
-      connection.forget() // Some browsers close it without telling.
+      connection.forget() // Some browsers close the database without an event.
     }
     return converted
   }

@@ -15,12 +15,12 @@ import type { Topic } from './topics.ts'
 
 /** Later than every timestamp. */
 const MAX_TIME = 2n ** 63n - 1n
-/** How often one call asks for older messages, if none of those that arrive can be decoded. */
+/** Limit of requests per `loadOlder` call, in case the messages that arrive cannot be decoded. */
 const MAX_REQUESTS = 5
-/** Further messages that do not decode are not counted. */
+/** Undecodable messages are counted up to this number. */
 const MAX_UNDECODABLE = 10_000
 
-/** What a channel is doing. Replaced, never changed. */
+/** The state of a channel. Immutable: each change creates a new object. */
 export interface ChannelStatus {
   /**
    * - `live`: messages arrive as they are published.
@@ -28,7 +28,7 @@ export interface ChannelStatus {
    * - `offline`: there is no connection, or not yet.
    */
   readonly connection: 'live' | 'polling' | 'offline'
-  /** Every message before this time that a store node had is here, except in `gaps`. */
+  /** The channel has received every message before this time that a store node had, except in `gaps`. */
   readonly checkedUntil: Date | undefined
   /** Periods that may lack messages. They are filled in the background. */
   readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
@@ -36,7 +36,7 @@ export interface ChannelStatus {
   readonly clockSkewMs: number | undefined
   /** How many messages the codec could not decode. They are not in the list. */
   readonly undecodable: number
-  /** Why there is no connection, or why no message of others could be decoded. */
+  /** Why there is no connection, or why none of the messages from other users could be decoded. */
   readonly error: Error | undefined
 }
 
@@ -52,11 +52,11 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    * Sends a message, as soon as there is a connection.
    *
    * @returns the id of the message, once it is stored in this browser and in `messages`
-   * @throws what the codec throws; {@link MessageTooLargeError}, {@link LimitExceededError}, {@link StorageFullError},
-   * {@link StorageError} or {@link ClosedError}. Nothing is sent then
+   * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError}, {@link StorageFullError},
+   * {@link StorageError} or {@link ClosedError}. In all these cases, nothing is sent
    */
   send(data: T): Promise<string>
-  /** Sends a message again whose status is `unknown` or `failed`. Nobody sees it twice. */
+  /** Resends a message whose status is `unknown` or `failed`. Recipients do not see it twice. */
   retry(id: string): Promise<void>
   /**
    * Adds older messages to `messages`, from this browser or from the nodes.
@@ -112,19 +112,19 @@ class OpenChannel<T> implements Channel<T> {
   readonly #arrivals = new Listeners<string>()
   readonly #closing = new AbortController()
   #closed: Promise<void> | undefined
-  /** The last change of the list. Changes run one after the other, because decoding takes time. */
+  /** The last queued change of the list. Changes run one after the other, because decoding takes time. */
   #changes: Promise<void> = Promise.resolve()
   #sends: Promise<unknown> = Promise.resolve()
   #loads: Promise<unknown> = Promise.resolve()
   /** The list has every message of the archive since this time, in nanoseconds. */
   #since = MAX_TIME
-  /** How many messages the list should have, if there are as many. */
+  /** How many messages the list should have, if that many exist. */
   #wanted: number
   /** See {@link TabGroup.leader}. */
   #leader: string | undefined
-  /** Ids of messages that did not decode, because each can arrive several times. */
+  /** Ids of undecodable messages. A set, because a message can arrive several times. */
   readonly #undecodable = new Set<string>()
-  /** Why the last of them did not decode. */
+  /** The most recent decoding error. */
   #decodeError: Error | undefined
   #error: Error | undefined
   #status: ChannelStatus
@@ -260,7 +260,7 @@ class OpenChannel<T> implements Channel<T> {
     return 'more'
   }
 
-  /** Runs a change of the list after the earlier ones, and tells the listeners. */
+  /** Runs a change of the list after the earlier ones, and notifies the listeners. */
   async #change(change: () => Promise<void>): Promise<void> {
     const before = this.#changes
     const changing = (async () => {
@@ -284,7 +284,7 @@ class OpenChannel<T> implements Channel<T> {
     this.#change(change).catch((error: unknown) => this.#setError(error))
   }
 
-  /** Adds older messages from the archive until the list has as many as wanted, but none before `timeStart`. */
+  /** Adds older messages from the archive until the list has `#wanted` messages, but none before `timeStart`. */
   async #readArchive(timeStart = 0n): Promise<void> {
     if (timeStart >= this.#since) {
       return
@@ -306,7 +306,7 @@ class OpenChannel<T> implements Channel<T> {
     return this.#session.archive.walk({ contentTopics: [contentTopic], pubsubTopic, ...criteria })
   }
 
-  /** Reads the archive again if another tab leads now: the last one may have crashed before it reported what it had stored. */
+  /** Reads the archive again if the leader has changed: the previous leader may have crashed before reporting the messages it stored. */
   #noticeLeader(): void {
     const { leader } = this.#session.tabs
     if (leader !== this.#leader && this.#leader !== undefined) {
@@ -319,7 +319,7 @@ class OpenChannel<T> implements Channel<T> {
     this.#leader = leader
   }
 
-  /** Adds messages that are new or changed in the archive, unless they are older than the list goes back. */
+  /** Adds new or changed messages from the archive. Skips messages before `#since`, unless they are in the list already. */
   async #addChanged(messages: readonly ArchivedMessage[], isArrival: boolean): Promise<void> {
     const { contentTopic, pubsubTopic } = this.#topic
     for (const message of messages) {
@@ -336,7 +336,7 @@ class OpenChannel<T> implements Channel<T> {
     }
   }
 
-  /** Whether the list has the message, maybe another copy of it. */
+  /** Whether the list has any copy of the message. */
   #has(message: ArchivedMessage): boolean {
     return this.#list.get(identify(message, this.#session.secret).id) !== undefined
   }
@@ -396,7 +396,7 @@ class OpenChannel<T> implements Channel<T> {
     this.#updateStatus()
   }
 
-  /** Tells the listeners if the status or the messages have changed. */
+  /** Notifies the listeners if the status or the messages have changed. */
   #updateStatus(areMessagesChanged = false): void {
     const status = this.#createStatus()
     const isChanged = toText(status) !== toText(this.#status)

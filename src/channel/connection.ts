@@ -16,7 +16,6 @@ import { type Topic, toKey } from './topics.ts'
 /** How often to look for topics that other tabs have opened or closed. Tabs also announce them. */
 const TOPICS_INTERVAL_MS = 30_000
 
-/** What {@link Connection} works with. */
 export interface ConnectionInit {
   readonly archive: Archive
   readonly connect: () => Promise<LightNode>
@@ -68,7 +67,7 @@ export class Connection {
     return this.#clients
   }
 
-  /** Calls a listener with the states of the current node. Returns a function that removes the listener. */
+  /** Calls a listener when the state of the current node changes. Returns a function that removes the listener. */
   onStateChange(listener: (state: NodeState) => void): () => void {
     return this.#listeners.add(listener)
   }
@@ -175,7 +174,7 @@ export class Connection {
         resume.onStateChange(() => this.#init.onChange())
         resume.follow({ signal: AbortSignal.any([signal, stop.signal]) }).catch((error: Error) => {
           if (this.#followers.get(key)?.stop === stop) {
-            this.#followers.delete(key) // Starts again when topics are looked for.
+            this.#followers.delete(key) // Restarted by the next check for open topics.
             this.#setError(signal.aborted ? undefined : error)
           }
         })

@@ -20,15 +20,15 @@ const ENCRYPTED = 1
 /** Messages are usually sent within this time after they were written, in nanoseconds. */
 const DAY = 86_400_000_000_000n
 
-/** What a message is, whichever of its copies arrives. */
+/** Identifies a message across its copies. */
 export interface Identity {
   /** The same for all copies of a message. */
   readonly id: string
-  /** It was written with the same secret. */
+  /** True if the message was marked with this browser's secret. */
   readonly isOwn: boolean
   /**
-   * The copy was sent within a day after the message was written. Always false for encrypted messages, because everybody can publish
-   * one again with another time of writing.
+   * True if the copy was sent within a day of the time of writing. Always false for encrypted messages, because anyone can republish
+   * them with a different time of writing.
    */
   readonly isTimely: boolean
 }
@@ -53,7 +53,10 @@ export function createIdentity(
   return { id: toId(hash), meta }
 }
 
-/** Identifies a message. One without such a `meta` is known by its hash, unless it is encrypted. */
+/**
+ * Identifies a message. If its `meta` is not from {@link createIdentity}, the id is the message hash, or the payload hash if the
+ * message is encrypted.
+ */
 export function identify(
   message: Pick<WakuMessage, 'meta' | 'payload' | 'version' | 'timestamp'> & {
     readonly messageHash: Uint8Array
@@ -80,8 +83,8 @@ function toId(hash: Uint8Array): string {
 }
 
 /**
- * Hashes what copies of a message have in common. An encrypted payload is unique, so it is enough. With `meta`, everybody could make a new
- * message of it by changing `meta`, even without the key.
+ * Hashes the parts that all copies of a message share. An encrypted payload is unique, so it is hashed alone. If `meta` were
+ * included, anyone could replay the payload as a new message by changing `meta`, even without the key.
  */
 function hashContent({ payload, version }: EncodedContent, meta = new Uint8Array()): Uint8Array {
   const hash = sha256.create()
@@ -91,7 +94,7 @@ function hashContent({ payload, version }: EncodedContent, meta = new Uint8Array
   return hash.update(payload).digest()
 }
 
-/** Nobody else can create this mark, and it looks random to everybody else. */
+/** Creates the author's mark. Without the secret, it cannot be forged and looks random. */
 function createMark(hash: Uint8Array, secret: Uint8Array): Uint8Array {
   return sha256.create().update(secret).update(hash).digest().subarray(0, MARK_BYTES)
 }

@@ -21,22 +21,21 @@ export interface TabLocks {
   query(): Promise<{ readonly held?: readonly { readonly name?: string }[] }>
 }
 
-/** What {@link takeTurns} works with. */
 export interface TurnsInit {
   /** Name of the lock that the leading tab holds. */
   readonly name: string
   readonly locks: TabLocks | undefined
-  /** Works for all tabs until the signal is aborted. */
+  /** Does the leader's work until the signal is aborted. */
   readonly lead: (signal: AbortSignal) => Promise<void>
-  /** Asks the leading tab for an answer. */
+  /** Pings the leading tab. */
   readonly ask: () => void
-  /** When the leading tab was last heard, by {@link performance.now}. */
+  /** When the leading tab last sent its state, by {@link performance.now}. */
   readonly heardAtMs: () => number
-  /** Ends everything. */
+  /** Stops both waiting and leading. */
   readonly signal: AbortSignal
 }
 
-/** Leads whenever no other tab does, or when the leading one seems to be frozen. */
+/** Makes this tab the leader whenever no other tab leads, or when the leading tab seems to be frozen. */
 export async function takeTurns(init: TurnsInit): Promise<void> {
   const { name, locks, lead, signal } = init
   while (!signal.aborted) {

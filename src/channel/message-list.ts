@@ -5,7 +5,7 @@ import type { OutboxEntry } from '../outbox/entry.ts'
 import type { Identity } from './identity.ts'
 
 /**
- * How far a message of this browser has got.
+ * The delivery status of a message that was written in this browser.
  *
  * - `sending`: stored here. It is sent as soon as there is a connection, and again until a node accepts it.
  * - `published`: a service node has accepted it and passed it on.
@@ -15,20 +15,20 @@ import type { Identity } from './identity.ts'
  */
 export type MessageStatus = 'sending' | 'published' | 'stored' | 'unknown' | 'failed'
 
-/** A message of a channel. Replaced, never changed. */
+/** A message of a channel. Immutable: each change creates a new object. */
 export interface ChannelMessage<T> {
   /** Identifies the message, also in other browsers. */
   readonly id: string
   readonly data: T
-  /** When it was sent, by the clock of its author. */
+  /** When the message was sent, by its author's clock. */
   readonly sentAt: Date
-  /** It was written in this browser. */
+  /** True if the message was written in this browser. */
   readonly isOwn: boolean
-  /** True if somebody may have read past the message, because it has appeared above others. Only for messages of others. */
+  /** True if the message was inserted above messages that the user may have read already. Never set for your own messages. */
   readonly isLate?: boolean | undefined
   /** Public key of the author, if the codec checks signatures. */
   readonly signer?: Uint8Array | undefined
-  /** Only for messages of this browser. */
+  /** Only set for messages that were written in this browser. */
   readonly status?: MessageStatus | undefined
   /** Why the status is `unknown` or `failed`, or why a `published` message is not stored. */
   readonly reason?: string | undefined
@@ -49,11 +49,10 @@ interface Item<T> {
   /** All copies so far were late. */
   readonly isLate?: boolean
   readonly content: DecodedContent<T>
-  /** The copy that counts. */
+  /** The preferred copy; see {@link isBetter}. */
   readonly copy?: Copy | undefined
-  /** What the outbox knows about it. */
   readonly entry?: OutboxEntry | undefined
-  /** Nanoseconds. Items are sorted by it. */
+  /** The sort key, in nanoseconds. */
   readonly order: bigint
   readonly message: ChannelMessage<T>
 }
@@ -68,7 +67,7 @@ export class MessageList<T> {
   #messages: readonly ChannelMessage<T>[] = []
   #isChanged = false
 
-  /** All messages, oldest first; those that wait to be sent come last. Stays the same array until a message changes. */
+  /** All messages, oldest first; unsent messages come last. Stays the same array until a message changes. */
   get messages(): readonly ChannelMessage<T>[] {
     if (this.#isChanged) {
       this.#isChanged = false
@@ -104,7 +103,7 @@ export class MessageList<T> {
   }
 
   /**
-   * Sets what the outbox knows about a message.
+   * Sets the outbox entry of a message.
    *
    * @param content - needed for a message that is not in the list
    */
@@ -117,10 +116,10 @@ export class MessageList<T> {
   }
 
   /**
-   * Removes the oldest messages, but never only some of those with the same time.
+   * Removes the oldest messages. Messages with the same timestamp are kept or removed together.
    *
    * @param count - how many to keep
-   * @returns the time of the oldest one that is left, in nanoseconds; 0 if none has been sent
+   * @returns the time of the oldest remaining message, in nanoseconds; 0 if none has been sent
    */
   keepNewest(count: number): bigint {
     let excess = Math.max(0, this.messages.length - count)
@@ -146,9 +145,9 @@ function compareItems(a: Item<unknown>, b: Item<unknown>): number {
 }
 
 /**
- * Whether a copy counts more than another one: if only this one is stored, or is dated close to the time of writing. Of two that are,
- * the later one counts, because a message is sent again if store nodes lack it. Otherwise the first one counts, so that nobody can
- * move an old message by sending it again.
+ * Whether copy `a` is preferred to copy `b`. A stored copy wins, then a timely one. If both are timely, the later copy wins,
+ * because a message is resent when store nodes lack it. If neither is, the earlier copy wins, so that nobody can move an old
+ * message by replaying it.
  */
 function isBetter(a: Copy, b: Copy): boolean {
   if (a.isStored !== b.isStored) {

@@ -40,13 +40,13 @@ export interface ChannelOptions<T> {
   readonly maxMessages?: number | undefined
   /** How long to keep messages, in milliseconds. @default 7776000000, 90 days */
   readonly maxAgeMs?: number | undefined
-  /** The current time in milliseconds. @default the clock of the computer, corrected by that of the network */
+  /** The current time in milliseconds. @default the local clock, corrected for its skew from the network */
   readonly clock?: (() => number) | undefined
   /** @internal */
   readonly platform?: Partial<ChannelPlatform> | undefined
 }
 
-/** What tests replace. */
+/** Dependencies that tests replace. */
 export interface ChannelPlatform {
   /** The open storages of this tab, by name. */
   readonly sessions: Sessions

@@ -13,10 +13,10 @@ const SECRET = 'waku-light/channel/secret'
 const SECRET_BYTES = 32
 /** How long a message waits for a connection. */
 const MAX_WAITING_MS = 30 * 24 * 60 * 60 * 1_000
-/** Store nodes keep a message if its time differs from their clock by at most this. */
+/** Store nodes drop messages whose timestamp is further off their own clock than this. */
 const MAX_SKEW_MS = 20_000
 
-/** What the channels of a tab with the same `storage` share. */
+/** The state shared by the channels of a tab that use the same `storage`. */
 export interface Session {
   readonly archive: Archive
   readonly outbox: Outbox
@@ -27,13 +27,12 @@ export interface Session {
   leave(): Promise<void>
 }
 
-/** Where the messages of this browser are. */
 export interface ChannelStorage {
   readonly archive: Archive
   readonly outbox: OutboxStorage
 }
 
-/** What {@link joinSession} works with: options of the channel that was opened first. */
+/** Settings of a session, taken from the channel that was opened first. */
 export interface SessionInit extends GroupInit {
   readonly openStorage: typeof openStorage
 }
@@ -78,7 +77,7 @@ export async function joinSession(sessions: Sessions, init: SessionInit): Promis
   }
 }
 
-/** Opens the databases with a name. Without one, messages are kept in memory. */
+/** Opens the named databases. Without a name, messages are kept in memory. */
 export async function openStorage(name: string | undefined): Promise<ChannelStorage> {
   return name === undefined
     ? { archive: createMemoryArchive(), outbox: memoryStorage() }
@@ -116,7 +115,7 @@ async function openSession(init: SessionInit): Promise<Omit<Session, 'leave'>> {
   }
 }
 
-/** Sends messages again that store nodes did not keep because of their time, once the right time is known. */
+/** Resends pending messages when the clock is corrected, because store nodes will have dropped them for their timestamps. */
 function resendWhenClockChanges(tabs: TabGroup, outbox: Outbox): void {
   let skewMs = 0
   tabs.onChange(() => {
@@ -132,7 +131,7 @@ function resendWhenClockChanges(tabs: TabGroup, outbox: Outbox): void {
   })
 }
 
-/** Loads the secret, or creates it on the first start. Then it holds a lock, because two tabs may start at the same time. */
+/** Loads the secret, or creates it on the first start. Creates it under a lock, because two tabs may start at the same time. */
 async function loadSecret(archive: Archive, { storage, locks }: GroupInit): Promise<Uint8Array> {
   const load = async (): Promise<Uint8Array | undefined> => {
     const saved = await archive.getMark(SECRET)

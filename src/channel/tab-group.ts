@@ -12,14 +12,14 @@ import { Connection } from './connection.ts'
 import { type TabLocks, takeTurns } from './leader.ts'
 import { OpenTopics, type Topic, toKey } from './topics.ts'
 
-/** Old messages are removed when there is less to do than at the start. */
+/** Delays the first pruning, so that it does not compete with startup. */
 const PRUNE_DELAY_MS = 10_000
 const PRUNE_INTERVAL_MS = 3_600_000
 const LOAD_TIMEOUT_MS = 30_000
-/** A smaller difference between two clocks may be a delay of the network. */
+/** A smaller difference between two clocks may be network latency. */
 const MIN_SKEW_MS = 2_000
 
-/** What tabs tell each other. */
+/** A message between tabs. */
 type TabMessage =
   /** Asks the leading tab for its state. */
   | { readonly type: 'ask' }
@@ -32,7 +32,7 @@ type TabMessage =
 
 /** The state of the leading tab. */
 interface GroupState {
-  /** Identifies the leading tab; undefined if none was heard yet. */
+  /** Identifies the leading tab; undefined until a leader has announced itself. */
   readonly leader: string | undefined
   /** How complete the archive is, by {@link toKey}. */
   readonly topics: ReadonlyMap<string, ResumeState>
@@ -40,7 +40,6 @@ interface GroupState {
   readonly error: Error | undefined
 }
 
-/** What {@link TabGroup} works with. */
 export interface GroupInit {
   readonly connect: () => Promise<LightNode>
   readonly storage?: string | undefined
@@ -106,7 +105,7 @@ export class TabGroup {
     return this.#state.error
   }
 
-  /** Identifies the leading tab; undefined if none was heard yet. */
+  /** Identifies the leading tab; undefined until a leader has announced itself. */
   get leader(): string | undefined {
     return this.#state.leader
   }
@@ -127,7 +126,7 @@ export class TabGroup {
     return skews.find((skew) => Math.abs(skew) >= MIN_SKEW_MS)
   }
 
-  /** The current time in milliseconds, corrected by the clocks of others. */
+  /** The current time in milliseconds, corrected for the estimated clock skew. */
   now(): number {
     return this.#init.clock?.() ?? Date.now() - (this.clockSkewMs ?? 0)
   }
@@ -226,7 +225,7 @@ export class TabGroup {
     this.#others?.postMessage(message)
   }
 
-  /** Sends errors as plain ones, because the causes of others cannot always be cloned. */
+  /** Posts the state to the other tabs. Reduces errors to their message, because a `cause` cannot always be cloned. */
   #postState(): void {
     const toPlain = (error: Error | undefined): Error | undefined =>
       error && new Error(error.message)

@@ -7,7 +7,7 @@ export interface Topic {
   readonly pubsubTopic?: string | undefined
 }
 
-/** Returns a text that identifies a topic. */
+/** Returns a string that identifies a topic. */
 export function toKey({ contentTopic, pubsubTopic }: Topic): string {
   return JSON.stringify(pubsubTopic === undefined ? [contentTopic] : [contentTopic, pubsubTopic])
 }
@@ -17,11 +17,11 @@ function fromKey(key: string): Topic {
   return { contentTopic, pubsubTopic }
 }
 
-/** The topics of the channels that are open in any tab. Each holds a lock, because locks disappear with their tab. */
+/** The topics of the channels that are open in any tab. Each channel holds a lock, which the browser releases when the tab closes. */
 export class OpenTopics {
   readonly #prefix: string
   readonly #locks: TabLocks | undefined
-  /** By the signal of their channel, because two channels can have the same topic. */
+  /** Topic keys of this tab. Has one entry per channel, because two channels can have the same topic. */
   readonly #own = new Map<AbortController, string>()
 
   /** Lists only the topics of this tab if there are no locks. */

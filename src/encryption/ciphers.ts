@@ -94,7 +94,7 @@ function deriveEphemeral(signingKey: Uint8Array, iv: Uint8Array): KeyPair {
   return toKeyPair(hmac(sha256, signingKey, iv))
 }
 
-/** The keys that both sides derive from one private and one public key. */
+/** Derives the keys that both sides share from one side's private key and the other side's public key (ECDH). */
 function agree(
   privateKey: Uint8Array,
   publicKey: Uint8Array

@@ -22,7 +22,7 @@ export interface ConversationKeys {
 }
 
 /**
- * Encrypts what another codec encodes. Signed messages have a `signer`.
+ * Encrypts the payloads of another codec. Signed messages have a `signer`.
  *
  * @throws {@link InvalidArgumentError} for a key of the wrong length or form
  * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost

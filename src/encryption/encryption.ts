@@ -13,23 +13,23 @@ import { assertKey, assertPrivateKey, assertPublicKey, assertWebCrypto } from '.
 /** `WakuMessage.version` of encrypted payloads. */
 const VERSION = 1
 
-/** Who can read a message. Give one of the two. */
+/** Options of {@link encrypt}. Pass either `key` or `publicKey`. */
 export interface EncryptOptions {
-  /** Everybody who has this key, 32 bytes. */
+  /** A symmetric key of 32 bytes. Anyone who has it can read the message. */
   readonly key?: Uint8Array | undefined
-  /** The owner of this public key. */
+  /** The public key of the recipient. */
   readonly publicKey?: Uint8Array | undefined
   /** Signs the message, so that readers know its author. */
   readonly signingKey?: Uint8Array | undefined
 }
 
-/** How to read a message. Give either `key` or `privateKey`. */
+/** Options of {@link decrypt}. Pass either `key` or `privateKey`. */
 export interface DecryptOptions {
-  /** The key with which it was encrypted, 32 bytes. */
+  /** The symmetric key that the message was encrypted with, 32 bytes. */
   readonly key?: Uint8Array | undefined
   /** The private key of the recipient. */
   readonly privateKey?: Uint8Array | undefined
-  /** Reads also messages that were encrypted to this public key and signed with `privateKey`. */
+  /** Also decrypts messages that you encrypted to this public key and signed with `privateKey`. */
   readonly publicKey?: Uint8Array | undefined
 }
 

@@ -70,7 +70,7 @@ export function decodeEnvelope(plain: Uint8Array): Decrypted {
 
 function recoverSigner(plain: Uint8Array, signatureAt: number): Uint8Array<ArrayBuffer> {
   const signature = plain.subarray(signatureAt, signatureAt + SIGNATURE_BYTES - 1)
-  const recovery = (plain.at(-1) ?? 0) % 27 // the document says 27 or 28, implementations write 0 or 1
+  const recovery = (plain.at(-1) ?? 0) % 27 // the specification says 27 or 28, implementations write 0 or 1
   try {
     return secp256k1.Signature.fromBytes(Uint8Array.of(recovery, ...signature), 'recovered')
       .recoverPublicKey(keccak_256(plain.subarray(0, signatureAt)))

@@ -43,10 +43,10 @@ export function toKeyPair(privateKey: Uint8Array<ArrayBuffer>): KeyPair {
 }
 
 /**
- * Derives a key from a passphrase, with PBKDF2-SHA-256 and 600,000 rounds. That takes some tenths of a second, to slow down whoever
- * tries passphrases.
+ * Derives a key from a passphrase, with PBKDF2-SHA-256 and 600,000 rounds. This takes a few tenths of a second, to slow down
+ * brute-force attacks.
  *
- * @param contentTopic - the salt: the same passphrase gives another key for another topic
+ * @param contentTopic - the salt: the same passphrase gives a different key for each topic
  * @throws {@link InvalidArgumentError} for empty text
  * @throws {@link UnsupportedError} in a page over plain http
  */
@@ -57,7 +57,7 @@ export async function deriveKey(
   assertText('passphrase', passphrase)
   assertText('contentTopic', contentTopic)
   assertWebCrypto()
-  const secret = encodeText(passphrase.normalize('NFKC')) // the same text typed on another keyboard
+  const secret = encodeText(passphrase.normalize('NFKC')) // Keyboards may encode the same text differently.
   const material = await crypto.subtle.importKey('raw', secret, 'PBKDF2', false, ['deriveBits'])
   const salt = encodeText(contentTopic)
   const algorithm = { name: 'PBKDF2', hash: 'SHA-256', salt, iterations: DERIVATION_ROUNDS }
@@ -65,8 +65,7 @@ export async function deriveKey(
 }
 
 /**
- * Formats a key as text that fits in a link: a key that is shared, or a public key. Put it behind the `#`, which browsers do not send to
- * servers.
+ * Formats a symmetric key or a public key as text for a link. Put it after the `#`, because browsers do not send that part to servers.
  *
  * @throws {@link InvalidArgumentError} for anything else
  */
@@ -148,7 +147,7 @@ export function assertKey(parameter: string, key: Uint8Array): void {
 /**
  * Checks a private key.
  *
- * @throws {@link InvalidArgumentError} unless it is one of secp256k1
+ * @throws {@link InvalidArgumentError} unless it is a valid secp256k1 key
  */
 export function assertPrivateKey(parameter: string, key: Uint8Array): void {
   assertKey(parameter, key)
@@ -160,7 +159,7 @@ export function assertPrivateKey(parameter: string, key: Uint8Array): void {
 /**
  * Checks a public key.
  *
- * @throws {@link InvalidArgumentError} unless it is one of secp256k1, 33 or 65 bytes long
+ * @throws {@link InvalidArgumentError} unless it is a valid secp256k1 key, 33 or 65 bytes long
  */
 export function assertPublicKey(parameter: string, key: Uint8Array): void {
   if (!isBytes(key) || !secp256k1.utils.isValidPublicKey(key)) {

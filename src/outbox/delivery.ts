@@ -229,7 +229,7 @@ class Delivery {
     const { state, sent, isRetried } = entry
     const change = {
       ...toDetails(result),
-      ...(result.status === 'failed' && { state, sent, isRetried }) // Nothing has left.
+      ...(result.status === 'failed' && { state, sent, isRetried }) // Nothing was sent.
     }
     if (result.status === 'failed' && previous === undefined && isRejected(result)) {
       return await this.#giveUp(saved, change)
@@ -301,7 +301,7 @@ class Delivery {
     }
   }
 
-  /** Ends an entry that was not delivered as wanted. What a node has accepted remains `published`. */
+  /** Ends an entry that was not delivered as requested. A message that a node has accepted remains `published`. */
   async #giveUp(entry: OutboxEntry, change: EntryChange): Promise<undefined> {
     const { state = entry.state } = change
     if (state === 'published') {
@@ -340,7 +340,7 @@ type PushOutcome = Pick<PushResult, 'status' | 'attempts' | 'error'>
 
 /**
  * Whether the next entry of the content topic has to wait: until this one is published, or will not be sent again. A message that
- * has got a new timestamp also has a new place, so it no longer holds up others.
+ * has a new timestamp has lost its place in the order, so it no longer blocks other entries.
  */
 function isBlocking(entry: OutboxEntry, nowMs: number): boolean {
   const { state, restamp, sent } = entry

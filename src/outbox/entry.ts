@@ -1,7 +1,7 @@
 import type { PreparedMessage, PushReason } from '../light-push/result.ts'
 
 /**
- * What is known about an entry.
+ * The delivery state of an entry.
  *
  * - `queued`: waits to be sent. No node can have it.
  * - `sending`: may have been sent. The outbox is finding out, and sends it again if necessary.
@@ -20,25 +20,25 @@ export type OutboxReason =
   | PushReason
   /** The light push client refused the message as invalid or too large. */
   | 'invalid'
-  /** A store node does not have it, although it should. */
+  /** A store node does not have the message, although it should by now. */
   | 'absent'
-  /** There is no store node that could tell. The node that accepted a message does not always store it. */
+  /** No store node could confirm the message. The node that accepted a message does not always store it. */
   | 'unconfirmed'
-  /** It is older than `maxAgeMs`. */
+  /** The entry is older than `maxAgeMs`. */
   | 'too-old'
-  /** The storage has lost its content. */
+  /** The storage has lost the content of the entry. */
   | 'lost'
 
 /** When an entry counts as delivered: once a node relayed it, or once a store node has it. */
 export type OutboxConfirmation = 'published' | 'stored'
 
-/** A message that may have been sent. Sending its content with other values creates a second message. */
+/** A message that may have been sent. Sending its content with a different timestamp or pubsub topic creates a second message. */
 export interface SentMessage extends PreparedMessage {
   /** The rate limit proof; empty if there is none. */
   readonly proof: Uint8Array
-  /** Peer ids of the nodes that accepted it. */
+  /** Peer ids of the nodes that accepted the message. */
   readonly acceptedBy?: readonly string[] | undefined
-  /** True if a store node has it. */
+  /** True if a store node has the message. */
   readonly isStored?: boolean | undefined
 }
 
@@ -61,7 +61,7 @@ export interface OutboxEntry {
   readonly sizeBytes: number
   /** Hash of the message without its timestamp, in hexadecimal. Detects another message under the same id. */
   readonly fingerprint: string
-  /** When it was added or last retried by the app. Milliseconds since the Unix epoch, like every `…AtMs`. */
+  /** When the entry was added or last retried by the app. Milliseconds since the Unix epoch, like every `…AtMs`. */
   readonly enqueuedAtMs: number
   /** True from a call of {@link Outbox.retry} until the message is sent again. */
   readonly isRetried?: boolean | undefined

@@ -10,7 +10,7 @@ import type { StoreClient } from '../store/store-client.ts'
 import type { OutboxConfirmation } from './entry.ts'
 import type { OutboxStorage } from './storage.ts'
 
-/** What {@link createOutbox} works with. */
+/** Dependencies of {@link createOutbox}. */
 export interface OutboxComponents {
   readonly lightPush: Pick<LightPushClient, 'push'>
   /** Where entries are kept: {@link indexedDbStorage}, {@link memoryStorage}, or an adapter of your own. */
@@ -72,7 +72,7 @@ export interface OutboxOptions {
   readonly platform?: Partial<OutboxPlatform> | undefined
 }
 
-/** What tests replace. */
+/** Dependencies that tests replace. */
 export interface OutboxPlatform {
   readonly random: () => number
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>

@@ -52,11 +52,13 @@ export interface Outbox {
    */
   onChange(listener: (change: OutboxChange) => void): () => void
   /**
-   * Sends an entry again that ended as `failed` or `unknown`, or as `published` without being stored. It keeps its id and content,
-   * and gets a new timestamp unless a store node turns out to have it. Skips the pauses between retries if it has not ended, and with
-   * `restamp` does not wait until store nodes should have it: call it when the clock has been corrected.
+   * Resends an entry that ended as `failed` or `unknown`, or as `published` without being stored. The entry keeps its id and content,
+   * and gets a new timestamp unless a store node turns out to have it.
    *
-   * Recipients may see an `unknown` or `published` message twice, like with `restamp`.
+   * For an unfinished entry, skips the pause between retries and, with `restamp`, the wait for store nodes to receive the message.
+   * Use this after the clock has been corrected.
+   *
+   * Recipients may see an `unknown` or `published` message twice, as with `restamp`.
    *
    * @throws {@link InvalidArgumentError} if there is no such entry
    * @throws {@link StorageError}, {@link ClosedError}
@@ -72,7 +74,7 @@ export interface Outbox {
 }
 
 /**
- * Creates an outbox, and starts to send what its storage contains unless another tab does so already. Close it when done.
+ * Creates an outbox, and starts to send the entries in its storage unless another tab does so already. Close it when done.
  *
  * @throws {@link InvalidArgumentError} for invalid options, or if an option needs a missing component
  * @throws {@link StorageError} if the storage cannot be read
@@ -304,7 +306,7 @@ class DurableOutbox implements Outbox {
   }
 }
 
-/** Returns a finished entry as one that is to be sent again. */
+/** Returns the revision of a finished entry that makes the outbox send it again. */
 function toRetried(entry: OutboxEntry, nowMs: number): OutboxEntry {
   const state = entry.state === 'unknown' ? 'sending' : entry.state
   return changeEntry(entry, {

@@ -44,7 +44,7 @@ export class EntryList {
   }
 }
 
-/** What changes in an entry. Omitted details of the last attempt are deleted. */
+/** A change to an entry. Omitted details of the last attempt are deleted. */
 export type EntryChange = Partial<
   Pick<
     OutboxEntry,

@@ -12,7 +12,7 @@ const PRECISION_MS = 1_000
 
 /**
  * Estimates how far the local clock is ahead of the network's. Store nodes refuse messages that are more than 20 s off, so a message
- * that was pushed live, and that a store node has, tells the time.
+ * that was pushed live, and that a store node has, reveals the network's time.
  */
 export class ClockSkew {
   readonly #clocks: Pick<ResumeSettings, 'clock' | 'monotonicNow'>
@@ -41,8 +41,8 @@ export class ClockSkew {
   }
 
   /**
-   * Notes a message that was pushed and that the archive did not have. A page that was frozen receives old messages, so none count
-   * until the store has been compared again.
+   * Records a pushed message that the archive did not have. A page that was frozen receives old messages, so after a freeze
+   * messages are ignored until the next comparison with the store.
    *
    * @param delayMs - how much later than its timestamp it arrived, by the local clock
    */
@@ -58,7 +58,7 @@ export class ClockSkew {
     }
   }
 
-  /** Notes what a store node has. */
+  /** Turns the pending messages that a store node has into samples. */
   confirm(stored: readonly ArchiveKey[]): void {
     this.#detectJump()
     this.#comparedAtMs = this.#clocks.monotonicNow()
@@ -73,7 +73,7 @@ export class ClockSkew {
     trim(this.#samples, MAX_SAMPLES)
   }
 
-  /** Starts anew if the local clock was changed, or if the computer was asleep, which stops the monotonic clock. */
+  /** Discards all samples if the local clock was changed, or if the computer was asleep, which stops the monotonic clock. */
   #detectJump(): void {
     const originMs = this.#clocks.clock() - this.#clocks.monotonicNow()
     if (Math.abs(originMs - this.#originMs) > PRECISION_MS) {

@@ -14,23 +14,23 @@ import { toContentTopics } from '../message/topics.ts'
 import type { ServicePeers } from '../peers/service-peers.ts'
 import type { StoreClient } from '../store/store-client.ts'
 
-/** What {@link createResume} works with. */
+/** Dependencies of {@link createResume}. */
 export interface ResumeComponents {
   readonly archive: Pick<Archive, 'putMany' | 'has' | 'walkKeys' | 'getCoverage'>
-  /** Without it, only live messages reach the archive, and nothing is known to be complete. */
+  /** Fetches missed messages. Without it, only live messages reach the archive, and nothing is known to be complete. */
   readonly store?: Pick<StoreClient, 'queryPages' | 'queryHashes' | 'lookup'> | undefined
-  /** Without it, or without `contentTopics`, or with `privacy`, the store is polled. */
+  /** Receives live messages. Without it, or without `contentTopics`, or with `privacy`, the store is polled. */
   readonly filter?: Pick<FilterClient, 'subscribe'> | undefined
-  /** Without it, the store client chooses one node for each request. */
+  /** Provides the store nodes to ask. Without it, the store client chooses one node for each request. */
   readonly node?: ResumeNode | undefined
 }
 
 /** The part of a light node that resume uses. */
 export interface ResumeNode {
   readonly servicePeers: Pick<ServicePeers, 'candidates'>
-  /** Shows the status `offline` as soon as this is empty. */
+  /** The status becomes `offline` as soon as this list is empty. */
   readonly connectedPeers?: readonly string[] | undefined
-  /** Retries as soon as a node is connected. */
+  /** Lets resume retry as soon as a node connects. */
   onConnectionChange?(listener: (change: { readonly connected: boolean }) => void): () => void
 }
 
@@ -57,7 +57,7 @@ export interface ResumeOptions {
   readonly lateArrivalMs?: number | undefined
   /** Time between two comparisons while messages are pushed, in milliseconds. @default 60000 */
   readonly intervalMs?: number | undefined
-  /** The same while no messages are pushed. @default 5000 */
+  /** Time between two comparisons while no messages are pushed, in milliseconds. @default 5000 */
   readonly pollIntervalMs?: number | undefined
   /** How many store nodes to use. @default 3 */
   readonly maxNodes?: number | undefined
@@ -71,9 +71,9 @@ export interface ResumeOptions {
   readonly platform?: Partial<ResumePlatform> | undefined
 }
 
-/** What tests replace. */
+/** Dependencies that tests replace. */
 export interface ResumePlatform {
-  /** Milliseconds since some moment. Never jumps. */
+  /** Milliseconds since an arbitrary origin. Never jumps. */
   readonly monotonicNow: () => number
   readonly random: () => number
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>

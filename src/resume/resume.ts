@@ -27,9 +27,9 @@ import { ArchiveUpdater, type NodeRequest, toPeerError } from './updater.ts'
 
 /** After this time without a comparison, messages are read in full instead of compared by hash. */
 const CATCH_UP_MS = 300_000
-/** Time between two comparisons of what has become too old to arrive late. */
+/** Time between two runs of {@link ArchiveUpdater.settle}. */
 const SETTLE_MS = 1_800_000
-/** Time before such a comparison is repeated because a node has failed, and before a gap is tried again. */
+/** Time before settling, or filling a gap, is retried after a node has failed. */
 const RETRY_MS = 60_000
 const MAX_SETTLE_RETRIES = 10
 const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: 60_000 }
@@ -40,7 +40,7 @@ const MAX_WINDOW_MS = 1e13
 
 /** Keeps an archive complete: live messages, and everything that was missed. */
 export interface Resume {
-  /** The current state. Replaced, never changed. */
+  /** The current state. Immutable: each change creates a new object. */
   readonly state: ResumeState
   /** Calls a listener when {@link Resume.state} has changed; returns a function that removes it. */
   onStateChange(listener: (state: ResumeState) => void): () => void
@@ -65,7 +65,7 @@ export interface Resume {
    * @throws as {@link Resume.run}
    */
   loadOlder(count: number, options?: CallOptions): Promise<boolean>
-  /** Returns the times of which the archive has every message that a store node had when it was asked. */
+  /** Returns the time ranges for which the archive has every message that a store node had when it was asked. */
   ranges(options?: { readonly signal?: AbortSignal }): Promise<readonly TimeRange[]>
 }
 
@@ -239,7 +239,7 @@ class ArchiveResume implements Resume {
     const store = (message: StoredMessage): void => {
       const delayMs = clock() - Number((message.timestamp ?? 0n) / NANOSECONDS_PER_MS)
       if (this.#updater && delayMs + MAX_AHEAD_MS < (this.#clockSkew.ms ?? 0)) {
-        // Anybody can date a message. If our clock is wrong, the next comparison finds it.
+        // The timestamp may be forged. If our clock is wrong instead, the next comparison finds the message.
         this.#clockSkew.add(message, delayMs)
         return
       }
@@ -269,7 +269,7 @@ class ArchiveResume implements Resume {
     }
   }
 
-  /** Notes whether nodes push messages. */
+  /** Updates the status after the filter subscription has changed or failed. */
   #setLive(latest: Pauses, error?: Error): void {
     if (this.#updater === undefined) {
       this.#setStatus('offline', { error })
@@ -332,7 +332,7 @@ class ArchiveResume implements Resume {
     }
   }
 
-  /** Fills gaps, and compares again what has become too old to arrive late. */
+  /** Fills gaps, and settles ranges in which no message can still arrive late. */
   async #followOlder(updater: ArchiveUpdater, older: Pauses, signal: AbortSignal): Promise<void> {
     const { monotonicNow } = this.#settings
     let { waking } = older

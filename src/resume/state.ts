@@ -1,10 +1,10 @@
 import { Listeners } from '../lib/listeners.ts'
 import type { TimeRange } from '../lib/ranges.ts'
 
-/** Asks the tab that follows for its state. */
+/** Asks the tab that runs `follow` for its state. */
 const ASK = 'ask'
 
-/** How complete the archive is. While another tab follows, this is its state. */
+/** How complete the archive is. While another tab runs `follow`, the state comes from that tab. */
 export interface ResumeState {
   /**
    * - `live`: a node pushes messages as they are published.
@@ -20,7 +20,7 @@ export interface ResumeState {
   /**
    * How far the local clock is ahead of the network's, in milliseconds; negative if it is behind. Rounded to a second. Estimated from
    * messages that others send while `follow` runs, so it is undefined until three of them have arrived. Your own messages
-   * tell nothing, so add them to the archive before you send them.
+   * say nothing about the skew, so add them to the archive before you send them.
    */
   readonly clockSkewMs: number | undefined
   /** When a store node was last asked, in milliseconds since the Unix epoch. */
@@ -31,9 +31,9 @@ export interface ResumeState {
   readonly error: Error | undefined
 }
 
-/** The current state. While another tab follows, it comes from there. */
+/** Holds the current state, and shares it from the tab that runs `follow` with the other tabs. */
 export class SharedState {
-  /** Whether this tab follows. */
+  /** Whether this tab runs `follow`. */
   isFollowing = false
   readonly #listeners = new Listeners<ResumeState>()
   #tabs: BroadcastChannel | undefined
@@ -54,7 +54,7 @@ export class SharedState {
     return this.#listeners.add(listener)
   }
 
-  /** Replaces the state, and tells listeners and other tabs, if something has changed. */
+  /** Replaces the state, and notifies listeners and other tabs, if something has changed. */
   set(change: Partial<ResumeState>): void {
     const next = { ...this.#current, ...change }
     if (!isSame(next, this.#current)) {
@@ -88,7 +88,7 @@ export class SharedState {
   #tellTabs(): void {
     if (this.isFollowing) {
       const { error } = this.#current
-      // An error may have a cause that cannot be sent.
+      // An error may have a cause that cannot be cloned.
       this.#tabs?.postMessage({ ...this.#current, error: error && new Error(error.message) })
     }
   }

@@ -22,7 +22,7 @@ const DAY = 86_400_000_000_000n
 const MAX_TIME = 2n ** 63n
 /** Hashes in one look-up; more would take several requests. */
 const MAX_LOOKUP_HASHES = 99
-/** A message that a node lists but fails to deliver this often does not count as one that it has. */
+/** Gives up on a message that a node lists but fails to deliver in this many look-ups. */
 const MAX_LOOKUPS = 3
 /** A node that lists more messages than this without delivering them is not honest. */
 const MAX_UNDELIVERED = 1_000
@@ -30,7 +30,6 @@ const MAX_UNDELIVERED = 1_000
 /** Longest time with one node before another one is asked. */
 const NODE_TIMEOUT_MS = 600_000
 
-/** What {@link ArchiveUpdater} works with. */
 export interface UpdaterInit
   extends Pick<
     ResumeSettings,
@@ -60,16 +59,16 @@ export interface NodeRequest {
 export class ArchiveUpdater {
   readonly #init: UpdaterInit
   #coverage: Coverage | undefined
-  /** Ranges that were compared before the last start or absence. Somebody may have read them. */
+  /** Ranges that were compared before the last start or absence. The user may have read them. */
   #comparedBefore: readonly TimeRange[] = []
   /**
-   * What was compared again with each node, so that it is not asked twice while another one fails. Replaced by `load`, because
-   * messages may have been pruned and read again.
+   * The ranges that were settled with each node, so that a node is not asked twice while another one keeps failing. Reset by `load`,
+   * because messages may have been pruned and read again.
    */
   #settledBy = new Map<string | undefined, readonly TimeRange[]>()
-  /** Time of the newest message that a store node has returned. Unlike the local clock, it is never too late. */
+  /** Time of the newest message that a store node has returned. Unlike the local clock, it never runs ahead. */
   #newest = 0n
-  /** The monotonic time plus this is a time that has certainly passed. */
+  /** Added to the monotonic time, gives a lower bound for the current time. */
   #offset: bigint | undefined
 
   constructor(init: UpdaterInit) {
@@ -95,7 +94,7 @@ export class ArchiveUpdater {
     this.#settledBy = new Map()
   }
 
-  /** Asks a node, but not for ever, because it can make up messages without end. What was read before is stored. */
+  /** Runs a request with a timeout, because a node can invent messages endlessly. Messages read before the timeout stay stored. */
   async ask<T>(
     peerId: string | undefined,
     signal: AbortSignal,
@@ -125,7 +124,7 @@ export class ArchiveUpdater {
   }
 
   /**
-   * Reads what is new since the newest compared range, newest messages first. After a long absence it stops early, and leaves a
+   * Reads the messages after the newest compared range, newest messages first. After a long absence it stops early, and leaves a
    * gap before the messages that it has read.
    */
   async catchUp(request: NodeRequest): Promise<void> {
@@ -147,7 +146,7 @@ export class ArchiveUpdater {
   /**
    * Compares everything since the newest compared range with a node.
    *
-   * @returns what the node has
+   * @returns the keys of the archived messages that the node listed
    */
   async checkLatest(request: NodeRequest): Promise<readonly ArchiveKey[]> {
     const from = this.#coverage?.compared.at(-1)?.to
@@ -156,7 +155,7 @@ export class ArchiveUpdater {
       return []
     }
     const listed = await this.compare({ from }, request)
-    // Hashes do not tell their time, but the archive does.
+    // The node lists only hashes, so read their timestamps from the archive.
     const { archive, contentTopics, pubsubTopic } = this.#init
     const stored: ArchiveKey[] = []
     for await (const key of archive.walkKeys(
@@ -190,7 +189,7 @@ export class ArchiveUpdater {
   }
 
   /**
-   * Compares again, with all nodes, what has become too old to arrive late.
+   * Settles ranges: compares them once more, with all nodes, when they are so old that no message can still arrive late.
    *
    * @param isLastTry - do not wait any longer for nodes that fail
    * @returns false if a node has failed
@@ -254,7 +253,7 @@ export class ArchiveUpdater {
   ): Promise<boolean> {
     let { to: end } = range
     let left = count
-    /** Messages whose time only the next page completes. Stored again with it, because they may have been pruned. */
+    /** Messages whose timestamp the next page may share. Stored again with that page, because they may have been pruned meanwhile. */
     let edge: readonly StoredMessage[] = []
     for await (const page of this.#pages(range, 'backward', request)) {
       const isLast = page.completeness !== 'more'
@@ -376,7 +375,7 @@ export class ArchiveUpdater {
     )
   }
 
-  /** Notes times that have passed. A message from the future proves nothing. */
+  /** Raises the lower bounds for the current time. Caps timestamps at the local clock, because a future timestamp proves nothing. */
   #observe(messages: readonly Pick<StoredMessage, 'timestamp'>[]): void {
     const now = fromMilliseconds(this.#init.clock())
     for (const { timestamp = 0n } of messages) {
@@ -429,7 +428,7 @@ export class ArchiveUpdater {
     this.#coverage = changed
   }
 
-  /** Stores the messages of a node that are wanted. */
+  /** Stores the messages from a store node that match the topics. */
   async #put(
     messages: readonly StoredMessage[],
     { signal }: NodeRequest,
@@ -453,7 +452,7 @@ function split({ from, to }: TimeRange): TimeRange[] {
   return [{ from, to: end }, ...parts]
 }
 
-/** Returns why a node has failed. Throws what another node cannot help with. */
+/** Returns the reason why a node failed. Throws errors that asking another node would not fix. */
 export function toPeerError(error: unknown, signal: AbortSignal): Error {
   signal.throwIfAborted()
   const cause = toCause(error)

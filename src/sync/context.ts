@@ -5,7 +5,7 @@ import type { LocalIndex } from './local-index.ts'
 import type { SyncComponents, SyncSettings } from './options.ts'
 import type { Emit } from './progress.ts'
 
-/** What the parts of one {@link createSync} share. */
+/** The state shared by the parts of one {@link Sync}. */
 export interface SyncContext extends SyncComponents {
   readonly settings: SyncSettings
   readonly index: LocalIndex

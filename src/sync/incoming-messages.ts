@@ -134,7 +134,7 @@ export class IncomingMessages {
   async #put(messages: readonly StoredMessage[], source: Source): Promise<void> {
     const { archive, index, peerId } = this.#init
     const { length: count } = await archive.putMany(messages)
-    // The archive reports them as well, but maybe later.
+    // The archive reports these messages as well, but maybe later.
     index.add(messages)
     for (const { messageHash } of messages) {
       const key = toHex(messageHash)
@@ -148,7 +148,7 @@ export class IncomingMessages {
   /**
    * Waits until no message is missing, or none has arrived for `transferIdleMs`.
    *
-   * @throws what the archive threw when it stored a message, or the signal's reason
+   * @throws the archive's error if a write failed, or the signal's reason
    */
   async wait(signal: AbortSignal): Promise<void> {
     const { transferIdleMs } = this.#init.settings

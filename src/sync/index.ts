@@ -1,6 +1,6 @@
 /**
- * `waku-light/sync`: keeps an archive in sync with those of peers (Waku Sync). {@link createSync} does all of it. The classes
- * {@link SyncIndex} and {@link SyncSession} do no I/O, for those who want to bring their own.
+ * `waku-light/sync`: keeps an archive in sync with the archives of peers (Waku Sync). {@link createSync} does all of it. The classes
+ * {@link SyncIndex} and {@link SyncSession} do no I/O, so you can use them with your own transport.
  *
  * @packageDocumentation
  */

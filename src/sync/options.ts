@@ -14,7 +14,7 @@ import type { ServicePeers, StreamHost } from '../peers/service-peers.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import type { SyncSessionOptions } from './engine/sync-session.ts'
 
-/** What {@link createSync} works with. */
+/** Dependencies of {@link createSync}. */
 export interface SyncComponents {
   /** A {@link LightNode}, or any libp2p. */
   readonly node: SyncNode
@@ -24,7 +24,7 @@ export interface SyncComponents {
   readonly store?: Pick<StoreClient, 'lookup'> | undefined
 }
 
-/** The part of a node that sync uses. {@link LightNode} has it. */
+/** The part of a node that sync uses. {@link LightNode} implements it. */
 export interface SyncNode {
   /** Any libp2p. */
   readonly streamHost: StreamHost
@@ -39,7 +39,7 @@ export interface SyncNode {
   ): () => void
 }
 
-/** The part of an archive that sync uses. Every archive of `waku-light/archive` has it. */
+/** The part of an archive that sync uses. Every archive of `waku-light/archive` implements it. */
 export interface SyncArchive {
   /** Stores messages. Resolves with those that are new. */
   putMany(messages: readonly StoredMessage[]): Promise<readonly StoredMessage[]>
@@ -50,7 +50,7 @@ export interface SyncArchive {
     criteria: { readonly timeStart: bigint; readonly timeEnd?: bigint },
     options: { readonly signal?: AbortSignal }
   ): AsyncIterable<SyncKey>
-  /** Calls a listener for new messages. Returns a function that ends this. */
+  /** Calls a listener for new messages. Returns a function that removes the listener. */
   onAdd(listener: (messages: readonly SyncKey[]) => void): () => void
 }
 
@@ -83,7 +83,7 @@ export interface SyncOptions {
   /** Sync only messages on these content topics. @default all */
   readonly contentTopics?: readonly string[] | undefined
   /**
-   * Also answer sessions that peers start. A node that does is chosen as a partner by other nodes, so leave it off in a web page.
+   * Also answer sessions that peers start. Other nodes then choose this node as a sync partner, so leave it off in a web page.
    *
    * @default false
    */
@@ -112,9 +112,9 @@ export interface SyncOptions {
   readonly maxBackoffMs?: number | undefined
   /** The largest number of messages in the index. @default 1000000 */
   readonly maxEntries?: number | undefined
-  /** The largest number of messages that one session accepts. It stops comparing at as many differences. @default 100000 */
+  /** The largest number of messages that one session accepts. It stops comparing at this many differences. @default 100000 */
   readonly maxMessages?: number | undefined
-  /** The largest total size of these messages. @default 268435456, 256 MiB */
+  /** The largest total size of the messages that one session accepts. @default 268435456, 256 MiB */
   readonly maxMessageBytes?: number | undefined
   /** The largest number of peers to answer at the same time. @default 4 */
   readonly maxServedSessions?: number | undefined
@@ -132,14 +132,14 @@ export interface SyncOptions {
   readonly platform?: Partial<SyncPlatform> | undefined
 }
 
-/** What sync uses of the platform. */
+/** Dependencies that tests replace. */
 export interface SyncPlatform {
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number
   /** Returns a number from 0 to 1. */
   readonly random: () => number
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
-  /** Absent: every tab syncs. */
+  /** Without locks, every tab syncs. */
   readonly locks: Locks | undefined
   readonly visibility: PageVisibility | undefined
 }

@@ -31,7 +31,7 @@ export interface SyncResult {
   readonly missing: number
   /**
    * Messages that the peer lacks and may not have read: too large to transfer, deleted meanwhile, or refused. If the stream breaks,
-   * all of its messages count, because nobody knows which ones arrived before.
+   * all of its messages count, because it is unknown which ones arrived.
    */
   readonly unsent: number
 }
@@ -53,11 +53,11 @@ export type SyncProgress =
 
 /** Why a received message was dropped. */
 export type SyncRejection =
-  /** It does not decode, is ephemeral, or has no content topic. */
+  /** The message does not decode, is ephemeral, or has no content topic. */
   | 'invalid'
-  /** Its topic or time is outside of the session. */
+  /** The topic or time of the message is outside of the session. */
   | 'outside'
-  /** The session did not find it missing, or it arrived before. */
+  /** The session did not find the message missing, or has received it already. */
   | 'unexpected'
 
 /** Passes an event to all listeners. */

@@ -45,7 +45,7 @@ const MAX_CLOCK_LEAD_MS = 60_000
  *
  * @param opened - the session, if the peer started it
  * @throws {@link UnsupportedError}, {@link ConnectionError}, {@link TimeoutError}, {@link ProtocolViolationError},
- * {@link InvalidMessageError} or {@link LimitExceededError} if the peer fails; what the archive throws; or the signal's reason
+ * {@link InvalidMessageError} or {@link LimitExceededError} if the peer fails; the archive's error; or the signal's reason
  */
 export async function runSession(
   context: SyncContext,
@@ -172,7 +172,7 @@ async function reconcile(
     let found = await compare(context, incoming, { layout, filter, isReferenceNode }, signal)
     const common = found?.peerTopics?.filter(topicMatcher(settings.pubsubTopics)) ?? []
     if (common.length > 0 && common.length !== filter.pubsubTopics.length) {
-      // The peer syncs only if both sides name the same shards, so name those that it has.
+      // The peer syncs only if both sides name the same shards, so retry with the peer's shards.
       filter = { pubsubTopics: common, contentTopics: [] }
       found = await compare(context, incoming, { layout, filter, isReferenceNode }, signal)
     }
@@ -249,7 +249,7 @@ interface Exchange {
 }
 
 /**
- * Processes payloads until the session ends, the peer closes the stream, or there are `maxMessages` differences. The last bounds
+ * Processes payloads until the session ends, the peer closes the stream, or there are `maxMessages` differences. That limit bounds
  * our memory if a peer lists the same items again and again.
  */
 async function exchangePayloads(

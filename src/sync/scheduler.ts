@@ -58,7 +58,7 @@ export class Scheduler {
    * Syncs with a random peer, and with another one if it fails. Resolves with a mismatch only if no other peer gives a better
    * result.
    *
-   * @throws {@link NoUsablePeerError} with a reason for each peer, what the archive throws, or the signal's reason
+   * @throws {@link NoUsablePeerError} with a reason for each peer, the archive's error, or the signal's reason
    */
   async syncWithAny(window: SyncWindow, call: SessionCall): Promise<SyncResult> {
     const { node, settings } = this.#context
@@ -131,7 +131,7 @@ export class Scheduler {
     await this.#syncWithFirst(peerIds, toWindow(settings), this.#context)
   }
 
-  /** Runs something and emits its error. */
+  /** Runs a task, and emits `sync:failed` if it throws before sync is closed. */
   async #report(run: () => Promise<unknown>): Promise<void> {
     const { emit, signal } = this.#context
     try {

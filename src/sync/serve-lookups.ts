@@ -42,7 +42,7 @@ export async function serveLookup(
  * Answers a store query by hash. Refuses all other queries.
  *
  * @param archive - undefined if the peer may not ask
- * @throws {@link InvalidMessageError} or {@link LimitExceededError} if the request does not decode; what the archive throws
+ * @throws {@link InvalidMessageError} or {@link LimitExceededError} if the request does not decode; the archive's error
  * @see 13/WAKU2-STORE
  */
 export async function answerLookup(

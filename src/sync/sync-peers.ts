@@ -26,7 +26,7 @@ export async function peersWithSync(node: SyncNode, random: () => number): Promi
   return peerIds
 }
 
-/** Returns the name and version with which a connected peer identifies itself, or an empty text. */
+/** Returns the name and version with which a connected peer identifies itself, or an empty string. */
 export async function agentOf(node: SyncNode, peerId: string): Promise<string> {
   const peer = await identifiedPeer(node, peerId)
   return new TextDecoder().decode(peer?.metadata.get('AgentVersion'))
@@ -71,7 +71,7 @@ function findConnection({ streamHost }: SyncNode, peerId: string): Connection | 
     .find(({ status, remotePeer }) => status === 'open' && remotePeer.toString() === peerId)
 }
 
-/** Returns what a connected peer told about itself, if identify has finished. */
+/** Returns the peer store's record of a connected peer, if identify has finished. */
 async function identifiedPeer(node: SyncNode, peerId: string): Promise<Peer | undefined> {
   const connection = findConnection(node, peerId)
   try {

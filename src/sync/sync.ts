@@ -33,7 +33,7 @@ export interface SyncNowOptions extends CallOptions<SyncProgress> {
   readonly to?: TimeInput | undefined
 }
 
-/** Keeps an archive in sync with those of peers. */
+/** Keeps an archive in sync with the archives of peers. */
 export interface Sync {
   /** The number of messages in the index, which covers at least the configured range. */
   readonly indexSize: number
@@ -44,17 +44,17 @@ export interface Sync {
    * @throws {@link TimeoutError}, {@link ClosedError}, or the signal's own reason
    */
   syncNow(options?: SyncNowOptions): Promise<SyncResult>
-  /** Calls a listener for the events of all sessions, also of those that peers start. Returns a function that ends this. */
+  /** Calls a listener for the events of all sessions, including sessions that peers start. Returns a function that removes the listener. */
   onEvent(listener: (event: SyncProgress) => void): () => void
   /** Ends all sessions with {@link ClosedError} and releases the node and the archive. Idempotent. */
   close(): Promise<void>
 }
 
 /**
- * Keeps an archive in sync with those of peers (Waku Sync). It compares the messages of the last hour with those of a random peer
+ * Keeps an archive in sync with peers (Waku Sync). It compares the messages of the last hour with those of a random peer
  * and transfers the differences both ways: now, after every reconnection, and every five minutes.
  *
- * @throws {@link InvalidArgumentError} for an invalid option; what the archive throws when it is read
+ * @throws {@link InvalidArgumentError} for an invalid option; the archive's error if it cannot be read
  *
  * @example
  * ```ts
@@ -142,7 +142,7 @@ export async function createSync(
   }
 }
 
-/** Streams per protocol and connection. libp2p resets more. Each may buffer 4 MiB. */
+/** Streams per protocol and connection. libp2p resets any further streams. Each stream may buffer 4 MiB. */
 const MAX_INBOUND_STREAMS = 8
 
 /** Registers the protocols that peers may open streams for, and adds them to `handled`. */

@@ -29,8 +29,8 @@ const MAX_REJECTED = 1_000
 /**
  * Transfers messages to a peer. Leaves out messages that are too large or no longer in the archive.
  *
- * @returns how many the peer has read. 0 if the stream breaks, because nobody knows which messages arrived before
- * @throws what the archive throws, or the signal's reason
+ * @returns how many the peer has read. 0 if the stream breaks, because it is unknown which messages arrived
+ * @throws the archive's error, or the signal's reason
  */
 export async function sendMessages(
   { node, archive, settings }: SyncContext,
@@ -80,7 +80,7 @@ function toFrame(message: StoredMessage, layout: SyncLayout): Uint8Array | undef
  *
  * @throws {@link ProtocolViolationError} if there is no session with the peer
  * @throws {@link LimitExceededError} if the peer sends more than the session accepts, or too many messages are rejected
- * @throws what the stream or the archive throws, or the signal's reason
+ * @throws the error of the stream or the archive, or the signal's reason
  */
 export async function receiveMessages(
   { sessions, emit, signal }: SyncContext,
@@ -141,7 +141,7 @@ function offer(
 /**
  * Fetches missing messages by hash from store nodes: first from the peer of the session, then from the others.
  *
- * @throws the signal's reason, or what the archive throws
+ * @throws the signal's reason, or the archive's error
  */
 export async function fetchMessages(
   { node, store }: SyncContext,

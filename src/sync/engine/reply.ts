@@ -21,7 +21,10 @@ export interface SyncReplyOptions {
   readonly maxDifferences: number
   /** Tell the peer which messages it lacks, so that it can fetch them. */
   readonly tellAll: boolean
-  /** Tell it also if it marked its list as reconciled. Reference nodes since v0.40 accept no message that they were not told of. */
+  /**
+   * Tell the peer which messages it lacks even if it marked its list as reconciled. Reference nodes since v0.40 accept only messages
+   * that were announced to them.
+   */
   readonly tellAgain: boolean
 }
 
@@ -208,7 +211,7 @@ export function splitRange(
   return cuts
 }
 
-/** What both sides have at one time. */
+/** The items of both sides at one timestamp. */
 interface TimeComparison {
   readonly timestamp: bigint
   /** All of our items. */

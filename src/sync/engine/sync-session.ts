@@ -50,11 +50,11 @@ export const SYNC_SESSION_DEFAULTS: SyncSessionOptions = {
 
 /**
  * Options for a session with the reference node. It lists up to 100 items where this library would split further, so more and
- * smaller parts save bytes. It takes only what is transferred to it, so telling it what it lacks is useless.
+ * smaller parts save bytes. It never fetches messages itself, so listing the messages that it lacks is useless.
  */
 export const REFERENCE_NODE_OPTIONS: Partial<SyncSessionOptions> = { maxParts: 128, tellAll: false }
 
-/** How to create a {@link SyncSession}. */
+/** Options of {@link SyncSession}. */
 export interface SyncSessionInit {
   /** Our messages. The session may miss messages that are added or pruned between two payloads. */
   readonly index: SyncIndex
@@ -236,8 +236,8 @@ export class SyncSession {
 }
 
 /**
- * Returns the layout of a peer's first payload, and the part of it that lies within the served period, or the whole period if there
- * is none.
+ * Returns the layout of a peer's first payload, and the overlap of its ranges with the served period. Without an overlap, the window
+ * is the whole served period.
  *
  * @throws {@link InvalidMessageError} or {@link LimitExceededError} if the payload does not decode
  */
