@@ -204,15 +204,15 @@ function toArchive(
   channel: BroadcastChannel,
   ended: AbortController
 ): Archive {
-  const adding = new Listeners<readonly ArchivedMessage[]>()
-  const confirming = new Listeners<readonly ArchivedMessage[]>()
+  const addListeners = new Listeners<readonly ArchivedMessage[]>()
+  const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
   const puts = new GroupCommit(commit)
   let closing: Promise<void> | undefined
 
   const release = (): void => {
     channel.close()
-    adding.clear()
-    confirming.clear()
+    addListeners.clear()
+    confirmListeners.clear()
     connection.close()
   }
   ended.signal.addEventListener('abort', release)
@@ -221,10 +221,10 @@ function toArchive(
   }
   channel.onmessage = ({ data }) => {
     // Fails if the database is closed, or if a newer version of this package sent something else.
-    notifyOther(data as Notice).catch(() => {})
+    handleNotice(data as Notice).catch(() => {})
   }
 
-  function check({ signal }: ArchiveCallOptions = {}): void {
+  function assertUsable({ signal }: ArchiveCallOptions = {}): void {
     if (closing !== undefined) {
       throw new ClosedError('the archive')
     }
@@ -242,7 +242,7 @@ function toArchive(
 
   function runner(options?: ArchiveCallOptions): Run {
     return async (operation) => {
-      check(options)
+      assertUsable(options)
       return await withSignals([options?.signal, ended.signal], async () => {
         try {
           return await operation(await connection.open())
@@ -265,21 +265,24 @@ function toArchive(
         added: added.map(({ start }) => start),
         confirmed: confirmed.map(({ messageHash }) => messageHash)
       } satisfies Notice)
-      notify(adding, added.flatMap(fromChunk))
-      notify(confirming, confirmed)
+      notify(addListeners, added.flatMap(fromChunk))
+      notify(confirmListeners, confirmed)
     }
     return new Set(added.flatMap(({ hashes }) => hashes))
   }
 
-  async function notifyOther({ added, confirmed }: Notice): Promise<void> {
+  async function handleNotice({ added, confirmed }: Notice): Promise<void> {
     const database = await connection.open()
-    if (adding.size > 0) {
-      notify(adding, (await readChunks(storeOf(database, 'chunks'), added)).flatMap(fromChunk))
+    if (addListeners.size > 0) {
+      notify(
+        addListeners,
+        (await readChunks(storeOf(database, 'chunks'), added)).flatMap(fromChunk)
+      )
     }
-    if (confirming.size > 0) {
+    if (confirmListeners.size > 0) {
       const messages = await readMessages(database, confirmed)
       notify(
-        confirming,
+        confirmListeners,
         messages.filter((message) => message !== undefined)
       )
     }
@@ -291,7 +294,7 @@ function toArchive(
   ): AsyncGenerator<ArchivedMessage> {
     for await (const message of walkMessages(runner(options), selection)) {
       yield message
-      check(options)
+      assertUsable(options)
     }
   }
 
@@ -299,7 +302,7 @@ function toArchive(
     messages: readonly StoredMessage[],
     options: PutOptions = {}
   ): Promise<StoredMessage[]> {
-    check(options)
+    assertUsable(options)
     const input = toPutInput(messages, options)
     const { entries, confirmed, marks, coverage } = input
     return entries.length + confirmed.length + marks.length + coverage.length === 0
@@ -330,12 +333,12 @@ function toArchive(
       await putMany([], { ...options, marks: { [key]: value } })
     },
     onAdd(listener) {
-      check()
-      return adding.add(listener)
+      assertUsable()
+      return addListeners.add(listener)
     },
     onConfirm(listener) {
-      check()
-      return confirming.add(listener)
+      assertUsable()
+      return confirmListeners.add(listener)
     },
     async close() {
       closing ??= puts.idle().then(() => ended.abort(new ClosedError('the archive')))

@@ -26,15 +26,15 @@ import {
  * ```
  */
 export function createMemoryArchive(): Archive {
-  const adding = new Listeners<readonly ArchivedMessage[]>()
-  const confirming = new Listeners<readonly ArchivedMessage[]>()
+  const addListeners = new Listeners<readonly ArchivedMessage[]>()
+  const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
   const byHash = new Map<string, ArchivedMessage>()
   const marks = new Map<string, unknown>()
   let coverage = new Map<string, Coverage>()
   const sorted: ArchivedMessage[] = []
   let isClosed = false
 
-  function check({ signal }: ArchiveCallOptions = {}): void {
+  function assertUsable({ signal }: ArchiveCallOptions = {}): void {
     if (isClosed) {
       throw new ClosedError('the archive')
     }
@@ -60,12 +60,12 @@ export function createMemoryArchive(): Archive {
     selection: Selection,
     options?: ArchiveCallOptions
   ): AsyncGenerator<ArchivedMessage> {
-    check(options)
+    assertUsable(options)
     // Looks up each next message by order, because the list may change between two steps.
     for (let entry = findNext(sorted, selection); entry !== undefined; ) {
       if (selection.matches(entry)) {
         yield entry
-        check(options)
+        assertUsable(options)
       }
       entry = findNext(sorted, selection, entry)
     }
@@ -73,7 +73,7 @@ export function createMemoryArchive(): Archive {
 
   return {
     async putMany(messages, options = {}) {
-      check(options)
+      assertUsable(options)
       const input = toPutInput(messages, options)
       const changed = new Map(coverage)
       for (const [name, update] of input.coverage) {
@@ -99,29 +99,29 @@ export function createMemoryArchive(): Archive {
         putValue(marks, key, value)
       }
       if (entries.length > 0) {
-        adding.tell(entries)
+        addListeners.tell(entries)
       }
       if (confirmed.length > 0) {
-        confirming.tell(confirmed)
+        confirmListeners.tell(confirmed)
       }
       return added
     },
     async has(hashes, options) {
-      check(options)
+      assertUsable(options)
       return toHashes(hashes).map((hash) => byHash.has(toHex(hash)))
     },
     async get(hashes, options) {
-      check(options)
+      assertUsable(options)
       return toHashes(hashes).map((hash) => byHash.get(toHex(hash)))
     },
     walk: (criteria, options) => walk(toSelection(criteria), options),
     walkKeys: (criteria, options) => toArchiveKeys(walk(toSelection(criteria), options)),
     async count(options) {
-      check(options)
+      assertUsable(options)
       return sorted.length
     },
     async prune(limits, options) {
-      check(options)
+      assertUsable(options)
       const { before, maxCount } = toPruneLimits(limits)
       const old = countWhile(sorted, (entry) => timeOf(entry) < before)
       const removed = sorted.splice(0, Math.max(old, sorted.length - maxCount))
@@ -137,31 +137,31 @@ export function createMemoryArchive(): Archive {
       return removed.length
     },
     async getCoverage(name, options) {
-      check(options)
+      assertUsable(options)
       return coverage.get(name)
     },
     async getMark(key, options) {
-      check(options)
+      assertUsable(options)
       return structuredClone(marks.get(key))
     },
     async setMark(key, value, options) {
-      check(options)
+      assertUsable(options)
       for (const [, copy] of toPutInput([], { marks: { [key]: value } }).marks) {
         putValue(marks, key, copy)
       }
     },
     onAdd(listener) {
-      check()
-      return adding.add(listener)
+      assertUsable()
+      return addListeners.add(listener)
     },
     onConfirm(listener) {
-      check()
-      return confirming.add(listener)
+      assertUsable()
+      return confirmListeners.add(listener)
     },
     async close() {
       isClosed = true
-      adding.clear()
-      confirming.clear()
+      addListeners.clear()
+      confirmListeners.clear()
       byHash.clear()
       marks.clear()
       coverage.clear()

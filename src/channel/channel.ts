@@ -155,7 +155,7 @@ class OpenChannel<T> implements Channel<T> {
       archive.onConfirm((messages) => this.#changeSoon(() => this.#addChanged(messages, false))),
       outbox.onChange(({ entry }) => this.#changeSoon(() => this.#addEntry(entry))),
       tabs.onChange(() => {
-        this.#noticeLeader()
+        this.#checkLeader()
         this.#updateStatus()
       })
     ]
@@ -307,7 +307,7 @@ class OpenChannel<T> implements Channel<T> {
   }
 
   /** Reads the archive again if the leader has changed: the previous leader may have crashed before reporting the messages it stored. */
-  #noticeLeader(): void {
+  #checkLeader(): void {
     const { leader } = this.#session.tabs
     if (leader !== this.#leader && this.#leader !== undefined) {
       this.#changeSoon(async () => {

@@ -21,7 +21,7 @@ export interface TabLocks {
   query(): Promise<{ readonly held?: readonly { readonly name?: string }[] }>
 }
 
-export interface TurnsInit {
+export interface ElectionInit {
   /** Name of the lock that the leading tab holds. */
   readonly name: string
   readonly locks: TabLocks | undefined
@@ -36,7 +36,7 @@ export interface TurnsInit {
 }
 
 /** Makes this tab the leader whenever no other tab leads, or when the leading tab seems to be frozen. */
-export async function takeTurns(init: TurnsInit): Promise<void> {
+export async function runElection(init: ElectionInit): Promise<void> {
   const { name, locks, lead, signal } = init
   while (!signal.aborted) {
     const frozen = new AbortController()
@@ -52,7 +52,7 @@ export async function takeTurns(init: TurnsInit): Promise<void> {
         ended.abort() // Another tab may have taken the lock while `lead` goes on.
       }
     }
-    noticeFrozenLeader(init, AbortSignal.any([signal, waiting.signal])).then(
+    detectFrozenLeader(init, AbortSignal.any([signal, waiting.signal])).then(
       () => frozen.abort(),
       () => {}
     )
@@ -71,8 +71,8 @@ export async function takeTurns(init: TurnsInit): Promise<void> {
 }
 
 /** Resolves when this tab is visible and the leading one does not answer. */
-async function noticeFrozenLeader(
-  { ask, heardAtMs }: TurnsInit,
+async function detectFrozenLeader(
+  { ask, heardAtMs }: ElectionInit,
   signal: AbortSignal
 ): Promise<void> {
   let visible = new AbortController()

@@ -9,7 +9,7 @@ import type { LightNode } from '../node/light-node.ts'
 import type { ResumeOptions } from '../resume/options.ts'
 import type { ResumeState } from '../resume/state.ts'
 import { Connection } from './connection.ts'
-import { type TabLocks, takeTurns } from './leader.ts'
+import { runElection, type TabLocks } from './leader.ts'
 import { OpenTopics, type Topic, toKey } from './topics.ts'
 
 /** Delays the first pruning, so that it does not compete with startup. */
@@ -64,7 +64,7 @@ export class TabGroup {
   /** Requests to the leading tab. */
   readonly #loads = new Map<string, (hasMore: boolean | undefined) => void>()
   readonly #closing = new AbortController()
-  readonly #turns: Promise<void>
+  readonly #election: Promise<void>
   readonly #id = createRequestId()
   #state: GroupState = { leader: undefined, topics: new Map(), error: undefined }
   #isLeading = false
@@ -84,13 +84,13 @@ export class TabGroup {
       connect: init.connect,
       resume: { clock, ...init.resume },
       openTopics: () => this.#topics.list(),
-      onChange: () => this.#tellState()
+      onChange: () => this.#publishState()
     })
     if (storage !== undefined && globalThis.BroadcastChannel !== undefined) {
       this.#others = new BroadcastChannel(this.#scope)
       this.#others.onmessage = ({ data }) => this.#onMessage(data as TabMessage)
     }
-    this.#turns = takeTurns({
+    this.#election = runElection({
       name: this.#scope,
       locks,
       lead: (signal) => this.#lead(signal),
@@ -133,15 +133,15 @@ export class TabGroup {
 
   /** Receives the messages of a topic until the returned function is called. */
   follow(topic: Topic): () => void {
-    const look = (): void => {
+    const announce = (): void => {
       this.connection.wake()
       this.#post({ type: 'topics' })
     }
-    const remove = this.#topics.add(topic, look)
-    look()
+    const remove = this.#topics.add(topic, announce)
+    announce()
     return () => {
       remove()
-      look()
+      announce()
     }
   }
 
@@ -157,16 +157,16 @@ export class TabGroup {
         for (;;) {
           await until(this, () => (this.stateOf(topic) ?? this.error) !== undefined, signal)
           const { leader } = this
-          const isOver = new AbortController()
-          const remove = this.onChange(() => this.leader !== leader && isOver.abort())
+          const leaderChanged = new AbortController()
+          const remove = this.onChange(() => this.leader !== leader && leaderChanged.abort())
           try {
-            return await withSignals([signal, isOver.signal], (ended) =>
+            return await withSignals([signal, leaderChanged.signal], (ended) =>
               this.#isLeading
                 ? this.connection.loadOlder(topic, count, ended)
                 : this.#askToLoad(topic, count, ended)
             )
           } catch (error) {
-            if (!isOver.signal.aborted) {
+            if (!leaderChanged.signal.aborted) {
               throw error
             }
           } finally {
@@ -189,7 +189,7 @@ export class TabGroup {
   /** Lets another tab lead, and closes the node. */
   async close(): Promise<void> {
     this.#closing.abort(new ClosedError('the channel'))
-    await this.#turns
+    await this.#election
     this.#others?.close()
   }
 
@@ -258,7 +258,7 @@ export class TabGroup {
   }
 
   /** Passes the state of the connection on to all tabs. */
-  #tellState(): void {
+  #publishState(): void {
     if (this.#isLeading) {
       const { states: topics, error } = this.connection
       this.#setState({ leader: this.#id, topics, error })

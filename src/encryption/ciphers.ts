@@ -54,7 +54,7 @@ export async function encryptAsymmetric(
 ): Promise<Uint8Array<ArrayBuffer>> {
   const counter = crypto.getRandomValues(new Uint8Array(IV_BYTES))
   const ephemeral = signingKey ? deriveEphemeral(signingKey, counter) : createKeyPair()
-  const { cipherKey, macKey } = agree(ephemeral.privateKey, publicKey)
+  const { cipherKey, macKey } = deriveSharedKeys(ephemeral.privateKey, publicKey)
   const aes = await importKey(cipherKey, 'AES-CTR', 'encrypt')
   const content = await crypto.subtle.encrypt({ name: 'AES-CTR', counter, length: 128 }, aes, plain)
   const body = concat(counter, new Uint8Array(content))
@@ -72,8 +72,8 @@ export async function decryptAsymmetric(
   const own = recipient && deriveEphemeral(privateKey, body.subarray(0, IV_BYTES))
   const { cipherKey, macKey } =
     recipient && own && isSame(own.publicKey, sender)
-      ? agree(own.privateKey, recipient)
-      : agree(privateKey, sender)
+      ? deriveSharedKeys(own.privateKey, recipient)
+      : deriveSharedKeys(privateKey, sender)
   const mac = await importKey(macKey, 'HMAC', 'verify')
   if (!(await crypto.subtle.verify('HMAC', mac, bytes.subarray(-MAC_BYTES), body))) {
     throw new RangeError('wrong authentication code')
@@ -95,7 +95,7 @@ function deriveEphemeral(signingKey: Uint8Array, iv: Uint8Array): KeyPair {
 }
 
 /** Derives the keys that both sides share from one side's private key and the other side's public key (ECDH). */
-function agree(
+function deriveSharedKeys(
   privateKey: Uint8Array,
   publicKey: Uint8Array
 ): { readonly cipherKey: Uint8Array; readonly macKey: Uint8Array } {

@@ -27,7 +27,7 @@ const SETTLING_MS = 25_000
 /** How often a message gets a new timestamp without the app asking for it. */
 const MAX_RESTAMPS = 5
 /** Failed look-ups in a row after which a message that no node has accepted is sent again without asking a store node. */
-const MAX_SILENCES = 5
+const MAX_FAILED_LOOKUPS = 5
 /** Pause before the first look-up of a message that was just sent. Doubles with each further one. */
 const CONFIRM_PAUSE_MS = 1_000
 const LOOKUP_TIMEOUT_MS = 15_000
@@ -104,7 +104,7 @@ class Delivery {
   /** Look-ups since the message was last sent. */
   #lookups = 0
   /** Failed look-ups in a row. */
-  #silences = 0
+  #failedLookups = 0
 
   constructor(session: OutboxSession, id: string, unblock: () => void) {
     this.#session = session
@@ -134,7 +134,7 @@ class Delivery {
       }
       if (pauseMs !== undefined && (await pauses.wait(pauseMs, waking, signal))) {
         this.#failures = 0
-        this.#silences = 0
+        this.#failedLookups = 0
       }
     }
   }
@@ -169,7 +169,8 @@ class Delivery {
     if (store !== undefined && settlingMs > 0) {
       return Math.min(settlingMs, CONFIRM_PAUSE_MS * 2 ** ++this.#lookups)
     }
-    const isLost = found === false || (state === 'sending' && this.#silences >= MAX_SILENCES)
+    const isLost =
+      found === false || (state === 'sending' && this.#failedLookups >= MAX_FAILED_LOOKUPS)
     if (isLost && entry.restamp && sent.length <= MAX_RESTAMPS) {
       return await this.#send(entry)
     }
@@ -189,11 +190,11 @@ class Delivery {
         signal,
         timeoutMs: LOOKUP_TIMEOUT_MS
       })
-      this.#silences = 0
+      this.#failedLookups = 0
       return found
     } catch {
       signal.throwIfAborted()
-      this.#silences++
+      this.#failedLookups++
       return 'no-answer'
     }
   }
@@ -252,7 +253,7 @@ class Delivery {
     const { components, entries, settings, signal, nextTimestamp } = this.#session
     const timestamp = previous?.timestamp ?? nextTimestamp()
     let oldProof = previous?.proof
-    let isOver = false
+    let hasEnded = false
     let saving: Promise<unknown> | undefined
 
     const saveBeforeSending = async (
@@ -268,7 +269,7 @@ class Delivery {
         proof
       }
       const isChanged = previous && compareBytes(previous.messageHash, copy.messageHash) !== 0
-      if (isOver || signal.aborted || isChanged) {
+      if (hasEnded || signal.aborted || isChanged) {
         throw new StorageError('failed', 'the message must not be sent any more')
       }
       saving = writeEntry(this.#session, entries.get(entry.id) ?? entry, {
@@ -296,7 +297,7 @@ class Delivery {
       signal.throwIfAborted()
       return { status: 'failed', attempts: [], error } // A push rejects only if nothing was sent.
     } finally {
-      isOver = true
+      hasEnded = true
       await saving?.catch(() => {}) // The next change must be written after this one.
     }
   }

@@ -76,7 +76,7 @@ export function toEntry(
 }
 
 /** Throws {@link LimitExceededError} if there are too many unfinished entries, or if they are too large. */
-export function assertRoom(
+export function assertCapacity(
   unfinished: readonly NewEntry[],
   { maxEntries, maxBytes }: OutboxSettings
 ): void {

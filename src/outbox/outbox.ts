@@ -6,7 +6,7 @@ import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
 import { TopicQueues } from './delivery.ts'
-import { assertRoom, type EnqueueOptions, type NewEntry, toEntry } from './enqueue.ts'
+import { assertCapacity, type EnqueueOptions, type NewEntry, toEntry } from './enqueue.ts'
 import {
   isFinished,
   isRetryable,
@@ -217,13 +217,13 @@ class DurableOutbox implements Outbox {
   async #send(signal: AbortSignal): Promise<void> {
     const name = `waku-light/outbox/${this.#components.storage.scope}`
     for (let failures = 0; !signal.aborted; failures++) {
-      const over = new AbortController()
-      const lost = AbortSignal.any([over.signal, this.#ended.signal])
+      const released = new AbortController()
+      const lost = AbortSignal.any([released.signal, this.#ended.signal])
       // Rejects if the outbox is closed, the lock is stolen, or the storage fails. Another tab may then succeed.
       await requestLock(this.#settings.locks, name, { signal }, () =>
         this.#runSession(signal, lost)
       ).catch(() => {})
-      over.abort()
+      released.abort()
       await this.#pauses
         .wait(this.#pauses.backoffMs(failures), this.#pauses.waking, signal)
         .catch(() => {})
@@ -255,7 +255,7 @@ class DurableOutbox implements Outbox {
   }
 
   async #add(entry: NewEntry, message: OutboxMessage, signal?: AbortSignal): Promise<OutboxEntry> {
-    assertRoom([...this.#entries.unfinished(), entry], this.#settings)
+    assertCapacity([...this.#entries.unfinished(), entry], this.#settings)
     this.#entries.adding.add(entry)
     try {
       return await withSignals([this.#closing.signal, signal], async () => {

@@ -132,7 +132,7 @@ class ArchiveResume implements Resume {
   async run(options: CallOptions = {}): Promise<void> {
     await withDeadline('resume', options, Infinity, async (signal) => {
       const updater = await this.#load(signal)
-      await this.#atSomeNode(updater, (request) => updater.catchUp(request), signal)
+      await this.#askAnyNode(updater, (request) => updater.catchUp(request), signal)
       await this.#fillGaps(updater, signal)
       await updater.settle(this.#peerIds(), true, signal)
       this.#setState({ error: undefined })
@@ -165,7 +165,7 @@ class ArchiveResume implements Resume {
       const updater = await this.#load(signal)
       const end = updater.coverage?.compared.at(-1)?.from
       try {
-        const hasOlder = await this.#atSomeNode(
+        const hasOlder = await this.#askAnyNode(
           updater,
           (request) => updater.loadOlder(count, request),
           signal
@@ -301,7 +301,7 @@ class ArchiveResume implements Resume {
       const isBehind = monotonicNow() - checkedAtMs > CATCH_UP_MS
       let pauseMs: number
       try {
-        await this.#atSomeNode(
+        await this.#askAnyNode(
           updater,
           async (request) => {
             if (isBehind) {
@@ -357,7 +357,7 @@ class ArchiveResume implements Resume {
   async #fillGaps(updater: ArchiveUpdater, signal: AbortSignal): Promise<void> {
     if (updater.gaps.length > 0) {
       try {
-        await this.#atSomeNode(updater, (request) => updater.fillGaps(request), signal)
+        await this.#askAnyNode(updater, (request) => updater.fillGaps(request), signal)
       } finally {
         this.#setState({}) // A part may have been filled.
       }
@@ -376,7 +376,7 @@ class ArchiveResume implements Resume {
   }
 
   /** Asks one node after the other until one succeeds. Starts at a different one each time, because one may lack messages. */
-  async #atSomeNode<T>(
+  async #askAnyNode<T>(
     updater: ArchiveUpdater,
     ask: (request: NodeRequest) => Promise<T>,
     signal: AbortSignal

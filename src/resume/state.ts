@@ -2,7 +2,7 @@ import { Listeners } from '../lib/listeners.ts'
 import type { TimeRange } from '../lib/ranges.ts'
 
 /** Asks the tab that runs `follow` for its state. */
-const ASK = 'ask'
+const STATE_REQUEST = 'ask'
 
 /** How complete the archive is. While another tab runs `follow`, the state comes from that tab. */
 export interface ResumeState {
@@ -60,7 +60,7 @@ export class SharedState {
     if (!isSame(next, this.#current)) {
       this.#current = next
       this.#listeners.tell(next)
-      this.#tellTabs()
+      this.#notifyTabs()
     }
   }
 
@@ -69,13 +69,13 @@ export class SharedState {
     if (globalThis.BroadcastChannel !== undefined) {
       this.#tabs = new BroadcastChannel(name)
       this.#tabs.onmessage = ({ data }) => {
-        if (data === ASK) {
-          this.#tellTabs()
+        if (data === STATE_REQUEST) {
+          this.#notifyTabs()
         } else if (!this.isFollowing) {
           this.set(data as ResumeState)
         }
       }
-      this.#tabs.postMessage(ASK)
+      this.#tabs.postMessage(STATE_REQUEST)
     }
   }
 
@@ -85,7 +85,7 @@ export class SharedState {
     this.#tabs = undefined
   }
 
-  #tellTabs(): void {
+  #notifyTabs(): void {
     if (this.isFollowing) {
       const { error } = this.#current
       // An error may have a cause that cannot be cloned.

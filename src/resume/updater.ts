@@ -177,7 +177,7 @@ export class ArchiveUpdater {
       let { from } = gap
       /** As in {@link #readBackward}. */
       let edge: readonly StoredMessage[] = []
-      for await (const page of this.#pages(gap, 'forward', request)) {
+      for await (const page of this.#queryPages(gap, 'forward', request)) {
         const messages = [...page.messages, ...edge]
         const isLast = page.completeness !== 'more'
         const to = isLast ? gap.to : (page.messages.at(-1)?.timestamp ?? from)
@@ -255,7 +255,7 @@ export class ArchiveUpdater {
     let left = count
     /** Messages whose timestamp the next page may share. Stored again with that page, because they may have been pruned meanwhile. */
     let edge: readonly StoredMessage[] = []
-    for await (const page of this.#pages(range, 'backward', request)) {
+    for await (const page of this.#queryPages(range, 'backward', request)) {
       const isLast = page.completeness !== 'more'
       const from = isLast ? (range.from ?? 0n) : (page.messages[0]?.timestamp ?? MAX_TIME) + 1n
       const to = end ?? this.#newest - PROPAGATION
@@ -292,7 +292,7 @@ export class ArchiveUpdater {
       }
     }
     const listed = new Set<string>()
-    for await (const { messages } of this.#pages(range, 'forward', request)) {
+    for await (const { messages } of this.#queryPages(range, 'forward', request)) {
       await this.#put(messages, request)
       for (const { messageHash } of messages) {
         listed.add(toHex(messageHash))
@@ -350,7 +350,7 @@ export class ArchiveUpdater {
     return missing.size
   }
 
-  async *#pages(
+  async *#queryPages(
     { from, to }: Partial<TimeRange>,
     direction: 'forward' | 'backward',
     request: NodeRequest

@@ -186,7 +186,7 @@ export class RecentSessions {
   }
 
   /** Returns the sessions with a peer, newest first. */
-  with(peerId: string): readonly IncomingMessages[] {
+  forPeer(peerId: string): readonly IncomingMessages[] {
     return this.#current().filter((session) => session.peerId === peerId)
   }
 

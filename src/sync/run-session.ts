@@ -14,8 +14,8 @@ import {
   SyncSession,
   type SyncSessionOptions,
   type SyncWindow,
-  servedWindow,
-  toScope
+  toScope,
+  toServedWindow
 } from './engine/sync-session.ts'
 import { IncomingMessages } from './incoming-messages.ts'
 import type { SyncSettings } from './options.ts'
@@ -114,7 +114,7 @@ export async function answerSession(
         timeStart: fromMilliseconds(nowMs - settings.servedRangeMs),
         timeEnd: fromMilliseconds(nowMs + MAX_CLOCK_LEAD_MS)
       }
-      const { window, layout } = servedWindow(firstPayload, all, sessionOptions(settings))
+      const { window, layout } = toServedWindow(firstPayload, all, sessionOptions(settings))
       await runSession(context, peerId, window, context, { frames, firstPayload, layout })
     }
   } catch (error) {

@@ -13,7 +13,7 @@ import type { SyncWindow } from './engine/sync-session.ts'
 import type { PageVisibility, SyncSettings } from './options.ts'
 import type { SyncResult } from './progress.ts'
 import { runSession, type SessionCall } from './run-session.ts'
-import { isPeerError, peersWithSync } from './sync-peers.ts'
+import { findSyncPeers, isPeerError } from './sync-peers.ts'
 
 /** Chooses peers to sync with, and starts sessions automatically: now, after every reconnection, and at an interval. */
 export class Scheduler {
@@ -62,7 +62,7 @@ export class Scheduler {
    */
   async syncWithAny(window: SyncWindow, call: SessionCall): Promise<SyncResult> {
     const { node, settings } = this.#context
-    return await this.#syncWithFirst(await peersWithSync(node, settings.random), window, call)
+    return await this.#syncWithFirst(await findSyncPeers(node, settings.random), window, call)
   }
 
   async #syncWithFirst(
@@ -80,13 +80,13 @@ export class Scheduler {
           return result
         }
         mismatch ??= result
-        this.#backoff.failed(peerId, undefined)
+        this.#backoff.recordFailure(peerId, undefined)
       } catch (error) {
         call.signal.throwIfAborted()
         if (!isPeerError(error)) {
           throw error
         }
-        this.#backoff.failed(peerId, error)
+        this.#backoff.recordFailure(peerId, error)
         failures.push({ peerId, error })
       }
     }
@@ -124,8 +124,8 @@ export class Scheduler {
     this.#newPeer = undefined
     prune()
     const hasSession = (peerId: string): boolean =>
-      sessions.with(peerId).some(({ closesAtMs }) => closesAtMs === undefined)
-    const peerIds = (await peersWithSync(node, settings.random))
+      sessions.forPeer(peerId).some(({ closesAtMs }) => closesAtMs === undefined)
+    const peerIds = (await findSyncPeers(node, settings.random))
       .filter((peerId) => this.#backoff.allows(peerId) && !hasSession(peerId))
       .sort((a, b) => Number(b === newPeer) - Number(a === newPeer))
     await this.#syncWithFirst(peerIds, toWindow(settings), this.#context)
@@ -160,8 +160,8 @@ export class PeerBackoff {
     return leftMs <= 0 || leftMs > pauseMs
   }
 
-  /** Records a failure. A peer that does not support the protocol is avoided for `maxBackoffMs` at once. */
-  failed(peerId: string, error: unknown): void {
+  /** A peer that does not support the protocol is avoided for `maxBackoffMs` at once. */
+  recordFailure(peerId: string, error: unknown): void {
     const { intervalMs: minBackoffMs, maxBackoffMs, now } = this.#settings
     const { count = 0 } = this.#failures.get(peerId) ?? {}
     const failures = hasErrorCode(error, 'ERR_UNSUPPORTED') ? Infinity : count

@@ -30,7 +30,7 @@ export async function serveLookup(
 ): Promise<void> {
   await withDeadline('lookup', { signal }, settings.replyTimeoutMs, async (within) => {
     const request = await frames.read(within)
-    const hasSession = sessions.with(peerId).length > 0
+    const hasSession = sessions.forPeer(peerId).length > 0
     if (request !== undefined) {
       await frames.write(await answerLookup(request, hasSession ? archive : undefined), within)
     }

@@ -6,7 +6,7 @@ import { RECONCILIATION_PROTOCOL } from '../wire/sync.ts'
 import type { SyncNode } from './options.ts'
 
 /** Returns the service nodes, or all connected peers if the node has no list of service nodes. */
-export function knownPeers({ servicePeers, streamHost }: SyncNode): ReadonlySet<string> {
+export function listKnownPeers({ servicePeers, streamHost }: SyncNode): ReadonlySet<string> {
   return new Set(
     servicePeers?.candidates().map(({ peerId }) => peerId) ??
       streamHost.getConnections().map(({ remotePeer }) => remotePeer.toString())
@@ -14,10 +14,10 @@ export function knownPeers({ servicePeers, streamHost }: SyncNode): ReadonlySet<
 }
 
 /** Returns the peers that support sync, in random order. Includes service nodes that were not connected yet. */
-export async function peersWithSync(node: SyncNode, random: () => number): Promise<string[]> {
+export async function findSyncPeers(node: SyncNode, random: () => number): Promise<string[]> {
   const peerIds: string[] = []
-  for (const peerId of knownPeers(node)) {
-    const { protocols = [] } = (await identifiedPeer(node, peerId)) ?? {}
+  for (const peerId of listKnownPeers(node)) {
+    const { protocols = [] } = (await findIdentifiedPeer(node, peerId)) ?? {}
     const isUnknown = protocols.length === 0 && node.servicePeers !== undefined
     if (isUnknown || protocols.includes(RECONCILIATION_PROTOCOL)) {
       peerIds.splice((1 - random()) * (peerIds.length + 1), 0, peerId)
@@ -28,7 +28,7 @@ export async function peersWithSync(node: SyncNode, random: () => number): Promi
 
 /** Returns the name and version with which a connected peer identifies itself, or an empty string. */
 export async function agentOf(node: SyncNode, peerId: string): Promise<string> {
-  const peer = await identifiedPeer(node, peerId)
+  const peer = await findIdentifiedPeer(node, peerId)
   return new TextDecoder().decode(peer?.metadata.get('AgentVersion'))
 }
 
@@ -72,7 +72,7 @@ function findConnection({ streamHost }: SyncNode, peerId: string): Connection | 
 }
 
 /** Returns the peer store's record of a connected peer, if identify has finished. */
-async function identifiedPeer(node: SyncNode, peerId: string): Promise<Peer | undefined> {
+async function findIdentifiedPeer(node: SyncNode, peerId: string): Promise<Peer | undefined> {
   const connection = findConnection(node, peerId)
   try {
     return connection && (await node.streamHost.peerStore.get(connection.remotePeer))

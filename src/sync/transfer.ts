@@ -15,7 +15,7 @@ import type { SyncContext } from './context.ts'
 import type { SyncLayout } from './engine/sync-session.ts'
 import type { IncomingMessages } from './incoming-messages.ts'
 import type { SyncProgress, SyncRejection } from './progress.ts'
-import { isPeerError, knownPeers, openFrames } from './sync-peers.ts'
+import { isPeerError, listKnownPeers, openFrames } from './sync-peers.ts'
 
 /** Messages to read from the archive, or to store in it, at a time. */
 const BATCH_MESSAGES = 64
@@ -88,7 +88,7 @@ export async function receiveMessages(
   peerId: string
 ): Promise<void> {
   const findSessions = (): readonly IncomingMessages[] => {
-    const found = sessions.with(peerId)
+    const found = sessions.forPeer(peerId)
     if (found.length === 0) {
       throw new ProtocolViolationError('no-session', 'a transfer without a sync session', peerId)
     }
@@ -102,7 +102,7 @@ export async function receiveMessages(
       for (let count = 0; frame !== undefined; count++) {
         const reason = offer(found, frame)
         if (reason !== undefined) {
-          emit(rejected(peerId, reason))
+          emit(toRejectedEvent(peerId, reason))
           assertLimit(++rejectedCount, MAX_REJECTED, 'unexpected messages')
         }
         frame = count < BATCH_MESSAGES ? frames.take() : undefined
@@ -151,7 +151,7 @@ export async function fetchMessages(
   if (store === undefined) {
     return
   }
-  for (const peerId of new Set([incoming.peerId, ...knownPeers(node)])) {
+  for (const peerId of new Set([incoming.peerId, ...listKnownPeers(node)])) {
     const hashes = incoming.missing
     let emptyBatches = 0
     for (let start = 0; start < hashes.length; start += BATCH_HASHES) {
@@ -160,7 +160,7 @@ export async function fetchMessages(
         for await (const row of store.lookup(batch, { peerId, signal })) {
           const reason = incoming.accept(row.pubsubTopic, row, row.payload.length, 'store')
           if (reason !== undefined) {
-            incoming.emit(rejected(incoming.peerId, reason))
+            incoming.emit(toRejectedEvent(incoming.peerId, reason))
           }
         }
       } catch (error) {
@@ -179,6 +179,6 @@ export async function fetchMessages(
   }
 }
 
-function rejected(peerId: string, reason: SyncRejection): SyncProgress {
+function toRejectedEvent(peerId: string, reason: SyncRejection): SyncProgress {
   return { type: 'sync:rejected', detail: { peerId, reason } }
 }

@@ -307,7 +307,7 @@ describe('PeerBackoff', () => {
     let nowMs = 0
     const backoff = new PeerBackoff({ now: () => nowMs, intervalMs: 10, maxBackoffMs: 45 })
     for (const error of errors) {
-      backoff.failed('peer', error)
+      backoff.recordFailure('peer', error)
     }
     while (!backoff.allows('peer')) {
       nowMs++
@@ -326,7 +326,7 @@ describe('PeerBackoff', () => {
   it('does not extend a pause if the clock is set back', () => {
     let nowMs = 1_000
     const backoff = new PeerBackoff({ now: () => nowMs, intervalMs: 10, maxBackoffMs: 45 })
-    backoff.failed('peer', new ConnectionError('gone'))
+    backoff.recordFailure('peer', new ConnectionError('gone'))
     expect(backoff.allows('peer')).to.equal(false)
     nowMs = 0
     expect(backoff.allows('peer')).to.equal(true)

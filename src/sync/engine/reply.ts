@@ -35,7 +35,7 @@ export interface SyncReplyOptions {
 export const MIN_FINGERPRINT_SPAN = 8n
 
 /** The approximate size of a fingerprint or an item, with its time. */
-const HASH_BYTES = 40
+const ITEM_BYTES = 40
 
 /** A list of our items that can still be extended. */
 type OpenItemSet = Omit<ItemSetRange, 'upper' | 'items'> & {
@@ -138,7 +138,7 @@ export class Reply {
         done = upperHash === undefined ? lower + 1n : lower
         list.upper = done
         append(list.items, items)
-        this.#sizeBytes += items.length * HASH_BYTES
+        this.#sizeBytes += items.length * ITEM_BYTES
       }
     }
     this.skip({ lower: done, upper })
@@ -154,7 +154,7 @@ export class Reply {
     for (const upper of [...cuts, bounds.upper]) {
       const { fingerprint } = this.#index.summarize({ lower, upper })
       this.ranges.push({ type: 'fingerprint', lower, upper, fingerprint })
-      this.#sizeBytes += HASH_BYTES
+      this.#sizeBytes += ITEM_BYTES
       lower = upper
     }
   }
@@ -166,7 +166,7 @@ export class Reply {
   ): OpenItemSet {
     const range: OpenItemSet = { type: 'item-set', lower, upper, upperHash, items, reconciled }
     this.ranges.push(range)
-    this.#sizeBytes += (items.length + 1) * HASH_BYTES
+    this.#sizeBytes += (items.length + 1) * ITEM_BYTES
     return range
   }
 }

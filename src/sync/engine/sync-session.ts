@@ -117,7 +117,7 @@ export class SyncSession {
   #payloads = 0
   #receivedBytes = 0
   #outcome: SyncOutcome = 'in-sync'
-  #isOver = false
+  #hasEnded = false
 
   /** @throws {@link InvalidArgumentError} if the window is narrower than 8 ns */
   constructor(init: SyncSessionInit) {
@@ -194,7 +194,7 @@ export class SyncSession {
 
   #count(sizeBytes: number): void {
     const { maxPayloads, maxReceivedBytes } = this.#options
-    if (this.#isOver) {
+    if (this.#hasEnded) {
       throw new ProtocolViolationError('over', 'a sync payload after the end of the session')
     }
     this.#receivedBytes += sizeBytes
@@ -223,7 +223,7 @@ export class SyncSession {
   }
 
   #end(outcome: SyncOutcome, reply?: EmptySyncPayload): SyncStep {
-    this.#isOver = true
+    this.#hasEnded = true
     const scope = this.#scope
     const payload = scope?.layout === 'spec' ? { scope, ranges: [] } : reply
     return {
@@ -241,7 +241,7 @@ export class SyncSession {
  *
  * @throws {@link InvalidMessageError} or {@link LimitExceededError} if the payload does not decode
  */
-export function servedWindow(
+export function toServedWindow(
   first: Uint8Array,
   served: SyncWindow,
   limits: SyncPayloadLimits
