@@ -56,7 +56,7 @@ export function encrypted<T>(codec: Codec<T>, keys: RoomKeys | ConversationKeys)
     async decode(message) {
       const { payload, signer } = await decrypt(message, reading)
       if (authors?.some((author) => isSame(author, signer)) === false) {
-        throw new DecryptionError('the message is by somebody else')
+        throw new DecryptionError('the message has the wrong signer')
       }
       const { data } = await codec.decode({ ...message, payload, version: 0 })
       return { data, signer }

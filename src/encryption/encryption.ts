@@ -92,7 +92,7 @@ export async function decrypt(
       ? decryptAsymmetric(message.payload, privateKey as Uint8Array, publicKey)
       : decryptSymmetric(message.payload, key))
   } catch (cause) {
-    throw new DecryptionError('the message has another key, or was altered', { cause })
+    throw new DecryptionError('wrong key, or the message was altered', { cause })
   }
   return decodeEnvelope(plain)
 }

@@ -152,7 +152,7 @@ export function assertKey(parameter: string, key: Uint8Array): void {
 export function assertPrivateKey(parameter: string, key: Uint8Array): void {
   assertKey(parameter, key)
   if (!secp256k1.utils.isValidSecretKey(key)) {
-    throw new InvalidArgumentError(parameter, 'must be a private key of secp256k1')
+    throw new InvalidArgumentError(parameter, 'must be a secp256k1 private key')
   }
 }
 
@@ -163,6 +163,6 @@ export function assertPrivateKey(parameter: string, key: Uint8Array): void {
  */
 export function assertPublicKey(parameter: string, key: Uint8Array): void {
   if (!isBytes(key) || !secp256k1.utils.isValidPublicKey(key)) {
-    throw new InvalidArgumentError(parameter, 'must be a public key of secp256k1')
+    throw new InvalidArgumentError(parameter, 'must be a secp256k1 public key')
   }
 }

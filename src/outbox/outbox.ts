@@ -178,7 +178,7 @@ class DurableOutbox implements Outbox {
   async retry(id: string): Promise<void> {
     const entry = this.#entries.get(id)
     if (entry === undefined) {
-      throw new InvalidArgumentError('id', 'belongs to no entry')
+      throw new InvalidArgumentError('id', 'matches no entry')
     }
     if (!isFinished(entry)) {
       this.#entries.retried.add(id)

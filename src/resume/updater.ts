@@ -319,7 +319,7 @@ export class ArchiveUpdater {
     )
     for await (const { messageHash } of hashes) {
       if (undelivered > MAX_UNDELIVERED) {
-        throw new ProtocolViolationError('no-progress', 'the node makes up messages')
+        throw new ProtocolViolationError('no-progress', 'the node invents messages')
       }
       listed.add(toHex(messageHash))
       if (batch.push(messageHash) === MAX_LOOKUP_HASHES) {
