@@ -167,7 +167,7 @@ describe('createIndexedDbArchive', () => {
     })
   })
 
-  describe('when the database is taken away', () => {
+  describe('when the database is lost', () => {
     const lost = async (
       take: (name: string) => Promise<unknown>
     ): Promise<{ error: StorageError; calls: number }> => {

@@ -126,7 +126,7 @@ describe('openChannel', () => {
     expect(bob.status).to.include({ undecodable: 2, error: undefined })
   })
 
-  it('keeps its status object until something changes, as React needs it', async () => {
+  it('keeps its status object until something changes, as React requires', async () => {
     const channel = await open(newTopic())
     let known = channel.status
     let copies = 0
@@ -169,7 +169,7 @@ describe('openChannel', () => {
     await waitFor('the node is closed', () => node.state.status === 'closed')
   })
 
-  it('can be opened again before it is closed, as React does it, also where there are no locks', async () => {
+  it('can be opened again before it is closed, as React does, even without locks', async () => {
     const topic = newTopic()
     const outbox = memoryStorage()
     const options = {
@@ -194,7 +194,7 @@ describe('openChannel', () => {
     await waitFor('both messages are there', () => bob.messages.length === 2)
   })
 
-  it('says what is wrong with the functions of the app', async () => {
+  it('reports invalid results of the callbacks that the app provides', async () => {
     const topic = newTopic()
     const alice = await open(topic)
     await alice.send('hello')
@@ -287,7 +287,7 @@ describe('openChannel', () => {
   })
 
   if (!hasIndexedDb) {
-    it('rejects a storage where there is none', async () => {
+    it('rejects the storage option where IndexedDB is missing', async () => {
       const error = await open(newTopic(), { storage: 'x' }).catch(({ code }) => code)
       expect(error).to.equal('ERR_STORAGE')
     })

@@ -41,7 +41,7 @@ describe('the identity of a message', () => {
     }
   })
 
-  it('is the hash of a message without such a meta', () => {
+  it('is the message hash if the meta is not from a channel', () => {
     for (const other of [undefined, new Uint8Array(), meta.subarray(1), new Uint8Array(28)]) {
       const identity = sentAfter(0, { meta: other })
       expect(identity).to.include({ id: '09'.repeat(32), isOwn: false })
@@ -58,7 +58,7 @@ describe('the identity of a message', () => {
     }
   })
 
-  it('does not let anybody else write in my name', () => {
+  it('cannot be forged to look like an own message', () => {
     const stranger = new Uint8Array(32).fill(8)
     const forged = createIdentity({ payload }, stranger, NOW_MS)
     expect(sentAfter(0, { meta: forged.meta }).isOwn).to.equal(false)
@@ -116,7 +116,7 @@ describe('the message list', () => {
     expect(list.messages.map(({ sentAt }) => sentAt.getTime())).to.deep.equal([1])
   })
 
-  it('shows that a message of somebody else was late, unless there was an earlier copy', () => {
+  it('marks a message from another user as late, unless there was an earlier copy', () => {
     const list = new MessageList<string>()
     list.addCopy(copy('late', 1n, { isLate: true }), content)
     list.addCopy(copy('own', 2n, { isLate: true, isOwn: true }), content)

@@ -40,7 +40,7 @@ export class ServiceNode {
   }
 }
 
-/** What has happened to a message, whichever copies of it were sent. */
+/** The outcome of a message, over all of its copies. */
 export interface Fate {
   /** A node has accepted it. */
   isAccepted: boolean

@@ -60,7 +60,7 @@ describe('openChannel, as time passes', () => {
     return await opening
   }
 
-  it('gives a message up after 30 days without a connection, and sends it when asked to', async () => {
+  it('gives up on a message after 30 days without a connection, and sends it when asked to', async () => {
     const ann = new Browser('ann', time)
     ann.isOffline = true
     const before = await open(ann)
@@ -108,7 +108,7 @@ describe('openChannel, as time passes', () => {
     expect(await ann.archive.count()).to.equal(10_000)
   })
 
-  it('shows that a message has appeared above others, also after a reload', async () => {
+  it('marks a message that is inserted above others as late, even after a reload', async () => {
     const ann = new Browser('ann', time)
     const ben = new Browser('ben', time)
     ben.clockMs = -10 * MINUTE

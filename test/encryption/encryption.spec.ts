@@ -76,7 +76,7 @@ for (const kind of ['symmetric', 'asymmetric'] as const) {
       expect(new Set(await Promise.all(lengths)).size).to.equal(1)
     })
 
-    it('is undone by no other key, and by no altered or shortened message', async () => {
+    it('cannot be decrypted with another key, or after the message is altered or truncated', async () => {
       const { payload: bytes } = await encrypt(payload, to)
       const other = kind === 'symmetric' ? { key: createKey() } : createKeyPair()
       const isRejected = async (altered: Uint8Array<ArrayBuffer>, options: object) =>
@@ -101,7 +101,7 @@ for (const kind of ['symmetric', 'asymmetric'] as const) {
 }
 
 describe('keys', () => {
-  it('are the same after a link', () => {
+  it('survive formatting for a link and parsing', () => {
     for (const [key, length] of [
       [createKey(), 43],
       [createKeyPair().publicKey, 87]

@@ -510,7 +510,7 @@ describe('createOutbox', () => {
   })
 
   describe('with an archive', () => {
-    it('puts each message there as it was sent, before its content leaves the outbox', async () => {
+    it('archives each message as it was sent, before its content leaves the outbox', async () => {
       const archive = createMemoryArchive()
       const outbox = await create(new Tab(), { proof: () => Uint8Array.of(9) }, { archive })
       const message = { ...text('one'), meta: Uint8Array.of(7), version: 1 }
@@ -531,7 +531,7 @@ describe('createOutbox', () => {
       expect(await outbox.message(id)).to.equal(undefined)
     })
 
-    it('notes there that a store node has the message, because the outbox forgets it one day', async () => {
+    it('marks a stored message as confirmed, because the outbox eventually removes its entry', async () => {
       const archive = createMemoryArchive()
       const outbox = await create(new Tab(), { confirm: 'stored' }, { archive })
       const { id } = await outbox.enqueue(text('one'))
@@ -798,7 +798,7 @@ describe('createOutbox', () => {
       expect(world.departures).to.have.length(1)
     })
 
-    it('adds entries and reports changes without ever getting the lock, and others send what it leaves', async () => {
+    it('adds entries and reports changes without ever getting the lock, and other tabs send its remaining entries', async () => {
       const locks: Locks = {
         request: (_name, { signal }) => delay(Infinity, signal) as Promise<never>
       }

@@ -98,7 +98,7 @@ describe('ClockSkew', () => {
     expect(page.skew.ms).to.equal(0)
   })
 
-  it('starts anew when the local clock jumps, and after sleep', () => {
+  it('resets when the local clock jumps, and after sleep', () => {
     for (const jump of [
       (page: Page) => (page.clockMs -= 10_000),
       (page: Page) => (page.networkMs += MINUTE_MS)

@@ -16,7 +16,7 @@ import { HOUR_MS, World } from './world.ts'
 
 const MINUTE = 60_000_000_000n
 
-describe('a node that makes up messages without end', () => {
+describe('a node that invents messages endlessly', () => {
   it('does not keep resume from asking another one', async () => {
     const world = new World()
     const now = BigInt(world.time.nowMs) * 1_000_000n

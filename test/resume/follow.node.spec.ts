@@ -156,7 +156,7 @@ describe('Resume.follow', () => {
     expect(await world.texts()).to.deep.equal(['before', ...texts])
   })
 
-  it('reports to the filter client once what the store has', async () => {
+  it('reports each stored message to the filter client once', async () => {
     world.send(-2 * MINUTE_MS, 'before')
     await follow({ filter })
     const sent = [world.send(0, 'one'), world.send(1_000, 'two')].map(({ hash }) => hash)
@@ -211,7 +211,7 @@ describe('Resume.follow', () => {
     expect(resume.state.status).to.equal('polling')
   })
 
-  it('claims nothing without a store', async () => {
+  it('reports no range as complete without a store', async () => {
     const resume = await follow({ filter, store: undefined })
     filter.push(world.send(0, 'pushed'))
     await pass(0)

@@ -5,7 +5,7 @@ import { createLightNode } from 'waku-light/node'
 import { createResume, type Resume, type ResumeComponents } from 'waku-light/resume'
 import { StoreClient } from 'waku-light/store'
 
-/** What a page is started with. */
+/** The parameters of a page. */
 export interface PageInit {
   readonly topic: string
   readonly serviceNodes: readonly string[]

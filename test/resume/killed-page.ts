@@ -8,7 +8,7 @@ export interface Death {
   readonly when: 'before' | 'during' | 'after'
 }
 
-/** What a page finds that was not killed. */
+/** The result of a page that was not killed. */
 export interface Outcome {
   /** Hashes in the archive, in its order. */
   readonly stored: readonly string[]

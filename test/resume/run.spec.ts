@@ -73,7 +73,7 @@ describe('Resume.run', () => {
     expect(await create(world).ranges()).to.have.length(1)
   })
 
-  it('compares with all nodes what is too old to arrive late [ST-7]', async () => {
+  it('compares a range with all nodes once no message can still arrive late [ST-7]', async () => {
     const world = new World(2)
     const never = Number.POSITIVE_INFINITY
     world.send(-3 * HOUR_MS, 'first only', TOPIC, [0, never])
@@ -83,7 +83,7 @@ describe('Resume.run', () => {
     expect(await world.texts()).to.deep.equal(['first only', 'second only', 'both'])
   })
 
-  it('marks messages as late that appear where somebody may have read, but not after an absence', async () => {
+  it('marks messages as late in ranges that the user may have read, but not after an absence', async () => {
     const world = new World(2)
     const never = Number.POSITIVE_INFINITY
     sendMany(world, 4)
@@ -164,7 +164,7 @@ describe('Resume.run', () => {
     }
   })
 
-  it('names no content topic if it must not [ST-14]', async () => {
+  it('sends no content topic with the privacy option [ST-14]', async () => {
     const world = new World()
     const texts = sendMany(world, 4)
     sendMany(world, 4, OTHER_TOPIC)
@@ -179,7 +179,7 @@ describe('Resume.run', () => {
     }
   })
 
-  it('reads no more than the newest 6 hours if it must not name a topic, however busy others are', async () => {
+  it('reads no more than the newest 6 hours with the privacy option, however busy other topics are', async () => {
     const world = new World()
     world.send(-20 * HOUR_MS, 'too old')
     sendMany(world, 60, OTHER_TOPIC)
@@ -210,7 +210,7 @@ describe('Resume.run', () => {
     expect(world.queries().some(({ messageHashes }) => messageHashes.length > 0)).to.equal(true)
   })
 
-  it('gives up a node that lists hashes without end', async () => {
+  it('gives up on a node that lists hashes endlessly', async () => {
     const world = new World()
     sendMany(world, 4)
     let listed = 0

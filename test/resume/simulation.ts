@@ -14,7 +14,7 @@ const START_MS = 1_700_000_000_000
 const TOPIC = '/app/1/chat/proto'
 /** How long the last tab is online without faults. Then the archive has to be complete. */
 const LAST_ONLINE_MS = 2 * HOUR
-/** Whatever reached a node this long before the end has to be in the archive: 65 minutes, and 30 between two comparisons. */
+/** A message that reached a node this long before the end has to be in the archive: 65 minutes, and 30 between two comparisons. */
 const DETECTION_MS = 97 * MINUTE
 /** Clocks of senders are off by up to 10 s, and a push takes up to 2 s. */
 const MAX_SKEW_ERROR_MS = 13_000

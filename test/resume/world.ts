@@ -30,7 +30,7 @@ export class World {
   isFull = false
   readonly peers: FakePeers
   readonly client: StoreClient
-  /** Called before each answer. What it throws is the answer. */
+  /** Called before each answer. If it throws, the request fails with that error. */
   onRequest: (peerId: string) => void = () => {}
   readonly #entries: Entry[] = []
   readonly #nodes: Archive[]

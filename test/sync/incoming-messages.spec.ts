@@ -35,7 +35,7 @@ describe('IncomingMessages', () => {
     expect(results).to.deep.equal([outside, taken, taken, outside])
   })
 
-  it('misses only messages of its window that are not stored', async () => {
+  it('lists as missing only messages of its window that are not stored', async () => {
     const incoming = create()
     const [arrived, expected, ...others] = [-1n, -1_000n, -1_001n, 0n].flatMap((offset) =>
       makeMessages(1, { timestamp: NOW + offset })

@@ -66,7 +66,7 @@ describe(`SyncSession (seed ${seed})`, () => {
     )
   })
 
-  it('tells each side what to send if peers are not told what they lack', () => {
+  it('finds the messages that each side must send if tellAll is off', () => {
     check(
       fc.property(scenarios(maxSize / 2), fc.boolean(), (scenario, both) => {
         const { a, b, window } = scenario

@@ -98,7 +98,7 @@ describe('SyncSession', () => {
       })
     }
 
-    it('are lower if peers are not told what they lack', () => {
+    it('are lower if tellAll is off', () => {
       const { a } = spread(2_000, 0)
       const fewer = a.filter((_, number) => number % 100 !== 0)
       const run = (tellAll: boolean): number => {
