@@ -1,6 +1,7 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
+import { concatBytes } from '@noble/hashes/utils.js'
 import { isSame } from '../lib/bytes.ts'
 import { createKeyPair, type KeyPair, PUBLIC_KEY_BYTES, toKeyPair } from './keys.ts'
 
@@ -27,7 +28,7 @@ export async function encryptSymmetric(
 ): Promise<Uint8Array<ArrayBuffer>> {
   const iv = crypto.getRandomValues(new Uint8Array(NONCE_BYTES))
   const aes = await importSymmetricKey(key)
-  return concat(
+  return concatBytes(
     new Uint8Array(await crypto.subtle.encrypt({ name: 'AES-GCM', iv }, aes, plain)),
     iv
   )
@@ -57,9 +58,9 @@ export async function encryptAsymmetric(
   const { cipherKey, macKey } = deriveSharedKeys(ephemeral.privateKey, publicKey)
   const aes = await importKey(cipherKey, 'AES-CTR', 'encrypt')
   const content = await crypto.subtle.encrypt({ name: 'AES-CTR', counter, length: 128 }, aes, plain)
-  const body = concat(counter, new Uint8Array(content))
+  const body = concatBytes(counter, new Uint8Array(content))
   const mac = await crypto.subtle.sign('HMAC', await importKey(macKey, 'HMAC', 'sign'), body)
-  return concat(ephemeral.publicKey, body, new Uint8Array(mac))
+  return concatBytes(ephemeral.publicKey, body, new Uint8Array(mac))
 }
 
 export async function decryptAsymmetric(
@@ -111,14 +112,4 @@ async function importKey(
 ): Promise<CryptoKey> {
   const algorithm = { name, hash: 'SHA-256' } // only HMAC has a hash
   return await crypto.subtle.importKey('raw', new Uint8Array(bytes), algorithm, false, usages)
-}
-
-function concat(...parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(parts.reduce((length, part) => length + part.length, 0))
-  let offset = 0
-  for (const part of parts) {
-    bytes.set(part, offset)
-    offset += part.length
-  }
-  return bytes
 }
