@@ -1,6 +1,7 @@
 import { ClosedError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { Listeners } from '../lib/listeners.ts'
+import { partitionPoint } from '../lib/partition-point.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import type { Archive, ArchiveCallOptions, ArchivedMessage, Coverage } from './archive.ts'
@@ -210,14 +211,5 @@ function countWhile(
   sorted: readonly ArchivedMessage[],
   condition: (entry: ArchivedMessage) => boolean
 ): number {
-  let [low, high] = [0, sorted.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (condition(sorted[middle] as ArchivedMessage)) {
-      low = middle + 1
-    } else {
-      high = middle
-    }
-  }
-  return low
+  return partitionPoint(0, sorted.length, (at) => condition(sorted[at] as ArchivedMessage))
 }

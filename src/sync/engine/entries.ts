@@ -1,3 +1,5 @@
+import { partitionPoint } from '../../lib/partition-point.ts'
+
 /** 32-bit words of a time and a hash. */
 export const KEY_WORDS = 10
 /** 32-bit words of an entry: time (2), hash (8), topic id (1). */
@@ -172,20 +174,6 @@ function offsetOf(index: number): number {
 /** The index of the first entry of a leaf that is not before a key. */
 function lowerBound({ words, count }: Leaf, key: Uint32Array): number {
   return partitionPoint(0, count, (index) => compareKeys(words, offsetOf(index), key) < 0)
-}
-
-/** The first number from `low` to `high` for which a condition no longer holds. */
-function partitionPoint(low: number, high: number, holds: (at: number) => boolean): number {
-  let [from, to] = [low, high]
-  while (from < to) {
-    const middle = (from + to) >> 1
-    if (holds(middle)) {
-      from = middle + 1
-    } else {
-      to = middle
-    }
-  }
-  return from
 }
 
 function isAt({ words, count }: Leaf, index: number, key: Uint32Array): boolean {
