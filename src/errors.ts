@@ -280,7 +280,7 @@ export class TimeoutError extends WakuLightError {
   override readonly code = 'ERR_TIMEOUT'
 
   constructor(
-    /** What took too long, such as `push` or `dial`. */
+    /** The operation that timed out, such as `push` or `dial`. */
     readonly operation: string,
     /** The timeout in milliseconds. */
     readonly timeoutMs: number
@@ -323,11 +323,11 @@ export class DecryptionError extends WakuLightError {
 
 /** Why a local database cannot be used. */
 export type StorageFailure =
-  /** It was deleted, upgraded by a newer version of the app, or closed by the browser. */
+  /** The database was deleted, upgraded by a newer version of the app, or closed by the browser. */
   | 'lost'
-  /** It was written by a newer version of this package. */
+  /** The database was written by a newer version of this package. */
   | 'newer-schema'
-  /** Another tab uses an older version of it. */
+  /** Another tab uses an older version of the database. */
   | 'blocked'
   /** IndexedDB does not exist or is not allowed here. */
   | 'unavailable'

@@ -45,10 +45,10 @@ export class FilterClient {
   readonly #nodes: FilterNodes
 
   /**
-   * Creates a client. It needs no closing, but its subscriptions do.
+   * Creates a client. You do not need to close it, only its subscriptions.
    *
    * @param components - a light node
-   * @throws {@link InvalidArgumentError} if something that a light node has is missing
+   * @throws {@link InvalidArgumentError} if `servicePeers` or `filterHost` is missing
    */
   constructor(components: FilterComponents, { platform }: FilterClientInit = {}) {
     assertMethod('components.servicePeers', components?.servicePeers, 'request')
@@ -66,12 +66,13 @@ export class FilterClient {
   }
 
   /**
-   * Subscribes to messages. Each one is delivered once, although two nodes push it. Until the subscription is closed, nodes that
+   * Subscribes to messages. Each one is delivered once, even if several nodes push it. Until the subscription is closed, nodes that
    * fail are replaced, and subscriptions that nodes forget are renewed.
    *
    * @param onMessage - called with each message. Errors that it throws are ignored
    * @param options - `timeoutMs` is 10 s by default; `onProgress` is called as long as the subscription is open
-   * @returns once each topic is pushed by a node. At the timeout, the others are in `state.missingTopics`, and go on being tried
+   * @returns once each topic has been accepted by one node or refused by all, or at the timeout. Topics without a node are listed
+   * in `state.missingTopics` and retried in the background
    * @throws {@link InvalidArgumentError} before any request
    * @throws {@link NoUsablePeerError} if no node accepts any of the topics
    * @throws {@link ClosedError}, or the signal's own reason

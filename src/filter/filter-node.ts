@@ -15,7 +15,7 @@ import type { FilterProgress } from './options.ts'
 /** Time between pings, in milliseconds. Nodes forget a client after five minutes without a request. */
 const PING_MS = 120_000
 
-/** The same for a node that forgets its clients earlier, such as go-waku, which does it every full minute. */
+/** Time between pings to a node that forgets its clients sooner, in milliseconds. go-waku forgets them every full minute. */
 const FORGETFUL_PING_MS = 10_000
 
 /** Time between requests to a node that answered "too many requests", in milliseconds. go-waku allows one a second. */
@@ -24,7 +24,7 @@ const REQUEST_INTERVAL_MS = 1_100
 /** Refusals in a row for "too many requests" before the node counts as failed. */
 const MAX_RATE_LIMITS = 10
 
-/** How long a node is not asked again for a topic that it refused, in milliseconds. */
+/** How long to wait before asking a node again for a topic that it refused, in milliseconds. */
 const REFUSAL_MS = 300_000
 
 const REQUEST_TIMEOUT_MS = 5_000
@@ -48,13 +48,12 @@ export function keyOf({ pubsubTopic, contentTopic }: Topic): string {
   return `${pubsubTopic} ${contentTopic}`
 }
 
-/** Pauses after failures, and what tests replace. */
+/** Backoff settings, and the clock and timers, which tests replace. */
 export interface FilterPlatform extends PauseSettings {
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number
 }
 
-/** What a {@link FilterNode} works with. */
 export interface FilterNodeInit extends FilterPlatform {
   readonly servicePeers: ServicePeers
   readonly emit: (event: FilterProgress) => void
@@ -70,9 +69,9 @@ export class FilterNode {
   readonly held = new Map<string, HeldTopic>()
   /** Why the node pushes nothing. Undefined as long as it answers. */
   failure: Error | undefined
-  /** When it last failed, in milliseconds since the Unix epoch. */
+  /** When the node last failed, in milliseconds since the Unix epoch. */
   failedAtMs = 0
-  /** Hashes of the last messages, if this node pushed none of them and others have them. */
+  /** Hashes of consecutive messages that other nodes have, but this node did not push. */
   readonly missed = new Set<string>()
   /** Invalid pushes in a row. */
   invalidPushes = 0
@@ -101,7 +100,7 @@ export class FilterNode {
     return this.#peer.peerId
   }
 
-  /** True if nothing is wanted from the node, and it knows that. */
+  /** True if the node has no topics assigned, and none left to unsubscribe from. */
   get isIdle(): boolean {
     return this.#isIdle
   }
@@ -131,7 +130,7 @@ export class FilterNode {
     }
   }
 
-  /** Asks the node soon whether it still knows us: the connection broke, or the page was suspended. */
+  /** Schedules a ping to check that the subscription survived a broken connection or a suspended page. */
   check(): void {
     this.#answeredAtMs = -Infinity
     this.#retryAtMs = this.#sentAtMs + REQUEST_INTERVAL_MS // a node may disconnect after each answer
@@ -157,7 +156,7 @@ export class FilterNode {
       const { waking } = this.#pauses
       const pauseMs = this.#nextRequestAtMs() - now()
       if (pauseMs > 0) {
-        await sleep(pauseMs, waking).catch(() => undefined) // until it is woken
+        await sleep(pauseMs, waking).catch(() => undefined) // rejects when woken early
         continue
       }
       try {
@@ -215,7 +214,7 @@ export class FilterNode {
     this.#init.onChange()
   }
 
-  /** The next change of the subscription: topics of one pubsub topic. Undefined if the node has what it should. */
+  /** The next subscribe or unsubscribe request, for one pubsub topic at a time. Undefined if no change is due. */
   #nextChange():
     | { readonly type: FilterRequestType; readonly topics: readonly Topic[] }
     | undefined {

@@ -16,36 +16,36 @@ import { FilterNode, type FilterPlatform, keyOf, type Topic } from './filter-nod
 import type { FilterComponents, FilterProgress } from './options.ts'
 import { PushStreams } from './push-streams.ts'
 
-/** Hashes to remember at least, so that a message is delivered once although several nodes push it. */
+/** Minimum number of hashes to remember, so that a message is delivered once even if several nodes push it. */
 const MIN_SEEN = 10_000
 
-/** Invalid pushes in a row before a node is replaced, and each stream with another one is reset. */
+/** Invalid pushes in a row before a node is replaced. From then on, each invalid push resets its stream. */
 const MAX_INVALID_PUSHES = 100
 
 /** Missed messages in a row before a node is replaced. */
 const MAX_MISSED_MESSAGES = 3
 
-/** How much later than another node a node may push a message, in milliseconds. */
+/** How long a node may lag behind the first push of a message, in milliseconds. */
 const MAX_DELAY_MS = 60_000
 
-/** How often a node may be replaced for missed messages, in milliseconds. */
+/** Minimum time between two replacements of nodes for missed messages, in milliseconds. */
 const REPLACE_MS = 600_000
 
-/** How long the last subscription waits for nodes to be told that it is closed, in milliseconds. */
+/** How long closing the last subscription waits for the nodes to confirm, in milliseconds. */
 const CLOSE_TIMEOUT_MS = 3_000
 
 /** A subscription of the app, as {@link FilterNodes} serves it. */
 export interface Subscriber {
   readonly topics: ReadonlyMap<string, Topic>
-  /** On how many nodes each topic should be held. */
+  /** How many nodes should push each topic. */
   readonly redundancy: number
   deliver(message: StoredMessage): void
   emit(event: FilterProgress): void
 }
 
 /**
- * Decides which nodes push which topics, and receives what they push. All filter clients of a light node share one, because
- * service nodes keep one set of topics for each peer id: closing one subscription must not end another.
+ * Decides which nodes push which topics, and receives what they push. All filter clients of a light node share one instance,
+ * because service nodes keep one set of topics for each peer id: closing one subscription must not end another.
  */
 export class FilterNodes implements PushReceiver {
   readonly #components: FilterComponents
@@ -55,7 +55,7 @@ export class FilterNodes implements PushReceiver {
   #nodes: FilterNode[] = []
   /** Which nodes pushed each recent message, by its hash. */
   #seen = new Map<string, FilterNode[]>()
-  /** The {@link MIN_SEEN} messages before those. Deleting the oldest entry of a large map one by one is slow. */
+  /** The previous {@link MIN_SEEN} messages. Swapping two maps is faster than deleting the oldest entries one by one. */
   #seenBefore = this.#seen
   readonly #samples: { readonly message: MessageKey; readonly pushedBy: FilterNode[] }[] = []
   #sampledAtMs = 0
@@ -81,10 +81,10 @@ export class FilterNodes implements PushReceiver {
       this.#start()
     }
     this.#assign()
-    this.#changes.tell() // ends remove() of the last subscription
+    this.#changes.tell() // lets a pending remove() return
   }
 
-  /** Stops serving a subscription. If it was the last one, tells the nodes, and waits for their answers for a moment. */
+  /** Stops serving a subscription. If it was the last one, unsubscribes from the nodes and waits briefly for their answers. */
   async remove(subscriber: Subscriber): Promise<void> {
     this.#subscribers.delete(subscriber)
     this.#assign()
@@ -294,8 +294,8 @@ export class FilterNodes implements PushReceiver {
   }
 
   /**
-   * Takes samples of what is delivered, and looks a minute later which nodes have not pushed them. Some nodes answer pings and push
-   * nothing. Those of logos-delivery 0.40 do not push what they published themselves.
+   * Samples delivered messages, and checks a minute later which nodes have not pushed them. Some nodes answer pings but push
+   * nothing. logos-delivery 0.40 does not push messages that it published itself.
    */
   #compareNodes(message: MessageKey, pushedBy: FilterNode[]): void {
     const now = this.#platform.now()
@@ -334,7 +334,6 @@ export class FilterNodes implements PushReceiver {
   }
 }
 
-/** What identifies a message. */
 type MessageKey = Omit<StoredMessage, 'payload'>
 
 /** Nodes in use come first, so that topics stay where they are. Failed nodes come last. */

@@ -8,10 +8,10 @@ export const FILTER_DEFAULTS = {
   redundancy: 2
 } as const
 
-/** What a {@link FilterClient} works with; a light node has it all. */
+/** The dependencies of a {@link FilterClient}. A light node provides all of them. */
 export interface FilterComponents extends ClientComponents {
   readonly filterHost: FilterHost
-  /** Tells when a service node is disconnected, so that its subscription is renewed at once. */
+  /** Reports when a service node disconnects, so that its subscription can be renewed at once. */
   onConnectionChange?(
     listener: (change: { readonly peerId: string; readonly connected: boolean }) => void
   ): () => void
@@ -25,7 +25,7 @@ export interface FilterCriteria {
   readonly pubsubTopic?: string | undefined
 }
 
-/** What happens while a subscription is open. */
+/** Progress events of an open subscription. */
 export type FilterProgress =
   /** A node accepted topics. */
   | ProgressEvent<'filter:subscribed', FilterNodeTopics>
@@ -36,7 +36,7 @@ export type FilterProgress =
   /** A node pushed something that does not decode or was not subscribed to, or a stream broke. */
   | ProgressEvent<'filter:push-rejected', { readonly peerId: string; readonly error: Error }>
 
-/** Topics at a node. */
+/** The topics that a node accepted or refused. */
 export interface FilterNodeTopics {
   readonly peerId: string
   readonly contentTopics: readonly string[]
@@ -44,7 +44,7 @@ export interface FilterNodeTopics {
 
 /** Options of {@link FilterClient.subscribe}. */
 export interface FilterOptions extends CallOptions<FilterProgress> {
-  /** Number of nodes that push each topic at the same time, if there are as many. @default 2 */
+  /** Number of nodes that push each topic at the same time, if enough nodes are available. @default 2 */
   readonly redundancy?: number | undefined
 }
 
@@ -67,6 +67,6 @@ export interface FilterSubscription {
    * pings and deliver nothing.
    */
   reportStored(messages: readonly Omit<StoredMessage, 'payload'>[]): void
-  /** Ends the subscription. No message is delivered afterwards. Can be called again. */
+  /** Ends the subscription. No message is delivered afterwards. Safe to call more than once. */
   close(): Promise<void>
 }

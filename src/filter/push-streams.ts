@@ -31,7 +31,7 @@ export class PushStreams {
   async read(stream: Stream, signal: AbortSignal): Promise<void> {
     const reading = this.#slots.run(() => this.#readFrames(stream, signal), signal)
     this.#makeRoom()
-    // Not earlier: logos-delivery would then open a stream for each message.
+    // Close our side only after the node has closed its side. Otherwise logos-delivery would open a stream for each message.
     await (await reading)?.close(signal)
   }
 

@@ -5,7 +5,6 @@ import { keyOf, type Topic } from './filter-node.ts'
 import type { FilterNodes, Subscriber } from './filter-nodes.ts'
 import type { FilterOptions, FilterProgress, FilterState, FilterSubscription } from './options.ts'
 
-/** A subscription of the app. */
 export class Subscription implements FilterSubscription, Subscriber {
   readonly topics = new Map<string, Topic>()
   readonly redundancy: number
@@ -27,7 +26,6 @@ export class Subscription implements FilterSubscription, Subscriber {
     this.#onProgress = onProgress
   }
 
-  /** Starts to subscribe. */
   open(topics: readonly Topic[]): void {
     for (const topic of topics) {
       this.topics.set(keyOf(topic), topic)

@@ -125,7 +125,7 @@ export class SharedTask<T> {
     const { controller } = run
     const settle = (resolve: () => void): void => {
       if (run.controller !== controller) {
-        return // it was restarted
+        return // the task was restarted
       }
       if (this.#run === run) {
         this.#run = undefined
@@ -206,7 +206,7 @@ const MAX_SILENCE_MS = 1_000
 /** Options of {@link hedge}. */
 export interface HedgeOptions<T> {
   readonly signal: AbortSignal
-  /** True for a result that counts only if the other attempt has ended too, or a second later. */
+  /** True if a result should wait up to a second for a better one from the other attempt. */
   readonly isWeak?: (result: T) => boolean
   readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
 }
@@ -257,6 +257,6 @@ export async function hedge<T>(
     return await promise
   } finally {
     firstEnded.abort(new ConnectionError('another node was faster'))
-    ended.abort() // no error of ours: the second node is not to blame
+    ended.abort() // a plain abort, so that it does not count against the second node
   }
 }

@@ -71,7 +71,7 @@ export async function withDeadline<T>(
 }
 
 /**
- * Waits.
+ * Resolves after a delay.
  *
  * @param ms - milliseconds; with more than {@link MAX_TIMER_MS}, only the signal ends the wait
  * @throws the signal's own reason

@@ -31,7 +31,7 @@ export class Listeners<Event> {
   }
 }
 
-/** Calls a listener. What it throws goes to the console, because an error of the app must not break this package. */
+/** Calls a listener. Logs its errors to the console, because a bug in the app must not break this package. */
 export function report<Event>(listener: ((event: Event) => void) | undefined, event: Event): void {
   try {
     listener?.(event)

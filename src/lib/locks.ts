@@ -66,7 +66,7 @@ export function createLocks(shared: Locks | undefined): WithLock {
 
 /**
  * Calls {@link Locks.request}, or the callback alone where there are no locks: outside of browsers, and in sandboxed iframes,
- * which share their storage with nobody.
+ * whose storage is not shared.
  */
 export async function requestLock<T>(
   shared: Locks | undefined,

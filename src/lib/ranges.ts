@@ -29,7 +29,7 @@ export function cutRanges(ranges: readonly TimeRange[], start: bigint): readonly
     .map(({ from, to }) => ({ from: from < start ? start : from, to }))
 }
 
-/** Removes ranges from others. */
+/** Returns the parts of `ranges` that `removed` does not cover. */
 export function subtractRanges(
   ranges: readonly TimeRange[],
   removed: readonly TimeRange[]

@@ -41,7 +41,7 @@ export function fromMilliseconds(milliseconds: number): bigint {
   return BigInt(Math.floor(milliseconds)) * NANOSECONDS_PER_MS
 }
 
-/** In nanoseconds. A lead of a second or more means that the clock was set back; restart from it. */
+/** How far timestamps may run ahead of the clock, in nanoseconds. A lead this large means that the clock was set back. */
 const MAX_LEAD = 1_000_000_000n
 
 /**

@@ -21,7 +21,6 @@ const ALREADY_SEEN = /already[- ](seen|known|received)|duplicate message/i
 /** Status codes of refusals that may be temporary. */
 const TEMPORARY_REFUSALS: readonly unknown[] = [500, 504]
 
-/** What {@link askNode} works with. */
 export interface AttemptContext {
   readonly servicePeers: ServicePeers
   readonly settings: PushSettings
@@ -108,7 +107,7 @@ export function isAlreadySeen({ statusDesc = '' }: PushOutcome): boolean {
   return ALREADY_SEEN.test(statusDesc)
 }
 
-/** Returns what an answer says against the node, or undefined if the node is fine and the message is accepted or at fault. */
+/** Returns the error to count against the node, or undefined if the message was accepted or is itself at fault. */
 function toFault(outcome: PushOutcome, peerId: string): Error | undefined {
   const { reason, statusCode = 0, statusDesc = '' } = outcome
   return canRetry(outcome)
@@ -121,7 +120,7 @@ function toFault(outcome: PushOutcome, peerId: string): Error | undefined {
     : undefined
 }
 
-/** Combines attempts: the best status of them, which is `failed` only if all of them failed. */
+/** Returns the best status of the attempts: `failed` only if all of them failed. */
 export function toStatus(attempts: readonly PushOutcome[]): PushStatus {
   const statuses = attempts.map(({ status }) => status)
   return (['published', 'unknown'] as const).find((status) => statuses.includes(status)) ?? 'failed'
@@ -135,7 +134,7 @@ function canRetry({ status, reason, statusCode }: PushOutcome, error?: unknown):
   )
 }
 
-/** Tells whether an error will occur again at the same node. */
+/** True if an error will occur again at the same node. */
 export function isPermanent(error: unknown): boolean {
   return hasErrorCode(
     error,

@@ -2,12 +2,12 @@ import { hasErrorCode } from '../errors.ts'
 import type { PresenceStore } from './options.ts'
 import type { PreparedMessage } from './result.ts'
 
-/** Store nodes that search by time may have a clock that is off by this, in nanoseconds. */
+/** Allowed clock skew of store nodes that search by time, in nanoseconds. */
 const CLOCK_TOLERANCE = 30_000_000_000n
 
 /** Options of {@link findInStore}. */
 export interface LookUpOptions {
-  /** Peer ids of the nodes that have the message from us. */
+  /** Peer ids of the nodes that the message was pushed to. */
   readonly pushedTo: readonly string[]
   /** Time limit for a look-up, in milliseconds. */
   readonly timeoutMs: number
@@ -15,10 +15,10 @@ export interface LookUpOptions {
 }
 
 /**
- * Looks for copies of a message at a store node that does not have them from us: a node may not store what was pushed to it. If
- * there is no such node, presence still counts, but absence proves nothing.
+ * Looks for copies of a message at a store node outside `pushedTo`, because a node might not store messages that were pushed to it.
+ * If there is no such node, presence still counts, but absence proves nothing.
  *
- * @param copies - sent under different timestamps
+ * @param copies - the same message, sent with different timestamps
  * @returns the last copy that a store node has, `false` if there is none, or undefined if that is not known
  * @throws what the look-up throws
  */

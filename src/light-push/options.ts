@@ -26,7 +26,7 @@ export interface OutgoingMessage {
   readonly payload: Uint8Array
   /** Nanoseconds since the Unix epoch, or a `Date`. @default the current time, different for each message of the client */
   readonly timestamp?: TimeInput | undefined
-  /** Data of the application that is part of the message hash, at most 64 bytes. */
+  /** Application data that is part of the message hash, at most 64 bytes. */
   readonly meta?: Uint8Array | undefined
   /** The version of 26/WAKU2-PAYLOAD with which the payload is encrypted. @default 0, not encrypted by Waku */
   readonly version?: number | undefined
@@ -34,13 +34,13 @@ export interface OutgoingMessage {
   readonly ephemeral?: boolean | undefined
 }
 
-/** Creates the rate limit proof of a message, whose timestamp is set. */
+/** Creates the rate limit proof for a message. The message already has its timestamp. */
 export type RateLimitProver = (
   message: WakuMessage,
   pubsubTopic: string
 ) => Uint8Array | Promise<Uint8Array>
 
-/** Looks messages up. A {@link StoreClient} does. */
+/** Checks whether messages are stored. {@link StoreClient} implements this interface. */
 export interface PresenceStore {
   /** Returns for each hash whether a store node has the message. Rejects if no node answers. */
   has(
@@ -61,7 +61,7 @@ export interface PresenceStore {
   ): Promise<readonly boolean[]>
 }
 
-/** What a {@link LightPushClient} works with. A light node is enough. */
+/** The dependencies of a {@link LightPushClient}. A light node is enough. */
 export interface LightPushComponents extends ClientComponents {
   /** Required for `confirm: 'stored'`. */
   readonly store?: PresenceStore | undefined
@@ -80,7 +80,7 @@ export interface PushOptions extends CallOptions<PushProgress> {
   readonly pubsubTopic?: string | undefined
   /** Creates the rate limit proof, once the timestamp is set. Called again, at most once, if a node refuses the proof. */
   readonly proof?: RateLimitProver | undefined
-  /** Limit of attempts at all nodes together. @default that of the client */
+  /** Maximum number of attempts across all nodes. @default the client's `maxAttempts` */
   readonly maxAttempts?: number | undefined
   /** `false`: one attempt, or one for each node of `redundancy`. @default true */
   readonly retry?: boolean | undefined
@@ -97,15 +97,15 @@ export interface PushOptions extends CallOptions<PushProgress> {
 export interface LightPushClientInit {
   /** Versions of the protocol, preferred one first. @default 3.0.0, then 2.0.0-beta1 */
   readonly protocols?: readonly LightPushProtocol[] | undefined
-  /** Limit of the encoded message, in bytes. @default that of the network, or 152576, 149 KiB */
+  /** Maximum size of the encoded message, in bytes. @default the network's limit, or 152576 (149 KiB) */
   readonly maxMessageBytes?: number | undefined
   /** Time limit of a push, in milliseconds. @default 30000 */
   readonly timeoutMs?: number | undefined
-  /** Limit of attempts at all nodes together. @default 5 */
+  /** Maximum number of attempts across all nodes. @default 5 */
   readonly maxAttempts?: number | undefined
   /** Time limit of one attempt, in milliseconds. @default 10000 */
   readonly attemptTimeoutMs?: number | undefined
-  /** First pause before nodes are asked again, in milliseconds. Doubles with each further one. @default 500 */
+  /** First pause before nodes are asked again, in milliseconds. Doubles after each pause. @default 500 */
   readonly minBackoffMs?: number | undefined
   /** Longest pause, in milliseconds. @default 8000 */
   readonly maxBackoffMs?: number | undefined
@@ -113,7 +113,7 @@ export interface LightPushClientInit {
   readonly platform?: Partial<LightPushPlatform> | undefined
 }
 
-/** What tests replace. */
+/** The clock, randomness and timers, which tests replace. */
 export interface LightPushPlatform {
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number

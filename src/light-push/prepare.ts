@@ -43,7 +43,7 @@ export function checkMessage(
     settings.maxMessageBytes
   )
   if (copy.timestamp === 0n) {
-    // nodes replace it by their own time, which changes the hash
+    // nodes replace 0 with their own time, which changes the hash
     throw new InvalidArgumentError('message.timestamp', 'must not be 0; leave it out for now')
   }
   const { pubsubTopic, proof, maxAttempts = 1, redundancy = 1, confirm = 'published' } = options

@@ -49,7 +49,7 @@ export const LIGHT_PUSH_3: LightPushProtocol = {
   }
 }
 
-/** Status codes with which a node refuses a message. The meaning of other codes is unknown, so the message may be out. */
+/** Status codes with which a node refuses a message. The meaning of other codes is unknown, so the message may be published. */
 const REFUSALS: readonly number[] = [400, 413, 420, 421, 500, 504]
 
 function isSuccess(statusCode: number): boolean {
@@ -90,7 +90,10 @@ export const LIGHT_PUSH_2: LightPushProtocol = {
   }
 }
 
-/** This version has no status codes, only the texts of the two reference nodes. Any other text may follow a success. */
+/**
+ * This version has no status codes, only the texts of the two reference nodes. With any other text, the message may have been
+ * published.
+ */
 const LEGACY_REASONS: readonly (readonly [PushReason, RegExp])[] = [
   ['rate-limited', /TOO_MANY_REQUESTS|exceeds the rate limit/],
   [
@@ -121,7 +124,6 @@ const STATUSES: Readonly<Record<PushReason, PushStatus>> = {
   'not-sent': 'failed'
 }
 
-/** Returns the outcome for a reason. */
 export function toOutcome(reason: PushReason): PushOutcome {
   return { status: STATUSES[reason], reason }
 }

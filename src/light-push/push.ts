@@ -97,7 +97,7 @@ export class Push {
     }
   }
 
-  /** Returns the network in use. If it must be learnt and no node can be reached, it tries again after a pause. */
+  /** Returns the network in use. Retries after a pause if the network is still unknown and no node can be reached. */
   async #learnNetwork(): Promise<NetworkConfig> {
     for (let pauses = 0; ; pauses++) {
       try {
@@ -190,7 +190,7 @@ export class Push {
   /**
    * Asks a node to publish the message.
    *
-   * @returns true if it did, undefined if not
+   * @returns true if the node published the message, otherwise undefined
    * @throws {@link ClosedError}
    */
   async #ask(
@@ -227,7 +227,7 @@ export class Push {
     return true
   }
 
-  /** Asks one more node beside a silent one, once in a push. */
+  /** Asks a second node while the first is silent. Later attempts of this push are not hedged. */
   async #askSecond(message: EncodedMessage, signal: AbortSignal): Promise<true | undefined> {
     this.#mayAskSecond = false
     const peer = this.#nextPeer()
@@ -263,7 +263,7 @@ export class Push {
     }
   }
 
-  /** Returns whether a store node has the message, or undefined if none answers or none is to be asked. */
+  /** Returns whether a store node has the message, or undefined if no node answers or no confirmation was requested. */
   async #lookUp(message: EncodedMessage): Promise<boolean | undefined> {
     const { store } = this.#components
     if (store === undefined || this.#options.confirm !== 'stored') {
@@ -327,7 +327,7 @@ function isUnknown({ status }: PushOutcome): boolean {
   return status === 'unknown'
 }
 
-/** Light push 2 has no status codes. */
+/** Checks the description too, because light push 2 has no status codes. */
 function isProofRefused({ reason, statusCode, statusDesc = '' }: PushOutcome): boolean {
   return reason === 'refused' && (statusCode === 420 || /\brln\b/i.test(statusDesc))
 }

@@ -30,7 +30,7 @@ export interface PushOutcome {
   readonly reason: PushReason
   /** Status code of the node. Undefined for light push 2, which has none. */
   readonly statusCode?: number | undefined
-  /** Explanation by the node. */
+  /** The node's description of the status. */
   readonly statusDesc?: string | undefined
   /** Number of relay peers to which the node sent the message. Undefined if the node does not say. */
   readonly relayPeerCount?: number | undefined
@@ -51,18 +51,18 @@ export interface PushAttempt extends PushOutcome {
   readonly retryHelps: boolean
 }
 
-/** What is known about a message before it is sent. */
+/** The hash, pubsub topic and timestamp of a message, which are fixed before it is sent. */
 export interface PreparedMessage {
   /** 32 bytes. */
   readonly messageHash: Uint8Array<ArrayBuffer>
   readonly pubsubTopic: string
-  /** Nanoseconds since the Unix epoch: the one that was given, or the current time. */
+  /** Nanoseconds since the Unix epoch: the caller's timestamp, or the current time. */
   readonly timestamp: bigint
 }
 
 /**
  * The result of {@link LightPushClient.push}. The properties of {@link PreparedMessage} are missing if the network could not be
- * learnt; nothing was sent then.
+ * determined; in that case nothing was sent.
  */
 export interface PushResult extends Partial<PreparedMessage> {
   readonly status: PushStatus
@@ -75,6 +75,6 @@ export interface PushResult extends Partial<PreparedMessage> {
   readonly relayPeerCount?: number | undefined
   /** All attempts in the order in which they ended. */
   readonly attempts: readonly PushAttempt[]
-  /** What ended the push early: the timeout, an abort, or that no node could be used. */
+  /** Why the push ended early: it timed out, was aborted, or found no usable node. */
   readonly error?: unknown
 }

@@ -27,7 +27,7 @@ export interface Codec<T> {
 /**
  * Encodes data as JSON.
  *
- * @param isValid - tells whether some JSON is a message of this app; anybody can publish anything on a topic
+ * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic
  *
  * @example
  * ```ts

@@ -17,7 +17,7 @@ export interface WakuMessage {
   readonly version?: number | undefined
   /** Unix time in nanoseconds. */
   readonly timestamp?: bigint | undefined
-  /** Data of the application that is part of the message hash, at most 64 bytes. */
+  /** Application data that is part of the message hash, at most 64 bytes. */
   readonly meta?: Uint8Array<ArrayBuffer> | undefined
   /** An encoded RateLimitProof. */
   readonly rateLimitProof?: Uint8Array<ArrayBuffer> | undefined
@@ -38,12 +38,12 @@ export const MAX_META_BYTES = 64
 /**
  * Default limit for {@link messageSizeBytes}: 149 KiB.
  *
- * The reference node accepts 150 KiB, but silently drops a message if that and its pubsub topic together exceed 150 KiB.
+ * The reference node accepts 150 KiB, but silently drops a message if the message and its pubsub topic together exceed 150 KiB.
  */
 export const DEFAULT_MAX_MESSAGE_BYTES = 152_576
 
 /**
- * Computes the size with which the reference node compares its limit: that of the message encoded with all fields, even empty ones.
+ * Computes the size that the reference node checks against its limit: the message encoded with all fields, even empty ones.
  */
 export function messageSizeBytes(message: WakuMessage): number {
   return (

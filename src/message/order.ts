@@ -17,7 +17,7 @@ export function compareMessages(a: SortKey, b: SortKey): number {
 
 /**
  * The fields by which nodes with a legacy store protocol order a message: a digest of topic and payload takes the
- * place of the message hash. It is computed when it is read, because most comparisons need the timestamp only.
+ * place of the message hash. The digest is computed lazily, because most comparisons need the timestamp only.
  */
 export function legacySortKey(message: {
   readonly timestamp?: bigint | undefined

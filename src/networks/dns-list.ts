@@ -14,25 +14,25 @@ import type { FoundNode, NodeSource } from '../peers/network.ts'
 import { dnsOverHttps, type TxtResolver } from './dns-over-https.ts'
 import { decodeNodeRecord, isSignedBy } from './node-record.ts'
 
-/** Public resolvers that allow requests from web pages, first choice first. */
+/** Public resolvers that allow requests from web pages, in order of preference. */
 const PUBLIC_RESOLVERS = ['https://cloudflare-dns.com/dns-query', 'https://dns.google/dns-query']
 
-/** How long a resolver is asked alone before the next one is asked beside it, in milliseconds. */
+/** How long to wait for a resolver before also asking the next one, in milliseconds. */
 const HEAD_START_MS = 500
 
 /** Timeout for one entry, in milliseconds. */
 const LOOKUP_TIMEOUT_MS = 5_000
 
-/** Entries that are looked up at a time. */
+/** Maximum number of concurrent lookups. */
 const MAX_LOOKUPS = 4
 
-/** Entries that one search reads, in all trees together. */
+/** Maximum number of entries that one search reads, across all trees. */
 const MAX_ENTRIES = 500
 
 /** Options of {@link dnsList}. */
 export interface DnsListOptions {
   /**
-   * Look up TXT records. The next one is asked if one fails, answers with a forged entry, or is silent for half a second.
+   * Resolvers for TXT records. The next one is asked if one fails, returns a forged entry, or is silent for half a second.
    *
    * @default DNS over HTTPS at Cloudflare and Google
    */
@@ -73,14 +73,14 @@ interface Entry {
   readonly hash?: string | undefined
 }
 
-/** What the DNS has for an entry, or why that cannot be read. */
+/** The TXT record of an entry, or the error that its lookup failed with. */
 interface Lookup {
   readonly entry: Entry
   readonly text: string
   readonly error?: Error
 }
 
-/** Reads a tree and those that it links to, in random order, so that clients spread over all nodes. */
+/** Reads a tree and its linked trees, in random order, so that clients spread over all nodes. */
 async function* findNodes(
   root: Entry,
   resolvers: readonly TxtResolver[],

@@ -7,7 +7,7 @@ export type TxtResolver = (name: string, signal: AbortSignal) => Promise<readonl
 
 const TXT = 16
 
-/** Largest response that is read, in bytes: that of a DNS message. */
+/** Largest response that is read, in bytes: the maximum size of a DNS message. */
 const MAX_RESPONSE_BYTES = 65_535
 
 /**
@@ -109,7 +109,7 @@ function nameEnd(view: DataView, position: number): number {
   }
 }
 
-/** Joins the strings of a TXT record, each of which follows its length. */
+/** Joins the strings of a TXT record, each prefixed with its length. */
 function decodeTxt(data: Uint8Array): string {
   let text = ''
   for (let position = 0; position < data.length; ) {

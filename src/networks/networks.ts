@@ -2,7 +2,8 @@ import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import type { Network } from '../peers/network.ts'
 import { dnsList } from './dns-list.ts'
 
-// The facts are of December 2026, from the networks' own documents and software. This package was never tried on a public network.
+// These values come from the networks' own documents and software, as of December 2026. This package has never been tested on a
+// public network.
 
 const EIGHT_SHARDS = [0, 1, 2, 3, 4, 5, 6, 7] as const
 
@@ -10,7 +11,7 @@ const EIGHT_SHARDS = [0, 1, 2, 3, 4, 5, 6, 7] as const
 const STATUS_MAX_MESSAGE_BYTES = 1023 * 1024
 
 /**
- * The Waku Network: cluster 1. Its nodes relay only messages with a rate limit proof (RLN), which the app must bring: see
+ * The Waku Network: cluster 1. Its nodes relay only messages with a rate limit proof (RLN), which the app must supply: see
  * {@link PushOptions.proof}. As of December 2026; never tried from a browser.
  */
 export const WAKU_NETWORK: Network = {
@@ -24,14 +25,14 @@ export const WAKU_NETWORK: Network = {
   ]
 }
 
-/** logos.test: cluster 2. No list of its nodes has websocket addresses: give `serviceNodes`. As of December 2026. */
+/** logos.test: cluster 2. No list of its nodes has websocket addresses: pass `serviceNodes`. As of December 2026. */
 export const LOGOS_TEST: Network = {
   clusterId: 2,
   shards: EIGHT_SHARDS,
   maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES
 }
 
-/** logos.dev: cluster 3. No list of its nodes has websocket addresses: give `serviceNodes`. As of December 2026. */
+/** logos.dev: cluster 3. No list of its nodes has websocket addresses: pass `serviceNodes`. As of December 2026. */
 export const LOGOS_DEV: Network = {
   clusterId: 3,
   shards: EIGHT_SHARDS,

@@ -47,7 +47,7 @@ export function decodeNodeRecord(text: string): FoundNode {
   }
 }
 
-/** Returns the values of a record by their keys. Values that are lists are left out. */
+/** Verifies a record and returns its values by key. Values that are lists are left out. */
 function verifiedEntries(text: string): Map<string, Uint8Array> {
   const record = fromBase64(text)
   const all = readItem(record, 0)
@@ -104,7 +104,7 @@ export function isSignedBy(
       })
     )
   } catch {
-    return false // it is not a point of the curve
+    return false // the key or the signature is malformed
   }
 }
 
@@ -117,14 +117,14 @@ function fromBase64(text: string): Uint8Array {
   }
 }
 
-/** An item of RLP, Ethereum's encoding of nested lists: where its content is. */
+/** The content offsets of an item in RLP, Ethereum's encoding of nested lists. */
 interface Item {
   readonly isList: boolean
   readonly start: number
   readonly end: number
 }
 
-/** Reads the header of an item. Records have at most 300 bytes, so lengths have at most two. */
+/** Reads the header of an item. Records have at most 300 bytes, so a length takes at most two bytes. */
 function readItem(bytes: Uint8Array, position: number): Item {
   const first = bytes[position] ?? 0
   const isList = first >= 0xc0
@@ -156,7 +156,7 @@ function listHeader(length: number): Uint8Array {
   )
 }
 
-/** Decodes `multiaddrs`: each one after its length in two bytes. Addresses that name a peer are relayed ones, and left out. */
+/** Decodes `multiaddrs`, each prefixed with a two-byte length. Skips addresses that name a peer, because they are relayed. */
 function decodeMultiaddrs(bytes: Uint8Array = new Uint8Array()): readonly string[] {
   const addresses: string[] = []
   for (let position = 0; position + 2 < bytes.length; ) {

@@ -20,9 +20,9 @@ export interface StoreCriteria {
   readonly contentTopics?: readonly string[] | undefined
   /** @default derived from each content topic */
   readonly pubsubTopic?: string | undefined
-  /** The earliest timestamp. */
+  /** The start of the time range, inclusive. */
   readonly timeStart?: TimeInput | undefined
-  /** Later than all timestamps: the end is exclusive. */
+  /** The end of the time range, exclusive. */
   readonly timeEnd?: TimeInput | undefined
 }
 
@@ -37,7 +37,7 @@ export interface Criteria {
 /** Longest time range that nodes accept if both bounds are given: 24 hours, in nanoseconds (logos-delivery 0.39.1). */
 const MAX_RANGE = 86_400_000_000_000n
 
-/** True if nodes refuse the time range. They accept it without one of its bounds. */
+/** True if nodes refuse the time range. They accept it if one bound is left out. */
 export function isLongRange({
   timeStart,
   timeEnd

@@ -16,10 +16,9 @@ import { findVersion, type RequestContext, toProtocolIds } from './session.ts'
 /** Pauses while every node refuses requests because of its rate limit. */
 const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: Infinity, random: Math.random }
 
-/** Such pauses in a row before the call fails. */
+/** Consecutive rate-limit pauses before the call fails. */
 const MAX_PAUSES = 3
 
-/** How to create {@link Failures}. */
 export interface FailuresInit extends RequestContext {
   /** Resolves after a number of milliseconds; rejects when the signal is aborted. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
@@ -27,7 +26,7 @@ export interface FailuresInit extends RequestContext {
   readonly pageTimeoutMs?: number
 }
 
-/** What went wrong at which node while one page is being fetched. */
+/** Collects the errors of each node while one page is being fetched. */
 export class Failures {
   /** In the order in which they happened, since the last pause. */
   all: readonly PeerFailure[] = []
@@ -66,7 +65,7 @@ export class Failures {
     return only !== undefined && others.length === 0 && test(only)
   }
 
-  /** True if the node gave an answer after which its cursor is of no more use. */
+  /** True if the node failed in a way that invalidates its cursor. */
   isCursorLost(peer: ServicePeer): boolean {
     return this.of(peer).some((error) => !isTransient(error) && !isRateLimit(error))
   }
@@ -169,7 +168,7 @@ export function chooseNode(
     : { peer, node: undefined, protocols: withoutCursor(protocols, last, failures) }
 }
 
-/** True if timestamps tell what was delivered from what is still to come. */
+/** True if timestamps are enough to separate the delivered messages from the remaining ones. */
 export function canContinueByTime(
   version: StoreProtocol | undefined,
   { time }: LastDelivered
@@ -187,8 +186,8 @@ function withoutCursor(
     return protocols
   }
   const isKnown = canContinueByTime(findVersion(protocols, last.protocol), last)
-  // If there are too many hashes with the last timestamp to remember, only the order of the same version tells them
-  // apart.
+  // If too many messages share the last timestamp to remember their hashes, only the sort order of the same version
+  // shows which of them were delivered.
   const byTime = protocols.filter(
     ({ protocol, filtersByTime }) =>
       isKnown && filtersByTime && (last.hashes !== undefined || protocol === last.protocol)

@@ -8,7 +8,7 @@ import type { ProgressEvent } from '../options.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
 import type { Completeness } from './protocol-version.ts'
 
-/** What happens during {@link StoreClient.follow}. */
+/** Progress events of {@link StoreClient.follow}. */
 export type FollowProgress =
   | StoreProgress
   /**
@@ -22,7 +22,6 @@ export type FollowProgress =
   /** A query failed and will be repeated. */
   | ProgressEvent<'store:follow-failed', { readonly error: Error; readonly retryInMs: number }>
 
-/** Everything that {@link follow} depends on. */
 export interface FollowInit {
   /** Reads all messages from a time on, oldest first, or continues from a position. */
   readonly query: (timeStart: bigint, position: string | undefined) => AsyncIterable<MessagePage>
@@ -40,7 +39,7 @@ export interface FollowInit {
  * Polls for messages. Each query starts a little before the newest message, because messages reach a store late and
  * clocks differ. A query that fails continues from where it stopped.
  *
- * @throws the signal's own reason, and errors that a repetition cannot cure
+ * @throws the signal's own reason, and errors that a retry cannot fix
  */
 export async function* follow(init: FollowInit): AsyncGenerator<StoredMessage> {
   const window = new FollowWindow(init)
@@ -81,7 +80,7 @@ export async function* follow(init: FollowInit): AsyncGenerator<StoredMessage> {
   }
 }
 
-/** The time range that the next query repeats, and what was delivered from it. */
+/** The time range that the next query repeats, and the messages already delivered from it. */
 class FollowWindow {
   /** Time of the newest delivered message. */
   newest: bigint | undefined

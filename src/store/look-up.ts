@@ -25,7 +25,6 @@ const MAX_HASHES_PER_REQUEST = 99
 
 type Hash = Uint8Array<ArrayBuffer>
 
-/** Everything that a look-up depends on. */
 export interface LookUpInit extends FailuresInit {
   /** The only node to ask. */
   readonly peerId?: string
@@ -34,7 +33,7 @@ export interface LookUpInit extends FailuresInit {
   readonly signal?: AbortSignal
   /** Time limit for each request, in milliseconds. */
   readonly timeoutMs?: number
-  /** Messages to search if no node can look up hashes. Nothing is requested before it is pulled. */
+  /** Messages to search if no node can look up hashes. Sends no request until it is iterated. */
   readonly within: AsyncIterable<StoredMessage> | undefined
 }
 
@@ -43,7 +42,7 @@ export interface LookUpInit extends FailuresInit {
  *
  * @throws {@link InvalidArgumentError} at once
  * @throws {@link UnsupportedError} if no node looks up hashes and `within` is undefined
- * @throws {@link NoUsablePeerError} if no node answers; the only node's own error
+ * @throws {@link NoUsablePeerError} if no node answers, or the node's own error if there is only one
  */
 export function lookUp(
   init: LookUpInit,

@@ -17,7 +17,7 @@ export class MessageQueue {
     return this.#messages[this.#index - 1]
   }
 
-  /** True if nobody knows what comes next until {@link MessageQueue.fill} is called. */
+  /** True if the next message is unknown until {@link MessageQueue.fill} is called. */
   get needsPage(): boolean {
     return this.head === undefined && !this.#isLastPage
   }
@@ -27,7 +27,7 @@ export class MessageQueue {
     return this.head === undefined && this.#isLastPage
   }
 
-  /** Replaces the page, of which every message was taken. */
+  /** Replaces the page once all its messages have been taken. */
   fill(messages: readonly StoredMessage[], isLastPage: boolean): void {
     this.#messages = messages
     this.#index = 0

@@ -51,7 +51,7 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
    * @default 30000
    */
   readonly overlapMs?: number | undefined
-  /** Called with what happens. */
+  /** Called with progress events. */
   readonly onProgress?: ((event: FollowProgress) => void) | undefined
 }
 

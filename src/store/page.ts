@@ -4,13 +4,13 @@ import type { Completeness } from './protocol-version.ts'
 
 /** Why an entry of a page was not delivered. */
 export type RejectionReason =
-  /** It cannot be decoded. */
+  /** The entry cannot be decoded. */
   | 'undecodable'
-  /** Its content does not match the hash that the node sent. */
+  /** The message does not match the hash that the node sent. */
   | 'hash-mismatch'
-  /** It does not match the criteria. */
+  /** The message does not match the criteria. */
   | 'foreign'
-  /** The node sent it before. */
+  /** The node has already sent this message. */
   | 'duplicate'
 
 /** An entry of a page that was not delivered. The walk continues after it. */
@@ -40,7 +40,7 @@ export interface MessagePage {
   readonly protocol: string
 }
 
-/** What happens during a call of {@link StoreClient}. */
+/** Progress events of {@link StoreClient} calls. */
 export type StoreProgress =
   | ProgressEvent<
       'store:page',

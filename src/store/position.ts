@@ -7,7 +7,7 @@ import { compareMessages, type SortKey } from '../message/order.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 
 /**
- * Messages with the same timestamp whose hashes a position remembers. Timestamps are nanoseconds, so more than one is
+ * How many hashes a position remembers for one timestamp. Timestamps are nanoseconds, so more than one is
  * rare.
  */
 const MAX_HASHES_OF_ONE_TIME = 32
@@ -40,20 +40,20 @@ export interface LastDelivered {
   readonly protocol: string
   /** Hashes of all delivered messages with this timestamp; undefined if there are too many. */
   readonly hashes?: readonly Uint8Array<ArrayBuffer>[]
-  /** If `hashes` is undefined: those that sort after `tie`. They came from another node. */
+  /** If `hashes` is undefined: the delivered hashes that sort after `tie`. They came from another node. */
   readonly beyond?: readonly Uint8Array<ArrayBuffer>[]
 }
 
 /** How far a walk got. */
 export interface WalkPosition {
-  /** Digest of criteria and direction. A position is valid for the same ones only. */
+  /** Digest of criteria and direction. The position is invalid if either changes. */
   readonly digest: string
   readonly node?: NodePosition
   readonly last?: LastDelivered
 }
 
 /**
- * The last delivered message after `messages` were delivered as well. Messages with the same timestamp may span
+ * Advances `before` past the newly delivered `messages`. Messages with the same timestamp may span
  * several pages.
  */
 export function toLastDelivered(
@@ -167,7 +167,7 @@ export function encodePosition({ digest, node, last }: WalkPosition): string {
 /**
  * Decodes a token.
  *
- * @param digest - of the criteria and direction that the position is needed for
+ * @param digest - the digest of the current criteria and direction
  * @throws {@link InvalidArgumentError} if it is not a token of {@link encodePosition}, or belongs to other criteria
  */
 export function decodePosition(token: string, digest: string): WalkPosition {
@@ -224,7 +224,7 @@ function toBytes(text: Nullable<string>): Uint8Array<ArrayBuffer> | undefined {
   return typeof text === 'string' ? fromBase64(text) : undefined
 }
 
-/** Copies the bytes, because `toText` refuses those of another realm. In jsdom, all encoded text is. */
+/** Copies the bytes, because `toText` rejects arrays from another realm, such as encoded text in jsdom. */
 function toBase64(bytes: Uint8Array): string {
   return toText(new Uint8Array(bytes), 'base64url')
 }

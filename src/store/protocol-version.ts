@@ -43,7 +43,7 @@ export type Completeness = 'more' | 'complete' | 'unverifiable'
 /** A page as the node sent it, oldest message first. */
 export interface RawPage {
   readonly entries: readonly RawEntry[]
-  /** Where the next page starts; defined exactly if `completeness` is `more`. */
+  /** Where the next page starts; defined if and only if `completeness` is `more`. */
   readonly cursor?: Uint8Array<ArrayBuffer>
   readonly completeness: Completeness
 }
@@ -76,8 +76,7 @@ export interface StoreProtocol {
    */
   decode(bytes: Uint8Array<ArrayBuffer>, context: PageContext): RawPage
   /**
-   * The time and hash by which nodes sort a message: those of the message, or a digest that older versions use
-   * instead.
+   * Returns the timestamp and hash by which nodes sort a message. Older versions use a digest instead of the hash.
    */
   sortKey(message: StoredMessage): SortKey
 }

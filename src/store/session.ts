@@ -12,7 +12,7 @@ import type { PageQuery, RawPage, StoreProtocol } from './protocol-version.ts'
  */
 const MAX_PAGE_BYTES = 100 * 153_600 + 64 * 1024
 
-/** What every request to a store node needs. */
+/** Dependencies and settings shared by all store requests. */
 export interface RequestContext {
   readonly servicePeers: ServicePeers
   /** Versions to offer, preferred one first. */
@@ -29,7 +29,7 @@ export interface AskedPage {
 
 /** Requests to one node. The first answer decides which version of the protocol the session uses. */
 export class StoreSession {
-  /** Ends requests that start from now on. */
+  /** The abort signal for subsequent requests. */
   signal: AbortSignal = AbortSignal.abort()
   /** The peer id, or the address until the node has answered. */
   peerId: string
@@ -79,8 +79,8 @@ export class StoreSession {
   }
 
   /**
-   * Requests page after page, each when it is pulled. Comparing each cursor with one that was seen 2^n pages ago
-   * finds loops of any length (Brent's algorithm).
+   * Requests pages on demand. Comparing each cursor with one that was seen 2^n pages ago finds loops of any length
+   * (Brent's algorithm).
    */
   async *pages(query: PageQuery): AsyncGenerator<AskedPage> {
     let { cursor } = query
@@ -131,12 +131,10 @@ export class StoreSession {
   }
 }
 
-/** The protocol ids of some versions. */
 export function toProtocolIds(versions: readonly StoreProtocol[]): readonly string[] {
   return versions.map(({ protocol }) => protocol)
 }
 
-/** The version with a protocol id. */
 export function findVersion(
   versions: readonly StoreProtocol[],
   protocol: string | undefined
@@ -144,7 +142,7 @@ export function findVersion(
   return versions.find((version) => version.protocol === protocol)
 }
 
-/** Returns the same service peers with a selection of the candidates, or in another order. */
+/** Wraps service peers to filter or reorder their candidates. */
 export function withCandidates(
   servicePeers: ServicePeers,
   select: (peers: readonly ServicePeer[]) => readonly ServicePeer[]

@@ -49,7 +49,7 @@ export class StoreClient {
   readonly #platform: StorePlatform
 
   /**
-   * Creates a client. It needs no closing.
+   * Creates a client. You do not need to close it.
    *
    * @param components - a light node, or anything else with service peers
    * @throws {@link InvalidArgumentError} if an option is invalid or the service peers are missing
@@ -129,7 +129,7 @@ export class StoreClient {
    * reported to `onProgress`.
    *
    * @throws {@link InvalidArgumentError} before any request
-   * @throws the signal's own reason, and errors that a repetition cannot cure
+   * @throws the signal's own reason, and errors that a retry cannot fix
    */
   follow(
     criteria: Omit<StoreCriteria, 'timeEnd'>,
@@ -179,7 +179,7 @@ export class StoreClient {
    * topics), they come in no particular order. Reference nodes include messages with exactly the timestamp `timeEnd`.
    *
    * @param options - `position` must come from an error of this method; the only useful strategy is {@link readAhead}
-   * @throws {@link UnsupportedError} if no version in use lists hashes
+   * @throws {@link UnsupportedError} if no configured protocol version lists hashes
    * @throws the same errors as {@link StoreClient.queryPages}. Only the node that started the list can continue it
    */
   queryHashes(

@@ -4,7 +4,7 @@ import type { FailuresInit } from './failover.ts'
 import type { MessagePage } from './page.ts'
 import type { WalkPosition } from './position.ts'
 
-/** Everything that a walk through history depends on. */
+/** The dependencies and validated options of a walk through history. */
 export interface WalkInit extends FailuresInit {
   readonly criteria: Criteria
   readonly forward: boolean
@@ -17,7 +17,7 @@ export interface WalkInit extends FailuresInit {
   readonly peerId?: string
   /** False: does not ask a second node if the first one is silent. @default true */
   readonly hasBackup?: boolean
-  /** Time limit for each page, whatever happens. */
+  /** Time limit for each page, including retries, in milliseconds. */
   readonly pageTimeoutMs: number
   readonly signal?: AbortSignal
 }
@@ -29,14 +29,14 @@ export interface WalkInit extends FailuresInit {
  */
 export interface WalkStrategy<Page extends MessagePage = MessagePage> {
   /**
-   * Checks its arguments at once, and requests nothing until it is pulled.
+   * Checks its arguments at once, and requests nothing until the result is iterated.
    *
    * @internal
    */
   readonly begin: (init: WalkInit) => AsyncGenerator<Page>
 }
 
-/** A walk that is asked for pages before somebody awaits them, and can be stopped at any time. */
+/** A walk whose pages can be prefetched, and which can be stopped at any time. */
 export class RunningWalk<Page extends MessagePage> {
   readonly #stop = new AbortController()
   readonly #unlink: () => void
@@ -60,7 +60,7 @@ export class RunningWalk<Page extends MessagePage> {
     return page
   }
 
-  /** Aborts requests under way. */
+  /** Aborts pending requests. */
   async close(): Promise<void> {
     this.#unlink()
     this.#stop.abort(new ClosedError('the walk'))

@@ -14,29 +14,29 @@ import { type LastDelivered, type RequestPosition, wasDelivered } from './positi
 import type { Completeness, PageQuery, RawEntry } from './protocol-version.ts'
 import type { AskedPage, StoreSession } from './session.ts'
 
-/** Pages in a row without entries, or with repeated ones only, before the node is given up. */
+/** Pages in a row without entries, or with repeated ones only, before the node counts as failed. */
 const MAX_EMPTY_PAGES = 3
 
-/** Pages in a row without a valid message before the node is given up. */
+/** Pages in a row without a valid message before the node counts as failed. */
 const MAX_USELESS_PAGES = 100
 
-/** Messages to skip at most until the one that was delivered last: the largest page. */
+/** How many messages may be skipped in search of the last delivered one: the largest page size. */
 const MAX_SKIPPED = 1_000
 
 /** Hashes to remember, to find repeated messages. */
 const MAX_RECENT_HASHES = 2_000
 
-/** What was requested. Anything else in an answer is rejected. */
+/** The request that an answer must match. Entries that do not match are rejected. */
 export interface Expectation {
   readonly query: Omit<PageQuery, 'limit' | 'messageHashes'>
-  /** The bounds of the criteria. Those of the query are closer after a change of nodes. */
+  /** The bounds of the criteria. The query has narrower bounds after a failover. */
   readonly timeStart?: bigint
   readonly timeEnd?: bigint
   /** Derives pubsub topics that the protocol does not send. */
   readonly network?: NetworkConfig
 }
 
-/** What was delivered before a request starts, and is skipped if the node sends it again. */
+/** The messages delivered before a request starts. They are skipped if the node sends them again. */
 export interface Delivered {
   readonly last?: LastDelivered
   /** Skip everything up to this hash. */
@@ -57,7 +57,6 @@ export interface VerifiedPage {
   readonly end: RequestPosition
 }
 
-/** The hashes of recent messages. */
 export class RecentHashes {
   readonly #hashes = new Set<string>()
 
@@ -97,8 +96,8 @@ export async function* verifyPages(
 }
 
 /**
- * The hash of the first message after the end of a long time range, if only hashes are requested: they do not tell
- * when the range is over.
+ * Fetches the hash of the first message beyond a long time range, if only hashes are requested. Hashes carry no
+ * timestamp, so this one marks the end of the range.
  */
 async function findEnd(
   session: StoreSession,
@@ -196,7 +195,7 @@ class PageVerifier {
     return this.#expected.query.forward ? sorted : sorted.reverse()
   }
 
-  /** Throws if the message belongs before those of the previous page. */
+  /** Throws if the message sorts before the messages of the previous page. */
   #assertOrder(message: StoredMessage): void {
     if (this.#hasPlace(message)) {
       const step = this.#previous === undefined ? 0 : this.#compare(this.#previous, message)
@@ -292,7 +291,7 @@ class PageVerifier {
 /**
  * Decodes entries and verifies everything but their order and time.
  *
- * @throws if only hashes were requested and an entry has none: nobody could tell what is missing
+ * @throws if only hashes were requested and an entry has none: the caller could not tell which message is missing
  */
 export function verifyEntries(
   expected: Expectation,

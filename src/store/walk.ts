@@ -29,7 +29,7 @@ export const MAX_TIME = 2n ** 63n - 1n
 export interface Walk<Page extends MessagePage> {
   /** Fetches the next page, which may be empty. */
   next(): Promise<Page>
-  /** Aborts requests under way. */
+  /** Aborts pending requests. */
   close(): Promise<void>
 }
 
@@ -139,7 +139,7 @@ class SerialWalk implements Walk<MessagePage> {
     }
   }
 
-  /** Turns to the best node that can continue. Waits if nodes only refuse because of their rate limits. */
+  /** Switches to the best node that can continue. Waits if nodes only refuse because of their rate limits. */
   async #waitForNode(
     network: NetworkConfig,
     failures: Failures,
@@ -261,7 +261,7 @@ class SerialWalk implements Walk<MessagePage> {
     }
   }
 
-  /** The position to continue from after an error. Leaves out the node's cursors if they are of no more use. */
+  /** The position to continue from after an error. Leaves out the node's cursors if they are no longer valid. */
   #toResumable(failures: Failures): WalkPosition {
     const { node, last } = this.#position
     const version = findVersion(this.#init.protocols, node?.protocol)
@@ -360,7 +360,7 @@ function toRequestPosition({ start, end }: VerifiedPage, queue?: MessageQueue): 
   return queue.taken === undefined ? start : { ...start, after: queue.taken.messageHash }
 }
 
-/** What to request: the time range of the criteria, or the rest of it from `bound` on. */
+/** Builds the query for the time range of the criteria, or for the rest of it from `bound` on. */
 function toRange(
   { criteria, forward, pageLimit, includeData }: WalkInit,
   bound: bigint | undefined

@@ -26,7 +26,7 @@ export const FILTER_LIMITS = {
   subscriptionMs: 300_000
 } as const
 
-/** What a client asks for. */
+/** The type of a filter request. */
 export type FilterRequestType = 'ping' | 'subscribe' | 'unsubscribe' | 'unsubscribe-all'
 
 /** In the order of their numbers on the wire. */
@@ -49,7 +49,7 @@ export interface FilterSubscribeRequest {
 
 /** The answer of the service node. */
 export interface FilterSubscribeResponse {
-  /** That of the request; a placeholder (`N/A`) if the node did not read the request. */
+  /** The id of the request; a placeholder (`N/A`) if the node did not read the request. */
   readonly requestId: string
   /** 200 for success; 0 if the node sent none. */
   readonly statusCode: number
@@ -81,7 +81,7 @@ export function encodeFilterSubscribeRequest(
 /**
  * Decodes a request. An absent request id is an empty one, and an absent type is a ping.
  *
- * @param maxCount - how many content topics it may have
+ * @param maxCount - maximum number of content topics
  * @throws {@link InvalidMessageError} if it does not decode, or its type is unknown
  * @throws {@link LimitExceededError} for more content topics than `maxCount`
  */

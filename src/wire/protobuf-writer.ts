@@ -1,4 +1,4 @@
-// Apart from the reader, because an app that only decodes should not contain protons-runtime.
+// Separate from the reader, because an app that only decodes should not contain protons-runtime.
 import { writer as createWriter, type Writer } from 'protons-runtime'
 import { type Fields, toWireType } from './protobuf.ts'
 

@@ -21,7 +21,7 @@ const FIXED64 = 1
 const DELIMITED = 2
 const FIXED32 = 5
 
-/** Gets each field with the offsets of its value. The value of a length-delimited field starts after the length. */
+/** Called for each field with the offsets of its value. The value of a length-delimited field starts after the length. */
 export type FieldVisitor = (
   fieldNumber: number,
   wireType: number,
@@ -70,7 +70,7 @@ export function visitFields(bytes: Uint8Array, visit: FieldVisitor): void {
  * The reader of protons-runtime is too trusting for hostile input: it accepts some truncated numbers, recurses into groups, and
  * ignores the wire type.
  *
- * @param maxCount - the most items that a repeated field may have
+ * @param maxCount - maximum number of items in a repeated field
  * @throws {@link InvalidMessageError} as {@link visitFields}, and for a uint32 with more than 32 bits, a boolean other than 0 and
  * 1, or a string that is not UTF-8
  * @throws {@link LimitExceededError} if a repeated field has more than `maxCount` items

@@ -13,7 +13,7 @@ export const STORE_BETA2_PROTOCOL = '/vac/waku/store/2.0.0-beta2'
 
 /** Paging info of queries and responses. */
 export interface PagingInfoBeta2 {
-  /** In a query, the most messages of the page; 0 for all. In a response, the number of its messages. */
+  /** In a query, the maximum number of messages; 0 for all. In a response, the number of its messages. */
   readonly pageSize: bigint
   /** The encoded index after which the next page starts. */
   readonly cursor?: Uint8Array<ArrayBuffer>
@@ -82,7 +82,7 @@ export function encodeHistoryQueryBeta2(query: HistoryQueryBeta2): Uint8Array<Ar
 /**
  * Decodes a query. Without paging info, it asks for all messages, forward.
  *
- * @param maxTopics - the most topics
+ * @param maxTopics - maximum number of topics
  * @throws {@link InvalidMessageError} if it does not decode, has no request id or query, or a negative page size
  * @throws {@link LimitExceededError} for more topics than `maxTopics`
  */
@@ -116,7 +116,7 @@ export function encodeHistoryResponseBeta2(
 /**
  * Decodes a page, but not its messages.
  *
- * @param maxMessages - the most messages
+ * @param maxMessages - maximum number of messages
  * @throws {@link InvalidMessageError} if it does not decode, is not a response, or has a negative page size
  * @throws {@link LimitExceededError} for more messages than `maxMessages`
  */

@@ -37,7 +37,7 @@ export interface HistoryResponse {
   readonly messages: readonly Uint8Array<ArrayBuffer>[]
   /** The encoded index of the next page. */
   readonly cursor?: Uint8Array<ArrayBuffer>
-  /** 0 if there is none. May be a value that the specification does not list. */
+  /** 0 for success. May be a value that the specification does not list. */
   readonly error: number
 }
 
@@ -79,7 +79,7 @@ export function encodeHistoryQuery(query: HistoryQuery): Uint8Array<ArrayBuffer>
 /**
  * Decodes a query.
  *
- * @param maxContentTopics - the most content topics
+ * @param maxContentTopics - maximum number of content topics
  * @throws {@link InvalidMessageError} if it does not decode, or has no request id or query
  * @throws {@link LimitExceededError} for more content topics than `maxContentTopics`
  */
@@ -134,7 +134,7 @@ export function encodeHistoryResponse({
  * Decodes a page, but not its messages. An absent response is an empty page, and an empty cursor counts as absent: old nodes leave
  * out defaults.
  *
- * @param maxMessages - the most messages
+ * @param maxMessages - maximum number of messages
  * @throws {@link InvalidMessageError} if it does not decode, is a query, or is empty: that is how the reference node answers a query
  * that it could not decode
  * @throws {@link LimitExceededError} for more messages than `maxMessages`

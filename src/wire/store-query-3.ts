@@ -68,7 +68,7 @@ export function encodeStoreQueryRequest(request: StoreQueryRequest): Uint8Array<
 /**
  * Decodes a query.
  *
- * @param maxCount - the most content topics, and the most hashes
+ * @param maxCount - maximum number of content topics, and of hashes
  * @throws {@link InvalidMessageError} if it does not decode or has no request id
  * @throws {@link LimitExceededError} for more content topics or hashes than `maxCount`
  */
@@ -97,7 +97,7 @@ export function encodeStoreQueryResponse(response: StoreQueryResponse): Uint8Arr
 /**
  * Decodes a page, but not its entries. An empty cursor counts as absent.
  *
- * @param maxMessages - the most entries
+ * @param maxMessages - maximum number of entries
  * @throws {@link InvalidMessageError} if it does not decode
  * @throws {@link LimitExceededError} for more entries than `maxMessages`
  */

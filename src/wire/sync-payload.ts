@@ -51,7 +51,7 @@ export interface TopicScope {
 
 /**
  * The shards of a session. `spec` is the layout of WAKU-SYNC, which reference nodes use since v0.40: the first range starts at time
- * 0, and a payload without ranges is the scope alone. `shards` is that of reference nodes before v0.37.
+ * 0, and a payload without ranges is the scope alone. `shards` is the layout of reference nodes before v0.37.
  */
 export interface ShardScope {
   readonly layout: 'shards' | 'spec'
@@ -59,7 +59,7 @@ export interface ShardScope {
   readonly shards: readonly number[]
 }
 
-/** A payload of reconciliation. Its ranges are contiguous and strictly ascending. Only in the layout `spec` there may be none. */
+/** A payload of reconciliation. Its ranges are contiguous and strictly ascending. Only the layout `spec` allows an empty list. */
 export interface SyncPayload {
   readonly scope: TopicScope | ShardScope
   readonly ranges: readonly SyncRange[]

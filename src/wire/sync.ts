@@ -82,7 +82,7 @@ export function encodeSyncPayload(
  * Without a `layout`, it tries `topics`, `spec` and `shards`: only the content tells them apart. That works for every first range
  * wider than 2 ns.
  *
- * @throws {@link InvalidMessageError} if the bytes are valid in no layout
+ * @throws {@link InvalidMessageError} if the bytes are not valid in any layout
  * @throws {@link LimitExceededError} if the payload exceeds a limit, before memory is allocated for it
  */
 export function decodeSyncPayload(
@@ -254,7 +254,7 @@ function readItems(
   return { items, reconciled: reader.number(1) === 1 }
 }
 
-/** True if the bounds ascend, and the items within them. The reference node includes an item that equals an upper hash. */
+/** True if the bounds and the items between them ascend. The reference node includes an item that equals an upper hash. */
 function isAscending(range: SyncRange): boolean {
   const { lower, upper, upperHash } = range
   let previous: SyncId = { timestamp: lower, hash: NO_HASH }

@@ -15,13 +15,13 @@ const MAX_WALKS = 32
  */
 const FILL = 0.7
 
-/** Ranges are split if they are this many times longer than one that should fill a page. */
+/** A range is split if it is this many times longer than a range that would fill one page. */
 const MAX_LENGTHS = 1.5
 
 /** Largest number of requests for each delivered page. Ranges are not split beyond it. */
 const MAX_REQUESTS_PER_PAGE = 2
 
-/** If one gap between messages leaves less than this part of a page's time span, the gap is ignored as an outlier. */
+/** The longest gap between messages is ignored if the other gaps make up less than this share of a page's time span. */
 const MAX_SPAN_BESIDE_GAP = 0.1
 
 /**
@@ -50,7 +50,7 @@ export function parallel(walks: number): WalkStrategy {
 interface TimeRange {
   /** The range starts after the last message of this position, or else at `near`. */
   readonly start: WalkPosition
-  /** The bounds in the direction of the walk; undefined: those of the criteria. */
+  /** The bounds in the direction of the walk; undefined: the bounds of the criteria. */
   readonly near: bigint | undefined
   readonly far: bigint | undefined
   /** Estimated from the pages before. Recent pages count more. */
@@ -129,7 +129,7 @@ class ParallelWalk implements Walk<MessagePage> {
     }
   }
 
-  /** The answers to requests under way. */
+  /** The answers to pending requests. */
   get #answers(): Promise<void>[] {
     return this.#ranges.flatMap(({ state, answered }) =>
       state === 'requested' && answered !== undefined ? [answered] : []

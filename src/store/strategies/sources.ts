@@ -36,13 +36,13 @@ const MAX_SOURCES = 64
 /** Options of {@link sources}. */
 export interface SourcesOptions {
   /**
-   * How long the others wait for a page of one node, in milliseconds. Then the node is replaced by one that was not
-   * asked yet, or dropped.
+   * How long to wait for a slow node once another node is ready, in milliseconds. The slow node is then replaced by one
+   * that was not asked yet, or dropped.
    *
    * @default 5000
    */
   readonly nodeTimeoutMs?: number | undefined
-  /** Reads each node. @default page by page */
+  /** The strategy for reading each node. @default page by page */
   readonly strategy?: WalkStrategy | undefined
 }
 
@@ -68,7 +68,7 @@ export interface SourceLack {
 
 /** A page of the merged history of several nodes. `completeness` does not consider dropped nodes. */
 export interface SourcesPage extends MessagePage {
-  /** What each node lacked of this page. */
+  /** The messages of this page that each node lacked. */
   readonly lacks: readonly SourceLack[]
   /** All nodes that were asked so far, including dropped ones. */
   readonly sources: readonly SourceState[]
@@ -111,7 +111,7 @@ export function sources(
   }
 }
 
-/** Leaves out what makes no sense with several nodes: versions without a strict order, and the cursors of one node. */
+/** Removes versions without a strict order, and node cursors: neither works across several nodes. */
 function toComparable(init: WalkInit): WalkInit {
   if (init.peerId !== undefined) {
     throw new InvalidArgumentError('peerId', 'cannot be combined with sources()')
@@ -178,7 +178,7 @@ class MergedWalk implements Walk<SourcesPage> {
     return live.some(({ isVerified }) => isVerified) ? 'complete' : 'unverifiable'
   }
 
-  /** Where any node could continue. */
+  /** A position without cursors, from which any node can continue. */
   get #position(): WalkPosition {
     return { digest: this.#init.position.digest, last: this.#last }
   }
@@ -231,7 +231,7 @@ class MergedWalk implements Walk<SourcesPage> {
     }
   }
 
-  /** Waits for some nodes while the others are ready. Marks those that take too long as failed. */
+  /** Waits for the remaining nodes once others are ready. Marks a node as failed if it takes too long. */
   async #waitForSlow(awaited: readonly Promise<void>[]): Promise<void> {
     const { signal } = this.#init
     try {
@@ -340,7 +340,7 @@ class Source {
     }
   }
 
-  /** The rejected entries of the current page, once. */
+  /** Returns and clears the rejected entries of the current page. */
   takeRejected(): readonly RejectedEntry[] {
     const rejected = this.#rejected
     this.#rejected = []
