@@ -16,7 +16,7 @@ import type { FilterProgress } from './options.ts'
 const PING_MS = 120_000
 
 /** Time between pings to a node that forgets its clients sooner, in milliseconds. go-waku forgets them every full minute. */
-const FORGETFUL_PING_MS = 10_000
+const FAST_PING_MS = 10_000
 
 /** Time between requests to a node that answered "too many requests", in milliseconds. go-waku allows one a second. */
 const REQUEST_INTERVAL_MS = 1_100
@@ -25,7 +25,7 @@ const REQUEST_INTERVAL_MS = 1_100
 const MAX_RATE_LIMITS = 10
 
 /** How long to wait before asking a node again for a topic that it refused, in milliseconds. */
-const REFUSAL_MS = 300_000
+const REFUSAL_RETRY_MS = 300_000
 
 const REQUEST_TIMEOUT_MS = 5_000
 
@@ -118,7 +118,7 @@ export class FilterNode {
   }
 
   /** Sets the topics that the node should push. */
-  want(topics: ReadonlyMap<string, Topic>): void {
+  assign(topics: ReadonlyMap<string, Topic>): void {
     const isChanged =
       topics.size !== this.#wanted.size || [...topics.keys()].some((key) => !this.#wanted.has(key))
     this.#wanted = topics
@@ -206,7 +206,7 @@ export class FilterNode {
     } else if (error !== undefined) {
       this.held.clear()
       if (sinceAnswerMs < FILTER_LIMITS.subscriptionMs) {
-        this.#pingMs = FORGETFUL_PING_MS
+        this.#pingMs = FAST_PING_MS
       }
     } else {
       return // a ping that succeeds changes nothing
@@ -240,7 +240,7 @@ export class FilterNode {
       if (error === undefined) {
         this.held.set(keyOf(topic), { ...topic, sinceMs: now() })
       } else {
-        this.#refused.set(keyOf(topic), { untilMs: now() + REFUSAL_MS, error })
+        this.#refused.set(keyOf(topic), { untilMs: now() + REFUSAL_RETRY_MS, error })
       }
     }
     const contentTopics = topics.map(({ contentTopic }) => contentTopic)

@@ -29,7 +29,7 @@ const MAX_MISSED_MESSAGES = 3
 const MAX_DELAY_MS = 60_000
 
 /** Minimum time between two replacements of nodes for missed messages, in milliseconds. */
-const REPLACE_MS = 600_000
+const REPLACE_INTERVAL_MS = 600_000
 
 /** How long closing the last subscription waits for the nodes to confirm, in milliseconds. */
 const CLOSE_TIMEOUT_MS = 3_000
@@ -165,7 +165,7 @@ export class FilterNodes implements PushReceiver {
   #replaceSilentNode(): void {
     const now = this.#platform.now()
     const node = this.#nodes.find(({ missed }) => missed.size === MAX_MISSED_MESSAGES)
-    if (node !== undefined && now - this.#replacedAtMs >= REPLACE_MS) {
+    if (node !== undefined && now - this.#replacedAtMs >= REPLACE_INTERVAL_MS) {
       this.#replacedAtMs = now
       node.fail(new ConnectionError(`the node did not push ${MAX_MISSED_MESSAGES} messages`))
     }
@@ -177,20 +177,22 @@ export class FilterNodes implements PushReceiver {
     const { signal } = this.#running
     onOnline(() => this.#nodes.forEach((node) => node.check()), signal)
     const { servicePeers } = this.#components
-    const endSearch = servicePeers.onChange?.(() => {
+    const removePeerListener = servicePeers.onChange?.(() => {
       if (this.#addNodes(signal)) {
         this.#assign()
       }
     })
-    const end = this.#components.onConnectionChange?.(({ peerId, connected }) => {
-      const node = this.#nodes.find((candidate) => candidate.peerId === peerId)
-      if (!connected && node?.failure === undefined) {
-        node?.check()
+    const removeConnectionListener = this.#components.onConnectionChange?.(
+      ({ peerId, connected }) => {
+        const node = this.#nodes.find((candidate) => candidate.peerId === peerId)
+        if (!connected && node?.failure === undefined) {
+          node?.check()
+        }
       }
-    })
+    )
     signal.addEventListener('abort', () => {
-      endSearch?.()
-      end?.()
+      removePeerListener?.()
+      removeConnectionListener?.()
     })
   }
 
@@ -220,7 +222,7 @@ export class FilterNodes implements PushReceiver {
       }
     }
     for (const [node, topics] of wanted) {
-      node.want(topics)
+      node.assign(topics)
     }
   }
 

@@ -19,13 +19,13 @@ interface Holder {
 /**
  * Runs a callback while holding a lock.
  *
- * @param isPatient - false: passes `null` to the callback if somebody else holds the lock. A holder whose signal is aborted does
+ * @param shouldWait - false: passes `null` to the callback if somebody else holds the lock. A holder whose signal is aborted does
  * not count; the call waits until it has released the lock.
  * @param signal - ends the wait for the lock, and tells others that the callback is about to end
  */
 export type WithLock = <T>(
   name: string,
-  isPatient: boolean,
+  shouldWait: boolean,
   signal: AbortSignal,
   callback: (lock: unknown) => Promise<T>
 ) => Promise<T>
@@ -37,9 +37,9 @@ export type WithLock = <T>(
  */
 export function createLocks(shared: Locks | undefined): WithLock {
   const held = new Map<string, Holder>()
-  return async (name, isPatient, signal, callback) => {
+  return async (name, shouldWait, signal, callback) => {
     const before = held.get(name)
-    if (before !== undefined && !isPatient && !before.signal.aborted) {
+    if (before !== undefined && !shouldWait && !before.signal.aborted) {
       return await callback(null)
     }
     const take = async (): ReturnType<typeof callback> => {
@@ -47,7 +47,7 @@ export function createLocks(shared: Locks | undefined): WithLock {
       return await requestLock(
         shared,
         name,
-        isPatient ? { signal } : { ifAvailable: true },
+        shouldWait ? { signal } : { ifAvailable: true },
         callback
       )
     }

@@ -48,9 +48,9 @@ export async function askNode(
   let error: unknown
   const request: PeerRequest = {
     protocols,
-    encode: (spoken) => {
-      protocol = spoken
-      return versionOf(spoken).encode(requestId, info.pubsubTopic, bytes)
+    encode: (negotiated) => {
+      protocol = negotiated
+      return versionOf(negotiated).encode(requestId, info.pubsubTopic, bytes)
     },
     maxResponseBytes: MAX_RESPONSE_BYTES,
     isIdempotent: true, // all copies are one message to the network
@@ -65,7 +65,7 @@ export async function askNode(
     )
     const { isRepeated = false, peerId } = response
     const answer = versionOf(response.protocol).decode(response.bytes, requestId, peerId)
-    outcome = judge(answer, isRepeated, isRepeated || mayBeKnown())
+    outcome = correctOutcome(answer, isRepeated, isRepeated || mayBeKnown())
     servicePeers.reportResult?.(peer, protocols, toFault(outcome, peerId))
   } catch (reason) {
     error = reason
@@ -93,7 +93,11 @@ export function toUnsent({ peerId, error }: PeerFailure, startedAtMs: number): P
 }
 
 /** Corrects a refusal, which proves nothing if another copy of the message may have arrived before. */
-function judge(answer: PushOutcome, isRepeated: boolean, mayBeKnown: boolean): PushOutcome {
+function correctOutcome(
+  answer: PushOutcome,
+  isRepeated: boolean,
+  mayBeKnown: boolean
+): PushOutcome {
   if (answer.status !== 'published' && mayBeKnown && isAlreadySeen(answer)) {
     return { ...answer, ...toOutcome('already-seen') }
   }

@@ -47,19 +47,19 @@ export const DEFAULT_MAX_MESSAGE_BYTES = 152_576
  */
 export function messageSizeBytes(message: WakuMessage): number {
   return (
-    delimited(1, message.payload.length) +
-    delimited(1, encodeText(message.contentTopic).length) +
+    delimitedLength(1, message.payload.length) +
+    delimitedLength(1, encodeText(message.contentTopic).length) +
     1 +
     varintLength(message.version ?? 0) +
     1 +
     varintLength(zigzag(message.timestamp ?? 0n)) +
-    delimited(1, message.meta?.length ?? 0) +
-    delimited(2, message.rateLimitProof?.length ?? 0) +
+    delimitedLength(1, message.meta?.length ?? 0) +
+    delimitedLength(2, message.rateLimitProof?.length ?? 0) +
     3 // ephemeral: two bytes for the tag, one for the value
   )
 }
 
-function delimited(tagBytes: number, length: number): number {
+function delimitedLength(tagBytes: number, length: number): number {
   return tagBytes + varintLength(length) + length
 }
 

@@ -76,11 +76,11 @@ function decodeAnswer(bytes: Uint8Array): readonly string[] {
     }
     let position = 12
     for (let questions = view.getUint16(4); questions > 0; questions--) {
-      position = nameEnd(view, position) + 4
+      position = findNameEnd(view, position) + 4
     }
     const texts: string[] = []
     for (let answers = view.getUint16(6); answers > 0; answers--) {
-      const header = nameEnd(view, position)
+      const header = findNameEnd(view, position)
       const start = header + 10
       position = start + view.getUint16(header + 8)
       if (view.getUint16(header) === TXT) {
@@ -96,7 +96,7 @@ function decodeAnswer(bytes: Uint8Array): readonly string[] {
 }
 
 /** Returns where a domain name ends: after an empty label, or after a pointer to the rest of the name. */
-function nameEnd(view: DataView, position: number): number {
+function findNameEnd(view: DataView, position: number): number {
   for (let end = position; ; ) {
     const length = view.getUint8(end)
     if (length === 0) {

@@ -30,7 +30,7 @@ const SERVICE_BITS: readonly (readonly [number, Service])[] = [
  * @throws {@link InvalidMessageError} if it is malformed or the signature is wrong
  */
 export function decodeNodeRecord(text: string): FoundNode {
-  const entries = verifiedEntries(text)
+  const entries = readVerifiedEntries(text)
   const key = entries.get('secp256k1') ?? new Uint8Array()
   const peerId = toText(Uint8Array.from([...PEER_ID_PREFIX, ...key]), 'base58btc')
   const capabilities = entries.get('waku2')?.[0]
@@ -48,7 +48,7 @@ export function decodeNodeRecord(text: string): FoundNode {
 }
 
 /** Verifies a record and returns its values by key. Values that are lists are left out. */
-function verifiedEntries(text: string): Map<string, Uint8Array> {
+function readVerifiedEntries(text: string): Map<string, Uint8Array> {
   const record = fromBase64(text)
   const all = readItem(record, 0)
   if (!all.isList || all.end !== record.length || record.length > MAX_RECORD_BYTES) {
@@ -81,7 +81,12 @@ function verifiedEntries(text: string): Map<string, Uint8Array> {
   const content = record.subarray(signature.end)
   const isSigned =
     toText(entries.get('id') ?? new Uint8Array(), 'ascii') === 'v4' &&
-    isSignedBy(entries.get('secp256k1'), valueOf(signature), listHeader(content.length), content)
+    isSignedBy(
+      entries.get('secp256k1'),
+      valueOf(signature),
+      encodeListHeader(content.length),
+      content
+    )
   if (!isSigned) {
     throw new InvalidMessageError('the signature of the node record is wrong')
   }
@@ -146,7 +151,7 @@ function readItem(bytes: Uint8Array, position: number): Item {
 }
 
 /** Encodes the header of a list in RLP. */
-function listHeader(length: number): Uint8Array {
+function encodeListHeader(length: number): Uint8Array {
   return Uint8Array.from(
     length < 56
       ? [0xc0 + length]

@@ -60,7 +60,7 @@ export class Failures {
   }
 
   /** True if the node failed exactly once, with an error that passes the test. */
-  isOnce(peer: ServicePeer, test: (error: Error) => boolean): boolean {
+  hasFailedOnce(peer: ServicePeer, test: (error: Error) => boolean): boolean {
     const [only, ...others] = this.of(peer)
     return only !== undefined && others.length === 0 && test(only)
   }
@@ -156,16 +156,18 @@ export function chooseNode(
     !failures.isCursorLost(peer)
   const isFresh = (peer: ServicePeer): boolean => failures.of(peer).length === 0
   const peer =
-    usable.find((one) => hasCursor(one) && (isFresh(one) || failures.isOnce(one, isBroken))) ??
-    usable.find((one) => last !== undefined && failures.isOnce(one, isRefusedCursor)) ??
+    usable.find(
+      (one) => hasCursor(one) && (isFresh(one) || failures.hasFailedOnce(one, isBroken))
+    ) ??
+    usable.find((one) => last !== undefined && failures.hasFailedOnce(one, isRefusedCursor)) ??
     usable.find(isFresh) ??
-    usable.find((one) => failures.isOnce(one, isTransient))
+    usable.find((one) => failures.hasFailedOnce(one, isTransient))
   if (peer === undefined) {
     throw failures.toError()
   }
   return version !== undefined && hasCursor(peer)
     ? { peer, node, protocols: [version] }
-    : { peer, node: undefined, protocols: withoutCursor(protocols, last, failures) }
+    : { peer, node: undefined, protocols: selectVersionsWithoutCursor(protocols, last, failures) }
 }
 
 /** True if timestamps are enough to separate the delivered messages from the remaining ones. */
@@ -177,7 +179,7 @@ export function canContinueByTime(
 }
 
 /** The versions in which a walk can continue without a cursor. */
-function withoutCursor(
+function selectVersionsWithoutCursor(
   protocols: readonly StoreProtocol[],
   last: LastDelivered | undefined,
   failures: Failures

@@ -101,7 +101,7 @@ async function lookUpBatch(
   mayAskSecond: boolean,
   signal: AbortSignal
 ): Promise<StoredMessage[]> {
-  const protocols = withLookUps(init.protocols)
+  const protocols = selectLookUpVersions(init.protocols)
   const context = { ...init, protocols }
   const failures = new Failures(context)
   for (;;) {
@@ -191,7 +191,7 @@ async function* search(
  *
  * @throws {@link UnsupportedError} if there is none
  */
-export function withLookUps(protocols: readonly StoreProtocol[]): StoreProtocol[] {
+export function selectLookUpVersions(protocols: readonly StoreProtocol[]): StoreProtocol[] {
   const all = protocols.filter(({ looksUpHashes }) => looksUpHashes)
   if (all.length === 0) {
     throw new UnsupportedError('no version in use looks up hashes')

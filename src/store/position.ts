@@ -10,7 +10,7 @@ import type { StoreProtocol } from './protocol-version.ts'
  * How many hashes a position remembers for one timestamp. Timestamps are nanoseconds, so more than one is
  * rare.
  */
-const MAX_HASHES_OF_ONE_TIME = 32
+const MAX_HASHES_PER_TIMESTAMP = 32
 
 /** How far one request of a walk got. */
 export interface RequestPosition {
@@ -75,7 +75,7 @@ export function toLastDelivered(
     ...(carried.hashes ?? carried.beyond ?? []),
     ...messages.slice(first).map(({ messageHash }) => messageHash)
   ]
-  if (carried.hashes !== undefined && hashes.length <= MAX_HASHES_OF_ONE_TIME) {
+  if (carried.hashes !== undefined && hashes.length <= MAX_HASHES_PER_TIMESTAMP) {
     return { time, tie, protocol, hashes }
   }
   const sign = forward ? 1 : -1
@@ -86,7 +86,7 @@ export function toLastDelivered(
     time,
     tie,
     protocol,
-    ...(beyond.length <= MAX_HASHES_OF_ONE_TIME ? { beyond } : undefined)
+    ...(beyond.length <= MAX_HASHES_PER_TIMESTAMP ? { beyond } : undefined)
   }
 }
 

@@ -22,7 +22,7 @@ export interface RequestContext {
 }
 
 /** A page, and the cursor it was requested with. */
-export interface AskedPage {
+export interface FetchedPage {
   readonly page: RawPage
   readonly cursor: Uint8Array<ArrayBuffer> | undefined
 }
@@ -82,7 +82,7 @@ export class StoreSession {
    * Requests pages on demand. Comparing each cursor with one that was seen 2^n pages ago finds loops of any length
    * (Brent's algorithm).
    */
-  async *pages(query: PageQuery): AsyncGenerator<AskedPage> {
+  async *pages(query: PageQuery): AsyncGenerator<FetchedPage> {
     let { cursor } = query
     let remembered: Uint8Array | undefined
     let steps = 0

@@ -7,7 +7,7 @@ import type { StoredMessage } from '../message/message.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
 import { digestCriteria, type StoreCriteria, toCriteria } from './criteria.ts'
 import { follow } from './follow.ts'
-import { lookUp, withLookUps } from './look-up.ts'
+import { lookUp, selectLookUpVersions } from './look-up.ts'
 import {
   CALL_OPTIONS,
   type FollowOptions,
@@ -251,7 +251,7 @@ export class StoreClient {
       // Without timestamps, the order of hashes cannot be checked.
       protocols: includeData
         ? protocols
-        : withLookUps(protocols).map((version) => ({ ...version, strictOrder: false })),
+        : selectLookUpVersions(protocols).map((version) => ({ ...version, strictOrder: false })),
       sleep: this.#platform.sleep,
       includeData,
       criteria: checked,

@@ -16,7 +16,7 @@ export interface WalkInit extends FailuresInit {
   /** The only node to ask. */
   readonly peerId?: string
   /** False: does not ask a second node if the first one is silent. @default true */
-  readonly hasBackup?: boolean
+  readonly mayAskSecond?: boolean
   /** Time limit for each page, including retries, in milliseconds. */
   readonly pageTimeoutMs: number
   readonly signal?: AbortSignal

@@ -12,7 +12,7 @@ import { isLongRange, servesTopic } from './criteria.ts'
 import type { RejectedEntry, RejectionReason } from './page.ts'
 import { type LastDelivered, type RequestPosition, wasDelivered } from './position.ts'
 import type { Completeness, PageQuery, RawEntry } from './protocol-version.ts'
-import type { AskedPage, StoreSession } from './session.ts'
+import type { FetchedPage, StoreSession } from './session.ts'
 
 /** Pages in a row without entries, or with repeated ones only, before the node counts as failed. */
 const MAX_EMPTY_PAGES = 3
@@ -79,15 +79,15 @@ export class RecentHashes {
 
 /** Verifies the pages of one request. Each message passes once, and in order. */
 export async function* verifyPages(
-  pages: AsyncIterable<AskedPage>,
+  pages: AsyncIterable<FetchedPage>,
   session: StoreSession,
   expected: Expectation,
   delivered: Delivered
 ): AsyncGenerator<VerifiedPage> {
   const end = await findEnd(session, expected)
   const verifier = new PageVerifier(session, expected, delivered, end)
-  for await (const asked of pages) {
-    const page = verifier.verify(asked)
+  for await (const fetched of pages) {
+    const page = verifier.verify(fetched)
     yield page
     if (page.completeness !== 'more') {
       return
@@ -146,7 +146,7 @@ class PageVerifier {
     this.#end = end
   }
 
-  verify({ page, cursor }: AskedPage): VerifiedPage {
+  verify({ page, cursor }: FetchedPage): VerifiedPage {
     const { entries } = page
     let { completeness } = page
     const start = { cursor, after: this.#after }

@@ -18,7 +18,7 @@ import {
   type WalkPosition
 } from './position.ts'
 import type { PageQuery } from './protocol-version.ts'
-import { type AskedPage, findVersion, StoreSession, toProtocolIds } from './session.ts'
+import { type FetchedPage, findVersion, StoreSession, toProtocolIds } from './session.ts'
 import type { WalkInit } from './strategy.ts'
 import { RecentHashes, type VerifiedPage, verifyPages } from './verification.ts'
 
@@ -40,11 +40,11 @@ export interface Walk<Page extends MessagePage> {
  * @throws {@link IncompleteHistoryError} with the position to continue from; the signal's own reason
  */
 export function walk(init: WalkInit): AsyncGenerator<MessagePage> {
-  return pagesOf(init, () => new SerialWalk(init))
+  return readPages(init, () => new SerialWalk(init))
 }
 
 /** The pages of a walk, without empty ones except the last. */
-export async function* pagesOf<Page extends MessagePage>(
+export async function* readPages<Page extends MessagePage>(
   { signal }: WalkInit,
   create: () => Walk<Page>
 ): AsyncGenerator<Page> {
@@ -83,7 +83,7 @@ class SerialWalk implements Walk<MessagePage> {
   constructor(init: WalkInit) {
     this.#init = init
     this.#position = init.position
-    this.#mayAskSecond = init.peerId === undefined && init.hasBackup !== false
+    this.#mayAskSecond = init.peerId === undefined && init.mayAskSecond !== false
   }
 
   async next(): Promise<MessagePage> {
@@ -248,7 +248,7 @@ class SerialWalk implements Walk<MessagePage> {
       }
       return rawPipe(
         () => session.pages(query),
-        (pages: AsyncIterable<AskedPage>) =>
+        (pages: AsyncIterable<FetchedPage>) =>
           verifyPages(pages, session, { ...criteria, query, network }, delivered)
       ) as AsyncGenerator<VerifiedPage>
     })

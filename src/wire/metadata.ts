@@ -3,7 +3,7 @@ import {
   type WakuMetadata as EncodedWakuMetadata,
   WakuMetadataFields
 } from './generated/metadata.ts'
-import { readFields, smallVarint, varintEnd, visitFields } from './protobuf.ts'
+import { decodeVarint32, findVarintEnd, readFields, visitFields } from './protobuf.ts'
 import { writeFields } from './protobuf-writer.ts'
 
 /** Protocol id of metadata. */
@@ -61,11 +61,11 @@ export function decodeMetadata(bytes: Uint8Array): Metadata {
       return
     }
     if (wireType === 0) {
-      list.push(smallVarint(bytes, start, end))
+      list.push(decodeVarint32(bytes, start, end))
     }
     for (let position = start; wireType === 2 && position < end; ) {
-      const next = varintEnd(bytes, position, end, 5)
-      list.push(smallVarint(bytes, position, next))
+      const next = findVarintEnd(bytes, position, end, 5)
+      list.push(decodeVarint32(bytes, position, next))
       position = next
     }
   })

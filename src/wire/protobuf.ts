@@ -38,8 +38,8 @@ export type FieldVisitor = (
 export function visitFields(bytes: Uint8Array, visit: FieldVisitor): void {
   const to = bytes.length
   for (let position = 0; position < to; ) {
-    const tagEnd = varintEnd(bytes, position, to, 5)
-    const tag = smallVarint(bytes, position, tagEnd)
+    const tagEnd = findVarintEnd(bytes, position, to, 5)
+    const tag = decodeVarint32(bytes, position, tagEnd)
     const fieldNumber = Math.floor(tag / 8)
     const wireType = tag % 8
     if (fieldNumber === 0) {
@@ -47,10 +47,10 @@ export function visitFields(bytes: Uint8Array, visit: FieldVisitor): void {
     }
     let start = tagEnd
     if (wireType === VARINT) {
-      position = varintEnd(bytes, start, to, 10)
+      position = findVarintEnd(bytes, start, to, 10)
     } else if (wireType === DELIMITED) {
-      start = varintEnd(bytes, tagEnd, to, 5)
-      position = start + smallVarint(bytes, tagEnd, start)
+      start = findVarintEnd(bytes, tagEnd, to, 5)
+      position = start + decodeVarint32(bytes, tagEnd, start)
     } else if (wireType === FIXED64 || wireType === FIXED32) {
       position = start + (wireType === FIXED64 ? 8 : 4)
     } else {
@@ -115,18 +115,18 @@ function readScalar(bytes: Uint8Array, kind: ScalarKind): unknown {
     case 'string':
       return decodeText(bytes, 'a string')
     case 'uint32':
-      return smallVarint(bytes, 0, bytes.length)
+      return decodeVarint32(bytes, 0, bytes.length)
     case 'float':
       return new DataView(bytes.buffer, bytes.byteOffset).getFloat32(0, true)
     case 'bool': {
-      const value = smallVarint(bytes, 0, bytes.length)
+      const value = decodeVarint32(bytes, 0, bytes.length)
       if (value > 1) {
         throw new InvalidMessageError('a boolean is neither 0 nor 1')
       }
       return value === 1
     }
     default: {
-      const value = varint(bytes)
+      const value = decodeVarint(bytes)
       if (kind === 'sint64') {
         return (value >> 1n) ^ -(value & 1n)
       }
@@ -136,12 +136,12 @@ function readScalar(bytes: Uint8Array, kind: ScalarKind): unknown {
 }
 
 /** Decodes bytes that are one varint. Seven bytes at a time fit into a number without loss. */
-export function varint(bytes: Uint8Array): bigint {
-  const high = bytes.length > 7 ? BigInt(groups(bytes, 7, bytes.length)) << 49n : 0n
-  return high | BigInt(groups(bytes, 0, Math.min(7, bytes.length)))
+export function decodeVarint(bytes: Uint8Array): bigint {
+  const high = bytes.length > 7 ? BigInt(joinVarintGroups(bytes, 7, bytes.length)) << 49n : 0n
+  return high | BigInt(joinVarintGroups(bytes, 0, Math.min(7, bytes.length)))
 }
 
-function groups(bytes: Uint8Array, start: number, end: number): number {
+function joinVarintGroups(bytes: Uint8Array, start: number, end: number): number {
   let value = 0
   for (let index = end - 1; index >= start; index--) {
     value = value * 128 + ((bytes[index] ?? 0) & 0x7f)
@@ -150,8 +150,8 @@ function groups(bytes: Uint8Array, start: number, end: number): number {
 }
 
 /** Decodes the varint between two offsets. Throws if it has more than 32 bits. */
-export function smallVarint(bytes: Uint8Array, start: number, end: number): number {
-  const value = groups(bytes, start, end)
+export function decodeVarint32(bytes: Uint8Array, start: number, end: number): number {
+  const value = joinVarintGroups(bytes, start, end)
   if (value > 0xffffffff) {
     throw new InvalidMessageError('varint is too long')
   }
@@ -159,7 +159,12 @@ export function smallVarint(bytes: Uint8Array, start: number, end: number): numb
 }
 
 /** Finds the end of the varint at `start`. Throws if it is truncated, longer than `maxBytes`, or longer than needed. */
-export function varintEnd(bytes: Uint8Array, start: number, to: number, maxBytes: number): number {
+export function findVarintEnd(
+  bytes: Uint8Array,
+  start: number,
+  to: number,
+  maxBytes: number
+): number {
   for (let index = start; index < to && index < start + maxBytes; index++) {
     const byte = bytes[index] ?? 0
     if (byte < 0x80) {

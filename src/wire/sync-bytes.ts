@@ -1,5 +1,5 @@
 import { InvalidArgumentError, InvalidMessageError, LimitExceededError } from '../errors.ts'
-import { varint, varintEnd } from './protobuf.ts'
+import { decodeVarint, findVarintEnd } from './protobuf.ts'
 
 /** The largest time that fits into nine varint bytes. The reference node reads no more than nine. */
 const MAX_SYNC_TIME = 2n ** 63n - 1n
@@ -41,7 +41,9 @@ export class SyncReader {
   varint(): bigint {
     const { bytes } = this
     const start = this.#position
-    return varint(this.view(varintEnd(bytes, start, bytes.length, MAX_VARINT_BYTES) - start))
+    return decodeVarint(
+      this.view(findVarintEnd(bytes, start, bytes.length, MAX_VARINT_BYTES) - start)
+    )
   }
 
   number(max: number): number {

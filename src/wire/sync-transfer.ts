@@ -30,17 +30,17 @@ const SLASH = 0x2f
 /**
  * Encodes a transferred message.
  *
- * @param isSpecified - true: field 1 is the message and field 2 the pubsub topic, as WAKU-SYNC and reference nodes since v0.40 have
+ * @param isSpecLayout - true: field 1 is the message and field 2 the pubsub topic, as WAKU-SYNC and reference nodes since v0.40 have
  * them. Older ones have them the other way round. @default false
  * @throws {@link LimitExceededError} if the frame exceeds {@link MAX_TRANSFER_BYTES}
  */
 export function encodeTransfer(
   { pubsubTopic, message }: TransferredMessage,
-  isSpecified = false
+  isSpecLayout = false
 ): Uint8Array<ArrayBuffer> {
   const [topic, encoded] = [encodeText(pubsubTopic), encodeWakuMessage(message)]
   const frame = writeFields<EncodedTransfer>(
-    isSpecified ? { first: encoded, second: topic } : { first: topic, second: encoded },
+    isSpecLayout ? { first: encoded, second: topic } : { first: topic, second: encoded },
     TRANSFER_FIELDS
   )
   assertLimit(frame.length, MAX_TRANSFER_BYTES, 'bytes in a frame')

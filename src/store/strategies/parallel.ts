@@ -5,7 +5,7 @@ import type { MessagePage } from '../page.ts'
 import { decodePosition, encodePosition, type WalkPosition } from '../position.ts'
 import { withCandidates } from '../session.ts'
 import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
-import { MAX_TIME, pagesOf, type Walk, walk } from '../walk.ts'
+import { MAX_TIME, readPages, type Walk, walk } from '../walk.ts'
 
 /** Largest number of parallel requests. */
 const MAX_WALKS = 32
@@ -13,16 +13,16 @@ const MAX_WALKS = 32
 /**
  * The part of a page that the messages of a range should fill. If they exceed one page, they need another round trip.
  */
-const FILL = 0.7
+const TARGET_FILL = 0.7
 
 /** A range is split if it is this many times longer than a range that would fill one page. */
-const MAX_LENGTHS = 1.5
+const SPLIT_FACTOR = 1.5
 
 /** Largest number of requests for each delivered page. Ranges are not split beyond it. */
 const MAX_REQUESTS_PER_PAGE = 2
 
 /** The longest gap between messages is ignored if the other gaps make up less than this share of a page's time span. */
-const MAX_SPAN_BESIDE_GAP = 0.1
+const OUTLIER_GAP_THRESHOLD = 0.1
 
 /**
  * Splits the time range and requests the parts in parallel, from the node that sent the first page. Each page shows
@@ -43,7 +43,7 @@ const MAX_SPAN_BESIDE_GAP = 0.1
  */
 export function parallel(walks: number): WalkStrategy {
   assertInteger('walks', walks, 1, MAX_WALKS)
-  return { begin: (init) => pagesOf(init, () => new ParallelWalk(init, walks)) }
+  return { begin: (init) => readPages(init, () => new ParallelWalk(init, walks)) }
 }
 
 /** A part of the time range. One page of it is requested; the rest becomes a new range. */
@@ -144,7 +144,7 @@ class ParallelWalk implements Walk<MessagePage> {
       if (range === undefined || !this.#hasRoomAt(index)) {
         return
       }
-      const length = this.#lengthWithin(range)
+      const length = this.#splitLengthOf(range)
       if (length === undefined) {
         this.#request(range)
       } else {
@@ -163,12 +163,12 @@ class ParallelWalk implements Walk<MessagePage> {
   }
 
   /** The length of the parts that a range should be split into, in nanoseconds; undefined if it should not be split. */
-  #lengthWithin(range: TimeRange): number | undefined {
+  #splitLengthOf(range: TimeRange): number | undefined {
     const { count, span } = range.density
-    const length = Math.ceil((span / count) * this.#capacity * FILL)
+    const length = Math.ceil((span / count) * this.#capacity * TARGET_FILL)
     const maxRequests = (this.#deliveredPages + this.#walks) * MAX_REQUESTS_PER_PAGE
     const maySplit = this.#walks > 1 && this.#requestCount < maxRequests
-    return maySplit && length > 0 && this.#lengthOf(range) > length * MAX_LENGTHS
+    return maySplit && length > 0 && this.#lengthOf(range) > length * SPLIT_FACTOR
       ? length
       : undefined
   }
@@ -181,7 +181,7 @@ class ParallelWalk implements Walk<MessagePage> {
     const { start, near = 0n, far, density, running } = range
     this.#isSplit = true
     const ahead = this.#walks - 1
-    const isLong = this.#lengthOf(range) > length * (ahead + MAX_LENGTHS)
+    const isLong = this.#lengthOf(range) > length * (ahead + SPLIT_FACTOR)
     const offset = BigInt(isLong ? length * ahead : length)
     const boundary = this.#init.forward ? near + offset : near - offset
     const farther = toTimeRange({ digest: start.digest }, boundary, far, density)
@@ -195,11 +195,11 @@ class ParallelWalk implements Walk<MessagePage> {
   #request(range: TimeRange): void {
     this.#requestCount++
     range.running ??= new RunningWalk({ begin: walk }, this.#initOf(range))
-    range.answered = this.#answer(range, range.running)
+    range.answered = this.#receive(range, range.running)
     range.state = 'requested'
   }
 
-  async #answer(range: TimeRange, running: RunningWalk<MessagePage>): Promise<void> {
+  async #receive(range: TimeRange, running: RunningWalk<MessagePage>): Promise<void> {
     try {
       const page = await running.ask()
       if (page === undefined) {
@@ -225,7 +225,7 @@ class ParallelWalk implements Walk<MessagePage> {
   #restOf(range: TimeRange, { messages, position, protocol }: MessagePage): TimeRange {
     const { start, far, density, running } = range
     const { last = start.last, ...rest } = decodePosition(position, start.digest)
-    const isStrict = this.#strict.some((version) => version.protocol === protocol)
+    const isStrict = this.#strictVersions.some((version) => version.protocol === protocol)
     if (!isStrict || last === undefined || messages.length === 0) {
       return { ...toTimeRange({ ...rest, last }, range.near, far, density), running }
     }
@@ -245,9 +245,9 @@ class ParallelWalk implements Walk<MessagePage> {
       : [far, from]
     return {
       ...this.#init,
-      servicePeers: preferring(servicePeers, this.#peerId),
-      protocols: this.#strict,
-      hasBackup: false,
+      servicePeers: preferPeer(servicePeers, this.#peerId),
+      protocols: this.#strictVersions,
+      mayAskSecond: false,
       criteria: { ...criteria, timeStart, timeEnd },
       position: start
     }
@@ -261,7 +261,7 @@ class ParallelWalk implements Walk<MessagePage> {
   }
 
   /** The versions in which timestamps alone tell which range a message belongs to. */
-  get #strict(): WalkInit['protocols'] {
+  get #strictVersions(): WalkInit['protocols'] {
     return this.#init.protocols.filter(({ strictOrder }) => strictOrder)
   }
 }
@@ -288,11 +288,11 @@ function spanOf(messages: MessagePage['messages']): number {
   const gaps = times.slice(1).map((time, index) => Number(time - (times[index] ?? time)))
   const span = gaps.reduce((a, b) => a + b, 0)
   const rest = span - Math.max(...gaps)
-  return rest > 0 && rest < span * MAX_SPAN_BESIDE_GAP ? rest : span
+  return rest > 0 && rest < span * OUTLIER_GAP_THRESHOLD ? rest : span
 }
 
 /** The same service peers, with one of them as the first candidate. */
-function preferring(servicePeers: ServicePeers, peerId: string | undefined): ServicePeers {
+function preferPeer(servicePeers: ServicePeers, peerId: string | undefined): ServicePeers {
   return withCandidates(servicePeers, (peers) =>
     [...peers].sort((a, b) => Number(b.peerId === peerId) - Number(a.peerId === peerId))
   )

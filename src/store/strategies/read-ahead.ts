@@ -24,10 +24,10 @@ export function readAhead<Page extends MessagePage = MessagePage>(
 ): WalkStrategy<Page> {
   assertInteger('pages', pages, 0, MAX_PAGES)
   const inner = strategy ?? ({ begin: walk } as WalkStrategy as WalkStrategy<Page>)
-  return { begin: (init) => pagesAhead(init, pages, inner) }
+  return { begin: (init) => prefetchPages(init, pages, inner) }
 }
 
-async function* pagesAhead<Page extends MessagePage>(
+async function* prefetchPages<Page extends MessagePage>(
   init: WalkInit,
   limit: number,
   strategy: WalkStrategy<Page>

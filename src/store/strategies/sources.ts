@@ -23,7 +23,7 @@ import {
 import type { Completeness } from '../protocol-version.ts'
 import { toProtocolIds } from '../session.ts'
 import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
-import { pagesOf, type Walk, walk } from '../walk.ts'
+import { readPages, type Walk, walk } from '../walk.ts'
 
 /** Defaults of {@link sources}; times in milliseconds. */
 export const SOURCES_DEFAULTS = {
@@ -106,7 +106,7 @@ export function sources(
   return {
     begin(given) {
       const init = toComparable(given)
-      return pagesOf(init, () => new MergedWalk(init, wanted, nodeTimeoutMs, strategy))
+      return readPages(init, () => new MergedWalk(init, wanted, nodeTimeoutMs, strategy))
     }
   }
 }
