@@ -64,7 +64,7 @@ export class PushStreams {
     const [oldest] = this.#idle
     if (oldest !== undefined && this.#slots.waiting > 0) {
       this.#idle.delete(oldest)
-      oldest.abort(new Error('another stream needs the place'))
+      oldest.abort(new Error('too many streams are open'))
     }
   }
 }

@@ -44,7 +44,10 @@ export function checkMessage(
   )
   if (copy.timestamp === 0n) {
     // nodes replace 0 with their own time, which changes the hash
-    throw new InvalidArgumentError('message.timestamp', 'must not be 0; leave it out for now')
+    throw new InvalidArgumentError(
+      'message.timestamp',
+      'must not be 0; omit it to use the current time'
+    )
   }
   const { pubsubTopic, proof, maxAttempts = 1, redundancy = 1, confirm = 'published' } = options
   if (pubsubTopic === undefined) {

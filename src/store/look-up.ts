@@ -194,7 +194,7 @@ async function* search(
 export function selectLookUpVersions(protocols: readonly StoreProtocol[]): StoreProtocol[] {
   const all = protocols.filter(({ looksUpHashes }) => looksUpHashes)
   if (all.length === 0) {
-    throw new UnsupportedError('no version in use looks up hashes')
+    throw new UnsupportedError('no configured protocol looks up hashes')
   }
   return all
 }

@@ -173,7 +173,7 @@ export function encodePosition({ digest, node, last }: WalkPosition): string {
 export function decodePosition(token: string, digest: string): WalkPosition {
   const position = parseToken(token)
   if (position === undefined) {
-    throw new InvalidArgumentError('position', 'is not a position of this package')
+    throw new InvalidArgumentError('position', 'is not a valid position')
   }
   if (position.digest !== digest) {
     throw new InvalidArgumentError('position', 'belongs to other criteria or another direction')

@@ -125,7 +125,7 @@ export class StoreSession {
   #find(protocol: string): StoreProtocol {
     const version = findVersion(this.#protocols, protocol)
     if (version === undefined) {
-      throw new UnsupportedError(`no version in use is ${protocol}`)
+      throw new UnsupportedError(`${protocol} was not offered`)
     }
     return version
   }

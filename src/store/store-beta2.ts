@@ -42,7 +42,7 @@ export const STORE_BETA2: StoreProtocol = {
     const response = decodeHistoryResponseBeta2(bytes, MAX_ENTRIES)
     const { messages, pagingInfo } = response
     if (response.requestId !== requestId) {
-      throw new ProtocolViolationError('request-id', 'the answer is to another request', peerId)
+      throw new ProtocolViolationError('request-id', 'the response is for another request', peerId)
     }
     const entries = messages.map((message) => ({ message }))
     if (messages.length === 0) {

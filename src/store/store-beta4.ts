@@ -42,7 +42,7 @@ export const STORE_BETA4: StoreProtocol = {
       throw new RemoteStatusError({ ...response, statusCode: error, statusDesc, peerId })
     }
     if (response.requestId !== requestId) {
-      throw new ProtocolViolationError('request-id', 'the answer is to another request', peerId)
+      throw new ProtocolViolationError('request-id', 'the response is for another request', peerId)
     }
     // go-waku answers some errors with an empty page. Old nodes repeat the cursor on the last page.
     if (messages.length > 0 && isSame(cursor, query.cursor)) {

@@ -44,7 +44,7 @@ export const STORE_QUERY_3: StoreProtocol = {
       throw new RemoteStatusError({ ...response, statusDesc, peerId })
     }
     if (response.requestId !== requestId) {
-      throw new ProtocolViolationError('request-id', 'the answer is to another request', peerId)
+      throw new ProtocolViolationError('request-id', 'the response is for another request', peerId)
     }
     if (cursor !== undefined && cursor.length !== 32) {
       throw new ProtocolViolationError('cursor', `cursor of ${cursor.length} bytes`, peerId)

@@ -118,7 +118,7 @@ function toComparable(init: WalkInit): WalkInit {
   }
   const protocols = init.protocols.filter(({ strictOrder }) => strictOrder)
   if (protocols.length === 0) {
-    throw new UnsupportedError('no version in use has an order by which nodes can be compared')
+    throw new UnsupportedError('sources() needs a protocol with a strict message order')
   }
   const { digest, last } = init.position
   return { ...init, protocols, position: { digest, last } }
