@@ -9,9 +9,7 @@ import {
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { decodeFailure } from './decode-failure.ts'
-import { PUSH_OVERHEAD_BYTES } from './light-push-3.ts'
-import type { LightPushConfig } from './light-push-config.ts'
-import type { PushRequest } from './push-request.ts'
+import { type LightPushConfig, PUSH_OVERHEAD_BYTES, type PushRequest } from './light-push.ts'
 import type { Service } from './service.ts'
 
 /** Serves light push 2.0.0-beta1, with the same error texts as the reference node. */

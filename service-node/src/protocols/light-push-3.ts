@@ -9,12 +9,13 @@ import {
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { decodeFailure } from './decode-failure.ts'
-import type { LightPushConfig } from './light-push-config.ts'
-import { derivePubsubTopic, type PushRequest } from './push-request.ts'
+import {
+  derivePubsubTopic,
+  type LightPushConfig,
+  PUSH_OVERHEAD_BYTES,
+  type PushRequest
+} from './light-push.ts'
 import type { Answer, Service } from './service.ts'
-
-/** Space in a request for the topic and the request id, in bytes. Older reference nodes have the same limit. */
-export const PUSH_OVERHEAD_BYTES = 64 * 1024
 
 // The reference node sends this if it did not read the request id.
 const NO_ID = 'N/A'

@@ -1,5 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { ClosedError } from 'waku-light/errors'
+import {
+  ClosedError,
+  IncompleteHistoryError,
+  LimitExceededError,
+  TimeoutError
+} from 'waku-light/errors'
 import { createResume, type Resume, type ResumeState } from 'waku-light/resume'
 import type { StoreClient } from 'waku-light/store'
 import type { Archive } from '../archive/archive.ts'
@@ -7,7 +12,6 @@ import { errorMessage } from '../errors.ts'
 import type { Metrics } from '../metrics.ts'
 import type { ResolvedOptions, ResumeOptions } from '../options.ts'
 import type { StorePeers } from '../store-peers.ts'
-import { boundedPages } from './bounded-pages.ts'
 import { toResumeArchive } from './resume-archive.ts'
 
 /** Ask one peer for at most the time of this many requests, five minutes by default. Then continue at another one. */
@@ -135,6 +139,40 @@ export class NodeResume {
       this.#first.resolve({ status: 'done', added })
       this.#isFirst = false
       this.#added = 0
+    }
+  }
+}
+
+/** Limits how long one peer is asked for pages, and how many messages it may send. Then another peer continues. */
+function boundedPages(
+  store: Pick<StoreClient, 'queryPages'>,
+  limitMs: number,
+  maxMessages: number
+): StoreClient['queryPages'] {
+  return async function* (criteria, options = {}) {
+    const deadline = AbortSignal.timeout(limitMs)
+    const signals = [deadline, ...(options.signal === undefined ? [] : [options.signal])]
+    let { position } = options
+    let count = 0
+    try {
+      const pages = store.queryPages(criteria, { ...options, signal: AbortSignal.any(signals) })
+      for await (const page of pages) {
+        position = page.position
+        count += page.messages.length
+        yield page
+        if (count > maxMessages) {
+          throw new LimitExceededError(
+            'a peer sent more messages than the archive holds',
+            maxMessages
+          )
+        }
+      }
+    } catch (error) {
+      if (!deadline.aborted || options.signal?.aborted) {
+        throw error
+      }
+      const late = new TimeoutError('resume at one peer', limitMs)
+      throw position === undefined ? late : new IncompleteHistoryError(position, late)
     }
   }
 }

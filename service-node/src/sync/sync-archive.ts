@@ -2,7 +2,7 @@ import { messageSizeBytes, toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
 import type { SyncArchive } from 'waku-light/sync'
 import type { Archive } from '../archive/archive.ts'
-import { fromStoredMessage, toStoredMessage } from '../archive/stored-message.ts'
+import { fromStoredMessage, toStoredMessage } from '../archive/archived-message.ts'
 import type { ResolvedOptions } from '../options.ts'
 
 const MAX_TIME = 2n ** 63n - 1n

@@ -1,4 +1,23 @@
 import { toPubsubTopic, type WakuMessage } from 'waku-light/message'
+import type { PublishOutcome } from '../publisher.ts'
+import type { RateLimits } from '../rate-limiter.ts'
+
+/** Space in a request for the topic and the request id, in bytes. Older reference nodes have the same limit. */
+export const PUSH_OVERHEAD_BYTES = 64 * 1024
+
+/** Configuration of both light push protocols. */
+export interface LightPushConfig {
+  readonly clusterId: number
+  /** All shards of the network. Undefined with static sharding. */
+  readonly networkShards?: readonly number[] | undefined
+  /** Largest message in bytes, in the encoding of the reference node. */
+  readonly maxMessageBytes: number
+  readonly rateLimits?: RateLimits
+  /** Whether this node relays a pubsub topic. */
+  serves(pubsubTopic: string): boolean
+  /** @throws {@link ServiceNodeError} if the archive fails */
+  publish(pubsubTopic: string, message: WakuMessage, encoded: Uint8Array): Promise<PublishOutcome>
+}
 
 /** A decoded light push request. */
 export interface PushRequest {
