@@ -12,7 +12,7 @@ export interface Health {
   readonly connections: number
   readonly messages: number
   readonly relayPeers: Readonly<Record<string, number>>
-  /** Why it is not ready. */
+  /** Why the node is not ready. */
   readonly reason?: string
 }
 

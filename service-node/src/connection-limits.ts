@@ -4,13 +4,13 @@ import { InvalidArgumentError } from 'waku-light/errors'
 
 /** Why the node refused or closed a connection. */
 export type ConnectionLimit =
-  /** There were `maxConnections`. */
+  /** The node already had `maxConnections`. */
   | 'total'
-  /** There were `maxConnectionsPerAddress` from its address. */
+  /** The node already had `maxConnectionsPerAddress` from the client's address. */
   | 'address'
-  /** It took longer than `handshakeTimeoutMs`, or failed. */
+  /** The handshake failed, or took longer than `handshakeTimeoutMs`. */
   | 'handshake'
-  /** It did not answer a ping within `idleTimeoutMs`. */
+  /** The client did not answer a ping within `idleTimeoutMs`. */
   | 'idle'
 
 export interface ConnectionLimitsInit {
@@ -20,7 +20,7 @@ export interface ConnectionLimitsInit {
   readonly trustedProxies: readonly string[]
 }
 
-/** Counts sockets, in total and by the address of the client, from their first moment on. */
+/** Counts sockets, in total and by the address of the client, as soon as they are accepted. */
 export class ConnectionLimits {
   readonly #init: ConnectionLimitsInit
   readonly #proxies = new BlockList()
@@ -49,14 +49,14 @@ export class ConnectionLimits {
   }
 
   /** Counts a connection that was refused or closed. */
-  reached(limit: ConnectionLimit): void {
+  recordHit(limit: ConnectionLimit): void {
     this.counts.set(limit, (this.counts.get(limit) ?? 0) + 1)
   }
 
   /** Counts a new socket until it closes. Destroys it if there are too many. */
   accept(socket: Socket): void {
     if (this.#total >= this.#init.maxConnections) {
-      this.reached('total')
+      this.recordHit('total')
       socket.destroy()
       return
     }
@@ -70,14 +70,14 @@ export class ConnectionLimits {
   /**
    * Counts a websocket that came through a trusted proxy, by the address of its client.
    *
-   * @returns the address of the client, or undefined if there are too many
+   * @returns the address of the client, or undefined if that address has too many connections
    */
   acceptRequest({ socket, headers }: IncomingMessage): string | undefined {
     const { remoteAddress = '' } = socket
     if (!this.#isProxy(remoteAddress)) {
       return remoteAddress
     }
-    // Each proxy adds the address that connected to it. What clients sent themselves comes first, and cannot be trusted.
+    // Each proxy adds the address that connected to it. Entries that the client sent itself come first, and cannot be trusted.
     const forwarded = String(headers['x-forwarded-for'] ?? '').split(',')
     const client = forwarded
       .map((address) => address.trim())
@@ -94,7 +94,7 @@ export class ConnectionLimits {
     const key = toNetwork(address)
     const count = this.#byAddress.get(key) ?? 0
     if (count >= this.#init.maxConnectionsPerAddress) {
-      this.reached('address')
+      this.recordHit('address')
       return false
     }
     this.#byAddress.set(key, count + 1)
@@ -114,7 +114,7 @@ function familyOf(address: string): 'ipv4' | 'ipv6' {
   return address.includes(':') ? 'ipv6' : 'ipv4'
 }
 
-/** An IPv4 address, or the first half of an IPv6 address, because every customer of a provider has that many. */
+/** Returns an IPv4 address, or the /64 prefix of an IPv6 address, because providers give each customer a whole /64 network. */
 export function toNetwork(address: string): string {
   if (isIP(address) !== 6) {
     return address

@@ -1,9 +1,8 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { ConnectionError, LimitExceededError, UnsupportedError } from 'waku-light/errors'
-import { closed, discard, finish, toFrame, writeFrame } from './streams.ts'
+import { closeGracefully, discard, toFrame, waitForClose, writeFrame } from './streams.ts'
 
-/** Options of {@link serveExchange}. */
 export interface ExchangeOptions {
   /** Largest request, in bytes, not counting the length prefix. */
   readonly maxRequestBytes: number
@@ -26,7 +25,7 @@ const SPARE_BYTES = 64 * 1024
 /**
  * Reads a request from a stream, sends the response and closes the stream. Never rejects.
  *
- * @returns the error if it failed and the stream was reset
+ * @returns the error if the exchange failed and the stream was reset
  */
 export async function serveExchange(
   stream: Stream,
@@ -47,7 +46,7 @@ export async function serveExchange(
     deadline.signal.throwIfAborted()
     await writeFrame(stream, toFrame(answer), () => deadline.signal)
     await stream.close({ signal: deadline.signal })
-    await closed(stream, deadline.signal)
+    await waitForClose(stream, deadline.signal)
     return undefined
   } catch (cause) {
     const error = cause instanceof Error ? cause : new Error('the request failed', { cause })
@@ -59,7 +58,6 @@ export async function serveExchange(
   }
 }
 
-/** Options of {@link ask}. */
 export interface AskOptions {
   /** Protocol ids in order of preference. */
   readonly protocols: readonly string[]
@@ -90,7 +88,7 @@ export async function ask(
     await frames.write(encode(stream.protocol), { signal })
     const answer = await frames.read({ signal })
     frames.unwrap()
-    finish(stream)
+    closeGracefully(stream)
     return { protocol: stream.protocol, bytes: Uint8Array.from(answer.subarray()) }
   } catch (error) {
     stream?.abort(error instanceof Error ? error : new ConnectionError('the request failed'))

@@ -75,13 +75,13 @@ export interface ServiceNodeOptions {
   /** Clients that may be connected at a time from one IPv4 address, or from one IPv6 network (/64). */
   readonly maxConnectionsPerAddress?: number
   /**
-   * IP addresses or subnets of reverse proxies in front of this node. From them, the address of a client is taken from the header
-   * `X-Forwarded-For`.
+   * IP addresses or subnets of reverse proxies in front of this node. For their connections, the node reads the client's address
+   * from the `X-Forwarded-For` header.
    */
   readonly trustedProxies?: readonly string[]
-  /** Requests at a time on one connection. */
+  /** Largest number of concurrent requests on one connection. */
   readonly maxStreams?: number
-  /** Total size of the responses that clients have not read yet, in bytes. Beyond it, the oldest ones are given up. */
+  /** Total size of the responses that clients have not read yet, in bytes. Above this limit, the oldest responses are dropped. */
   readonly maxUnreadBytes?: number
   /** Time limit for a client to read the response to a request, counted from the start of the request, in milliseconds. */
   readonly requestTimeoutMs?: number

@@ -24,13 +24,13 @@ export interface PublisherComponents {
 // Clients may retry after gossipsub has forgotten a message, which it does after two minutes.
 const MAX_REMEMBERED = 65_536
 
-/** Takes messages in: archives them, pushes them to filter subscribers, and relays them, each message hash once. */
+/** Archives incoming messages, pushes them to filter subscribers, and relays them, each message hash once. */
 export class Publisher {
   readonly #components: PublisherComponents
   readonly #isStandalone: boolean
   /** Hashes of relayed messages, oldest first, with the number of peers if it is known. */
   readonly #relayed = new Map<string, number | undefined>()
-  readonly #underway = new Map<string, Promise<PublishOutcome>>()
+  readonly #inFlight = new Map<string, Promise<PublishOutcome>>()
 
   /** @param isStandalone - whether a message counts as published without a relay peer */
   constructor(components: PublisherComponents, isStandalone: boolean) {
@@ -41,7 +41,7 @@ export class Publisher {
   /**
    * Publishes a pushed message.
    *
-   * @param encoded - `message` as it came; relayed and archived verbatim
+   * @param encoded - `message` as received; relayed and archived verbatim
    * @throws {@link ServiceNodeError} if the archive failed: nothing was relayed then
    */
   async publish(
@@ -50,23 +50,23 @@ export class Publisher {
     encoded: Uint8Array
   ): Promise<PublishOutcome> {
     const row = this.#toRow(pubsubTopic, message, encoded)
-    // Also a message that was relayed before: it may have been ephemeral then, or too far from the node's clock.
+    // Archive the message even if it was relayed before: it may have been ephemeral then, or too far from the node's clock.
     await this.#archive(row, message)
     this.#components.subscriptions.push(row)
     const key = toHex(row.hash)
     if (this.#relayed.has(key)) {
       return { status: 'published', relayPeerCount: this.#relayed.get(key) }
     }
-    let outcome = this.#underway.get(key)
+    let outcome = this.#inFlight.get(key)
     if (outcome === undefined) {
-      outcome = this.#relay(pubsubTopic, encoded, key).finally(() => this.#underway.delete(key))
-      this.#underway.set(key, outcome)
+      outcome = this.#relay(pubsubTopic, encoded, key).finally(() => this.#inFlight.delete(key))
+      this.#inFlight.set(key, outcome)
     }
     return outcome
   }
 
   /**
-   * Takes in a message that came by relay.
+   * Pushes a message that arrived by relay to filter subscribers, and archives it.
    *
    * @throws {@link ServiceNodeError} if the archive failed
    */

@@ -24,7 +24,7 @@ interface Bucket {
 export class RateLimiter {
   readonly #limits: RateLimits
   readonly #nowMs: () => number
-  /** By peer id or address; that of the service by an empty string. */
+  /** Keyed by peer id or address. The bucket of the whole service has the empty string as its key. */
   readonly #buckets = new Map<string, Bucket>()
 
   /** @param nowMs - a clock in milliseconds */

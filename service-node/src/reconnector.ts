@@ -2,10 +2,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage } from './errors.ts'
 import type { Logger } from './logger.ts'
 
-export interface PeerKeeperInit {
+export interface ReconnectorInit {
   readonly logger: Logger
-  /** Connects to a peer. `gone` resolves when it disconnects. */
-  connect(address: string, signal: AbortSignal): Promise<{ gone: Promise<void> }>
+  /** Connects to a peer. `disconnected` resolves when the peer disconnects. */
+  connect(address: string, signal: AbortSignal): Promise<{ disconnected: Promise<void> }>
 }
 
 const MIN_BACKOFF_MS = 250
@@ -13,17 +13,17 @@ const MAX_BACKOFF_MS = 30_000
 const STABLE_MS = 10_000
 
 /** Keeps connections to peers. Dials them again after a disconnection, with growing pauses and jitter. */
-export class PeerKeeper {
-  readonly #init: PeerKeeperInit
+export class Reconnector {
+  readonly #init: ReconnectorInit
   readonly #stop = new AbortController()
   #loops: Promise<void>[] = []
 
-  constructor(init: PeerKeeperInit) {
+  constructor(init: ReconnectorInit) {
     this.#init = init
   }
 
-  /** Connects to a peer from now on. */
-  keep(address: string): void {
+  /** Connects to a peer, and reconnects until `close()` is called. */
+  add(address: string): void {
     this.#loops.push(this.#loop(address))
   }
 
@@ -42,9 +42,9 @@ export class PeerKeeper {
     for (let failures = 0; !signal.aborted; ) {
       const startedAtMs = performance.now()
       try {
-        const { gone } = await this.#init.connect(address, signal)
+        const { disconnected } = await this.#init.connect(address, signal)
         this.#init.logger.info({ address }, 'peer connected')
-        await Promise.race([gone, stopped])
+        await Promise.race([disconnected, stopped])
       } catch (error) {
         this.#init.logger.warn({ address, reason: errorMessage(error) }, 'cannot connect to peer')
       }

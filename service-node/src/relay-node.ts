@@ -39,7 +39,7 @@ interface MuxedConnection {
   readonly muxer: { ping?(options: { readonly signal: AbortSignal }): Promise<unknown> }
 }
 
-/** In `connection-limits.ts` are stricter limits. */
+/** Turns off a limit of libp2p. `connection-limits.ts` limits connections instead. */
 const UNLIMITED = Number.MAX_SAFE_INTEGER
 
 /** The longest time that a timer can wait. */
@@ -66,9 +66,9 @@ export async function createRelayNode(
     privateKey,
     addresses: { listen: [...listen] },
     nodeInfo: { userAgent: 'waku-light-service-node' },
-    logger: sharedLogger(),
+    logger: createSharedLogger(),
     transports: createTransports(limits, tls),
-    connectionEncrypters: [patientNoise()],
+    connectionEncrypters: [createNoise()],
     streamMuxers: [
       adaptWindows(
         yamux({
@@ -90,7 +90,7 @@ export async function createRelayNode(
       // gossipsub opens its streams one after another, so a stalled peer delays all others by up to this time.
       outboundStreamProtocolNegotiationTimeout: NEGOTIATION_TIMEOUT_MS
     },
-    // It pings all clients at the same moment, which blocks the node for seconds if there are thousands.
+    // The monitor pings all clients at the same moment, which blocks the node for seconds if there are thousands.
     connectionMonitor: { enabled: false },
     services: {
       identify: identify(),
@@ -100,13 +100,13 @@ export async function createRelayNode(
   })
   prepareForManyClients(node)
   node.addEventListener('connection:open', ({ detail }: CustomEvent<Connection>) => {
-    closeWhenIdle(detail, options.idleTimeoutMs, () => limits.reached('idle'))
+    closeWhenIdle(detail, options.idleTimeoutMs, () => limits.recordHit('idle'))
   })
   return node
 }
 
-/** libp2p's logger, but without a separate one for each connection and stream unless `DEBUG` is set: to create them takes long. */
-function sharedLogger(): ComponentLogger {
+/** libp2p's logger, but without a separate one for each connection and stream unless `DEBUG` is set, because creating them is slow. */
+function createSharedLogger(): ComponentLogger {
   const { forComponent } = defaultLogger()
   return {
     forComponent(name) {
@@ -116,13 +116,13 @@ function sharedLogger(): ComponentLogger {
   }
 }
 
-/** Pings a connection now and then, and closes it if the other side does not answer. */
+/** Pings a connection at an interval, and closes it if the other side does not answer. */
 function closeWhenIdle(connection: Connection, timeoutMs: number, onIdle: () => void): void {
-  // Pings are most of what a quiet client costs.
+  // Ping rarely: pings are the main cost of an idle client.
   const timer = setInterval(() => {
     const signal = AbortSignal.timeout(timeoutMs / 4)
     sendPing(connection, signal).catch((error: Error) => {
-      // Whoever resets the stream or does not know the protocol has answered as well.
+      // A peer that resets the stream or does not support the protocol is still alive.
       if (signal.aborted && connection.status === 'open') {
         onIdle()
         connection.abort(error)
@@ -132,7 +132,7 @@ function closeWhenIdle(connection: Connection, timeoutMs: number, onIdle: () => 
   connection.addEventListener('close', () => clearInterval(timer))
 }
 
-/** Pings by yamux if it can, which takes a fifth of the bytes. Mplex has no pings. */
+/** Prefers a yamux ping, which takes a fifth of the bytes of the ping protocol. Mplex has no pings. */
 async function sendPing(connection: Connection, signal: AbortSignal): Promise<void> {
   const { muxer } = connection as unknown as MuxedConnection
   if (muxer.ping !== undefined) {
@@ -183,7 +183,7 @@ function prepareForManyClients(node: RelayNode): void {
  * Turns off early muxer negotiation in Noise for inbound connections. There, each side picks the first muxer in the other side's list, so
  * the connection would hang if the peer prefers mplex. Without it, the muxer is negotiated after the handshake.
  */
-function patientNoise(): (
+function createNoise(): (
   components: Parameters<ReturnType<typeof noise>>[0]
 ) => ConnectionEncrypter {
   const factory = batchWrites(noise())

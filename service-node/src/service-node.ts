@@ -15,7 +15,7 @@ import { MetadataGuard } from './protocols/metadata.ts'
 import { ServiceHost } from './protocols/service-host.ts'
 import { createServices } from './protocols/services.ts'
 import { Publisher } from './publisher.ts'
-import { PeerKeeper } from './reconnector.ts'
+import { Reconnector } from './reconnector.ts'
 import { Relay, type RelayResult } from './relay.ts'
 import { createRelayNode, type RelayNode } from './relay-node.ts'
 import { NodeResume, type Resumed } from './resume/node-resume.ts'
@@ -26,7 +26,7 @@ import { setCertificate } from './transports.ts'
 /** A running service node. */
 export interface ServiceNode {
   readonly peerId: string
-  /** The addresses that it listens on, with its peer id. */
+  /** The addresses that the node listens on, with its peer id. */
   readonly multiaddrs: readonly string[]
   readonly pubsubTopics: readonly string[]
   /** The URL of `GET /health` and `GET /metrics`. */
@@ -47,7 +47,7 @@ export interface ServiceNode {
    */
   setCertificate(tls: { readonly cert: string; readonly key: string }): void
   /**
-   * Limits the archive to a number of database pages. Beyond it, it fails as on a full disk.
+   * Limits the archive to a number of database pages. Above the limit, writes fail as on a full disk.
    *
    * @internal for tests
    */
@@ -55,14 +55,14 @@ export interface ServiceNode {
   /**
    * Dials a peer and checks its cluster.
    *
-   * @throws {@link ClusterMismatchError}, or {@link ConnectionError} if the peer does not tell its cluster
+   * @throws {@link ClusterMismatchError}, or {@link ConnectionError} if the peer does not report its cluster
    */
   connect(address: string): Promise<void>
   /** Stops serving and releases everything. Idempotent. */
   close(): Promise<void>
 }
 
-const UPKEEP_INTERVAL_MS = 60_000
+const MAINTENANCE_INTERVAL_MS = 60_000
 
 /**
  * Starts a service node.
@@ -108,14 +108,14 @@ class RunningNode implements ServiceNode {
   readonly #metrics: Metrics
   readonly #subscriptions: FilterSubscriptions
   readonly #guard: MetadataGuard
-  readonly #keeper: PeerKeeper
+  readonly #reconnector: Reconnector
   readonly #storePeers: StorePeers
   readonly #store: StoreClient
   readonly #resume: NodeResume
   #admin: AdminServer | undefined
   #sync: Sync | undefined
-  #upkeep: NodeJS.Timeout | undefined
-  #archiveUpkeep: Promise<void> | undefined
+  #maintenanceTimer: NodeJS.Timeout | undefined
+  #archiveMaintenance: Promise<void> | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -153,7 +153,7 @@ class RunningNode implements ServiceNode {
     this.#storePeers = new StorePeers({
       node,
       network: { clusterId, pubsubTopics: options.pubsubTopics },
-      hasChosen: options.peers.length > 0,
+      hasConfiguredPeers: options.peers.length > 0,
       check: (connection) => this.#guard.check(connection)
     })
     this.#store = new StoreClient(
@@ -170,11 +170,11 @@ class RunningNode implements ServiceNode {
       peers: this.#storePeers,
       metrics: this.#metrics
     })
-    this.#keeper = new PeerKeeper({
+    this.#reconnector = new Reconnector({
       logger,
       connect: async (address, signal) => {
         const { remotePeer } = await this.#dial(address, signal)
-        return { gone: this.#gone(remotePeer) }
+        return { disconnected: this.#waitForDisconnect(remotePeer) }
       }
     })
   }
@@ -253,11 +253,11 @@ class RunningNode implements ServiceNode {
       })
     })
     this.#resume.start()
-    this.#upkeep = setInterval(() => this.#keepUp(host), UPKEEP_INTERVAL_MS)
-    this.#keepUp(host)
+    this.#maintenanceTimer = setInterval(() => this.#maintain(host), MAINTENANCE_INTERVAL_MS)
+    this.#maintain(host)
     await this.#startAdmin()
     for (const address of this.#options.peers) {
-      this.#keeper.keep(address)
+      this.#reconnector.add(address)
     }
     const { peerId, multiaddrs, pubsubTopics, adminUrl } = this
     logger.info({ peerId, multiaddrs, pubsubTopics, adminUrl }, 'node started')
@@ -297,7 +297,7 @@ class RunningNode implements ServiceNode {
     return result
   }
 
-  /** Sync reads the archive. If the database is down, the next upkeep tries again. */
+  /** Sync reads the archive. If the database is down, the next maintenance run tries again. */
   async #startSync(): Promise<void> {
     try {
       this.#sync = await startSync({
@@ -330,12 +330,12 @@ class RunningNode implements ServiceNode {
   async #dial(address: string, signal?: AbortSignal): Promise<Connection> {
     const connection = await this.#node.dial(multiaddr(address), { signal })
     await this.#guard.check(connection)
-    this.#storePeers.choose(connection.remotePeer.toString())
+    this.#storePeers.markConfigured(connection.remotePeer.toString())
     return connection
   }
 
   /** Resolves when a peer has disconnected. */
-  #gone(peerId: PeerId): Promise<void> {
+  #waitForDisconnect(peerId: PeerId): Promise<void> {
     return new Promise((resolve) => {
       const onDisconnect = ({ detail }: CustomEvent<PeerId>): void => {
         if (detail.equals(peerId)) {
@@ -350,22 +350,22 @@ class RunningNode implements ServiceNode {
     })
   }
 
-  #keepUp(host: ServiceHost): void {
+  #maintain(host: ServiceHost): void {
     host.prune()
     this.#subscriptions.prune()
-    this.#archiveUpkeep ??= this.#keepUpArchive()
+    this.#archiveMaintenance ??= this.#maintainArchive()
       .catch((error: unknown) => {
         this.#options.logger.error({ reason: errorMessage(error) }, 'the archive does not work')
       })
       .finally(() => {
-        this.#archiveUpkeep = undefined
+        this.#archiveMaintenance = undefined
       })
   }
 
-  async #keepUpArchive(): Promise<void> {
+  async #maintainArchive(): Promise<void> {
     await this.#archive.prune()
     if (this.#archive.lastError !== undefined) {
-      // Nobody else may write, because load balancers avoid a node that is not ready.
+      // Only a successful write clears the error, and load balancers send no pushes to a node that is not ready.
       await this.#archive.insertAll([], PROBE)
     }
     if (this.#sync === undefined) {
@@ -391,11 +391,11 @@ class RunningNode implements ServiceNode {
   }
 
   async #close(): Promise<void> {
-    clearInterval(this.#upkeep)
-    await this.#keeper.close()
+    clearInterval(this.#maintenanceTimer)
+    await this.#reconnector.close()
     await this.#resume.close()
     await this.#admin?.close()
-    await this.#archiveUpkeep // It may start the sync.
+    await this.#archiveMaintenance // It may start the sync.
     await this.#sync?.close()
     this.#subscriptions.close()
     await this.#node.stop()

@@ -12,7 +12,7 @@ export interface StorePeersInit {
   readonly node: RelayNode
   readonly network: StaticSharding
   /** True if the options name peers to connect to. */
-  readonly hasChosen: boolean
+  readonly hasConfiguredPeers: boolean
   /** Resolves for a connection to a peer of the same cluster. */
   check(connection: Connection): Promise<void>
 }
@@ -28,9 +28,9 @@ export class StorePeers implements ServicePeers {
   readonly #init: StorePeersInit
   /** Peers of the same cluster with a store. */
   readonly #stores = new Map<string, PeerId>()
-  /** Those that know this node's subscriptions, so that new messages arrive by relay. */
+  /** The store peers that share a pubsub topic with this node, so that new messages arrive by relay. */
   readonly #ready = new Map<string, PeerId>()
-  readonly #chosen = new Set<string>()
+  readonly #configured = new Set<string>()
   readonly #listeners = new Set<PeerListener>()
 
   /** Create it before the node starts, so that it sees every peer. */
@@ -63,19 +63,20 @@ export class StorePeers implements ServicePeers {
     return [...this.#ready.keys()].map((peerId) => ({ peerId }))
   }
 
-  /** The peers whose store counts as complete: those that this node was told to connect to, or all if it was told of none. */
+  /** Returns the peers whose store counts as complete: the configured peers, or all peers if none is configured. */
   trusted(): readonly ServicePeer[] {
-    const { hasChosen } = this.#init
+    const { hasConfiguredPeers } = this.#init
     return this.candidates().filter(
-      ({ peerId }) => this.#chosen.has(peerId) || (!hasChosen && this.#chosen.size === 0)
+      ({ peerId }) =>
+        this.#configured.has(peerId) || (!hasConfiguredPeers && this.#configured.size === 0)
     )
   }
 
-  /** Marks a peer that this node was told to connect to. */
-  choose(peerId: string): void {
-    this.#chosen.add(peerId)
+  /** Marks a peer as configured: it is in the `peers` option, or was passed to `connect()`. */
+  markConfigured(peerId: string): void {
+    this.#configured.add(peerId)
     if (this.#ready.has(peerId)) {
-      this.#tell({ peerId, connected: true }) // It is trusted now.
+      this.#notify({ peerId, connected: true }) // The peer is trusted now.
     }
   }
 
@@ -96,7 +97,7 @@ export class StorePeers implements ServicePeers {
     return { peerId, ...(await ask(connection, request, signal)) }
   }
 
-  /** Calls a listener when a peer connects or disconnects. Returns a function that ends this. */
+  /** Calls a listener when a peer connects or disconnects. Returns a function that removes it. */
   onChange(listener: PeerListener): () => void {
     this.#listeners.add(listener)
     return () => {
@@ -115,10 +116,10 @@ export class StorePeers implements ServicePeers {
     } else {
       this.#ready.delete(peerId)
     }
-    this.#tell({ peerId, connected })
+    this.#notify({ peerId, connected })
   }
 
-  #tell(change: Parameters<PeerListener>[0]): void {
+  #notify(change: Parameters<PeerListener>[0]): void {
     for (const listener of this.#listeners) {
       listener(change)
     }

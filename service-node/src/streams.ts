@@ -34,13 +34,13 @@ export async function writeFrame(
 ): Promise<void> {
   for (let offset = 0; offset < frame.length; offset += PIECE_BYTES) {
     if (!stream.send(frame.subarray(offset, offset + PIECE_BYTES))) {
-      await drained(stream, getSignal())
+      await waitForDrain(stream, getSignal())
     }
   }
 }
 
 /** Waits until a stream can accept more data. `stream.onDrain()` of @libp2p/utils 7.4.1 only works once per stream. */
-async function drained(stream: Stream, signal: AbortSignal): Promise<void> {
+async function waitForDrain(stream: Stream, signal: AbortSignal): Promise<void> {
   const done = new AbortController()
   const options = { signal: AbortSignal.any([signal, done.signal]) }
   try {
@@ -59,12 +59,12 @@ async function drained(stream: Stream, signal: AbortSignal): Promise<void> {
 }
 
 /** Closes our side of a stream. Resets the stream if the peer does not close its side in time. */
-export function finish(stream: Stream): void {
+export function closeGracefully(stream: Stream): void {
   const signal = AbortSignal.timeout(LINGER_MS)
   stream.addEventListener('message', discard)
   stream
     .close({ signal })
-    .then(() => closed(stream, signal))
+    .then(() => waitForClose(stream, signal))
     .catch((error: Error) => stream.abort(error))
 }
 
@@ -72,7 +72,7 @@ export function finish(stream: Stream): void {
 export function discard(): void {}
 
 /** Resolves when both sides of a stream are closed or the stream is reset. */
-export function closed(stream: Stream, signal: AbortSignal): Promise<void> {
+export function waitForClose(stream: Stream, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     if (stream.status === 'closed' || stream.status === 'reset' || stream.status === 'aborted') {
       resolve()

@@ -16,7 +16,7 @@ interface SocketListener extends Listener {
 }
 
 interface WebSocketListener extends SocketListener {
-  /** Undefined without a certificate, and before it listens. */
+  /** Undefined without a certificate, and before the listener starts. */
   readonly https?: TlsServer
   onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void
   onWsServerConnection(websocket: EventEmitter, request: IncomingMessage): void
@@ -28,9 +28,9 @@ export function createTransports(
   tls: { readonly cert: string; readonly key: string } | undefined
 ): TransportFactory[] {
   return [
-    limited(tcp(), limits, (listener) => listener),
-    limited(webSockets(tls === undefined ? {} : { https: { ...tls } }), limits, (listener) =>
-      repair(listener as WebSocketListener, limits)
+    applyLimits(tcp(), limits, (listener) => listener),
+    applyLimits(webSockets(tls === undefined ? {} : { https: { ...tls } }), limits, (listener) =>
+      patchListener(listener as WebSocketListener, limits)
     )
   ]
 }
@@ -45,7 +45,7 @@ export function setCertificate(
   }
 }
 
-function limited(
+function applyLimits(
   create: TransportFactory,
   limits: ConnectionLimits,
   adapt: (listener: SocketListener) => Listener
@@ -57,7 +57,7 @@ function limited(
       const { upgrader } = options
       const upgradeInbound: typeof upgrader.upgradeInbound = (connection, init) =>
         upgrader.upgradeInbound(connection, init).catch((error: unknown) => {
-          limits.reached('handshake')
+          limits.recordHit('handshake')
           throw error
         })
       const counting = Object.assign(Object.create(upgrader) as Upgrader, { upgradeInbound })
@@ -70,17 +70,17 @@ function limited(
 }
 
 /**
- * Mends the listener of @libp2p/websockets (10.1.21). It does not handle errors of its sockets, so a malformed frame would end the
+ * Patches the listener of @libp2p/websockets (10.1.21). It does not handle errors of its sockets, so a malformed frame would end the
  * process. And it ignores a connection before its first byte, so a silent one would stay open forever and block closing.
  */
-function repair(listener: WebSocketListener, limits: ConnectionLimits): Listener {
+function patchListener(listener: WebSocketListener, limits: ConnectionLimits): Listener {
   /** Connections that are not websockets yet, by {@link toKey}, because TLS wraps the socket. */
   const sockets = new Map<string, Socket>()
   listener.server.on('connection', (socket: Socket) => {
     const key = toKey(socket)
     const timer = setTimeout(() => {
       if (sockets.delete(key)) {
-        limits.reached('handshake')
+        limits.recordHit('handshake')
         socket.destroy()
       }
     }, limits.handshakeTimeoutMs)
@@ -99,7 +99,7 @@ function repair(listener: WebSocketListener, limits: ConnectionLimits): Listener
       socket.end('HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\n\r\n')
       return
     }
-    Object.defineProperty(socket, 'remoteAddress', { value: client }) // libp2p takes it from there.
+    Object.defineProperty(socket, 'remoteAddress', { value: client }) // libp2p reads the client's address from here.
     onUpgrade(request, socket, head)
   }
   listener.onWsServerConnection = (websocket, request) => {

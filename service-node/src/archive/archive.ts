@@ -6,13 +6,12 @@ import type { Page, PageQuery } from './page-reader.ts'
 
 /** How long messages are kept. */
 export interface Retention {
-  /** Older messages are deleted, by timestamp; milliseconds. */
+  /** Messages with an older timestamp are deleted. In milliseconds. */
   readonly maxAgeMs: number
-  /** Beyond this many, the oldest are deleted. */
+  /** If there are more messages than this, the oldest are deleted. */
   readonly maxCount: number
 }
 
-/** Settings of an archive. */
 export interface ArchiveInit {
   /** Path of the SQLite file or `:memory:`, or the URL of a PostgreSQL database. */
   readonly database: string
@@ -20,19 +19,18 @@ export interface ArchiveInit {
   readonly now: Clock
 }
 
-/** Small values by their keys, or functions that change them in the transaction. Undefined removes one. */
+/** Small values to store by key, or functions that update a value within the transaction. Undefined removes the key. */
 export type Marks = ReadonlyMap<string, Mark | ((value: Mark) => Mark)>
 export type Mark = Uint8Array | undefined
 
 export const NO_MARKS: Marks = new Map()
 
-/** Setting it shows whether the database accepts writes. */
+/** A mark that is written to test whether the database accepts writes. */
 export const PROBE: Marks = new Map([['probe', new Uint8Array(1)]])
 
-/** A result of a database that may be in this process. Always `await` it. */
+/** SQLite answers synchronously and PostgreSQL does not, so always `await` the result. */
 export type Awaitable<T> = T | Promise<T>
 
-/** Reads pages. */
 export interface Pages {
   readPage(query: PageQuery): Awaitable<Page>
   /** The position of a message in the order (timestamp, hash). Undefined if it is not in the archive. */
@@ -48,9 +46,9 @@ export interface Archive {
     /** Yields keys from `timeStart` (inclusive) to `timeEnd` (exclusive). Messages added or deleted meanwhile may or may not be included. */
     walk(timeStart: bigint, timeEnd: bigint, signal?: AbortSignal): AsyncGenerator<MessageKey>
   }
-  /** The number of messages. If several nodes share the archive, those of the others are counted with every {@link Archive.prune}. */
+  /** The number of messages. If several nodes share the archive, messages from the other nodes are counted at the next {@link Archive.prune}. */
   readonly count: number
-  /** Why the archive does not work at the moment. Undefined if it does. */
+  /** The current failure of the archive. Undefined while the archive works. */
   readonly lastError: Error | undefined
   /** Returns the timestamp of the oldest message, or 0 without messages. */
   findOldestTimestamp(): Awaitable<bigint>
@@ -70,7 +68,7 @@ export interface Archive {
   insertAll(messages: readonly ArchivedMessage[], marks?: Marks): Promise<readonly boolean[]>
   /** The value of a mark; undefined if it is not set. */
   getMark(key: string): Awaitable<Mark>
-  /** Calls a listener for new messages after their commit, and ignores what it throws. Returns a function that ends this. */
+  /** Calls a listener for new messages after their commit, and ignores its errors. Returns a function that removes it. */
   subscribe(listener: (added: readonly ArchivedMessage[]) => void): () => void
   /** Deletes messages that are too old. */
   prune(): Awaitable<void>

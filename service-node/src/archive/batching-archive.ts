@@ -11,7 +11,7 @@ export interface Insertion {
 
 type Listener = (added: readonly ArchivedMessage[]) => void
 
-/** What both archives share: insertions that arrive at about the same time are committed in one transaction. */
+/** Base class of both archives. Commits insertions that arrive at about the same time in one transaction. */
 export abstract class BatchingArchive {
   readonly #listeners = new Set<Listener>()
 
@@ -35,7 +35,7 @@ export abstract class BatchingArchive {
 
   protected abstract enqueue(insertion: Insertion): void
 
-  /** Tells the callers and listeners what a committed batch has added. */
+  /** Notifies the listeners of the new messages in a committed batch, and resolves its insertions. */
   protected settle(batch: readonly Insertion[], areNew: readonly (readonly boolean[])[]): void {
     const added = batch.flatMap(({ messages }, index) =>
       messages.filter((_, nth) => areNew[index]?.[nth])
@@ -44,7 +44,7 @@ export abstract class BatchingArchive {
       try {
         listener(added)
       } catch {
-        // The app's fault. The messages are stored all the same.
+        // The messages are already stored, so a failing listener must not fail the insertion.
       }
     }
     for (const [index, { resolve }] of batch.entries()) {

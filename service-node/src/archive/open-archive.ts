@@ -2,9 +2,9 @@ import type { Archive, ArchiveInit } from './archive.ts'
 import { SqliteArchive } from './sqlite-archive.ts'
 
 /**
- * Opens the archive that an URL or a path names.
+ * Opens the archive at a PostgreSQL URL or an SQLite path.
  *
- * @throws {@link ServiceNodeError} if it cannot be opened, or if another node has the file
+ * @throws {@link ServiceNodeError} if it cannot be opened, or if another node has locked the file
  */
 export async function openArchive(init: ArchiveInit): Promise<Archive> {
   if (/^postgres(ql)?:/.test(init.database)) {

@@ -85,7 +85,7 @@ export class PageReader {
     const lists = [...topics].map((contentTopic) => this.#keys({ ...query, contentTopic, limit }))
     return lists.length === 1
       ? (lists[0] ?? [])
-      : inWalkingOrder(lists.flat(), query.forward).slice(0, limit)
+      : sortKeys(lists.flat(), query.forward).slice(0, limit)
   }
 
   #keys(query: KeyQuery): KeyRow[] {
@@ -99,7 +99,7 @@ export class PageReader {
     const { pubsubTopic, after, forward, limit } = query
     const distinct = new Map(hashes.map((hash) => [Buffer.from(hash).toString('hex'), hash]))
     const found = [...distinct.values()].flatMap((hash) => this.#keyOf(hash, pubsubTopic) ?? [])
-    return inWalkingOrder(found, forward)
+    return sortKeys(found, forward)
       .filter(
         (key) =>
           after === undefined ||
@@ -141,6 +141,6 @@ function toKeyRow(row: Record<string, SQLOutputValue>): KeyRow {
 }
 
 /** Sorts keys in query direction. */
-export function inWalkingOrder<Key extends ArchiveKey>(keys: Key[], forward: boolean): Key[] {
+export function sortKeys<Key extends ArchiveKey>(keys: Key[], forward: boolean): Key[] {
   return keys.sort((a, b) => (forward ? compareKeys(a, b) : compareKeys(b, a)))
 }

@@ -39,7 +39,7 @@ const QUERY_TIMEOUT_MS = 10_000
 const RETRY_MS = 1_000
 /** Largest number of insertions in a transaction. */
 const MAX_BATCH = 500
-/** More insertions than this are refused, because the database is too slow or down. */
+/** Largest number of pending insertions. More are refused, because the database is too slow or down. */
 const MAX_PENDING = 10_000
 const INT8 = 20
 
@@ -95,7 +95,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
         getTypeParser: (oid, format) => (oid === INT8 ? BigInt : types.getTypeParser(oid, format))
       }
     })
-    // A broken connection fails its queries, and the pool opens another one. Without listeners, it would end the process as well.
+    // A broken connection fails its queries, and the pool opens another one. Without these listeners, the error would end the process.
     this.#pool.on('error', (error) => this.#onFailure(error))
     this.#pool.on('connect', (client) => client.on('error', () => {}))
     this.#init = init
@@ -168,7 +168,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
 
   /** Opens the archive again as soon as possible, so that the node is ready even if no messages come. */
   #onFailure(cause: unknown): void {
-    if (!isFaultOfMessage(cause)) {
+    if (!isCausedByMessage(cause)) {
       this.#lastError = toError('the archive does not work', cause)
       this.#reopening ??= this.#reopen()
     }
@@ -200,7 +200,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       this.#count += areNew.flat().filter(Boolean).length
       this.settle(batch, areNew)
     } catch (cause) {
-      if (batch.length > 1 && isFaultOfMessage(cause)) {
+      if (batch.length > 1 && isCausedByMessage(cause)) {
         for (const insertion of batch) {
           await this.#commit([insertion])
         }
@@ -254,11 +254,7 @@ async function insertMessages(
   // Sorted, because otherwise two nodes that insert the same messages could wait for each other.
   const rows = batch
     .flatMap(({ messages }) => messages)
-    .sort(
-      (a, b) =>
-        (a.timestamp === b.timestamp ? 0 : a.timestamp < b.timestamp ? -1 : 1) ||
-        Buffer.compare(a.hash, b.hash)
-    )
+    .sort((a, b) => Number(a.timestamp - b.timestamp) || Buffer.compare(a.hash, b.hash))
   if (rows.length === 0) {
     return new Set()
   }
@@ -294,7 +290,7 @@ async function readMark(database: Queryable, key: string): Promise<Mark> {
   return row && Uint8Array.from(row.value)
 }
 
-/** Whether the database cannot be reached, or is starting, stopping or overloaded. Otherwise, it has refused what was asked. */
+/** Whether the database cannot be reached, or is starting, stopping or overloaded. False if it refused the request. */
 function isDown(error: unknown): boolean {
   const { code = '' } = error as { code?: string }
   // Codes of PostgreSQL contain digits, those of Node.js do not.
@@ -302,7 +298,7 @@ function isDown(error: unknown): boolean {
 }
 
 /** Whether PostgreSQL cannot store a message, for example because of a zero character or a very long topic. */
-function isFaultOfMessage(error: unknown): boolean {
+function isCausedByMessage(error: unknown): boolean {
   const { code } = error as { code?: unknown }
   return typeof code === 'string' && /^(22|54)/.test(code)
 }

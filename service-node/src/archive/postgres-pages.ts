@@ -2,12 +2,12 @@ import type { Queryable } from 'pg'
 import type { Pages } from './archive.ts'
 import { type ArchiveKey, compareKeys } from './order.ts'
 import { keyStatement } from './page-query.ts'
-import { inWalkingOrder, type Page, type PageQuery, type PageRow } from './page-reader.ts'
+import { type Page, type PageQuery, type PageRow, sortKeys } from './page-reader.ts'
 
 interface KeyRow extends ArchiveKey {
   readonly hash: Uint8Array
   readonly pubsubTopic: string
-  /** Of the message, in bytes. */
+  /** Size of the message, in bytes. */
   readonly size: number
 }
 
@@ -81,15 +81,15 @@ export class PostgresPages implements Pages {
         return await this.#readKeys(sql, values)
       })
     )
-    return inWalkingOrder(lists.flat(), forward).slice(0, limit)
+    return sortKeys(lists.flat(), forward).slice(0, limit)
   }
 
   async #lookUp(hashes: readonly Uint8Array[], criteria: PageQuery): Promise<KeyRow[]> {
     const { pubsubTopic, after, forward, limit } = criteria
-    const found = inWalkingOrder(await this.#find(hashes, pubsubTopic), forward)
-    const isLeft = (key: KeyRow): boolean =>
+    const found = sortKeys(await this.#find(hashes, pubsubTopic), forward)
+    const isAfterCursor = (key: KeyRow): boolean =>
       after === undefined || compareKeys(key, after) * (forward ? 1 : -1) > 0
-    return found.filter(isLeft).slice(0, limit + 1)
+    return found.filter(isAfterCursor).slice(0, limit + 1)
   }
 
   async #find(hashes: readonly Uint8Array[], pubsubTopic: string | undefined): Promise<KeyRow[]> {

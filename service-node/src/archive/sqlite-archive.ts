@@ -24,7 +24,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   #isClosed = false
   #lastError: Error | undefined
 
-  /** @throws {@link ServiceNodeError} if the file cannot be opened, or another node has it */
+  /** @throws {@link ServiceNodeError} if the file cannot be opened, or another node has locked it */
   constructor(init: ArchiveInit) {
     super()
     this.#init = init

@@ -1,18 +1,17 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
 import { FILTER_PUSH_PROTOCOL } from 'waku-light/wire'
-import { discard, finish, writeFrame } from '../streams.ts'
+import { closeGracefully, discard, writeFrame } from '../streams.ts'
 
 /** Why a message was not delivered to a subscriber. */
 export type DropReason =
-  /** The subscriber is slow or away, and its buffer is full. */
+  /** The subscriber is slow or disconnected, and its buffer is full. */
   | 'buffer-full'
-  /** It has no push handler, or resets the streams. */
+  /** The subscriber has no push handler, or resets the streams. */
   | 'refused'
-  /** Its subscription ended before the message was written. */
+  /** The subscription ended before the message was written. */
   | 'unsubscribed'
 
-/** What a {@link PushQueue} works with. */
 export interface PushQueueInit {
   readonly maxBytes: number
   nowMs(): number
@@ -35,16 +34,16 @@ interface PushStream {
   first?: Push
 }
 
-/** The reference node's timeout for a subscriber that takes nothing. */
+/** The reference node's timeout for a subscriber that reads nothing. */
 const STALL_TIMEOUT_MS = 20_000
 
-/** What was written longer ago has arrived: libp2p notices a dead connection earlier. */
+/** A frame counts as delivered this long after it was written, unless its stream has ended by then. */
 const IN_FLIGHT_MS = 45_000
 
 /** How long a client that closed an earlier stream may take to close the next one. */
 const CLOSE_TIMEOUT_MS = 1000
 
-/** After a reset. Doubles with each. */
+/** Pause after the subscriber resets a stream. Doubles with each further reset. */
 const MIN_PAUSE_MS = 100
 const MAX_PAUSE_MS = 1000
 
@@ -56,18 +55,18 @@ const MAX_STREAMS = 256
  * again on the next one.
  *
  * Some clients, go-waku among them, read one frame and close the stream. They get a stream for each frame, one after the
- * other. go-waku resets those that come too fast for it, and gets them again after a pause.
+ * other. go-waku resets streams that arrive too fast; their frames are written again after a pause.
  */
 export class PushQueue {
   readonly #init: PushQueueInit
-  /** Oldest first: frames in flight, then frames that wait. */
+  /** Oldest first: frames in flight, then queued frames. */
   readonly #pushes: Push[] = []
-  /** How many of them are in flight. */
+  /** Number of frames in flight. */
   #inFlight = 0
   #bytes = 0
   #current: PushStream | undefined
   /** The connection on which the subscriber closed a stream. */
-  #oneFrameAStream: Connection | undefined
+  #singleFrameConnection: Connection | undefined
   #pauseMs = 0
   #isWriting = false
 
@@ -75,7 +74,7 @@ export class PushQueue {
     this.#init = init
   }
 
-  /** Adds a frame, for {@link PushQueue.resume} to write. The oldest frames go if the buffer is full. */
+  /** Adds a frame, for {@link PushQueue.resume} to write. Drops the oldest frames if the buffer is full. */
   add(frame: Uint8Array): void {
     this.#pushes.push({ frame, attempts: 0, writtenAtMs: 0 })
     this.#bytes += frame.length
@@ -84,7 +83,7 @@ export class PushQueue {
     }
   }
 
-  /** Writes what waits, if the subscriber is connected. */
+  /** Writes the queued frames, if the subscriber is connected. */
   resume(): void {
     if (!this.#isWriting) {
       this.#isWriting = true
@@ -100,7 +99,7 @@ export class PushQueue {
     }
   }
 
-  /** Drops what waits and closes the stream. */
+  /** Drops the queued frames and closes the stream. */
   close(): void {
     while (this.#pushes.length > 0) {
       this.#removeOldest('unsubscribed')
@@ -131,7 +130,7 @@ export class PushQueue {
     }
   }
 
-  /** Returns undefined if the subscriber cannot be reached now. What waits goes on waiting. */
+  /** Returns undefined if the subscriber cannot be reached now. The frames stay queued, unless it has no push handler. */
   async #open(): Promise<PushStream | undefined> {
     const connection = this.#init.connection()
     if (connection === undefined) {
@@ -174,11 +173,11 @@ export class PushQueue {
       current.stream.abort(error as Error)
       this.#onEnd(current, false)
     }
-    if (this.#oneFrameAStream === current.connection) {
+    if (this.#singleFrameConnection === current.connection) {
       setTimeout(current.ended.resolve, CLOSE_TIMEOUT_MS).unref()
       await current.ended.promise
       if (this.#current === current) {
-        this.#oneFrameAStream = undefined // this one stays open
+        this.#singleFrameConnection = undefined // the client keeps this stream open
       }
     }
   }
@@ -190,7 +189,7 @@ export class PushQueue {
     this.#closeStream()
     this.prune()
     if (isClosedByClient && this.#pushes[0] === current.first) {
-      this.#oneFrameAStream = current.connection
+      this.#singleFrameConnection = current.connection
       this.#removeOldest() // the client has read it
     }
     const isReset = !isClosedByClient && current.connection.status === 'open'
@@ -207,7 +206,7 @@ export class PushQueue {
       const { stream, ended } = this.#current
       this.#current = undefined
       ended.resolve()
-      finish(stream)
+      closeGracefully(stream)
     }
   }
 

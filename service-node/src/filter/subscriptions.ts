@@ -32,7 +32,7 @@ export interface FilterOptions {
    */
   readonly subscriptionMs?: number | undefined
   /**
-   * Bytes that are held for a client that is slow or away. When there are more, the oldest messages are dropped.
+   * Bytes that are held for a client that is slow or disconnected. When there are more, the oldest messages are dropped.
    *
    * @default 1048576
    */
@@ -42,7 +42,6 @@ export interface FilterOptions {
 /** {@link FilterOptions} with every default filled in. */
 export type FilterLimits = { readonly [Name in keyof FilterOptions]-?: number }
 
-/** What {@link FilterSubscriptions} work with. */
 export interface FilterSubscriptionsInit {
   readonly limits: FilterLimits
   nowMs(): number
@@ -60,15 +59,15 @@ interface Subscriber {
   seenAtMs: number
 }
 
-/** A message that comes again within this time is not pushed again. */
-const REPETITION_MS = 120_000
+/** A duplicate that arrives within this time is not pushed. */
+const DUPLICATE_WINDOW_MS = 120_000
 
 const MAX_REMEMBERED = 65_536
 
 /** Writing to a subscriber takes about 0.2 ms. */
-const SUBSCRIBERS_A_TURN = 50
+const SUBSCRIBERS_PER_TURN = 50
 
-/** The filter service: who is subscribed to what, and pushes. Subscriptions are by peer id and outlive connections. */
+/** Tracks filter subscriptions and pushes messages to subscribers. Subscriptions belong to a peer id and outlive connections. */
 export class FilterSubscriptions {
   readonly #init: FilterSubscriptionsInit
   readonly #subscribers = new Map<string, Subscriber>()
@@ -83,12 +82,11 @@ export class FilterSubscriptions {
     this.#init = init
   }
 
-  /** How many clients are subscribed. */
   get subscriberCount(): number {
     return this.#subscribers.size
   }
 
-  /** How many content topics they are subscribed to, added up. */
+  /** Total number of content topics in all subscriptions. */
   get criteriaCount(): number {
     let count = 0
     for (const { criteria } of this.#subscribers.values()) {
@@ -144,7 +142,7 @@ export class FilterSubscriptions {
     return true
   }
 
-  /** Ends all of a client's subscription. Returns false if it had none. */
+  /** Ends a client's subscription to all topics. Returns false if it had none. */
   unsubscribeAll(peer: PeerId): boolean {
     const subscriber = this.#subscribers.get(peer.toString())
     if (subscriber === undefined) {
@@ -156,14 +154,14 @@ export class FilterSubscriptions {
     return !this.#isExpired(subscriber)
   }
 
-  /** Prolongs a client's subscription. Returns false if it has none. */
+  /** Renews a client's subscription. Returns false if it has none. */
   refresh(peer: PeerId): boolean {
     return this.#touch(peer) !== undefined
   }
 
-  /** Pushes a message to those who are subscribed to it. */
+  /** Pushes a message to the subscribers of its topics. */
   push({ hash, pubsubTopic, contentTopic, encoded }: ArchivedMessage): void {
-    if (this.#isRepetition(toHex(hash))) {
+    if (this.#isDuplicate(toHex(hash))) {
       return
     }
     const subscribers = this.#byCriterion.get(toCriterion(pubsubTopic, contentTopic))
@@ -204,7 +202,7 @@ export class FilterSubscriptions {
     this.#nextTurn = undefined
     let count = 0
     for (const queue of this.#toWrite) {
-      if (++count > SUBSCRIBERS_A_TURN) {
+      if (++count > SUBSCRIBERS_PER_TURN) {
         this.#nextTurn = setImmediate(() => this.#writeSome())
         return
       }
@@ -213,7 +211,7 @@ export class FilterSubscriptions {
     }
   }
 
-  /** A request came from the client: its subscription is prolonged, and it can be reached. */
+  /** Called for a client's request. Renews its subscription, and resumes its queue because the client is reachable. */
   #touch(peer: PeerId): Subscriber | undefined {
     const subscriber = this.#subscribers.get(peer.toString())
     if (subscriber === undefined || this.#isExpired(subscriber)) {
@@ -252,10 +250,10 @@ export class FilterSubscriptions {
     return this.#init.nowMs() - seenAtMs >= this.#init.limits.subscriptionMs
   }
 
-  #isRepetition(hash: string): boolean {
+  #isDuplicate(hash: string): boolean {
     const nowMs = this.#init.nowMs()
     for (const [oldest, pushedAtMs] of this.#pushedAtMs) {
-      if (nowMs - pushedAtMs < REPETITION_MS && this.#pushedAtMs.size < MAX_REMEMBERED) {
+      if (nowMs - pushedAtMs < DUPLICATE_WINDOW_MS && this.#pushedAtMs.size < MAX_REMEMBERED) {
         break
       }
       this.#pushedAtMs.delete(oldest)
@@ -268,7 +266,7 @@ export class FilterSubscriptions {
   }
 }
 
-/** One key for a pubsub topic and a content topic. Pubsub topics that the node serves have no space. */
+/** One key for a pubsub topic and a content topic. Pubsub topics that the node serves contain no spaces. */
 function toCriterion(pubsubTopic: string, contentTopic: string): string {
   return `${pubsubTopic} ${contentTopic}`
 }

@@ -4,7 +4,7 @@ import { errorMessage } from '../errors.ts'
  * Translates a decoding error into the text that the reference node sends, such as `(kind: MissingRequiredField, field: "payload")`. The
  * texts were recorded from nwaku 0.38.1.
  */
-export function decodeFailure(error: unknown): string {
+export function formatDecodeFailure(error: unknown): string {
   const text = errorMessage(error)
   const missing =
     / has no (request id|request|query|pubsub topic|content topic|message|payload)$/.exec(text)?.[1]

@@ -7,10 +7,9 @@ import {
 } from 'waku-light/wire'
 import type { FilterLimits, FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { RateLimits } from '../rate-limiter.ts'
-import { decodeFailure } from './decode-failure.ts'
+import { formatDecodeFailure } from './decode-failure.ts'
 import type { Service } from './service.ts'
 
-/** What the filter service works with. */
 export interface FilterConfig {
   readonly limits: FilterLimits
   readonly rateLimits?: RateLimits
@@ -24,7 +23,7 @@ interface Status {
   readonly statusDesc: string
 }
 
-/** A hundred long content topics. */
+/** Enough for a hundred long content topics. */
 const MAX_REQUEST_BYTES = 64 * 1024
 
 const OK: Status = { statusCode: 200, statusDesc: 'OK' }
@@ -50,8 +49,8 @@ export function filter(config: FilterConfig): Service {
         request = decodeFilterSubscribeRequest(bytes)
       } catch (error) {
         log.debug(
-          { peerId: peer.toString(), reason: decodeFailure(error) },
-          'filter request not read'
+          { peerId: peer.toString(), reason: formatDecodeFailure(error) },
+          'cannot decode a filter request'
         )
         return undefined
       }

@@ -4,11 +4,11 @@ import type { ArchiveKey } from '../archive/order.ts'
 const DIGEST_BYTES = 32
 
 /**
- * Returns the digest for a cursor of the older protocols: that of the last message, followed by the message hash if the next message
+ * Returns the digest for a cursor of the older protocols: the last message's digest, followed by the message hash if the next message
  * has the same time and digest. Otherwise the next page would skip the rest of the equal messages. These are not rare: a float of
  * seconds covers two minutes. Clients return a cursor unchanged.
  */
-export function cursorDigest(
+export function toCursorDigest(
   last: ArchiveKey,
   next: ArchiveKey | undefined
 ): Uint8Array<ArrayBuffer> {

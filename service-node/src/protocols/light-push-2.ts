@@ -8,7 +8,7 @@ import {
 } from 'waku-light/wire'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
-import { decodeFailure } from './decode-failure.ts'
+import { formatDecodeFailure } from './decode-failure.ts'
 import { type LightPushConfig, PUSH_OVERHEAD_BYTES, type PushRequest } from './light-push.ts'
 import type { Service } from './service.ts'
 
@@ -62,7 +62,7 @@ function readPush(request: Uint8Array): PushRequest | LegacyPushResponse {
     const { message: encoded, ...rest } = decodeLegacyPushRequest(request)
     return { ...rest, message: decodeWakuMessage(encoded), encoded }
   } catch (error) {
-    const failure = decodeFailure(error)
+    const failure = formatDecodeFailure(error)
     return refuse(
       '',
       failure.includes('"request"')

@@ -8,7 +8,7 @@ import {
 } from 'waku-light/wire'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
-import { decodeFailure } from './decode-failure.ts'
+import { formatDecodeFailure } from './decode-failure.ts'
 import {
   derivePubsubTopic,
   type LightPushConfig,
@@ -73,7 +73,7 @@ function readPush(request: Uint8Array, config: LightPushConfig): PushRequest | L
     return {
       requestId: NO_ID,
       statusCode: 400,
-      statusDesc: `decode_rpc_failure: ${decodeFailure(error)}`
+      statusDesc: `decode_rpc_failure: ${formatDecodeFailure(error)}`
     }
   }
   const { requestId, message, encoded } = decoded

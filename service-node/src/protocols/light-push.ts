@@ -57,7 +57,7 @@ export function derivePubsubTopic(
       statusDesc: 'Pubsub topic must be specified when static sharding is enabled'
     }
   }
-  const problem = contentTopicProblem(contentTopic)
+  const problem = findContentTopicProblem(contentTopic)
   if (problem !== undefined) {
     return { statusCode: 420, statusDesc: `Invalid content-topic:${problem}` }
   }
@@ -71,7 +71,7 @@ export function derivePubsubTopic(
   return toPubsubTopic(contentTopic, { clusterId, shards: networkShards })
 }
 
-function contentTopicProblem(contentTopic: string): string | undefined {
+function findContentTopicProblem(contentTopic: string): string | undefined {
   const [empty, ...parts] = contentTopic.split('/')
   if (empty !== '' || parts.length === 0) {
     return `invalid format: content-topic '${contentTopic}' must start with slash`

@@ -89,10 +89,10 @@ export class ServiceHost {
         return answer?.frame
       }
     })
-    const isGivenUp = status !== undefined && !this.#unread.has(stream)
+    const isDropped = status !== undefined && !this.#unread.has(stream)
     this.#removeUnread(stream)
     if (failure === undefined) {
-      return isGivenUp ? 'unread' : (status ?? 'too-large') // All of it may have been sent, but not read.
+      return isDropped ? 'unread' : (status ?? 'too-large') // A response may be sent in full, but never read.
     }
     const peerId = peer.toString()
     options.logger.debug({ protocol, peerId, reason: failure.message }, 'request failed')
@@ -103,7 +103,7 @@ export class ServiceHost {
     return { maxRequestBytes, tooLarge, deadlineMs: this.#init.options.requestTimeoutMs }
   }
 
-  /** Gives up the oldest responses if clients do not read them: theirs are the slowest. */
+  /** Counts an unread response. Above `maxUnreadBytes`, drops the oldest ones, which belong to the slowest clients. */
   #addUnread(stream: Stream, bytes: number): void {
     this.#unread.set(stream, bytes)
     this.#unreadBytes += bytes

@@ -10,7 +10,7 @@ import {
 import type { Pages } from '../archive/archive.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import type { PageRow } from '../archive/page-reader.ts'
-import { cursorDigest, readCursorDigest } from './legacy-cursor.ts'
+import { readCursorDigest, toCursorDigest } from './legacy-cursor.ts'
 import type { Service } from './service.ts'
 import {
   MAX_CONTENT_TOPICS,
@@ -20,7 +20,7 @@ import {
 } from './store-config.ts'
 
 // If the client does not paginate, the archive is read in batches of this many messages, up to the limit in bytes.
-const RUN_LENGTH = 1000
+const BATCH_MESSAGES = 1000
 
 /**
  * Serves store 2.0.0-beta2, as specified at that time.
@@ -62,7 +62,7 @@ async function readPage(
     last === undefined
       ? query.cursor
       : encodeHistoryIndexBeta2({
-          digest: cursorDigest(last, next),
+          digest: toCursorDigest(last, next),
           receivedTime: Number(last.time)
         })
   return { requestId, messages, pagingInfo: { pageSize: BigInt(messages.length), forward, cursor } }
@@ -91,13 +91,13 @@ async function readRows(
       contentTopics: topics,
       after,
       forward,
-      limit: isUnpaged ? RUN_LENGTH : pageLimit(pageSize, config),
+      limit: isUnpaged ? BATCH_MESSAGES : pageLimit(pageSize, config),
       includeData: true,
       maxBytes: bytesLeft
     })
     rows.push(...(forward ? page.rows : [...page.rows].reverse()))
     bytesLeft -= page.rows.reduce((sum, { message }) => sum + (message?.length ?? 0), 0)
-    const wasCut = page.rows.length < RUN_LENGTH
+    const wasCut = page.rows.length < BATCH_MESSAGES
     if (!isUnpaged || wasCut || page.next === undefined || bytesLeft <= 0) {
       return { rows, last: page.last ?? rows.at(-1), next: page.next }
     }

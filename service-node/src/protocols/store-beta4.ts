@@ -12,7 +12,7 @@ import type { Pages } from '../archive/archive.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import type { Page } from '../archive/page-reader.ts'
 import type { Logger } from '../logger.ts'
-import { cursorDigest, readCursorDigest } from './legacy-cursor.ts'
+import { readCursorDigest, toCursorDigest } from './legacy-cursor.ts'
 import type { Answer, Service } from './service.ts'
 import {
   MAX_CONTENT_TOPICS,
@@ -86,7 +86,7 @@ function toCursor({ last, next }: Page): Uint8Array<ArrayBuffer> | undefined {
   const time = BigInt(last.time)
   const pubsubTopic = last.pubsubTopic ?? ''
   return encodeHistoryIndex({
-    digest: cursorDigest(last, next),
+    digest: toCursorDigest(last, next),
     receiverTime: time,
     senderTime: time,
     pubsubTopic

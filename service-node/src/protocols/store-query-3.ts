@@ -11,7 +11,7 @@ import type { ArchiveKey } from '../archive/order.ts'
 import type { PageRow } from '../archive/page-reader.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
-import { decodeFailure } from './decode-failure.ts'
+import { formatDecodeFailure } from './decode-failure.ts'
 import type { Service } from './service.ts'
 import {
   MAX_CONTENT_TOPICS,
@@ -46,7 +46,7 @@ async function answer(
     // This limit is never reached. The numbers of topics and hashes are checked below, where the request id is known for the response.
     request = decodeStoreQueryRequest(bytes, MAX_STORE_REQUEST_BYTES)
   } catch (error) {
-    return refuse('', 400, `decoding rpc failed: ${decodeFailure(error)}`)
+    return refuse('', 400, `decoding rpc failed: ${formatDecodeFailure(error)}`)
   }
   const { requestId } = request
   const problem = findProblem(request)

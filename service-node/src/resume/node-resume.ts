@@ -14,8 +14,8 @@ import type { ResolvedOptions, ResumeOptions } from '../options.ts'
 import type { StorePeers } from '../store-peers.ts'
 import { toResumeArchive } from './resume-archive.ts'
 
-/** Ask one peer for at most the time of this many requests, five minutes by default. Then continue at another one. */
-const MAX_REQUEST_TIMES = 10
+/** Time limit for one peer, as a multiple of the request timeout: five minutes by default. Then another peer continues. */
+const PEER_TIMEOUT_FACTOR = 10
 
 /** Time until the next attempt after the archive has failed. */
 const RETRY_MS = 5_000
@@ -100,7 +100,7 @@ export class NodeResume {
     const { now, pubsubTopics, requestTimeoutMs, retention } = options
     // Older messages would be deleted at once.
     const windowMs = Math.min(maxWindowMs, retention.maxAgeMs)
-    const limitMs = requestTimeoutMs * MAX_REQUEST_TIMES
+    const limitMs = requestTimeoutMs * PEER_TIMEOUT_FACTOR
     return createResume(
       {
         archive: toResumeArchive(archive, { ...options, windowMs }, (count) => {
@@ -112,7 +112,7 @@ export class NodeResume {
           onConnectionChange: (listener) => peers.onChange(listener)
         },
         store: {
-          queryPages: boundedPages(store, limitMs, retention.maxCount),
+          queryPages: limitQueryPages(store, limitMs, retention.maxCount),
           lookup: store.lookup.bind(store),
           queryHashes: store.queryHashes.bind(store)
         }
@@ -144,7 +144,7 @@ export class NodeResume {
 }
 
 /** Limits how long one peer is asked for pages, and how many messages it may send. Then another peer continues. */
-function boundedPages(
+function limitQueryPages(
   store: Pick<StoreClient, 'queryPages'>,
   limitMs: number,
   maxMessages: number

@@ -22,8 +22,8 @@ export interface NodeSyncInit {
 }
 
 /**
- * Starts to sync and to answer sessions, if the options say so. Call it before the node starts, so that identify tells the first peer.
- * The node serves store queries by hash anyway.
+ * Starts to sync and to answer sessions, if sync is turned on. Call it before the node starts, so that identify announces the
+ * protocols to the first peer. Sync serves no lookups, because the node already answers store queries by hash.
  */
 export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
   const { options, archive, node, store } = init
@@ -46,7 +46,7 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
   return sync
 }
 
-/** Reports only peers that support sync, and only those that this node dialed: the other side leaves the first session to it. */
+/** Reports only peers that support sync, and only those that this node dialed, because the dialing side starts the first session. */
 function toSyncNode(node: RelayNode): SyncNode {
   return {
     streamHost: node,
