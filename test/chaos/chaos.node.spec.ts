@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { seed } from '../helpers/property.ts'
 import { check } from './check.ts'
-import { type Archives, type KnownMessage, Ledger, type WalkRecord } from './ledger.ts'
+import { type Archives, type KnownMessage, Ledger, type WalkRecord } from './results.ts'
 import { chaos } from './run.ts'
 
 describe(`clients under network faults (seed ${seed})`, () => {

@@ -7,7 +7,7 @@ import type {
   LookupRecord,
   PushRecord,
   WalkRecord
-} from './ledger.ts'
+} from './results.ts'
 
 const NOTHING: Hashes = new Set()
 

@@ -10,13 +10,13 @@ import { findChromium } from '../helpers/browsers.ts'
 import { findRenderers, signalProcess } from '../helpers/renderers.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { textOf, Watch } from './call-monitor.ts'
 import type * as channelPage from './channel-page.ts'
 import type { PageInit, Shown } from './channel-page.ts'
-import { rest, type World } from './crew.ts'
+import { rest, type World } from './clients.ts'
+import { rage } from './faults.ts'
 import { Fleet, SHARDS } from './fleet.ts'
-import { Ledger } from './ledger.ts'
-import { rage } from './storm.ts'
-import { textOf, Watch } from './watch.ts'
+import { Ledger } from './results.ts'
 
 /** Global of the pages. */
 declare const page: typeof channelPage

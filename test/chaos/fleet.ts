@@ -7,8 +7,8 @@ import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { query } from '../../service-node/test/helpers/store.ts'
 import { Random } from '../fuzz/random.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import type { Archives, Hashes } from './ledger.ts'
 import { ChaosProxy, type Weather } from './proxy.ts'
+import type { Archives, Hashes } from './results.ts'
 
 export const SHARDS = [0, 1]
 

@@ -1,7 +1,7 @@
 import type { StoredMessage } from 'waku-light/store'
 import type { Random } from '../fuzz/random.ts'
 import { common } from './check.ts'
-import type { Crew, World } from './crew.ts'
+import type { Crew, World } from './clients.ts'
 import { noteDelivered } from './walks.ts'
 
 /**

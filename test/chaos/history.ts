@@ -4,7 +4,7 @@ import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { push } from '../../service-node/test/helpers/push.ts'
 import type { Random } from '../fuzz/random.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { know, makeMessage, type World } from './crew.ts'
+import { know, makeMessage, type World } from './clients.ts'
 import { SHARDS } from './fleet.ts'
 
 /** Age of the oldest message, in milliseconds. Archives reject messages older than 20 s. */

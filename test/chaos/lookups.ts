@@ -3,10 +3,10 @@ import { fromHex, toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
 import type { Random } from '../fuzz/random.ts'
 import { collect } from '../helpers/collect.ts'
-import { type Crew, shuffled, type World } from './crew.ts'
+import { textOf } from './call-monitor.ts'
+import { type Crew, shuffled, type World } from './clients.ts'
+import { toChosenCriteria } from './query-choices.ts'
 import { noteDelivered } from './walks.ts'
-import { textOf } from './watch.ts'
-import { toChosenCriteria } from './ways.ts'
 
 /** Looks up some messages by hash, and one hash that does not exist. */
 export async function lookUpOnce(

@@ -2,7 +2,7 @@
 // picks and prints one. A seed repeats the choices, not the exact timing.
 // `npm run chaos -- --channel --messages 1000` lets pages in real browsers write to each other instead.
 import { parseArgs } from 'node:util'
-import { Counts } from './ledger.ts'
+import { Counts } from './results.ts'
 import { chaos } from './run.ts'
 import { countReport, summary } from './summary.ts'
 

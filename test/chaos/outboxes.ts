@@ -8,7 +8,7 @@ import {
   type OutboxStorage
 } from 'waku-light/outbox'
 import type { Random } from '../fuzz/random.ts'
-import { type Crew, know, makeMessage, rest, type World } from './crew.ts'
+import { type Crew, know, makeMessage, rest, type World } from './clients.ts'
 
 /** How long to wait for an outbox to finish, in milliseconds. */
 const FINISH_MS = 30_000

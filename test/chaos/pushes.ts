@@ -1,6 +1,6 @@
 import { fromMilliseconds, toHex } from 'waku-light/message'
 import type { Random } from '../fuzz/random.ts'
-import { type Crew, know, makeMessage, rest, type World } from './crew.ts'
+import { type Crew, know, makeMessage, rest, type World } from './clients.ts'
 
 /** Pushes a message with random options, and records the result. */
 export async function pushOnce(

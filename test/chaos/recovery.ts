@@ -1,7 +1,7 @@
 import { StoreClient } from 'waku-light/store'
 import type { Random } from '../fuzz/random.ts'
-import { type Crew, know, makeMessage, type World } from './crew.ts'
-import { type Outcome, textOf } from './watch.ts'
+import { type Outcome, textOf } from './call-monitor.ts'
+import { type Crew, know, makeMessage, type World } from './clients.ts'
 
 /** A generous timeout for calls without faults, in milliseconds. */
 const CALM_MS = 30_000

@@ -1,6 +1,6 @@
 import { FilterClient, type FilterSubscription } from 'waku-light/filter'
 import type { Random } from '../fuzz/random.ts'
-import { type Crew, know, makeMessage, rest, shuffled, TOPICS, type World } from './crew.ts'
+import { type Crew, know, makeMessage, rest, shuffled, TOPICS, type World } from './clients.ts'
 import { noteDelivered } from './walks.ts'
 
 const SUBSCRIBE_MS = 500

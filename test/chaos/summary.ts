@@ -1,4 +1,4 @@
-import type { Counts } from './ledger.ts'
+import type { Counts } from './results.ts'
 import type { ChaosReport } from './run.ts'
 
 /** Groups of the summary: prefixes of the names of counts. */

@@ -2,10 +2,10 @@ import { hasErrorCode } from 'waku-light/errors'
 import { messageHash, toHex } from 'waku-light/message'
 import type { MessagePage, StoredMessage } from 'waku-light/store'
 import type { Random } from '../fuzz/random.ts'
-import type { Crew, World } from './crew.ts'
-import type { WalkEnd, WalkRecord } from './ledger.ts'
-import { textOf } from './watch.ts'
-import { type Criteria, toChosenCriteria, toWay, type Way, wholeSources } from './ways.ts'
+import { textOf } from './call-monitor.ts'
+import type { Crew, World } from './clients.ts'
+import { type Criteria, toChosenCriteria, toWay, type Way, wholeSources } from './query-choices.ts'
+import type { WalkEnd, WalkRecord } from './results.ts'
 
 /** How often a read may be resumed. */
 const MAX_SEGMENTS = 5

@@ -3,10 +3,10 @@ import { lpStream } from '@libp2p/utils'
 import { toHex } from 'waku-light/message'
 import { answer, exchange } from '../../src/peers/request.ts'
 import { connectInMemory, PROTOCOL } from '../node/helpers/memory-connection.ts'
+import { always, settled } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
-import { ENDLESS_BYTES, FRAMELESS, SCRIPT_NAMES, SCRIPTS } from './malice.ts'
 import type { Random } from './random.ts'
-import { always, settled } from './watch.ts'
+import { ENDLESS_BYTES, FRAMELESS, SCRIPT_NAMES, SCRIPTS } from './stream-scripts.ts'
 
 /** Size limit of a response in bytes, the same as for a push. */
 const MAX_BYTES = 64 * 1024

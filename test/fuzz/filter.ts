@@ -6,11 +6,11 @@ import {
   encodeWakuMessage
 } from 'waku-light/wire'
 import { FilterWorld } from '../filter/scripted-nodes.ts'
+import { always, settled } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
-import { SCRIPT_NAMES, SCRIPTS } from './malice.ts'
 import { mutate } from './mutate.ts'
 import type { Random } from './random.ts'
-import { always, settled } from './watch.ts'
+import { SCRIPT_NAMES, SCRIPTS } from './stream-scripts.ts'
 
 const TOPIC = '/fuzz/1/a/proto'
 const PUBSUB_TOPIC = '/waku/2/rs/1/0'

@@ -2,12 +2,12 @@ import { expect } from 'chai'
 import { toHex } from 'waku-light/message'
 import { failure } from '../helpers/collect.ts'
 import { seed } from '../helpers/property.ts'
+import { settled } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
 import { DECODERS } from './decoders.ts'
 import { concat, framed, mutate, split } from './mutate.ts'
 import { Random } from './random.ts'
 import { fuzz, ROUNDS } from './run.ts'
-import { settled } from './watch.ts'
 
 /** Number of frames for each target. `npm run fuzz` sends more. */
 const FRAMES: Readonly<Record<string, number>> = {

@@ -9,10 +9,10 @@ import {
   startScriptedNode,
   stopScriptedNodes
 } from '../node/helpers/scripted-node.ts'
+import { settled } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
-import { SCRIPT_NAMES, SCRIPTS } from './malice.ts'
 import { Random } from './random.ts'
-import { settled } from './watch.ts'
+import { SCRIPT_NAMES, SCRIPTS } from './stream-scripts.ts'
 
 /** Number of streams that the node opens at once. */
 const BATCH = 25

@@ -4,9 +4,9 @@ import type { ClientComponents, NetworkConfig, ServicePeer, ServicePeers } from 
 import { exchange } from '../../src/peers/request.ts'
 import { NETWORK } from '../helpers/fake-peers.ts'
 import { connectInMemory, type MemoryConnection } from '../node/helpers/memory-connection.ts'
-import { SCRIPTS } from './malice.ts'
+import { always } from './assertions.ts'
 import type { Random } from './random.ts'
-import { always } from './watch.ts'
+import { SCRIPTS } from './stream-scripts.ts'
 
 type Request = Parameters<ServicePeers['request']>[1]
 type Reply = Awaited<ReturnType<ServicePeers['request']>>

@@ -10,10 +10,10 @@ import {
   LIGHT_PUSH_2_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL
 } from 'waku-light/wire'
-import { SCRIPT_NAMES } from './malice.ts'
+import { always, settled } from './assertions.ts'
 import { MemoryPeers } from './memory-peers.ts'
 import type { Random } from './random.ts'
-import { always, settled } from './watch.ts'
+import { SCRIPT_NAMES } from './stream-scripts.ts'
 
 const MAX_ATTEMPTS = 6
 const CODES = [0, 200, 200, 204, 300, 400, 413, 420, 421, 429, 500, 503, 504, 505, 4294967295]

@@ -5,11 +5,11 @@ import { STORE_BETA2_PROTOCOL, STORE_BETA4_PROTOCOL, STORE_QUERY_3_PROTOCOL } fr
 import { Archive } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
 import { CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
-import { lie } from './lies.ts'
-import { SCRIPT_NAMES } from './malice.ts'
+import { always, settled } from './assertions.ts'
+import { lie } from './forge-response.ts'
 import { MemoryPeers } from './memory-peers.ts'
 import type { Random } from './random.ts'
-import { always, settled } from './watch.ts'
+import { SCRIPT_NAMES } from './stream-scripts.ts'
 
 const NOW = 1_700_000_000_000
 const START = BigInt(NOW) * 1_000_000n

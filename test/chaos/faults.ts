@@ -1,5 +1,5 @@
 import type { Random } from '../fuzz/random.ts'
-import { rest, type World } from './crew.ts'
+import { rest, type World } from './clients.ts'
 import type { Member } from './fleet.ts'
 
 /** Takes the whole network down for a while, from time to time. */

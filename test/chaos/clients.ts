@@ -5,9 +5,9 @@ import { createLightNode, type LightNode } from 'waku-light/node'
 import { STORE_BETA4, StoreClient } from 'waku-light/store'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import type { Random } from '../fuzz/random.ts'
+import type { Watch } from './call-monitor.ts'
 import { type Fleet, SHARDS } from './fleet.ts'
-import type { Ledger } from './ledger.ts'
-import type { Watch } from './watch.ts'
+import type { Ledger } from './results.ts'
 
 /** Pubsub topics of two shards. */
 export const TOPICS: readonly string[] = [

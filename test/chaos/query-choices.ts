@@ -7,8 +7,8 @@ import {
   type WalkStrategy
 } from 'waku-light/store'
 import type { Random } from '../fuzz/random.ts'
-import { shuffled, TOPICS } from './crew.ts'
-import type { Ledger } from './ledger.ts'
+import { shuffled, TOPICS } from './clients.ts'
+import type { Ledger } from './results.ts'
 
 /** How to read one part of the history. */
 export interface Way {

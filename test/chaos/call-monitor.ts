@@ -1,5 +1,5 @@
 import { isWakuLightError } from 'waku-light/errors'
-import type { Ledger } from './ledger.ts'
+import type { Ledger } from './results.ts'
 
 /** How far a call may exceed its deadline on a busy machine, in milliseconds. */
 const MARGIN_MS = 30_000
