@@ -1,5 +1,5 @@
 import { isWakuLightError } from 'waku-light/errors'
-import type { Ledger } from './results.ts'
+import type { Results } from './results.ts'
 
 /** How far a call may exceed its deadline on a busy machine, in milliseconds. */
 const MARGIN_MS = 30_000
@@ -10,19 +10,19 @@ export type Outcome<T> =
   | { readonly is: 'error'; readonly error: unknown }
   | { readonly is: 'hung' }
 
-/** Waits for calls, and records those that break their promises. */
-export class Watch {
-  readonly #ledger: Ledger
+/** Waits for calls, and records those that hang or reject with an unexpected error. */
+export class CallMonitor {
+  readonly #results: Results
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger
+  constructor(results: Results) {
+    this.#results = results
   }
 
   /**
    * Waits for a call. It must settle within its deadline, and may only reject with an error of this
    * package or the reason of its abort.
    */
-  async settled<T>(
+  async waitForCall<T>(
     name: string,
     limitMs: number,
     call: Promise<T>,
@@ -39,26 +39,28 @@ export class Watch {
     ])
     clearTimeout(timer)
     if (outcome.is === 'hung') {
-      this.trouble(`${name}: not settled ${MARGIN_MS} ms after its deadline of ${limitMs} ms`)
+      this.addViolation(`${name}: not settled ${MARGIN_MS} ms after its deadline of ${limitMs} ms`)
     }
     if (outcome.is === 'error' && !isWakuLightError(outcome.error)) {
       if (signal?.aborted !== true || outcome.error !== signal.reason) {
-        this.trouble(`${name}: rejects with what is not of this package: ${textOf(outcome.error)}`)
+        this.addViolation(
+          `${name}: rejects with an error that is not of this package: ${formatError(outcome.error)}`
+        )
       }
     }
     return outcome
   }
 
-  trouble(text: string): void {
-    this.#ledger.troubles.push(text)
+  addViolation(text: string): void {
+    this.#results.violations.push(text)
   }
 }
 
 /** Returns an error and its causes on one line. */
-export function textOf(error: unknown): string {
+export function formatError(error: unknown): string {
   if (!(error instanceof Error)) {
     return String(error)
   }
   const own = `${error.name}: ${error.message}`
-  return error.cause === undefined ? own : `${own} < ${textOf(error.cause)}`
+  return error.cause === undefined ? own : `${own} < ${formatError(error.cause)}`
 }

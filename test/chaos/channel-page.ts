@@ -2,7 +2,6 @@
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
 
-/** What a page is started with. */
 export interface PageInit {
   readonly topic: string
   readonly storage: string
@@ -11,15 +10,15 @@ export interface PageInit {
 }
 
 /** A message as a page shows it. */
-export interface Shown {
+export interface ShownMessage {
   readonly id: string
   readonly data: string
   readonly status: string | undefined
   readonly reason: string | undefined
 }
 
-/** Tells the test which status a message of this page has. */
-declare const report: (shown: readonly Shown[]) => Promise<void>
+/** Reports the messages whose status has changed to the test. */
+declare const report: (shown: readonly ShownMessage[]) => Promise<void>
 
 let channel: Channel<string>
 
@@ -49,7 +48,7 @@ export async function send(data: string): Promise<string> {
   return await channel.send(data)
 }
 
-export function list(): Shown[] {
+export function list(): ShownMessage[] {
   return channel.messages.map(({ id, data, status, reason }) => ({ id, data, status, reason }))
 }
 
@@ -58,7 +57,7 @@ export function countUnsent(): number {
 }
 
 /** Scrolls back to the first message. Returns undefined if that is not possible now. */
-export async function listAll(): Promise<Shown[] | undefined> {
+export async function listAll(): Promise<ShownMessage[] | undefined> {
   for (;;) {
     const result = await channel.loadOlder(200)
     if (result !== 'more') {

@@ -3,9 +3,9 @@ import type {
   EntryRecord,
   Hashes,
   KnownMessage,
-  Ledger,
   LookupRecord,
   PushRecord,
+  Results,
   WalkRecord
 } from './results.ts'
 
@@ -16,22 +16,22 @@ const NOTHING: Hashes = new Set()
  *
  * @returns a description of each contradiction
  */
-export function check(ledger: Ledger, archives: Archives): string[] {
-  const { messages } = ledger
+export function check(results: Results, archives: Archives): string[] {
+  const { messages } = results
   const anywhere = union(archives.values())
   return [
-    ...ledger.troubles,
-    ...ledger.pushes.flatMap((push) => checkPush(push, ledger, archives, anywhere)),
-    ...ledger.entries.flatMap((entry) => checkEntry(entry, anywhere)),
-    ...ledger.walks.flatMap((walk) => checkWalk(walk, messages)),
-    ...ledger.lookups.flatMap((lookup) => checkLookup(lookup, archives, anywhere)),
-    ...checkArchives(ledger, anywhere)
+    ...results.violations,
+    ...results.pushes.flatMap((push) => checkPush(push, results, archives, anywhere)),
+    ...results.entries.flatMap((entry) => checkEntry(entry, anywhere)),
+    ...results.walks.flatMap((walk) => checkWalk(walk, messages)),
+    ...results.lookups.flatMap((lookup) => checkLookup(lookup, archives, anywhere)),
+    ...checkArchives(results, anywhere)
   ]
 }
 
 function checkPush(
   { name, hash, status, relayPeerCount, stored, storedAt }: PushRecord,
-  { messages, hasRestarts }: Ledger,
+  { messages, hasRestarts }: Results,
   archives: Archives,
   anywhere: Hashes
 ): string[] {
@@ -79,7 +79,7 @@ function checkEntry(
 }
 
 function checkWalk(walk: WalkRecord, messages: ReadonlyMap<string, KnownMessage>): string[] {
-  const { name, delivered, end, held, givenBy, count, isForward } = walk
+  const { name, delivered, end, held, completeSources, count, isForward } = walk
   const found: string[] = []
   const once = new Set(delivered)
   if (once.size < delivered.length) {
@@ -97,7 +97,10 @@ function checkWalk(walk: WalkRecord, messages: ReadonlyMap<string, KnownMessage>
   }
   found.push(...checkOrder(walk, messages))
   const last = messages.get(delivered.at(-1) ?? '')?.timestamp
-  const required = union([common(held), ...givenBy.map((peerId) => held.get(peerId) ?? NOTHING)])
+  const required = union([
+    intersect(held),
+    ...completeSources.map((peerId) => held.get(peerId) ?? NOTHING)
+  ])
   const missing = [...required].filter((hash) => {
     const message = messages.get(hash)
     if (message === undefined || !isAskedFor(walk, message) || once.has(hash)) {
@@ -157,13 +160,13 @@ function checkLookup(
   const found: string[] = []
   const once = new Set(given)
   const now = peerId === undefined ? anywhere : (archives.get(peerId) ?? NOTHING)
-  const before = peerId === undefined ? common(held) : (held.get(peerId) ?? NOTHING)
+  const before = peerId === undefined ? intersect(held) : (held.get(peerId) ?? NOTHING)
   if (once.size < given.length) {
     found.push(`${name}: finds a message twice`)
   }
   for (const hash of once) {
     if (!asked.includes(hash)) {
-      found.push(`${name}: finds what was not asked for`)
+      found.push(`${name}: finds a message that was not asked for`)
     } else if (!now.has(hash)) {
       found.push(`${name}: finds ${hash}, and the archive does not have it`)
     }
@@ -178,7 +181,7 @@ function checkLookup(
  * Expects one message for each name, however often it was sent, except for outbox entries that may
  * be restamped.
  */
-function checkArchives({ messages, entries }: Ledger, anywhere: Hashes): string[] {
+function checkArchives({ messages, entries }: Results, anywhere: Hashes): string[] {
   const restamped = new Set(entries.filter((one) => one.isRestamped).map(({ name }) => name))
   const names = new Map<string, number>()
   const found: string[] = []
@@ -201,7 +204,7 @@ function union(sets: Iterable<Hashes>): Hashes {
 }
 
 /** Returns the hashes that every archive holds. */
-export function common(archives: Archives): Hashes {
+export function intersect(archives: Archives): Hashes {
   const [first = NOTHING, ...others] = archives.values()
   return new Set([...first].filter((hash) => others.every((other) => other.has(hash))))
 }

@@ -5,11 +5,11 @@ import { createLightNode, type LightNode } from 'waku-light/node'
 import { STORE_BETA4, StoreClient } from 'waku-light/store'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import type { Random } from '../fuzz/random.ts'
-import type { Watch } from './call-monitor.ts'
+import type { CallMonitor } from './call-monitor.ts'
 import { type Fleet, SHARDS } from './fleet.ts'
-import type { Ledger } from './results.ts'
+import type { Results } from './results.ts'
 
-/** Pubsub topics of two shards. */
+/** Content topics on two shards. */
 export const TOPICS: readonly string[] = [
   '/chaos/1/a/proto',
   '/chaos/1/b/proto',
@@ -24,12 +24,12 @@ const ATTEMPT_MS = 400
 /** Everything that the clients of one run share. */
 export interface World {
   readonly fleet: Fleet
-  readonly ledger: Ledger
-  readonly watch: Watch
+  readonly results: Results
+  readonly monitor: CallMonitor
 }
 
 /** A light node with its clients. */
-export interface Crew {
+export interface ChaosClient {
   readonly name: string
   readonly node: LightNode
   readonly lightPush: LightPushClient
@@ -41,10 +41,14 @@ export interface Crew {
 }
 
 /** Creates a light node that knows all service nodes by the addresses of their proxies. */
-export async function createCrew(name: string, random: Random, fleet: Fleet): Promise<Crew> {
+export async function createClient(
+  name: string,
+  random: Random,
+  fleet: Fleet
+): Promise<ChaosClient> {
   const isLegacy = random.chance(0.15)
   const node = await createLightNode({
-    serviceNodes: shuffled(random, fleet.addresses),
+    serviceNodes: shuffle(random, fleet.addresses),
     ...(random.chance(0.7) && { network: { clusterId: CLUSTER, shards: SHARDS } }),
     optimisticNegotiation: random.chance(0.8),
     dialTimeoutMs: 300 + random.int(700),
@@ -86,23 +90,18 @@ export function makeMessage(random: Random, name: string): Omit<WakuMessage, 'ti
 }
 
 /** Records a message just before it is sent, when its timestamp is known; returns its hash. */
-export function know(ledger: Ledger, name: string, message: WakuMessage): string {
+export function recordMessage(results: Results, name: string, message: WakuMessage): string {
   const { contentTopic, payload, timestamp = 0n, ephemeral: isEphemeral = false } = message
   const pubsubTopic = toPubsubTopic(contentTopic, { clusterId: CLUSTER, shards: SHARDS })
   const hash = toHex(messageHash(pubsubTopic, message))
   const digest = createHash('sha256').update(contentTopic).update(payload).digest('hex')
-  ledger.messages.set(hash, { name, contentTopic, timestamp, digest, isEphemeral })
+  results.messages.set(hash, { name, contentTopic, timestamp, digest, isEphemeral })
   return hash
 }
 
-export function shuffled<T>(random: Random, items: readonly T[]): T[] {
+export function shuffle<T>(random: Random, items: readonly T[]): T[] {
   return items
     .map((item) => ({ item, place: random.next() }))
     .sort((a, b) => a.place - b.place)
     .map(({ item }) => item)
-}
-
-/** Pauses between two calls. */
-export async function rest(ms: number): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve, ms))
 }

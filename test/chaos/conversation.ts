@@ -3,6 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { Random } from '../fuzz/random.ts'
@@ -10,38 +11,38 @@ import { findChromium } from '../helpers/browsers.ts'
 import { findRenderers, signalProcess } from '../helpers/renderers.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { textOf, Watch } from './call-monitor.ts'
+import { CallMonitor, formatError } from './call-monitor.ts'
 import type * as channelPage from './channel-page.ts'
-import type { PageInit, Shown } from './channel-page.ts'
-import { rest, type World } from './clients.ts'
-import { rage } from './faults.ts'
+import type { PageInit, ShownMessage } from './channel-page.ts'
+import { type World } from './clients.ts'
+import { injectNodeFaults } from './faults.ts'
 import { Fleet, SHARDS } from './fleet.ts'
-import { Ledger } from './results.ts'
+import { Results } from './results.ts'
 
-/** Global of the pages. */
+/** A global variable in the pages. */
 declare const page: typeof channelPage
 
-/** How likely a page is reloaded after it has written a message. */
-const RELOADS = 0.02
+/** Probability that a page is reloaded after it has written a message. */
+const RELOAD_PROBABILITY = 0.02
 /** How long the first page is frozen. Others follow, for a shorter time. */
 const FREEZE_MS = 30_000
-/** Longest time of other faults, and between them. */
+/** Longest duration of the other faults, and longest pause between them. */
 const SHORT_MS = 3_000
-/** How often pages are asked how far they are. */
+/** Interval for polling the state of the pages. */
 const POLL_MS = 1_000
 /** A page loads within this time, even if it is frozen meanwhile. */
 const LOAD_MS = 90_000
 /** How far the clock of one page is ahead. Store nodes accept 20 s. */
 const WRONG_CLOCK_MS = 45_000
 
-/** The result of {@link converse}. */
+/** The result of {@link runConversation}. */
 export interface ConversationReport {
   readonly violations: readonly string[]
-  /** How often each thing was done to a page or a node. */
+  /** How often each fault was injected. */
   readonly events: readonly (readonly [string, number])[]
 }
 
-/** A page, and what it has promised. */
+/** A page that writes messages, with the statuses that it has shown. */
 class Writer {
   readonly name: string
   readonly context: BrowserContext
@@ -69,7 +70,7 @@ class Writer {
 
   async open(): Promise<void> {
     this.#page = await this.context.newPage()
-    await this.#page.exposeFunction('report', (shown: readonly Shown[]) => {
+    await this.#page.exposeFunction('report', (shown: readonly ShownMessage[]) => {
       for (const { data, status } of shown) {
         const all = this.statuses.get(data) ?? new Set()
         this.statuses.set(data, all.add(status ?? 'received'))
@@ -83,14 +84,13 @@ class Writer {
     await this.page.evaluate((init) => page.open(init), this.init)
   }
 
-  /** Writes messages. */
   async write(count: number, random: Random): Promise<void> {
     for (let written = 0; written < count; written++) {
       const text = `${this.name} ${this.sent.size}`
       await this.page.evaluate((data) => page.send(data), text)
       this.sent.add(text)
-      await rest(random.int(100))
-      if (random.chance(RELOADS)) {
+      await delay(random.int(100))
+      if (random.chance(RELOAD_PROBABILITY)) {
         await this.load()
       }
     }
@@ -100,36 +100,36 @@ class Writer {
 /** Freezes pages, and takes the whole network down, until the conversation is over. */
 async function disturb(
   browser: Browser,
-  { fleet, ledger }: World,
+  { fleet, results }: World,
   random: Random,
   isOver: () => boolean
 ): Promise<void> {
   for (let freezeMs = FREEZE_MS; !isOver(); freezeMs = random.int(SHORT_MS)) {
     const renderer = random.pick(await findRenderers(browser))
-    ledger.counts.add('pages frozen')
+    results.counts.add('pages frozen')
     signalProcess(renderer, 'SIGSTOP')
-    await rest(freezeMs)
+    await delay(freezeMs)
     signalProcess(renderer, 'SIGCONT')
-    await rest(random.int(SHORT_MS))
-    ledger.counts.add('outages')
-    for (const isOut of [true, false]) {
+    await delay(random.int(SHORT_MS))
+    results.counts.add('outages')
+    for (const isDown of [true, false]) {
       for (const { proxy } of fleet.members) {
-        proxy.refuseAll(isOut)
+        proxy.refuseAll(isDown)
         proxy.cutAll()
       }
-      await rest(random.int(SHORT_MS))
+      await delay(random.int(SHORT_MS))
     }
   }
 }
 
 /** Runs one seed. */
-export async function converse(seed: number, messages: number): Promise<ConversationReport> {
+export async function runConversation(seed: number, messages: number): Promise<ConversationReport> {
   const random = new Random(seed)
   const folder = mkdtempSync(join(tmpdir(), 'waku-light-conversation-'))
   const browser = await chromium.launch({ executablePath: findChromium() })
   const fleet = await Fleet.start(random, folder)
   const testPage = await serveTestPage(new URL('channel-page.ts', import.meta.url))
-  const ledger = new Ledger()
+  const results = new Results()
   const violations: string[] = []
   try {
     const contexts = await Promise.all([0, 1].map(() => browser.newContext()))
@@ -155,9 +155,9 @@ export async function converse(seed: number, messages: number): Promise<Conversa
       await writer.open()
     }
     let isOver = false
-    const world = { fleet, ledger, watch: new Watch(ledger) }
-    const raging = fleet.members.map((member) =>
-      rage(world, member, new Random(random.int(2 ** 32)), () => isOver)
+    const world = { fleet, results, monitor: new CallMonitor(results) }
+    const injecting = fleet.members.map((member) =>
+      injectNodeFaults(world, member, new Random(random.int(2 ** 32)), () => isOver)
     )
     const share = Math.ceil(messages / writers.length)
     const writing = writers.map((writer) => writer.write(share, new Random(random.int(2 ** 32))))
@@ -166,24 +166,24 @@ export async function converse(seed: number, messages: number): Promise<Conversa
         isOver = true
       }),
       disturb(browser, world, new Random(random.int(2 ** 32)), () => isOver),
-      ...raging
+      ...injecting
     ])
     for (const { proxy } of fleet.members) {
-      proxy.calm()
+      proxy.stopFaults()
     }
     await fleet.join()
     await sendAll(writers)
     await correctClock(writers)
     violations.push(...(await compare(writers)))
   } catch (error) {
-    violations.push(textOf(error))
+    violations.push(formatError(error))
   } finally {
     await browser.close()
     testPage.close()
     await fleet.close()
     rmSync(folder, { recursive: true, force: true })
   }
-  return { violations, events: ledger.counts.list('') }
+  return { violations, events: results.counts.list('') }
 }
 
 /** Waits until every message is sent, as long as their number goes down. */
@@ -191,7 +191,7 @@ async function sendAll(writers: readonly Writer[]): Promise<void> {
   for (let unsent = Infinity; unsent > 0; ) {
     const before = unsent
     await waitFor(`fewer than ${before} unsent messages`, async () => {
-      await rest(POLL_MS)
+      await delay(POLL_MS)
       const counts = await Promise.all(
         writers.map(({ page: tab }) => tab.evaluate(() => page.countUnsent()))
       )
@@ -204,19 +204,19 @@ async function sendAll(writers: readonly Writer[]): Promise<void> {
 /** Writes until the last page knows that its clock is wrong. It learns the time from messages of others. */
 async function correctClock([first, ...others]: readonly Writer[]): Promise<void> {
   await waitFor('a corrected clock', async () => {
-    await rest(POLL_MS)
+    await delay(POLL_MS)
     await first?.write(1, new Random(0))
     return await others.at(-1)?.page.evaluate(() => page.status().includes('clockSkewMs'))
   })
 }
 
-/** Waits until all pages show the same messages, and checks what they have promised. */
+/** Waits until all pages show the same messages, and checks that none is duplicated and no stored message is missing. */
 async function compare(writers: readonly Writer[]): Promise<string[]> {
-  let lists: (readonly Shown[])[] = []
+  let lists: (readonly ShownMessage[])[] = []
   const violations: string[] = []
   const sent = writers.flatMap((writer) => [...writer.sent])
   await waitFor('the same list in all pages', async () => {
-    await rest(POLL_MS)
+    await delay(POLL_MS)
     const all = await Promise.all(
       writers.map(({ page: tab }) => tab.evaluate(() => page.listAll()))
     )
@@ -230,7 +230,7 @@ async function compare(writers: readonly Writer[]): Promise<string[]> {
     const states = await Promise.all(
       writers.map(({ page: tab }) => tab.evaluate(() => page.status()))
     )
-    violations.push(`${textOf(error)}: ${describe(lists, sent)}; ${states.join(' ')}`)
+    violations.push(`${formatError(error)}: ${describe(lists, sent)}; ${states.join(' ')}`)
   })
   for (const [index, list] of lists.entries()) {
     const texts = new Set(list.map(({ data }) => data))
@@ -241,7 +241,7 @@ async function compare(writers: readonly Writer[]): Promise<string[]> {
     for (const writer of writers) {
       for (const [text, statuses] of writer.statuses) {
         if (statuses.has('stored') && !texts.has(text)) {
-          violations.push(`${name} lacks ${text}, which ${writer.name} called stored`)
+          violations.push(`${name} lacks ${text}, which ${writer.name} showed as stored`)
         }
       }
     }
@@ -249,7 +249,7 @@ async function compare(writers: readonly Writer[]): Promise<string[]> {
   return violations
 }
 
-function describe(lists: readonly (readonly Shown[])[], sent: readonly string[]): string {
+function describe(lists: readonly (readonly ShownMessage[])[], sent: readonly string[]): string {
   return lists
     .map((list) => {
       const texts = new Set(list.map(({ data }) => data))

@@ -7,7 +7,7 @@ import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { query } from '../../service-node/test/helpers/store.ts'
 import { Random } from '../fuzz/random.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { ChaosProxy, type Weather } from './proxy.ts'
+import { ChaosProxy, type FaultRates } from './proxy.ts'
 import type { Archives, Hashes } from './results.ts'
 
 export const SHARDS = [0, 1]
@@ -69,7 +69,7 @@ export class Fleet {
       const proxy = await ChaosProxy.start(
         () => portOf(members[index]?.node),
         new Random(random.int(2 ** 32)),
-        toWeather(random)
+        pickFaultRates(random)
       )
       const { peerId } = node
       const address = `/ip4/127.0.0.1/tcp/${proxy.port}/ws/p2p/${peerId}`
@@ -99,7 +99,7 @@ export class Fleet {
 
   /** Connects all nodes with one another, and waits until they relay. */
   async join(): Promise<void> {
-    await waitFor('nodes that are joined', async () => {
+    await waitFor('all nodes to relay to each other', async () => {
       const isJoined = this.members.every(({ node }) =>
         node?.pubsubTopics.every((topic) => node.relayPeerCount(topic) >= this.members.length - 1)
       )
@@ -137,7 +137,7 @@ export class Fleet {
   }
 
   /** Reads the archives of the running nodes, and returns all hashes seen so far. */
-  async held(): Promise<Archives> {
+  async readArchives(): Promise<Archives> {
     await Promise.all(
       this.members.map(async ({ peerId, node }) => {
         if (node !== undefined) {
@@ -236,14 +236,14 @@ function portOf(node: ServiceNode | undefined): number | undefined {
 }
 
 /** Picks fault rates: some nodes are almost unreachable, others only have delays. */
-function toWeather(random: Random): Weather {
-  const roughness = random.pick([0, 0.5, 1, 1.5])
+function pickFaultRates(random: Random): FaultRates {
+  const severity = random.pick([0, 0.5, 1, 1.5])
   return {
-    refuse: 0.12 * roughness,
-    cut: 0.3 * roughness,
-    corrupt: 0.2 * roughness,
-    stall: 0.3 * roughness,
-    blackhole: 0.15 * roughness,
+    refuse: 0.12 * severity,
+    cut: 0.3 * severity,
+    corrupt: 0.2 * severity,
+    stall: 0.3 * severity,
+    blackhole: 0.15 * severity,
     maxDelayMs: 1 + random.int(8)
   }
 }

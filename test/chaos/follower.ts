@@ -1,8 +1,8 @@
 import type { StoredMessage } from 'waku-light/store'
 import type { Random } from '../fuzz/random.ts'
-import { common } from './check.ts'
-import type { Crew, World } from './clients.ts'
-import { noteDelivered } from './walks.ts'
+import { intersect } from './check.ts'
+import type { ChaosClient, World } from './clients.ts'
+import { recordDelivered } from './walks.ts'
 
 /**
  * How long to wait for missing messages after the faults, in milliseconds. Retry pauses grow during
@@ -15,26 +15,26 @@ export class Follower {
   readonly #world: World
   readonly #name: string
   readonly #timeStart: bigint
-  readonly #giveUp = new AbortController()
+  readonly #controller = new AbortController()
   readonly #delivered: string[] = []
   readonly #running: Promise<void>
   #onMessage: () => void = () => undefined
 
   /** @param timeStart - a time before the oldest message */
-  constructor(world: World, crew: Crew, random: Random, timeStart: bigint) {
+  constructor(world: World, client: ChaosClient, random: Random, timeStart: bigint) {
     this.#world = world
-    this.#name = `${crew.name} follows`
+    this.#name = `${client.name} follows`
     this.#timeStart = timeStart
-    const tail = crew.store.follow(
+    const messages = client.store.follow(
       { timeStart },
       {
-        signal: this.#giveUp.signal,
+        signal: this.#controller.signal,
         timeoutMs: 500,
         intervalMs: 150 + random.int(300),
         pageLimit: 10 + random.int(90)
       }
     )
-    this.#running = this.#follow(tail)
+    this.#running = this.#follow(messages)
   }
 
   /**
@@ -42,8 +42,8 @@ export class Follower {
    * delivered.
    */
   async finish(): Promise<void> {
-    const held = await this.#world.fleet.held()
-    const awaited = [...common(held)]
+    const held = await this.#world.fleet.readArchives()
+    const awaited = [...intersect(held)]
     const done = Promise.withResolvers<boolean>()
     const check = (): void => {
       const delivered = new Set(this.#delivered)
@@ -56,10 +56,10 @@ export class Follower {
     check()
     const isCaughtUp = await done.promise
     clearTimeout(timer)
-    this.#giveUp.abort(new Error('followed enough'))
-    await this.#world.watch.settled(this.#name, 500, this.#running, this.#giveUp.signal)
-    this.#world.ledger.counts.add(`tails: ${isCaughtUp ? 'caught up' : 'behind'}`)
-    this.#world.ledger.walks.push({
+    this.#controller.abort(new Error('the run is over'))
+    await this.#world.monitor.waitForCall(this.#name, 500, this.#running, this.#controller.signal)
+    this.#world.results.counts.add(`followers: ${isCaughtUp ? 'caught up' : 'behind'}`)
+    this.#world.results.walks.push({
       name: this.#name,
       timeStart: this.#timeStart,
       isForward: true,
@@ -67,14 +67,14 @@ export class Follower {
       // the pause after repeated failures may be longer than this test waits
       end: isCaughtUp ? 'complete' : 'left',
       held,
-      givenBy: [],
+      completeSources: [],
       resumed: 0
     })
   }
 
-  async #follow(tail: AsyncIterable<StoredMessage>): Promise<void> {
-    for await (const message of tail) {
-      noteDelivered(this.#world, this.#name, message, this.#delivered)
+  async #follow(messages: AsyncIterable<StoredMessage>): Promise<void> {
+    for await (const message of messages) {
+      recordDelivered(this.#world, this.#name, message, this.#delivered)
       this.#onMessage()
     }
   }

@@ -4,7 +4,7 @@ import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { push } from '../../service-node/test/helpers/push.ts'
 import type { Random } from '../fuzz/random.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { know, makeMessage, type World } from './clients.ts'
+import { makeMessage, recordMessage, type World } from './clients.ts'
 import { SHARDS } from './fleet.ts'
 
 /** Age of the oldest message, in milliseconds. Archives reject messages older than 20 s. */
@@ -14,14 +14,14 @@ const HISTORY_MS = 9_000
 const STEP_MS = 150
 
 /** Number of concurrent pushes. */
-const LANES = 40
+const WORKERS = 40
 
 /**
  * Fills all archives before the faults start.
  *
  * @returns a time before the oldest message, in nanoseconds
  */
-export async function makeHistory({ fleet, ledger }: World, random: Random): Promise<bigint> {
+export async function makeHistory({ fleet, results }: World, random: Random): Promise<bigint> {
   const count = 40 + random.int(120)
   const startMs = Date.now() - HISTORY_MS
   const addresses = fleet.directAddresses
@@ -29,10 +29,10 @@ export async function makeHistory({ fleet, ledger }: World, random: Random): Pro
     const atMs = startMs + STEP_MS * random.int(HISTORY_MS / STEP_MS)
     const name = `history ${index}`
     const message = { ...makeMessage(random, name), timestamp: fromMilliseconds(atMs) }
-    know(ledger, name, message)
+    recordMessage(results, name, message)
     return { message, address: random.pick(addresses) }
   })
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (let next = messages.pop(); next !== undefined; next = messages.pop()) {
       const { contentTopic } = next.message
       const network = { clusterId: CLUSTER, shards: SHARDS }
@@ -40,14 +40,14 @@ export async function makeHistory({ fleet, ledger }: World, random: Random): Pro
       const pubsubTopic = toPubsubTopic(contentTopic, network)
       const { statusCode } = await push(fleet.reader, next.address, bytes, pubsubTopic)
       if (statusCode !== 200) {
-        throw new Error(`a message of history is answered with ${statusCode}`)
+        throw new Error(`a push of the initial history failed with status ${statusCode}`)
       }
     }
   }
-  await Promise.all(Array.from({ length: LANES }, lane))
+  await Promise.all(Array.from({ length: WORKERS }, worker))
   await waitFor('history in all archives', () =>
     fleet.members.every(({ node }) => node?.messageCount() === count)
   )
-  await fleet.held()
+  await fleet.readArchives()
   return fromMilliseconds(startMs) - 1n
 }

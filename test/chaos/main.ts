@@ -4,7 +4,7 @@
 import { parseArgs } from 'node:util'
 import { Counts } from './results.ts'
 import { chaos } from './run.ts'
-import { countReport, summary } from './summary.ts'
+import { countReport, formatSummary } from './summary.ts'
 
 /** A seed that takes longer than this is reported as hanging, in milliseconds. */
 const MAX_SEED_MS = 120_000
@@ -25,14 +25,14 @@ if (!Number.isInteger(seed) || !Number.isInteger(count) || count < 1) {
 }
 
 if (values.channel === true) {
-  const { converse } = await import('./conversation.ts')
+  const { runConversation } = await import('./conversation.ts')
   let failing = 0
-  for (let own = seed; own < seed + count; own++) {
-    const ownAt = performance.now()
-    const { events, violations } = await converse(own, Number(values.messages ?? 1_000))
+  for (let runSeed = seed; runSeed < seed + count; runSeed++) {
+    const runStartedAt = performance.now()
+    const { events, violations } = await runConversation(runSeed, Number(values.messages ?? 1_000))
     const faults = events.map(([name, times]) => `${times} ${name}`).join(', ')
-    const seconds = Math.round((performance.now() - ownAt) / 1000)
-    console.log(`--seed ${own}: ${faults}, ${seconds} s`)
+    const seconds = Math.round((performance.now() - runStartedAt) / 1000)
+    console.log(`--seed ${runSeed}: ${faults}, ${seconds} s`)
     for (const violation of violations) {
       console.log(`  ${violation}`)
     }
@@ -46,24 +46,27 @@ const startedAt = performance.now()
 const total = new Counts()
 let violations = 0
 let passing = 0
-for (let own = seed; own < seed + count; own++) {
-  const ownAt = performance.now()
-  const timer = setTimeout(() => end(`--seed ${own}: not over in ${MAX_SEED_MS} ms`), MAX_SEED_MS)
-  const report = await chaos(own)
+for (let runSeed = seed; runSeed < seed + count; runSeed++) {
+  const runStartedAt = performance.now()
+  const timer = setTimeout(
+    () => end(`--seed ${runSeed}: did not finish within ${MAX_SEED_MS} ms`),
+    MAX_SEED_MS
+  )
+  const report = await chaos(runSeed)
   clearTimeout(timer)
   countReport(report, total)
   violations += report.violations.length
   passing += report.violations.length === 0 ? 1 : 0
   if (process.env['VERBOSE'] !== undefined) {
-    console.error(`seed ${own}: ${Math.round(performance.now() - ownAt)} ms`)
+    console.error(`seed ${runSeed}: ${Math.round(performance.now() - runStartedAt)} ms`)
   }
   for (const violation of report.violations) {
-    console.error(`--seed ${own}: ${violation}`)
+    console.error(`--seed ${runSeed}: ${violation}`)
   }
 }
 const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
 console.log(`seeds ${seed} to ${seed + count - 1} in ${seconds} s: ${violations} violations`)
-console.log(summary(total))
+console.log(formatSummary(total))
 console.log(`\n  ${passing} passing\n  ${count - passing} failing`)
 process.exitCode = violations === 0 ? 0 : 1
 // If the process does not exit by itself, something was left open.

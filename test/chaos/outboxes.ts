@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { toHex } from 'waku-light/message'
 import {
   createOutbox,
@@ -8,7 +9,7 @@ import {
   type OutboxStorage
 } from 'waku-light/outbox'
 import type { Random } from '../fuzz/random.ts'
-import { type Crew, know, makeMessage, rest, type World } from './clients.ts'
+import { type ChaosClient, makeMessage, recordMessage, type World } from './clients.ts'
 
 /** How long to wait for an outbox to finish, in milliseconds. */
 const FINISH_MS = 30_000
@@ -22,7 +23,7 @@ const CLOSE_MS = 3_000
  */
 export class ChaosOutbox {
   readonly #world: World
-  readonly #crew: Crew
+  readonly #client: ChaosClient
   readonly #random: Random
   readonly #storage: OutboxStorage = memoryStorage()
   readonly #restamp: boolean
@@ -31,9 +32,9 @@ export class ChaosOutbox {
   readonly #contents = new Map<string, ReturnType<typeof makeMessage>>()
   #outbox: Outbox | undefined
 
-  constructor(world: World, crew: Crew, random: Random) {
+  constructor(world: World, client: ChaosClient, random: Random) {
     this.#world = world
-    this.#crew = crew
+    this.#client = client
     this.#random = random
     this.#restamp = random.chance(0.2)
   }
@@ -49,10 +50,10 @@ export class ChaosOutbox {
       const content = makeMessage(random, id)
       this.#contents.set(id, content)
       const confirm = random.pick(['published', 'stored'] as const)
-      await this.#world.watch.settled(id, 1_000, outbox.enqueue(content, { id, confirm }))
-      await rest(random.int(150))
+      await this.#world.monitor.waitForCall(id, 1_000, outbox.enqueue(content, { id, confirm }))
+      await delay(random.int(150))
       if (index === reopenAt) {
-        await this.#world.watch.settled(`${name}: closing`, CLOSE_MS, outbox.close())
+        await this.#world.monitor.waitForCall(`${name}: closing`, CLOSE_MS, outbox.close())
         outbox = await this.#open()
       }
     }
@@ -77,11 +78,11 @@ export class ChaosOutbox {
     await done.promise
     clearTimeout(timer)
     stop()
-    await this.#world.watch.settled('an outbox: closing', CLOSE_MS, outbox.close())
+    await this.#world.monitor.waitForCall('an outbox: closing', CLOSE_MS, outbox.close())
     for (const entry of await this.#storage.entries()) {
-      this.#note(entry)
+      this.#recordHashes(entry)
       const { id, state } = entry
-      this.#world.ledger.entries.push({
+      this.#world.results.entries.push({
         name: id,
         state,
         isRestamped: this.#restamp,
@@ -89,7 +90,9 @@ export class ChaosOutbox {
         sent: entry.sent.map(({ messageHash }) => toHex(messageHash))
       })
       if (!this.#isAtEnd(entry)) {
-        this.#world.watch.trouble(`${id}: is ${state} still, ${FINISH_MS} ms after the last fault`)
+        this.#world.monitor.addViolation(
+          `${id}: is still ${state}, ${FINISH_MS} ms after the last fault`
+        )
       }
     }
   }
@@ -103,11 +106,11 @@ export class ChaosOutbox {
     const { state } = entry
     const mayWait =
       state === 'published' || (this.#restamp && ['queued', 'sending'].includes(state))
-    return isFinished(entry) || (mayWait && this.#world.ledger.hasRestarts)
+    return isFinished(entry) || (mayWait && this.#world.results.hasRestarts)
   }
 
   async #open(): Promise<Outbox> {
-    const { lightPush, store } = this.#crew
+    const { lightPush, store } = this.#client
     const outbox = await createOutbox(
       { lightPush, store, storage: this.#storage },
       {
@@ -117,19 +120,19 @@ export class ChaosOutbox {
         platform: { locks: undefined, createChannel: undefined }
       }
     )
-    outbox.onChange(({ entry }) => this.#note(entry))
+    outbox.onChange(({ entry }) => this.#recordHashes(entry))
     this.#outbox = outbox
     return outbox
   }
 
-  /** Records the hash of a sealed entry, which may be sent from now on. */
-  #note({ id, sent }: OutboxEntry): void {
+  /** Records the hash of a prepared entry, which may be sent from now on. */
+  #recordHashes({ id, sent }: OutboxEntry): void {
     const content = this.#contents.get(id)
     for (const { messageHash, timestamp } of content === undefined ? [] : sent) {
       const hash = toHex(messageHash)
-      const known = know(this.#world.ledger, id, { ...content, timestamp } as never)
+      const known = recordMessage(this.#world.results, id, { ...content, timestamp } as never)
       if (known !== hash) {
-        this.#world.watch.trouble(`${id}: has another hash than its content`)
+        this.#world.monitor.addViolation(`${id}: its hash does not match its content`)
       }
       this.#hashes.set(id, (this.#hashes.get(id) ?? new Set()).add(hash))
     }

@@ -9,7 +9,7 @@ import {
 import type { Random } from '../fuzz/random.ts'
 
 /** Counts the faults that a proxy has injected. */
-export interface Mischief {
+export interface FaultCounts {
   connections: number
   refused: number
   cut: number
@@ -19,7 +19,7 @@ export interface Mischief {
 }
 
 /** Probability of each fault on one connection, 0 to 1. */
-export interface Weather {
+export interface FaultRates {
   readonly refuse: number
   readonly cut: number
   readonly corrupt: number
@@ -35,54 +35,61 @@ const FAULT_BYTES = 12_000
 /** Longest stall, in milliseconds. */
 const MAX_STALL_MS = 400
 
-type Way = 'out' | 'in'
+type Direction = 'out' | 'in'
 
 /**
  * The fault planned for one connection, and the number of bytes in one direction after which it
  * happens.
  */
-interface Fate {
-  readonly way: Way
+interface FaultPlan {
+  readonly direction: Direction
   readonly cutAt: number
   readonly corruptAt: number
   readonly stallAt: number
   readonly stallMs: number
   readonly blackholeAt: number
-  readonly delayMs: Readonly<Record<Way, number>>
+  readonly delayMs: Readonly<Record<Direction, number>>
 }
 
-/** A TCP proxy in front of one service node. Injects random faults until `calm()` is called. */
+/** A TCP proxy in front of one service node. Injects random faults until `stopFaults()` is called. */
 export class ChaosProxy {
-  readonly mischief: Mischief
+  readonly faultCounts: FaultCounts
   readonly #server: Server
   readonly #target: () => number | undefined
   readonly #random: Random
-  readonly #weather: Weather
+  readonly #faultRates: FaultRates
   readonly #links = new Set<Link>()
-  #isHonest = false
-  #isOut = false
+  #isFaultless = false
+  #isDown = false
 
   private constructor(
     server: Server,
     target: () => number | undefined,
     random: Random,
-    weather: Weather
+    faultRates: FaultRates
   ) {
     this.#server = server
     this.#target = target
     this.#random = random
-    this.#weather = weather
-    this.mischief = { connections: 0, refused: 0, cut: 0, corrupted: 0, stalled: 0, blackholed: 0 }
+    this.#faultRates = faultRates
+    this.faultCounts = {
+      connections: 0,
+      refused: 0,
+      cut: 0,
+      corrupted: 0,
+      stalled: 0,
+      blackholed: 0
+    }
   }
 
   /** @param target - returns the node's current port, or undefined while it is stopped */
   static async start(
     target: () => number | undefined,
     random: Random,
-    weather: Weather
+    faultRates: FaultRates
   ): Promise<ChaosProxy> {
-    const server = createServer((near) => proxy.#accept(near))
-    const proxy = new ChaosProxy(server, target, random, weather)
+    const server = createServer((clientSocket) => proxy.#accept(clientSocket))
+    const proxy = new ChaosProxy(server, target, random, faultRates)
     server.listen(0, '127.0.0.1')
     await once(server, 'listening')
     return proxy
@@ -94,13 +101,13 @@ export class ChaosProxy {
 
   /** Number of client sockets that are open. */
   get openCount(): number {
-    return [...this.#links].filter(({ isNearOpen }) => isNearOpen).length
+    return [...this.#links].filter(({ isClientOpen }) => isClientOpen).length
   }
 
   /** Closes all connections. */
   cutAll(): void {
     for (const link of this.#links) {
-      this.mischief.cut++
+      this.faultCounts.cut++
       link.destroy()
     }
   }
@@ -108,25 +115,25 @@ export class ChaosProxy {
   /** Stops forwarding on the open connections without closing them. */
   freezeAll(): void {
     for (const link of this.#links) {
-      this.mischief.blackholed++
+      this.faultCounts.blackholed++
       link.isDead = true
     }
   }
 
   /** Refuses new connections until it is called with false. */
-  refuseAll(isOut: boolean): void {
-    this.#isOut = isOut
+  refuseAll(isDown: boolean): void {
+    this.#isDown = isDown
   }
 
   /** Ends all faults. Closes frozen connections and keeps the others. */
-  calm(): void {
-    this.#isHonest = true
-    this.#isOut = false
+  stopFaults(): void {
+    this.#isFaultless = true
+    this.#isDown = false
     for (const link of this.#links) {
       if (link.isDead) {
         link.destroy()
       } else {
-        link.fate = HONEST
+        link.plan = NO_FAULTS
       }
     }
   }
@@ -139,33 +146,38 @@ export class ChaosProxy {
     await once(this.#server, 'close')
   }
 
-  #accept(near: Socket): void {
-    near.on('error', () => undefined)
-    this.mischief.connections++
-    const fate = this.#isHonest ? HONEST : this.#draw()
+  #accept(clientSocket: Socket): void {
+    clientSocket.on('error', () => undefined)
+    this.faultCounts.connections++
+    const plan = this.#isFaultless ? NO_FAULTS : this.#pickPlan()
     const port = this.#target()
-    if (fate === undefined || this.#isOut || port === undefined) {
-      this.mischief.refused++
-      near.destroy()
+    if (plan === undefined || this.#isDown || port === undefined) {
+      this.faultCounts.refused++
+      clientSocket.destroy()
       return
     }
-    const link = new Link(near, createConnection({ port, host: '127.0.0.1' }), fate, this.mischief)
+    const link = new Link(
+      clientSocket,
+      createConnection({ port, host: '127.0.0.1' }),
+      plan,
+      this.faultCounts
+    )
     this.#links.add(link)
     link.onEnd = () => this.#links.delete(link)
   }
 
   /** Picks the fault for a new connection; undefined refuses the connection. */
-  #draw(): Fate | undefined {
+  #pickPlan(): FaultPlan | undefined {
     const random = this.#random
-    const { refuse, cut, corrupt, stall, blackhole, maxDelayMs } = this.#weather
+    const { refuse, cut, corrupt, stall, blackhole, maxDelayMs } = this.#faultRates
     const at = (probability: number): number => {
       const place = random.int(FAULT_BYTES)
       return random.chance(probability) ? place : Number.POSITIVE_INFINITY
     }
     const isRefused = random.chance(refuse)
-    const way = random.pick(['out', 'in'] as const)
-    const fate: Fate = {
-      way,
+    const direction = random.pick(['out', 'in'] as const)
+    const plan: FaultPlan = {
+      direction,
       cutAt: at(cut),
       corruptAt: at(corrupt),
       stallAt: at(stall),
@@ -173,14 +185,14 @@ export class ChaosProxy {
       blackholeAt: at(blackhole),
       delayMs: { out: random.int(maxDelayMs + 1), in: random.int(maxDelayMs + 1) }
     }
-    return isRefused ? undefined : fate
+    return isRefused ? undefined : plan
   }
 }
 
 const NEVER = Number.POSITIVE_INFINITY
 
-const HONEST: Fate = {
-  way: 'in',
+const NO_FAULTS: FaultPlan = {
+  direction: 'in',
   cutAt: NEVER,
   corruptAt: NEVER,
   stallAt: NEVER,
@@ -191,38 +203,38 @@ const HONEST: Fate = {
 
 /** One connection through a proxy. */
 class Link {
-  fate: Fate
-  /** Nothing is forwarded any more, and neither side is told. */
+  plan: FaultPlan
+  /** Nothing is forwarded any more, and neither socket is closed. */
   isDead = false
-  isNearOpen = true
+  isClientOpen = true
   onEnd: () => void = () => undefined
-  readonly #near: Socket
-  readonly #far: Socket
-  readonly #mischief: Mischief
+  readonly #clientSocket: Socket
+  readonly #nodeSocket: Socket
+  readonly #faultCounts: FaultCounts
   readonly #timers = new Set<NodeJS.Timeout>()
 
-  constructor(near: Socket, far: Socket, fate: Fate, mischief: Mischief) {
-    this.#near = near
-    this.#far = far
-    this.fate = fate
-    this.#mischief = mischief
-    near.on('close', () => {
-      this.isNearOpen = false
+  constructor(clientSocket: Socket, nodeSocket: Socket, plan: FaultPlan, faultCounts: FaultCounts) {
+    this.#clientSocket = clientSocket
+    this.#nodeSocket = nodeSocket
+    this.plan = plan
+    this.#faultCounts = faultCounts
+    clientSocket.on('close', () => {
+      this.isClientOpen = false
     })
-    this.#join(near, far, 'out')
-    this.#join(far, near, 'in')
+    this.#forward(clientSocket, nodeSocket, 'out')
+    this.#forward(nodeSocket, clientSocket, 'in')
   }
 
   destroy(): void {
     for (const timer of this.#timers) {
       clearTimeout(timer)
     }
-    this.#near.destroy()
-    this.#far.destroy()
+    this.#clientSocket.destroy()
+    this.#nodeSocket.destroy()
     this.onEnd()
   }
 
-  #join(from: Socket, to: Socket, way: Way): void {
+  #forward(from: Socket, to: Socket, direction: Direction): void {
     // Each timer releases the oldest waiting chunk, which keeps the order whatever the delays.
     const waiting: (() => void)[] = []
     let passed = 0
@@ -244,14 +256,14 @@ class Link {
     from.on('data', (data: Buffer) => {
       const before = passed
       passed += data.length
-      const stallMs = this.#befall(way, before, passed, data)
+      const stallMs = this.#applyFault(direction, before, passed, data)
       if (stallMs !== undefined) {
-        later(this.fate.delayMs[way] + stallMs, () => this.isDead || to.write(data))
+        later(this.plan.delayMs[direction] + stallMs, () => this.isDead || to.write(data))
       }
     })
     from.on('close', () => {
       if (!this.isDead) {
-        later(this.fate.delayMs[way], () => this.isDead || this.destroy())
+        later(this.plan.delayMs[direction], () => this.isDead || this.destroy())
       }
     })
   }
@@ -260,28 +272,28 @@ class Link {
    * Applies the planned fault to a chunk. Returns its delay in milliseconds, or undefined to drop
    * it.
    */
-  #befall(way: Way, start: number, end: number, data: Buffer): number | undefined {
-    const { fate } = this
-    const isIn = (at: number): boolean => fate.way === way && at >= start && at < end
-    if (isIn(fate.blackholeAt)) {
-      this.#mischief.blackholed++
+  #applyFault(direction: Direction, start: number, end: number, data: Buffer): number | undefined {
+    const { plan } = this
+    const isIn = (at: number): boolean => plan.direction === direction && at >= start && at < end
+    if (isIn(plan.blackholeAt)) {
+      this.#faultCounts.blackholed++
       this.isDead = true
     }
     if (this.isDead) {
       return undefined
     }
-    if (isIn(fate.cutAt)) {
-      this.#mischief.cut++
+    if (isIn(plan.cutAt)) {
+      this.#faultCounts.cut++
       this.destroy()
       return undefined
     }
-    if (isIn(fate.corruptAt)) {
-      this.#mischief.corrupted++
-      data[fate.corruptAt - start] = (data[fate.corruptAt - start] ?? 0) ^ 0x55
+    if (isIn(plan.corruptAt)) {
+      this.#faultCounts.corrupted++
+      data[plan.corruptAt - start] = (data[plan.corruptAt - start] ?? 0) ^ 0x55
     }
-    if (isIn(fate.stallAt)) {
-      this.#mischief.stalled++
-      return fate.stallMs
+    if (isIn(plan.stallAt)) {
+      this.#faultCounts.stalled++
+      return plan.stallMs
     }
     return 0
   }

@@ -1,11 +1,12 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { fromMilliseconds, toHex } from 'waku-light/message'
 import type { Random } from '../fuzz/random.ts'
-import { type Crew, know, makeMessage, rest, type World } from './clients.ts'
+import { type ChaosClient, makeMessage, recordMessage, type World } from './clients.ts'
 
 /** Pushes a message with random options, and records the result. */
 export async function pushOnce(
-  { fleet, ledger, watch }: World,
-  crew: Crew,
+  { fleet, results, monitor }: World,
+  client: ChaosClient,
   random: Random,
   name: string
 ): Promise<void> {
@@ -15,11 +16,11 @@ export async function pushOnce(
     timestamp,
     ...(random.chance(0.1) && { ephemeral: true })
   }
-  const known = know(ledger, name, message)
+  const known = recordMessage(results, name, message)
   const timeoutMs = 300 + random.int(1_200)
   const storedAt = random.chance(0.5) ? random.pick(fleet.peerIds) : undefined
-  const giveUp = new AbortController()
-  const { signal } = giveUp
+  const controller = new AbortController()
+  const { signal } = controller
   const options = {
     timeoutMs,
     signal,
@@ -30,17 +31,17 @@ export async function pushOnce(
   const isAborted = random.chance(0.1)
   const abortMs = random.int(300)
   const aborting = isAborted
-    ? rest(abortMs).then(() => giveUp.abort(new Error('given up')))
+    ? delay(abortMs).then(() => controller.abort(new Error('aborted by the test')))
     : undefined
-  const client = storedAt === undefined ? crew.lightPush : crew.withStoreAt(storedAt)
-  const outcome = await watch.settled(
+  const lightPush = storedAt === undefined ? client.lightPush : client.withStoreAt(storedAt)
+  const outcome = await monitor.waitForCall(
     name,
     timeoutMs,
-    client.push(message, {
+    lightPush.push(message, {
       ...options,
       onProgress: ({ type, detail }) => {
         if (type === 'light-push:prepared' && toHex(detail.messageHash) !== known) {
-          watch.trouble(`${name}: sealed with another hash`)
+          monitor.addViolation(`${name}: prepared with a different hash`)
         }
       }
     }),
@@ -50,13 +51,13 @@ export async function pushOnce(
   if (outcome.is === 'value') {
     const { status, relayPeerCount, stored, messageHash, attempts } = outcome.value
     if (messageHash !== undefined && toHex(messageHash) !== known) {
-      watch.trouble(`${name}: has another hash in its result`)
+      monitor.addViolation(`${name}: has another hash in its result`)
     }
     if (status !== 'failed' && attempts.length === 0) {
-      watch.trouble(`${name}: ${status} without a try`)
+      monitor.addViolation(`${name}: ${status} without an attempt`)
     }
-    ledger.pushes.push({ name, hash: known, status, relayPeerCount, stored, storedAt })
+    results.pushes.push({ name, hash: known, status, relayPeerCount, stored, storedAt })
   } else if (outcome.is === 'error') {
-    ledger.pushes.push({ name, hash: known, status: 'thrown' })
+    results.pushes.push({ name, hash: known, status: 'thrown' })
   }
 }

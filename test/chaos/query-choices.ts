@@ -7,11 +7,11 @@ import {
   type WalkStrategy
 } from 'waku-light/store'
 import type { Random } from '../fuzz/random.ts'
-import { shuffled, TOPICS } from './clients.ts'
-import type { Ledger } from './results.ts'
+import { shuffle, TOPICS } from './clients.ts'
+import type { Results } from './results.ts'
 
 /** How to read one part of the history. */
-export interface Way {
+export interface StrategyChoice {
   readonly name: string
   /** Undefined to read page by page. */
   readonly strategy?: WalkStrategy
@@ -27,25 +27,29 @@ export interface Criteria {
 }
 
 /** Picks a strategy and its options. */
-export function toWay(random: Random, isLegacy: boolean): Way {
+export function pickStrategy(random: Random, isLegacy: boolean): StrategyChoice {
   const count = 1 + random.int(4)
-  const few = random.pick([2, 'all'] as const)
+  const nodeCount = random.pick([2, 'all'] as const)
   const nodeTimeoutMs = 200 + random.int(600)
-  const alone: Way[] = [
+  const alone: StrategyChoice[] = [
     { name: 'pages', isMerged: false },
     { name: `readAhead(${count})`, strategy: readAhead(count), isMerged: false },
     { name: `parallel(${count})`, strategy: parallel(count), isMerged: false }
   ]
-  const merged: Way[] = [
-    { name: `sources(${few})`, strategy: sources(few, { nodeTimeoutMs }), isMerged: true },
+  const merged: StrategyChoice[] = [
     {
-      name: `sources(${few}) of readAhead(${count})`,
-      strategy: sources(few, { nodeTimeoutMs, strategy: readAhead(count) }),
+      name: `sources(${nodeCount})`,
+      strategy: sources(nodeCount, { nodeTimeoutMs }),
       isMerged: true
     },
     {
-      name: `sources(${few}) of parallel(${count})`,
-      strategy: sources(few, { nodeTimeoutMs, strategy: parallel(count) }),
+      name: `sources(${nodeCount}) of readAhead(${count})`,
+      strategy: sources(nodeCount, { nodeTimeoutMs, strategy: readAhead(count) }),
+      isMerged: true
+    },
+    {
+      name: `sources(${nodeCount}) of parallel(${count})`,
+      strategy: sources(nodeCount, { nodeTimeoutMs, strategy: parallel(count) }),
       isMerged: true
     }
   ]
@@ -54,12 +58,12 @@ export function toWay(random: Random, isLegacy: boolean): Way {
 }
 
 /** Picks some or all topics, and optionally a time range taken from known messages. */
-export function toChosenCriteria(random: Random, { messages }: Ledger): Criteria {
+export function pickCriteria(random: Random, { messages }: Results): Criteria {
   const times = [...messages.values()].map(({ timestamp }) => timestamp)
   const time = (): bigint => random.pick(times)
   const [one, other] = [time(), time()]
   const [first, last] = one < other ? [one, other] : [other, one]
-  const contentTopics = shuffled(random, TOPICS).slice(0, 1 + random.int(TOPICS.length))
+  const contentTopics = shuffle(random, TOPICS).slice(0, 1 + random.int(TOPICS.length))
   return {
     ...(random.chance(0.8) && { contentTopics }),
     ...(random.chance(0.3) && { timeStart: first }),
@@ -70,7 +74,7 @@ export function toChosenCriteria(random: Random, { messages }: Ledger): Criteria
 /**
  * Returns the nodes that delivered the whole range, according to the last page of a merged read.
  */
-export function wholeSources(page: MessagePage): string[] {
+export function listCompleteSources(page: MessagePage): string[] {
   return ((page as Partial<SourcesPage>).sources ?? [])
     .filter(({ state, since }) => state === 'complete' && since === undefined)
     .map(({ peerId }) => peerId)

@@ -54,7 +54,7 @@ export interface WalkRecord {
   /** Contents of the archives before it started. */
   readonly held: Archives
   /** Nodes that delivered the whole range themselves, if known. */
-  readonly givenBy: readonly string[]
+  readonly completeSources: readonly string[]
   /** Limit on the number of messages. */
   readonly count?: number
   /** Number of times that it failed and was resumed. */
@@ -103,7 +103,7 @@ export class Counts {
 }
 
 /** Records every result of a run, to compare with the archives at the end. */
-export class Ledger {
+export class Results {
   /** By hash. */
   readonly messages = new Map<string, KnownMessage>()
   readonly pushes: PushRecord[] = []
@@ -114,7 +114,7 @@ export class Ledger {
    * Failures that need no comparison with the archives: a call that hangs, an unexpected error, a
    * socket left open.
    */
-  readonly troubles: string[] = []
+  readonly violations: string[] = []
   /** Other events, for the summary. */
   readonly counts = new Counts()
   /** True if a node was restarted. It misses the messages that were relayed while it was down. */

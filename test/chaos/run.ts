@@ -3,28 +3,29 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { Random } from '../fuzz/random.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { textOf, Watch } from './call-monitor.ts'
+import { CallMonitor, formatError } from './call-monitor.ts'
 import { check } from './check.ts'
-import { type Crew, createCrew, rest, type World } from './clients.ts'
-import { darken, rage } from './faults.ts'
+import { type ChaosClient, createClient, type World } from './clients.ts'
+import { injectNodeFaults, injectOutage } from './faults.ts'
 import { Fleet } from './fleet.ts'
 import { Follower } from './follower.ts'
 import { makeHistory } from './history.ts'
-import { lastOnce, lookUpOnce } from './lookups.ts'
+import { lookUpOnce, readLastOnce } from './lookups.ts'
 import { ChaosOutbox } from './outboxes.ts'
 import { pushOnce } from './pushes.ts'
-import { recover } from './recovery.ts'
-import { Ledger } from './results.ts'
+import { checkRecovery } from './recovery.ts'
+import { Results } from './results.ts'
 import { Subscriber } from './subscriber.ts'
 import { walkOnce } from './walks.ts'
 
 /** How long faults last, in milliseconds. Calls that are still running then are awaited. */
-const STORM_MS = 1_100
+const FAULTS_MS = 1_100
 
-/** Concurrent lanes of each client; the calls within a lane run one after another. */
-const LANES = 4
+/** Concurrent workers of each client. A worker makes one call at a time. */
+const WORKERS = 4
 const MAX_CALLS = 6
 
 /** Time limit for {@link LightNode.close}, in milliseconds. */
@@ -32,8 +33,8 @@ const CLOSE_MS = 2_500
 
 /** Result of one run. */
 export interface ChaosReport {
-  readonly ledger: Ledger
-  /** Results that contradict the archives, and other broken promises; empty if the run passed. */
+  readonly results: Results
+  /** Results that contradict the archives, and other violations; empty if the run passed. */
   readonly violations: readonly string[]
 }
 
@@ -45,9 +46,9 @@ export interface ChaosReport {
  */
 export async function chaos(seed: number): Promise<ChaosReport> {
   const folder = mkdtempSync(join(tmpdir(), 'waku-light-chaos-'))
-  const ledger = new Ledger()
+  const results = new Results()
   const onUnhandled = (error: unknown): void => {
-    ledger.troubles.push(`nobody handles ${textOf(error)}`)
+    results.violations.push(`unhandled error: ${formatError(error)}`)
   }
   process.on('unhandledRejection', onUnhandled)
   process.on('uncaughtException', onUnhandled)
@@ -55,16 +56,16 @@ export async function chaos(seed: number): Promise<ChaosReport> {
   try {
     const random = new Random(seed)
     fleet = await Fleet.start(random, folder)
-    const world = { fleet, ledger, watch: new Watch(ledger) }
-    await live(world, random)
+    const world = { fleet, results, monitor: new CallMonitor(results) }
+    await runClients(world, random)
     await waitFor(
       'archives',
-      async () => check(ledger, await world.fleet.held()).length === 0
+      async () => check(results, await world.fleet.readArchives()).length === 0
     ).catch(() => undefined) // the checks below report what went wrong
     const archives = await fleet.end()
-    return { ledger, violations: check(ledger, archives) }
+    return { results, violations: check(results, archives) }
   } catch (cause) {
-    throw new Error(`--seed ${seed}: ${textOf(cause)}`, { cause })
+    throw new Error(`--seed ${seed}: ${formatError(cause)}`, { cause })
   } finally {
     await fleet?.close()
     process.off('unhandledRejection', onUnhandled)
@@ -74,15 +75,15 @@ export async function chaos(seed: number): Promise<ChaosReport> {
 }
 
 /** Runs the clients from the first message until the last socket is closed. */
-async function live(world: World, random: Random): Promise<void> {
-  const { fleet, ledger, watch } = world
+async function runClients(world: World, random: Random): Promise<void> {
+  const { fleet, results, monitor } = world
   const timeStart = await makeHistory(world, random)
-  const crews = [
-    await createCrew('first', random, fleet),
-    ...(random.chance(0.6) ? [await createCrew('second', random, fleet)] : [])
+  const clients = [
+    await createClient('first', random, fleet),
+    ...(random.chance(0.6) ? [await createClient('second', random, fleet)] : [])
   ]
-  const [first] = crews as [Crew]
-  const doomed = random.chance(0.5) ? crews[1] : undefined
+  const [first] = clients as [ChaosClient]
+  const closedEarly = random.chance(0.5) ? clients[1] : undefined
   const fork = (): Random => new Random(random.int(2 ** 32))
   const follower = random.chance(0.4) ? new Follower(world, first, fork(), timeStart) : undefined
   const subscriber = random.chance(0.5) ? new Subscriber(world, first, fork()) : undefined
@@ -90,76 +91,82 @@ async function live(world: World, random: Random): Promise<void> {
 
   let isClosed = false
   const startedAt = performance.now()
-  const isOver = (): boolean => performance.now() - startedAt > STORM_MS
-  const raging = fleet.members.map((member) => rage(world, member, fork(), isOver))
-  const calls = crews.flatMap((crew) =>
-    Array.from({ length: LANES }, (_, lane) =>
-      work(world, crew, fork(), lane, () => isOver() || (crew === doomed && isClosed))
+  const isOver = (): boolean => performance.now() - startedAt > FAULTS_MS
+  const injecting = fleet.members.map((member) => injectNodeFaults(world, member, fork(), isOver))
+  const calls = clients.flatMap((client) =>
+    Array.from({ length: WORKERS }, (_, worker) =>
+      makeCalls(
+        world,
+        client,
+        fork(),
+        worker,
+        () => isOver() || (client === closedEarly && isClosed)
+      )
     )
   )
-  const closeAt = random.int(STORM_MS)
+  const closeAt = random.int(FAULTS_MS)
   const closing =
-    doomed &&
-    rest(closeAt).then(async () => {
+    closedEarly &&
+    delay(closeAt).then(async () => {
       isClosed = true // closing ends the calls that are still running
-      await close(world, doomed)
+      await close(world, closedEarly)
     })
-  await Promise.all([...raging, darken(world, fork()), outbox?.run(first.name)])
+  await Promise.all([...injecting, injectOutage(world, fork()), outbox?.run(first.name)])
   for (const { proxy } of fleet.members) {
-    proxy.calm()
+    proxy.stopFaults()
   }
   await fleet.join()
   await Promise.all([...calls, closing])
 
-  for (const crew of crews.filter((one) => one !== doomed)) {
-    await recover(world, crew, fork())
+  for (const client of clients.filter((one) => one !== closedEarly)) {
+    await checkRecovery(world, client, fork())
   }
   await Promise.all([follower?.finish(), subscriber?.finish(fork()), outbox?.finish()])
-  await Promise.all(crews.map((crew) => close(world, crew)))
+  await Promise.all(clients.map((client) => close(world, client)))
   const open = (): number => fleet.members.reduce((sum, { proxy }) => sum + proxy.openCount, 0)
-  await waitFor('sockets that are closed', () => open() === 0).catch(() =>
-    watch.trouble(`${open()} sockets are open after all light nodes were closed`)
+  await waitFor('all sockets to close', () => open() === 0).catch(() =>
+    monitor.addViolation(`${open()} sockets are open after all light nodes were closed`)
   )
   for (const { proxy } of fleet.members) {
-    for (const [name, count] of Object.entries(proxy.mischief)) {
-      ledger.counts.add(`faults: ${name}`, count)
+    for (const [name, count] of Object.entries(proxy.faultCounts)) {
+      results.counts.add(`faults: ${name}`, count)
     }
   }
-  ledger.counts.add('faults: restarts', fleet.restarts)
+  results.counts.add('faults: restarts', fleet.restarts)
 }
 
 /** Makes random calls, one after another. */
-async function work(
+async function makeCalls(
   world: World,
-  crew: Crew,
+  client: ChaosClient,
   random: Random,
-  lane: number,
+  worker: number,
   isOver: () => boolean
 ): Promise<void> {
   for (let index = 0; index < MAX_CALLS; index++) {
     const own = new Random(random.int(2 ** 32))
     const kind = random.next()
-    const restMs = random.int(40)
+    const pauseMs = random.int(40)
     if (isOver()) {
       return
     }
-    const name = `${crew.name} ${lane}.${index}`
+    const name = `${client.name} ${worker}.${index}`
     if (kind < 0.45) {
-      await pushOnce(world, crew, own, `${name} push`)
+      await pushOnce(world, client, own, `${name} push`)
     } else if (kind < 0.8) {
-      await walkOnce(world, crew, own, `${name} walk`)
+      await walkOnce(world, client, own, `${name} walk`)
     } else if (kind < 0.92) {
-      await lookUpOnce(world, crew, own, `${name} look-up`)
+      await lookUpOnce(world, client, own, `${name} lookup`)
     } else {
-      await lastOnce(world, crew, own, `${name} walk`)
+      await readLastOnce(world, client, own, `${name} walk`)
     }
-    await rest(restMs)
+    await delay(pauseMs)
   }
 }
 
-async function close({ watch }: World, { name, node }: Crew): Promise<void> {
-  await watch.settled(`${name}: closing`, CLOSE_MS, node.close())
+async function close({ monitor }: World, { name, node }: ChaosClient): Promise<void> {
+  await monitor.waitForCall(`${name}: closing`, CLOSE_MS, node.close())
   if (node.connectedPeers.length > 0) {
-    watch.trouble(`${name}: is connected after it was closed`)
+    monitor.addViolation(`${name}: is connected after it was closed`)
   }
 }

@@ -1,7 +1,15 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { FilterClient, type FilterSubscription } from 'waku-light/filter'
 import type { Random } from '../fuzz/random.ts'
-import { type Crew, know, makeMessage, rest, shuffled, TOPICS, type World } from './clients.ts'
-import { noteDelivered } from './walks.ts'
+import {
+  type ChaosClient,
+  makeMessage,
+  recordMessage,
+  shuffle,
+  TOPICS,
+  type World
+} from './clients.ts'
+import { recordDelivered } from './walks.ts'
 
 const SUBSCRIBE_MS = 500
 
@@ -14,24 +22,24 @@ const RECOVERY_MS = 10_000
  */
 export class Subscriber {
   readonly #world: World
-  readonly #crew: Crew
+  readonly #client: ChaosClient
   readonly #name: string
   readonly #contentTopics: readonly string[]
   readonly #delivered: string[] = []
   readonly #subscribing: Promise<FilterSubscription>
 
-  constructor(world: World, crew: Crew, random: Random) {
+  constructor(world: World, client: ChaosClient, random: Random) {
     this.#world = world
-    this.#crew = crew
-    this.#name = `${crew.name} subscribes`
-    this.#contentTopics = shuffled(random, TOPICS).slice(0, 1 + random.int(TOPICS.length))
+    this.#client = client
+    this.#name = `${client.name} subscribes`
+    this.#contentTopics = shuffle(random, TOPICS).slice(0, 1 + random.int(TOPICS.length))
     this.#subscribing = this.#subscribe()
   }
 
   /** After the faults: pushes messages until one arrives, and closes the subscription. */
   async finish(random: Random): Promise<void> {
-    const { ledger, watch } = this.#world
-    const subscribed = await watch.settled(this.#name, RECOVERY_MS, this.#subscribing)
+    const { results, monitor } = this.#world
+    const subscribed = await monitor.waitForCall(this.#name, RECOVERY_MS, this.#subscribing)
     if (subscribed.is !== 'value') {
       return
     }
@@ -43,24 +51,30 @@ export class Subscriber {
       const contentTopic = random.pick(this.#contentTopics)
       const timestamp = BigInt(Date.now()) * 1_000_000n
       const message = { ...makeMessage(random, name), contentTopic, timestamp }
-      sent.push(know(ledger, name, message))
-      await watch.settled(name, 1_000, this.#crew.lightPush.push(message, { timeoutMs: 1_000 }))
-      await rest(100)
+      sent.push(recordMessage(results, name, message))
+      await monitor.waitForCall(
+        name,
+        1_000,
+        this.#client.lightPush.push(message, { timeoutMs: 1_000 })
+      )
+      await delay(100)
     }
-    ledger.counts.add(`live: ${hasArrived() ? 'recovered' : 'lost'}`)
+    results.counts.add(`live: ${hasArrived() ? 'recovered' : 'lost'}`)
     if (!hasArrived()) {
       const { peerIds } = subscribed.value.state
-      watch.trouble(`${this.#name}: nothing arrives after the faults, held by ${peerIds.length}`)
+      monitor.addViolation(
+        `${this.#name}: nothing arrives after the faults, subscribed at ${peerIds.length} nodes`
+      )
     }
-    await watch.settled(`${this.#name}: closing`, 3_000, subscribed.value.close())
-    ledger.walks.push({
+    await monitor.waitForCall(`${this.#name}: closing`, 3_000, subscribed.value.close())
+    results.walks.push({
       name: this.#name,
       contentTopics: this.#contentTopics,
       isForward: true,
-      delivered: this.#delivered.filter((hash) => ledger.messages.get(hash)?.isEphemeral !== true),
+      delivered: this.#delivered.filter((hash) => results.messages.get(hash)?.isEphemeral !== true),
       end: 'left',
       held: new Map(),
-      givenBy: [],
+      completeSources: [],
       resumed: 0
     })
   }
@@ -68,22 +82,22 @@ export class Subscriber {
   /** Tries until a node accepts. */
   async #subscribe(): Promise<FilterSubscription> {
     const pauses = { minBackoffMs: 50, maxBackoffMs: 500 }
-    const client = new FilterClient(this.#crew.node, { platform: pauses })
+    const filter = new FilterClient(this.#client.node, { platform: pauses })
     const criteria = { contentTopics: this.#contentTopics }
     for (;;) {
-      const subscribed = await this.#world.watch.settled(
+      const subscribed = await this.#world.monitor.waitForCall(
         this.#name,
         SUBSCRIBE_MS,
-        client.subscribe(
+        filter.subscribe(
           criteria,
-          (message) => noteDelivered(this.#world, this.#name, message, this.#delivered),
+          (message) => recordDelivered(this.#world, this.#name, message, this.#delivered),
           { timeoutMs: SUBSCRIBE_MS }
         )
       )
       if (subscribed.is === 'value') {
         return subscribed.value
       }
-      await rest(100)
+      await delay(100)
     }
   }
 }

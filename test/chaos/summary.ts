@@ -6,35 +6,35 @@ const GROUPS = [
   'pushes',
   'confirmed',
   'walks',
-  'walks on',
-  'look-ups',
-  'tails',
+  'resumption',
+  'lookups',
+  'followers',
   'live',
   'entries'
 ] as const
 
 /** Adds the results of one run to the totals. */
-export function countReport({ ledger }: ChaosReport, total: Counts): void {
-  for (const { status, stored } of ledger.pushes) {
+export function countReport({ results }: ChaosReport, total: Counts): void {
+  for (const { status, stored } of results.pushes) {
     total.add(`pushes: ${status}`)
     if (stored !== undefined) {
       total.add(`confirmed: ${stored === true ? 'stored' : stored === false ? 'absent' : stored}`)
     }
   }
-  for (const { end, resumed } of ledger.walks) {
+  for (const { end, resumed } of results.walks) {
     total.add(`walks: ${end}`)
-    total.add(`walks on: ${resumed === 0 ? 'never resumed' : 'resumed'}`)
+    total.add(`resumption: ${resumed === 0 ? 'never resumed' : 'resumed'}`)
   }
-  for (const { state } of ledger.entries) {
+  for (const { state } of results.entries) {
     total.add(`entries: ${state}`)
   }
-  total.addAll(ledger.counts)
+  total.addAll(results.counts)
 }
 
 /**
  * Formats one line for each group with the share of each outcome, and then the number of faults.
  */
-export function summary(total: Counts): string {
+export function formatSummary(total: Counts): string {
   const lines = GROUPS.map((group) => {
     const counts = total.list(`${group}: `)
     const sum = counts.reduce((all, [, count]) => all + count, 0)

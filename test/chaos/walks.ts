@@ -2,9 +2,15 @@ import { hasErrorCode } from 'waku-light/errors'
 import { messageHash, toHex } from 'waku-light/message'
 import type { MessagePage, StoredMessage } from 'waku-light/store'
 import type { Random } from '../fuzz/random.ts'
-import { textOf } from './call-monitor.ts'
-import type { Crew, World } from './clients.ts'
-import { type Criteria, toChosenCriteria, toWay, type Way, wholeSources } from './query-choices.ts'
+import { formatError } from './call-monitor.ts'
+import type { ChaosClient, World } from './clients.ts'
+import {
+  type Criteria,
+  listCompleteSources,
+  pickCriteria,
+  pickStrategy,
+  type StrategyChoice
+} from './query-choices.ts'
 import type { WalkEnd, WalkRecord } from './results.ts'
 
 /** How often a read may be resumed. */
@@ -16,33 +22,33 @@ const MAX_PAGES = 30
 /** Reads history once, resumes after errors, and records what was delivered. */
 export async function walkOnce(
   world: World,
-  crew: Crew,
+  client: ChaosClient,
   random: Random,
   name: string
 ): Promise<void> {
-  const criteria = toChosenCriteria(random, world.ledger)
-  const held = await world.fleet.held()
-  const walk = new ChaosWalk(world, crew, random, name, criteria)
-  world.ledger.walks.push({ ...criteria, ...(await walk.run()), held })
+  const criteria = pickCriteria(random, world.results)
+  const held = await world.fleet.readArchives()
+  const walk = new ChaosWalk(world, client, random, name, criteria)
+  world.results.walks.push({ ...criteria, ...(await walk.run()), held })
 }
 
 /** Records a delivered message under its recomputed hash. */
-export function noteDelivered(
-  { watch }: World,
+export function recordDelivered(
+  { monitor }: World,
   name: string,
   message: StoredMessage,
   delivered: string[]
 ): void {
   const hash = toHex(messageHash(message.pubsubTopic, message))
   if (hash !== toHex(message.messageHash)) {
-    watch.trouble(`${name}: delivers a message whose hash is not that of its content`)
+    monitor.addViolation(`${name}: delivers a message whose hash does not match its content`)
   }
   delivered.push(hash)
 }
 
 class ChaosWalk {
   readonly #world: World
-  readonly #crew: Crew
+  readonly #client: ChaosClient
   readonly #random: Random
   readonly #name: string
   readonly #criteria: Criteria
@@ -50,13 +56,13 @@ class ChaosWalk {
   readonly #delivered: string[] = []
   /** Nodes that answered; includes undefined if one is unknown. */
   readonly #peers = new Set<string | undefined>()
-  readonly #ways: Way[] = []
-  #givenBy: readonly string[] = []
+  readonly #choices: StrategyChoice[] = []
+  #completeSources: readonly string[] = []
   #position: string | undefined
 
-  constructor(world: World, crew: Crew, random: Random, name: string, criteria: Criteria) {
+  constructor(world: World, client: ChaosClient, random: Random, name: string, criteria: Criteria) {
     this.#world = world
-    this.#crew = crew
+    this.#client = client
     this.#random = random
     this.#criteria = criteria
     this.#isForward = random.chance(0.6)
@@ -67,56 +73,56 @@ class ChaosWalk {
     let end: WalkEnd = 'left'
     let resumed = 0
     for (;;) {
-      const way = toWay(this.#random, this.#crew.isLegacy)
-      this.#ways.push(way)
-      end = this.#random.chance(0.25) ? await this.#messages(way) : await this.#pages(way)
+      const choice = pickStrategy(this.#random, this.#client.isLegacy)
+      this.#choices.push(choice)
+      end = this.#random.chance(0.25) ? await this.#messages(choice) : await this.#pages(choice)
       const isOver = end === 'complete' || end === 'unverifiable' || this.#position === undefined
-      if (isOver || this.#ways.length === MAX_SEGMENTS || this.#random.chance(0.15)) {
+      if (isOver || this.#choices.length === MAX_SEGMENTS || this.#random.chance(0.15)) {
         break
       }
       resumed++
     }
-    const isMerged = this.#ways.some((way) => way.isMerged)
+    const isMerged = this.#choices.some((choice) => choice.isMerged)
     const [only] = this.#peers
-    const isOfOne = this.#peers.size === 1 && only !== undefined
+    const isFromOneNode = this.#peers.size === 1 && only !== undefined
     return {
-      name: `${this.#name} by ${this.#ways.map((way) => way.name).join(', ')}`,
+      name: `${this.#name} by ${this.#choices.map((choice) => choice.name).join(', ')}`,
       isForward: this.#isForward,
-      order: isMerged ? 'time' : this.#crew.isLegacy ? 'digest' : 'hash',
+      order: isMerged ? 'time' : this.#client.isLegacy ? 'digest' : 'hash',
       delivered: this.#delivered,
       end,
-      givenBy: isMerged ? this.#givenBy : isOfOne ? [only] : [],
+      completeSources: isMerged ? this.#completeSources : isFromOneNode ? [only] : [],
       resumed
     }
   }
 
   /** Reads page by page. Sometimes stops or aborts, and resumes after the last page. */
-  async #pages(way: Way): Promise<WalkEnd> {
-    const name = `${this.#name} by ${way.name}`
-    const { limitMs, giveUp, options } = this.#options(way)
-    const { signal } = giveUp
+  async #pages(choice: StrategyChoice): Promise<WalkEnd> {
+    const name = `${this.#name} by ${choice.name}`
+    const { limitMs, controller, options } = this.#options(choice)
+    const { signal } = controller
     const leaveAt = this.#random.chance(0.15) ? this.#random.int(3) : -1
     const abortAt = this.#random.chance(0.1) ? this.#random.int(4) : -1
     const isWhole = this.#position === undefined
-    const pages = this.#crew.store.queryPages(this.#criteria, options)
+    const pages = this.#client.store.queryPages(this.#criteria, options)
     try {
       for (let count = 0; ; count++) {
         const pulled = pages.next()
         if (count === abortAt) {
-          giveUp.abort(new Error('given up'))
+          controller.abort(new Error('aborted by the test'))
         }
-        const outcome = await this.#world.watch.settled(name, limitMs, pulled, signal)
+        const outcome = await this.#world.monitor.waitForCall(name, limitMs, pulled, signal)
         if (outcome.is !== 'value') {
           return this.#toEnd(outcome.is === 'error' ? outcome.error : undefined, signal)
         }
         if (outcome.value.done === true) {
-          this.#world.watch.trouble(`${name}: ended without a last page`)
+          this.#world.monitor.addViolation(`${name}: ended without a last page`)
           return 'left'
         }
         const page = outcome.value.value
         this.#take(page)
         if (page.completeness !== 'more') {
-          this.#givenBy = isWhole ? wholeSources(page) : []
+          this.#completeSources = isWhole ? listCompleteSources(page) : []
           return page.completeness
         }
         if (count === leaveAt) {
@@ -124,48 +130,52 @@ class ChaosWalk {
         }
       }
     } finally {
-      await this.#world.watch.settled(`${name}: leaving`, limitMs, pages.return(undefined))
+      await this.#world.monitor.waitForCall(`${name}: leaving`, limitMs, pages.return(undefined))
     }
   }
 
   /** Reads message by message. */
-  async #messages(way: Way): Promise<WalkEnd> {
-    const name = `${this.#name} by ${way.name}`
-    const { limitMs, giveUp, options } = this.#options(way)
+  async #messages(choice: StrategyChoice): Promise<WalkEnd> {
+    const name = `${this.#name} by ${choice.name}`
+    const { limitMs, controller, options } = this.#options(choice)
     this.#peers.add(undefined)
     const collect = async (): Promise<void> => {
-      for await (const message of this.#crew.store.query(this.#criteria, options)) {
-        noteDelivered(this.#world, name, message, this.#delivered)
+      for await (const message of this.#client.store.query(this.#criteria, options)) {
+        recordDelivered(this.#world, name, message, this.#delivered)
       }
     }
-    const outcome = await this.#world.watch.settled(name, limitMs * MAX_PAGES, collect())
+    const outcome = await this.#world.monitor.waitForCall(name, limitMs * MAX_PAGES, collect())
     if (outcome.is === 'value') {
-      return this.#crew.isLegacy ? 'unverifiable' : 'complete'
+      return this.#client.isLegacy ? 'unverifiable' : 'complete'
     }
-    return this.#toEnd(outcome.is === 'error' ? outcome.error : undefined, giveUp.signal)
+    return this.#toEnd(outcome.is === 'error' ? outcome.error : undefined, controller.signal)
   }
 
-  #options(way: Way) {
+  #options(choice: StrategyChoice) {
     const timeoutMs = 300 + this.#random.int(1_200)
-    const giveUp = new AbortController()
+    const controller = new AbortController()
     const { peerIds } = this.#world.fleet
-    const isAtOne = this.#random.chance(0.2) && !way.isMerged
+    const isPinned = this.#random.chance(0.2) && !choice.isMerged
     const options = {
       timeoutMs,
-      signal: giveUp.signal,
+      signal: controller.signal,
       direction: this.#isForward ? ('forward' as const) : ('backward' as const),
       pageLimit: 2 + this.#random.int(24),
       position: this.#position,
-      ...(way.strategy !== undefined && { strategy: way.strategy }),
-      ...(isAtOne && { peerId: this.#random.pick(peerIds) })
+      ...(choice.strategy !== undefined && { strategy: choice.strategy }),
+      ...(isPinned && { peerId: this.#random.pick(peerIds) })
     }
     // If several nodes fail one after another, each has its own deadline.
-    return { limitMs: way.isMerged ? timeoutMs * (1 + peerIds.length) : timeoutMs, giveUp, options }
+    return {
+      limitMs: choice.isMerged ? timeoutMs * (1 + peerIds.length) : timeoutMs,
+      controller,
+      options
+    }
   }
 
   #take({ messages, position, peerId }: MessagePage): void {
     for (const message of this.#isForward ? messages : [...messages].reverse()) {
-      noteDelivered(this.#world, this.#name, message, this.#delivered)
+      recordDelivered(this.#world, this.#name, message, this.#delivered)
     }
     this.#position = position
     this.#peers.add(peerId)
@@ -177,7 +187,9 @@ class ChaosWalk {
       return 'threw'
     }
     if (!signal.aborted && error !== undefined) {
-      this.#world.watch.trouble(`${this.#name}: ends without a position: ${textOf(error)}`)
+      this.#world.monitor.addViolation(
+        `${this.#name}: ends without a position: ${formatError(error)}`
+      )
     }
     return signal.aborted ? 'aborted' : 'left'
   }

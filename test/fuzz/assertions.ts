@@ -15,7 +15,7 @@ export type Settled<T> = { readonly value: T } | { readonly error: unknown }
  *
  * @param what - names the call in the error
  */
-export async function settled<T>(
+export async function waitForCall<T>(
   what: string,
   call: Promise<T>,
   reason?: unknown
@@ -29,7 +29,9 @@ export async function settled<T>(
   try {
     const outcome = await Promise.race([result, promise])
     if ('error' in outcome && !isWakuLightError(outcome.error) && outcome.error !== reason) {
-      throw new Error(`${what} rejects with what is not of this package`, { cause: outcome.error })
+      throw new Error(`${what} rejects with an error that is not of this package`, {
+        cause: outcome.error
+      })
     }
     return outcome
   } finally {
@@ -38,7 +40,7 @@ export async function settled<T>(
 }
 
 /** Throws if an invariant does not hold. */
-export function always(condition: boolean, what: string): void {
+export function assertInvariant(condition: boolean, what: string): void {
   if (!condition) {
     throw new Error(what)
   }

@@ -36,9 +36,9 @@ export function fuzzDecoder(random: Random): void {
     : mutate(random, random.pick(CORPUS), random.pick(CORPUS))
   const before = toHex(bytes)
   try {
-    const weight = weightOf(decode(bytes))
-    if (weight > 8 * bytes.length + 1024) {
-      throw new Error(`${weight} bytes came out of ${bytes.length}`)
+    const size = estimateSize(decode(bytes))
+    if (size > 8 * bytes.length + 1024) {
+      throw new Error(`${bytes.length} bytes decoded to ${size} bytes`)
     }
   } catch (error) {
     if (!isWakuLightError(error)) {
@@ -51,7 +51,7 @@ export function fuzzDecoder(random: Random): void {
 }
 
 /** Estimates the size of a value in bytes. */
-function weightOf(value: unknown): number {
+function estimateSize(value: unknown): number {
   if (typeof value === 'string') {
     return value.length
   }
@@ -61,5 +61,5 @@ function weightOf(value: unknown): number {
   if (typeof value !== 'object' || value === null) {
     return 8
   }
-  return Object.values(value).reduce((sum: number, part) => sum + weightOf(part), 0)
+  return Object.values(value).reduce((sum: number, part) => sum + estimateSize(part), 0)
 }

@@ -3,7 +3,7 @@ import { lpStream } from '@libp2p/utils'
 import { toHex } from 'waku-light/message'
 import { answer, exchange } from '../../src/peers/request.ts'
 import { connectInMemory, PROTOCOL } from '../node/helpers/memory-connection.ts'
-import { always, settled } from './assertions.ts'
+import { assertInvariant, waitForCall } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
 import type { Random } from './random.ts'
 import { ENDLESS_BYTES, FRAMELESS, SCRIPT_NAMES, SCRIPTS } from './stream-scripts.ts'
@@ -26,9 +26,9 @@ const MARGIN_BYTES = 512 * 1024
  */
 export async function fuzzExchange(random: Random): Promise<number> {
   const body = random.pick(CORPUS)
-  const reason = new Error('given up')
+  const reason = new Error('aborted by the test')
   let script = 'honest'
-  let giveUp = new AbortController()
+  let controller = new AbortController()
   const serve = async (stream: Stream): Promise<void> => {
     const name = script
     if (!random.chance(0.1)) {
@@ -38,11 +38,11 @@ export async function fuzzExchange(random: Random): Promise<number> {
       random,
       stream,
       body,
-      onSilence: () => giveUp.abort(reason),
+      onSilence: () => controller.abort(reason),
       breakOff: () => memory.breakOff()
     })
     // After a complete response, further data is read and discarded while the stream lingers.
-    always(
+    assertInvariant(
       !FRAMELESS.includes(name) || (sent ?? 0) <= MAX_BYTES + MARGIN_BYTES,
       `a peer that sends without end (${name}) was read for ${sent} of ${ENDLESS_BYTES} bytes`
     )
@@ -61,23 +61,23 @@ export async function fuzzExchange(random: Random): Promise<number> {
   try {
     for (let index = 0; index < count; index++) {
       script = random.pick(SCRIPT_NAMES)
-      giveUp = new AbortController()
-      const call = exchange(memory.connection, request, giveUp.signal)
-      await settled(`an exchange, ${script},`, call, reason)
+      controller = new AbortController()
+      const call = exchange(memory.connection, request, controller.signal)
+      await waitForCall(`an exchange, ${script},`, call, reason)
       if (script === 'connection lost') {
         return index + 1
       }
     }
     script = 'honest'
-    const probe = await settled('a probe', exchange(memory.connection, request, neverAborted()))
-    always(
+    const probe = await waitForCall('a probe', exchange(memory.connection, request, neverAborted()))
+    assertInvariant(
       'value' in probe && toHex(probe.value.bytes) === toHex(body),
-      'the connection is of no use any more'
+      'the connection no longer works'
     )
     if (failure !== undefined) {
       throw failure
     }
-    always(memory.connection.streams.length <= 16, 'streams are left open')
+    assertInvariant(memory.connection.streams.length <= 16, 'streams are left open')
     return count + 1
   } finally {
     await memory.close()
@@ -89,13 +89,13 @@ export async function fuzzExchange(random: Random): Promise<number> {
  * a refusal.
  */
 export async function fuzzAnswer(random: Random): Promise<number> {
-  const reason = new Error('given up')
-  const giveUp = new AbortController()
+  const reason = new Error('aborted by the test')
+  const controller = new AbortController()
   const script = random.pick(SCRIPT_NAMES.filter((name) => name !== 'connection lost'))
   const memory = connectInMemory((stream) =>
-    settled(
+    waitForCall(
       `an answer, ${script},`,
-      answer(stream, MAX_BYTES, (bytes) => bytes, giveUp.signal),
+      answer(stream, MAX_BYTES, (bytes) => bytes, controller.signal),
       reason
     ).then(done.resolve, done.reject)
   )
@@ -106,7 +106,7 @@ export async function fuzzAnswer(random: Random): Promise<number> {
       random,
       stream,
       body: random.pick(CORPUS),
-      onSilence: () => giveUp.abort(reason),
+      onSilence: () => controller.abort(reason),
       breakOff: () => undefined
     }).catch(() => undefined)
     await done.promise

@@ -6,7 +6,7 @@ import {
   encodeWakuMessage
 } from 'waku-light/wire'
 import { FilterWorld } from '../filter/scripted-nodes.ts'
-import { always, settled } from './assertions.ts'
+import { assertInvariant, waitForCall } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
 import { mutate } from './mutate.ts'
 import type { Random } from './random.ts'
@@ -79,11 +79,11 @@ export async function fuzzFilter(random: Random): Promise<number> {
     await world.push('honest', message, PUBSUB_TOPIC)
     await world.clock.pass(random.int(20_000))
   }
-  await settled('pushing', untilAll(sent, payloads))
-  await Promise.race([Promise.all(scripts), turns(50)]) // streams that are not read have no end
-  await settled('close()', subscription.close())
-  always(problems.length === 0, problems[0] ?? '')
-  always(new Set(received).size === received.length, 'a message was delivered twice')
+  await waitForCall('pushing', waitForPayloads(sent, payloads))
+  await Promise.race([Promise.all(scripts), waitTurns(50)]) // a script never ends if its stream is not read
+  await waitForCall('close()', subscription.close())
+  assertInvariant(problems.length === 0, problems[0] ?? '')
+  assertInvariant(new Set(received).size === received.length, 'a message was delivered twice')
   return count
 }
 
@@ -95,14 +95,17 @@ function makeMessage(random: Random) {
   }
 }
 
-async function turns(count: number): Promise<void> {
+async function waitTurns(count: number): Promise<void> {
   for (let turn = 0; turn < count; turn++) {
     await new Promise((resolve) => setTimeout(resolve))
   }
 }
 
-async function untilAll(sent: readonly string[], received: ReadonlySet<string>): Promise<void> {
+async function waitForPayloads(
+  sent: readonly string[],
+  received: ReadonlySet<string>
+): Promise<void> {
   while (!sent.every((payload) => received.has(payload))) {
-    await turns(1)
+    await waitTurns(1)
   }
 }

@@ -16,8 +16,8 @@ import type { Random } from './random.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
-/** Returns a well-formed response that is usually false. */
-export function lie(
+/** Returns a well-formed response that is usually wrong. */
+export function forgeResponse(
   random: Random,
   protocol: string,
   honest: Uint8Array,

@@ -2,10 +2,10 @@ import { expect } from 'chai'
 import { toHex } from 'waku-light/message'
 import { failure } from '../helpers/collect.ts'
 import { seed } from '../helpers/property.ts'
-import { settled } from './assertions.ts'
+import { waitForCall } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
 import { DECODERS } from './decoders.ts'
-import { concat, framed, mutate, split } from './mutate.ts'
+import { concat, mutate, split, toFrame } from './mutate.ts'
 import { Random } from './random.ts'
 import { fuzz, ROUNDS } from './run.ts'
 
@@ -44,7 +44,7 @@ describe('the fuzzer', () => {
   it('splits frames anywhere without losing bytes', () => {
     const random = new Random(seed)
     for (const body of CORPUS.slice(0, 100)) {
-      const frame = framed(body)
+      const frame = toFrame(body)
       expect(toHex(concat(...split(random, frame)))).to.equal(toHex(frame))
     }
   })
@@ -64,7 +64,7 @@ describe('the fuzzer', () => {
   })
 
   it('names the seed that repeats a failure', async () => {
-    const broken = { ...ROUNDS }
+    const original = { ...ROUNDS }
     Object.assign(ROUNDS, {
       decoders: () => {
         throw new TypeError('found')
@@ -74,14 +74,14 @@ describe('the fuzzer', () => {
       const error = await failure(() => fuzz({ seed: 7, frames: 1, targets: ['decoders'] }))
       expect((error as Error).message).to.equal('--seed 7 --frames 1: decoders: found')
     } finally {
-      Object.assign(ROUNDS, broken)
+      Object.assign(ROUNDS, original)
     }
   })
 
   it('reports errors that are not of this package as failures', async () => {
-    const reason = new Error('given up')
-    expect(await settled('it', Promise.reject(reason), reason)).to.deep.equal({ error: reason })
-    const error = await failure(() => settled('it', Promise.reject(new TypeError('oops'))))
+    const reason = new Error('aborted by the test')
+    expect(await waitForCall('it', Promise.reject(reason), reason)).to.deep.equal({ error: reason })
+    const error = await failure(() => waitForCall('it', Promise.reject(new TypeError('oops'))))
     expect((error as Error).message).to.match(/not of this package/)
   })
 })

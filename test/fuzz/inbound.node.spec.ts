@@ -9,7 +9,7 @@ import {
   startScriptedNode,
   stopScriptedNodes
 } from '../node/helpers/scripted-node.ts'
-import { settled } from './assertions.ts'
+import { waitForCall } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
 import { Random } from './random.ts'
 import { SCRIPT_NAMES, SCRIPTS } from './stream-scripts.ts'
@@ -50,46 +50,46 @@ describe(`unsolicited inbound streams (seed ${seed})`, () => {
 
   it('leave the connection usable and do not accumulate [RE-6]', async () => {
     const random = new Random(seed)
-    const far = await startScriptedNode()
-    const node = await startLightNode([far.address])
+    const remote = await startScriptedNode()
+    const node = await startLightNode([remote.address])
     await askEcho(node)
     for (let batch = 0; batch < runs(20); batch++) {
-      await bother(random, far, HARMLESS)
+      await openHostileStreams(random, remote, HARMLESS)
       const { bytes } = await askEcho(node)
       expect(bytes).to.deep.equal(BODY)
     }
-    expect(far.accepted()).to.equal(1)
-    expect(far.libp2p.getConnections()[0]?.streams.length).to.be.at.most(2 * MAX_INBOUND)
+    expect(remote.accepted()).to.equal(1)
+    expect(remote.libp2p.getConnections()[0]?.streams.length).to.be.at.most(2 * MAX_INBOUND)
   })
 
-  it('cause no errors but those of this package, whatever the node sends', async () => {
+  it('cause only errors of this package, whatever the node sends', async () => {
     const random = new Random(seed)
     for (let round = 0; round < runs(20); round++) {
-      const far = await startScriptedNode()
-      const node = await startLightNode([far.address])
+      const remote = await startScriptedNode()
+      const node = await startLightNode([remote.address])
       await askEcho(node)
-      await bother(random, far, SCRIPT_NAMES)
-      await settled('a question', askEcho(node))
+      await openHostileStreams(random, remote, SCRIPT_NAMES)
+      await waitForCall('a request', askEcho(node))
       await node.close()
     }
   })
 })
 
 /** Opens streams to the client, and runs a script on each. */
-async function bother(
+async function openHostileStreams(
   random: Random,
-  far: ScriptedNode,
+  remote: ScriptedNode,
   scripts: readonly string[]
 ): Promise<void> {
   await Promise.allSettled(
     Array.from({ length: BATCH }, async () => {
-      const [connection] = far.libp2p.getConnections()
+      const [connection] = remote.libp2p.getConnections()
       const protocol = random.pick(PROTOCOLS)
       const name = random.pick(scripts)
       const body = scripts === HARMLESS ? OWN_METADATA : random.pick(CORPUS)
       const ends = random.chance(0.5)
       const stream = (await connection?.newStream([protocol])) as Stream
-      const end = (): void => stream.abort(new Error('nothing more comes'))
+      const end = (): void => stream.abort(new Error('reset by the peer'))
       const onSilence = ends ? end : (): void => undefined
       await SCRIPTS[name]?.({ random, stream, body, onSilence, breakOff: end }).catch(end)
     })

@@ -4,7 +4,7 @@ import type { ClientComponents, NetworkConfig, ServicePeer, ServicePeers } from 
 import { exchange } from '../../src/peers/request.ts'
 import { NETWORK } from '../helpers/fake-peers.ts'
 import { connectInMemory, type MemoryConnection } from '../node/helpers/memory-connection.ts'
-import { always } from './assertions.ts'
+import { assertInvariant } from './assertions.ts'
 import type { Random } from './random.ts'
 import { SCRIPTS } from './stream-scripts.ts'
 
@@ -15,10 +15,10 @@ type Reply = Awaited<ReturnType<ServicePeers['request']>>
 const MAX_REQUESTS = 3_000
 
 /** How the remote peers respond. */
-export interface FarSide {
+export interface RemoteBehaviour {
   /** The protocol of each peer. Streams in memory are not negotiated. */
   readonly protocols: readonly string[]
-  /** Returns the response, which may be false, without its length prefix. */
+  /** Returns the response, which may be forged, without its length prefix. */
   readonly answer: (protocol: string, request: Uint8Array) => Uint8Array
   /** Picks a script from {@link SCRIPTS} for the next stream. */
   readonly script: () => string
@@ -26,18 +26,18 @@ export interface FarSide {
   readonly onSilence: () => void
 }
 
-/** Service peers over real muxers in memory. The {@link FarSide} runs a script on each stream. */
+/** Service peers over real muxers in memory. The {@link RemoteBehaviour} runs a script on each stream. */
 export class MemoryPeers implements ServicePeers, ClientComponents {
-  readonly #farSide: FarSide
+  readonly #remote: RemoteBehaviour
   readonly #random: Random
   readonly #connections = new Map<string, MemoryConnection>()
   /** All requests so far, with their protocols. */
   readonly requests: { readonly protocol: string; readonly bytes: Uint8Array }[] = []
 
-  constructor(random: Random, farSide: FarSide) {
+  constructor(random: Random, remote: RemoteBehaviour) {
     this.#random = random
-    this.#farSide = farSide
-    for (const [index, protocol] of farSide.protocols.entries()) {
+    this.#remote = remote
+    for (const [index, protocol] of remote.protocols.entries()) {
       this.#connect(`peer-${index}`, protocol)
     }
   }
@@ -55,7 +55,7 @@ export class MemoryPeers implements ServicePeers, ClientComponents {
   }
 
   async request({ peerId }: ServicePeer, request: Request, signal: AbortSignal): Promise<Reply> {
-    always(this.requests.length < MAX_REQUESTS, 'a client asks for ever')
+    assertInvariant(this.requests.length < MAX_REQUESTS, 'a client never stops sending requests')
     const { connection } = this.#connections.get(peerId) as MemoryConnection
     const reply = await exchange(connection, request, signal)
     return { ...reply, peerId }
@@ -68,7 +68,7 @@ export class MemoryPeers implements ServicePeers, ClientComponents {
 
   /** Connects or reconnects to a remote peer. */
   #connect(peerId: string, protocol: string): void {
-    const { answer, script, onSilence } = this.#farSide
+    const { answer, script, onSilence } = this.#remote
     const random = this.#random
     const serve = async (stream: Stream): Promise<void> => {
       const bytes = (await lpStream(stream).read()).subarray()

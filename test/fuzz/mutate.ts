@@ -58,7 +58,7 @@ function varint(value: number): number[] {
 }
 
 /** Adds the length prefix. */
-export function framed(body: Uint8Array): Bytes {
+export function toFrame(body: Uint8Array): Bytes {
   return concat(Uint8Array.from(varint(body.length)), body)
 }
 
@@ -128,7 +128,7 @@ function changeField(random: Random, bytes: Bytes, other: Bytes): Bytes {
         return splice(bytes, from + 1, to - from - 1, hugeVarint(random))
       }
       const value = mutate(random, bytes.slice(body, to), other)
-      return splice(bytes, from, to - from, concat(tagOf(bytes, from), framed(value)))
+      return splice(bytes, from, to - from, concat(tagOf(bytes, from), toFrame(value)))
     }
   }
 }

@@ -10,7 +10,7 @@ import {
   LIGHT_PUSH_2_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL
 } from 'waku-light/wire'
-import { always, settled } from './assertions.ts'
+import { assertInvariant, waitForCall } from './assertions.ts'
 import { MemoryPeers } from './memory-peers.ts'
 import type { Random } from './random.ts'
 import { SCRIPT_NAMES } from './stream-scripts.ts'
@@ -32,8 +32,8 @@ const TEXTS = [
  * @returns the number of frames sent
  */
 export async function fuzzPush(random: Random): Promise<number> {
-  const reason = new Error('given up')
-  let giveUp = new AbortController()
+  const reason = new Error('aborted by the test')
+  let controller = new AbortController()
   let lastId = 'N/A'
   const isHostile = random.chance(0.8)
   const answer = (protocol: string, bytes: Uint8Array): Uint8Array => {
@@ -58,7 +58,7 @@ export async function fuzzPush(random: Random): Promise<number> {
     ),
     answer,
     script: () => (isHostile && random.chance(0.7) ? random.pick(SCRIPT_NAMES) : 'honest'),
-    onSilence: () => giveUp.abort(reason)
+    onSilence: () => controller.abort(reason)
   })
   let now = 1_700_000_000_000
   const client = new LightPushClient(peers, {
@@ -74,17 +74,17 @@ export async function fuzzPush(random: Random): Promise<number> {
   const pushes: Push[] = []
   try {
     for (let count = 1 + random.int(4); count > 0; count--) {
-      giveUp = new AbortController()
+      controller = new AbortController()
       const redundancy = 1 + random.int(3)
       const retry = random.chance(0.9)
-      const push: Push = { maxTries: retry ? MAX_ATTEMPTS : redundancy }
+      const push: Push = { maxCopies: retry ? MAX_ATTEMPTS : redundancy }
       pushes.push(push)
       const call = client.push(
         { contentTopic: '/app/22/a/proto', payload: random.bytes(random.int(300)) },
         {
           redundancy,
           retry,
-          signal: giveUp.signal,
+          signal: controller.signal,
           onProgress: (event) => {
             if (event.type === 'light-push:prepared') {
               push.hash = toHex(event.detail.messageHash)
@@ -92,9 +92,9 @@ export async function fuzzPush(random: Random): Promise<number> {
           }
         }
       )
-      const outcome = await settled('a push', call, reason)
+      const outcome = await waitForCall('a push', call, reason)
       if ('error' in outcome) {
-        push.maxTries = 0 // nothing may have been sent
+        push.maxCopies = 0 // nothing may have been sent
       } else {
         check(outcome.value, reason)
       }
@@ -108,24 +108,30 @@ export async function fuzzPush(random: Random): Promise<number> {
 
 /** A message that the client was asked to push. */
 interface Push {
-  maxTries: number
+  maxCopies: number
   hash?: string
 }
 
 /** Checks that the result agrees with its attempts, and that the attempts are consistent. */
 function check({ status, attempts }: PushResult, reason: unknown): void {
   for (const { error, status: tried, statusCode } of attempts) {
-    always(
+    assertInvariant(
       error === undefined || error === reason || isWakuLightError(error),
       'an attempt failed for a reason that is not of this package'
     )
-    always(!hasErrorCode(error, 'ERR_TIMEOUT'), 'a deadline passed')
-    always(tried !== 'published' || status === 'published', 'a success was forgotten')
-    always(statusCode === undefined || error === undefined, 'an answer and an error')
+    assertInvariant(!hasErrorCode(error, 'ERR_TIMEOUT'), 'a deadline passed')
+    assertInvariant(
+      tried !== 'published' || status === 'published',
+      'an attempt succeeded, but the push is not published'
+    )
+    assertInvariant(
+      statusCode === undefined || error === undefined,
+      'an attempt has both a status code and an error'
+    )
   }
-  always(
+  assertInvariant(
     status !== 'failed' || attempts.every((attempt) => attempt.status === 'failed'),
-    'failed, although something may have left'
+    'the push failed, although the message may have been sent'
   )
 }
 
@@ -136,13 +142,16 @@ function checkSent(pushes: readonly Push[], requests: MemoryPeers['requests']): 
     const [hash, message] = messageOf(request)
     arrived.set(hash, [...(arrived.get(hash) ?? []), message])
   }
-  for (const { hash, maxTries } of pushes) {
+  for (const { hash, maxCopies } of pushes) {
     const copies = arrived.get(hash ?? '') ?? []
-    always(copies.length <= maxTries, `${copies.length} copies left, of ${maxTries}`)
-    always(new Set(copies).size <= 1, 'a message was sent in several ways')
+    assertInvariant(
+      copies.length <= maxCopies,
+      `${copies.length} copies were sent, but the limit is ${maxCopies}`
+    )
+    assertInvariant(new Set(copies).size <= 1, 'a message was sent with different bytes')
     arrived.delete(hash ?? '')
   }
-  always(arrived.size === 0, 'a message was sent that nobody pushed')
+  assertInvariant(arrived.size === 0, 'a message was sent that nobody pushed')
 }
 
 function messageOf({ protocol, bytes }: MemoryPeers['requests'][number]): [string, string] {

@@ -33,7 +33,6 @@ export interface FuzzReport {
   readonly frames: Readonly<Record<string, number>>
 }
 
-/** Options of {@link fuzz}. */
 export interface FuzzOptions {
   readonly seed: number
   /** Total number of frames for all targets. */
@@ -51,27 +50,29 @@ export interface FuzzOptions {
  */
 export async function fuzz({ seed, frames, targets, onRound }: FuzzOptions): Promise<FuzzReport> {
   const names = targets ?? Object.keys(ROUNDS)
-  const fed = Object.fromEntries(names.map((name) => [name, 0]))
-  const report = { rounds: 0, frames: fed }
+  const sent = Object.fromEntries(names.map((name) => [name, 0]))
+  const report = { rounds: 0, frames: sent }
   for (let total = 0; total < frames; report.rounds++) {
-    const own = seed + report.rounds
-    const random = new Random(own)
+    const roundSeed = seed + report.rounds
+    const random = new Random(roundSeed)
     const name = random.pick(names)
     try {
       const count = (await ROUNDS[name]?.(random)) ?? 0
-      fed[name] = (fed[name] ?? 0) + count
+      sent[name] = (sent[name] ?? 0) + count
       total += Math.max(1, count)
     } catch (error) {
-      throw new Error(`--seed ${own} --frames 1: ${name}: ${reasonOf(error)}`, { cause: error })
+      throw new Error(`--seed ${roundSeed} --frames 1: ${name}: ${formatError(error)}`, {
+        cause: error
+      })
     }
     onRound?.(report)
   }
   return report
 }
 
-function reasonOf(error: unknown): string {
+function formatError(error: unknown): string {
   if (!(error instanceof Error)) {
     return String(error)
   }
-  return error.cause === undefined ? error.message : `${error.message}: ${reasonOf(error.cause)}`
+  return error.cause === undefined ? error.message : `${error.message}: ${formatError(error.cause)}`
 }

@@ -1,10 +1,9 @@
 import type { Stream } from '@libp2p/interface'
 import { CORPUS } from './corpus.ts'
-import { concat, framed, hugeVarint, mutate, split } from './mutate.ts'
+import { concat, hugeVarint, mutate, split, toFrame } from './mutate.ts'
 import type { Random } from './random.ts'
 
-/** What a script needs to misbehave on a stream. */
-export interface Malice {
+export interface ScriptContext {
   readonly random: Random
   readonly stream: Stream
   /** The response of an honest node, without its length prefix. */
@@ -16,7 +15,7 @@ export interface Malice {
 }
 
 /** Misbehaves on one stream; resolves to the number of bytes sent. */
-type Script = (malice: Malice) => Promise<number>
+type Script = (context: ScriptContext) => Promise<number>
 
 /**
  * More than any reader buffers. The peer stops after this many bytes if the reader has not cut it
@@ -32,30 +31,32 @@ export const FRAMELESS: readonly string[] = ['endless bytes', 'endless length']
 
 /** All scripts by name. Honest ones are listed twice, so that some requests succeed. */
 export const SCRIPTS: Readonly<Record<string, Script>> = {
-  honest: ({ stream, body, random }) => say(random, stream, framed(body)),
-  'honest, and open': ({ stream, body, random }) => say(random, stream, framed(body), false),
+  honest: ({ stream, body, random }) => sendInPieces(random, stream, toFrame(body)),
+  'honest, and open': ({ stream, body, random }) =>
+    sendInPieces(random, stream, toFrame(body), false),
   'mutated body': ({ stream, body, random }) =>
-    say(random, stream, framed(mutate(random, body, random.pick(CORPUS)))),
-  'mutated frame': (malice) =>
-    sayAndEnd(malice, mutate(malice.random, framed(malice.body), malice.random.pick(CORPUS))),
-  'recorded frame': ({ stream, random }) => say(random, stream, framed(random.pick(CORPUS))),
+    sendInPieces(random, stream, toFrame(mutate(random, body, random.pick(CORPUS)))),
+  'mutated frame': (context) =>
+    sendAndEnd(context, mutate(context.random, toFrame(context.body), context.random.pick(CORPUS))),
+  'recorded frame': ({ stream, random }) =>
+    sendInPieces(random, stream, toFrame(random.pick(CORPUS))),
   'frame and more': ({ stream, body, random }) =>
-    say(random, stream, concat(framed(body), random.pick(CORPUS))),
-  'empty frame': ({ stream, random }) => say(random, stream, Uint8Array.of(0)),
-  'huge length': (malice) =>
-    sayAndEnd(
-      malice,
-      concat(hugeVarint(malice.random), malice.random.bytes(malice.random.int(99)))
+    sendInPieces(random, stream, concat(toFrame(body), random.pick(CORPUS))),
+  'empty frame': ({ stream, random }) => sendInPieces(random, stream, Uint8Array.of(0)),
+  'huge length': (context) =>
+    sendAndEnd(
+      context,
+      concat(hugeVarint(context.random), context.random.bytes(context.random.int(99)))
     ),
-  truncated: (malice) => {
-    const whole = framed(malice.body)
-    return sayAndEnd(malice, whole.slice(0, malice.random.int(whole.length)))
+  truncated: (context) => {
+    const whole = toFrame(context.body)
+    return sendAndEnd(context, whole.slice(0, context.random.int(whole.length)))
   },
   'endless bytes': ({ stream, random }) => flood(stream, random.bytes(10_000).fill(0xff, 0, 3)),
   'endless length': ({ stream }) => flood(stream, new Uint8Array(5000).fill(0x80)),
   'endless empty frames': ({ stream }) => flood(stream, new Uint8Array(5000)),
   'endless frames': ({ stream, body }) =>
-    flood(stream, concat(...Array.from({ length: 20 }, () => framed(body)))),
+    flood(stream, concat(...Array.from({ length: 20 }, () => toFrame(body)))),
   reset: async ({ stream }) => {
     stream.abort(new Error('reset by the peer'))
     return 0
@@ -74,11 +75,10 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
   }
 }
 
-/** Names of {@link SCRIPTS}. */
 export const SCRIPT_NAMES: readonly string[] = Object.keys(SCRIPTS)
 
 /** Sends bytes in pieces, then closes the stream. */
-async function say(
+async function sendInPieces(
   random: Random,
   stream: Stream,
   bytes: Uint8Array<ArrayBuffer>,
@@ -101,9 +101,9 @@ async function say(
  * Sends a frame that may be incomplete, then closes or resets the stream, or leaves the reader
  * waiting.
  */
-async function sayAndEnd(malice: Malice, bytes: Uint8Array<ArrayBuffer>): Promise<number> {
-  const { random, stream, onSilence } = malice
-  const length = await say(random, stream, bytes, false)
+async function sendAndEnd(context: ScriptContext, bytes: Uint8Array<ArrayBuffer>): Promise<number> {
+  const { random, stream, onSilence } = context
+  const length = await sendInPieces(random, stream, bytes, false)
   switch (random.int(3)) {
     case 0:
       await stream.close()

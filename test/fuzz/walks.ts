@@ -5,8 +5,8 @@ import { STORE_BETA2_PROTOCOL, STORE_BETA4_PROTOCOL, STORE_QUERY_3_PROTOCOL } fr
 import { Archive } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
 import { CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
-import { always, settled } from './assertions.ts'
-import { lie } from './forge-response.ts'
+import { assertInvariant, waitForCall } from './assertions.ts'
+import { forgeResponse } from './forge-response.ts'
 import { MemoryPeers } from './memory-peers.ts'
 import type { Random } from './random.ts'
 import { SCRIPT_NAMES } from './stream-scripts.ts'
@@ -36,10 +36,10 @@ export async function fuzzWalk(random: Random): Promise<number> {
     archive.add(message, PUBSUB_TOPIC)
     hashes.push(hashOf(message))
   }
-  const reason = new Error('given up')
-  const giveUp = new AbortController()
+  const reason = new Error('aborted by the test')
+  const controller = new AbortController()
   const isHostile = random.chance(0.85)
-  const isLying = random.chance(0.7)
+  const isForging = random.chance(0.7)
   const previous: Uint8Array[] = []
   // Store 2.0.0-beta2 orders messages differently, so switching between it and another version
   // would repeat some.
@@ -51,19 +51,19 @@ export async function fuzzWalk(random: Random): Promise<number> {
     protocols: Array.from({ length: 1 + random.int(3) }, () => random.pick(family)),
     answer: (protocol, bytes) => {
       const honest = archive.answer(protocol, bytes)
-      const info = isLying ? lie(random, protocol, honest, previous) : honest
+      const response = isForging ? forgeResponse(random, protocol, honest, previous) : honest
       previous.push(honest)
-      return info
+      return response
     },
     script: () => (isHostile && random.chance(0.4) ? random.pick(SCRIPT_NAMES) : 'honest'),
-    onSilence: () => giveUp.abort(reason)
+    onSilence: () => controller.abort(reason)
   })
   const protocols = [STORE_QUERY_3, STORE_BETA4, STORE_BETA2]
   const client = new StoreClient(peers, {
     protocols,
     platform: { now: () => NOW, sleep: async () => undefined }
   })
-  const { signal } = giveUp
+  const { signal } = controller
   const direction = random.pick(['forward', 'backward'] as const)
   const options = { direction, pageLimit: 1 + random.int(10), signal }
   const asked = [...hashes.slice(0, random.int(6)), random.bytes(32)]
@@ -82,13 +82,16 @@ export async function fuzzWalk(random: Random): Promise<number> {
     lookup: () => take(client.lookup(asked, { within: WITHIN, signal })),
     has: async () => {
       const answers = await client.has(asked, { within: WITHIN, signal })
-      always(answers.length === asked.length, 'another number of answers than of hashes')
+      assertInvariant(
+        answers.length === asked.length,
+        'the number of answers differs from the number of hashes'
+      )
     },
-    follow: () => follow(client, signal, () => giveUp.abort(reason))
+    follow: () => follow(client, signal, () => controller.abort(reason))
   }
   try {
     const name = random.pick(Object.keys(calls))
-    await settled(name, (calls[name] as () => Promise<unknown>)(), reason)
+    await waitForCall(name, (calls[name] as () => Promise<unknown>)(), reason)
     return peers.requests.length
   } finally {
     await peers.close()
@@ -109,7 +112,7 @@ async function take(messages: AsyncIterable<StoredMessage>): Promise<void> {
 
 async function follow(client: StoreClient, signal: AbortSignal, end: () => void): Promise<void> {
   let rounds = 0
-  const tail = client.follow(
+  const messages = client.follow(
     { contentTopics: [CONTENT_TOPIC], timeStart: START },
     {
       signal,
@@ -121,7 +124,7 @@ async function follow(client: StoreClient, signal: AbortSignal, end: () => void)
       }
     }
   )
-  await take(tail)
+  await take(messages)
 }
 
 /** Checks that each message was delivered once, under its own hash, and matches the query. */
@@ -129,9 +132,9 @@ function check(messages: readonly StoredMessage[]): void {
   const seen = new Set<string>()
   for (const message of messages) {
     const hash = toHex(message.messageHash)
-    always(toHex(hashOf(message)) === hash, 'a hash that is not of its message')
-    always(!seen.has(hash), 'a message came twice')
-    always(message.contentTopic === CONTENT_TOPIC, 'a message that nobody asked for')
+    assertInvariant(toHex(hashOf(message)) === hash, 'a hash does not match its message')
+    assertInvariant(!seen.has(hash), 'a message was delivered twice')
+    assertInvariant(message.contentTopic === CONTENT_TOPIC, 'a message does not match the query')
     seen.add(hash)
   }
 }
