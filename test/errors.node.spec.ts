@@ -15,7 +15,7 @@ describe('isWakuLightError, across copies and realms', () => {
     expect(here.hasErrorCode(theirs, 'ERR_TIMEOUT')).to.equal(false)
   })
 
-  // pending: `instanceof Object` in src/errors.ts is false for every object of another realm
+  // `instanceof Object` is false for every object of another realm, so the guard must not use it.
   it('accepts an error from another realm', () => {
     const error = runInNewContext(
       "Object.defineProperty(Object.assign(new Error('far'), { code: 'ERR_CLOSED' }), Symbol.for('waku-light.error'), { value: true })"

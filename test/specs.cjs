@@ -8,7 +8,7 @@ const isLong = process.env.TEST_LONG !== undefined
 /** Limit for a test, in milliseconds. It only ends hanging tests. */
 exports.TIMEOUT_MS = 600_000
 
-/** Lists specs. With `TEST_LONG`, only those that do more then: they import `property.ts`, or `properties.ts`, which does. */
+/** Lists specs. With `TEST_LONG`, lists only the specs that it affects: they import `property.ts`, directly or through `properties.ts`. */
 exports.listSpecs = (...patterns) =>
   globSync(patterns, { cwd: ROOT })
     .filter((spec) => !/node_modules|^test.interop/.test(spec))

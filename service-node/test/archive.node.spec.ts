@@ -40,7 +40,7 @@ function row(
   return toArchivedMessage(pubsubTopic, decodeWakuMessage(encoded), encoded, now)
 }
 
-/** What every archive does. */
+/** Tests that every archive must pass. */
 function describeArchive(createDatabase: (resources: Resources) => Promise<string>): void {
   const resources = new Resources()
   afterEach(() => resources.release())

@@ -17,7 +17,7 @@ const CONTENT_TOPIC = '/fleet/1/lobby/proto'
 /** `TEST_LONG=1 KILLS=100` takes six minutes. */
 const NODE_KILLS = Number(process.env.KILLS ?? (isLong ? 20 : 5))
 const CLIENTS = Math.max(5, NODE_KILLS / 2)
-/** From one push of a client to the next. */
+/** Time between two pushes of a client. */
 const PAUSE_MS = 250
 /** Nodes relay messages that are more than 20 s old, but do not archive them. */
 const PUSH_TIMEOUT_MS = 15_000

@@ -68,7 +68,7 @@ describe('limits', () => {
     return Number(/^HTTP\/1.1 (\d+)/.exec(String(answer))?.[1])
   }
 
-  /** Starts a reverse proxy that says where its clients come from, and returns the node's address behind it. */
+  /** Starts a reverse proxy that forwards the addresses of its clients, and returns the node's address behind it. */
   async function startProxy(node: ServiceNode, clientAddress: string): Promise<string> {
     const server = createServer((client) => {
       const upstream = open(node).on('close', () => client.destroy())
@@ -120,7 +120,7 @@ describe('limits', () => {
       const node = await start({ handshakeTimeoutMs: 200 })
       const sockets = flood(node, 50, undefined, transport)
       sockets[0]?.write(transport === 'tcp' ? 'a' : 'GET / HTTP/1.1\r\nHost: ')
-      // A byte now and then does not help.
+      // Sending an occasional byte does not extend the time limit.
       const dripping = setInterval(() => sockets[0]?.write('a'), 20)
       await waitFor('all to be closed', () => !sockets.some(isOpen))
       clearInterval(dripping)
@@ -177,7 +177,7 @@ describe('limits', () => {
     expect(await upgrade(direct, '192.0.2.2')).to.be.NaN
   })
 
-  it('serves others while somebody floods it from one address with ever new peer ids', async () => {
+  it('serves others during a flood from one address with changing peer ids', async () => {
     const perSecond = (count: number) => ({ count, periodMs: 1000 })
     const node = await start({
       now: () => NOW,
@@ -325,7 +325,7 @@ describe('limits', () => {
       )
     }
 
-    it('gives up the oldest responses beyond the total size', async () => {
+    it('drops the oldest responses when their total size exceeds the limit', async () => {
       const node = await start({ maxUnreadBytes: 5_000_000 })
       const streams = await askWithoutReading(node, 30)
       const isReset = ({ status }: Stream) => status !== 'open'
@@ -337,7 +337,7 @@ describe('limits', () => {
       expect((await query(await resources.client(), node.multiaddrs[0])).hashes).to.have.length(10)
     })
 
-    it('gives up a response after the time limit', async () => {
+    it('drops a response after the time limit', async () => {
       const node = await start({ requestTimeoutMs: 1000 })
       await askWithoutReading(node, 3)
       await waitFor('the metric', async () => (await metric(node, `${STORE}"unread"\\}`)) === 3)

@@ -30,7 +30,7 @@ describe('resume', () => {
     behindMs = 0
     startMs = Date.now()
   })
-  /** Stands still, since nodes archive no message that arrives more than 20 s late. */
+  /** The clock stands still, because nodes do not archive a message that arrives more than 20 s late. */
   const now = (): bigint => BigInt(startMs - behindMs) * 1_000_000n
 
   const start = (options: ServiceNodeOptions = {}): Promise<ServiceNode> =>
@@ -267,7 +267,7 @@ describe('resume', () => {
     expect(node.messageCount()).to.be.above(2 + hashes.length)
   })
 
-  it('trusts only the peers that it was told to connect to', async () => {
+  it('trusts only its configured peers', async () => {
     const database = await fileOf(2)
     const { hashes, address } = await nodeWith([[1, 4]])
     const uninvited = await startStorePeer(resources, () => ({}))
@@ -279,7 +279,7 @@ describe('resume', () => {
     expect(uninvited.requests).to.deep.equal([])
   })
 
-  it('resumes again after losing every peer that it was told to connect to', async () => {
+  it('resumes again after losing every configured peer', async () => {
     const [first, second] = [await start(), await start()]
     const node = await start({ resume: true, peers: [first.multiaddrs[0] ?? ''] })
     expect(await node.resumed).to.deep.equal({ status: 'done', added: 0 })
@@ -374,7 +374,7 @@ describe('resume of a service node', () => {
   const start = (options: ServiceNodeOptions = {}): Promise<ServiceNode> =>
     resources.node({ standalone: true, ...options })
 
-  it('queries a peer that was already connected when the node was told to connect to it', async () => {
+  it('queries a peer that was already connected when connect() was called for it', async () => {
     const database = `${resources.directory()}/archive.db`
     const peer = await start()
     const node = await start({ database, peers: ['/ip4/127.0.0.1/tcp/1'] })

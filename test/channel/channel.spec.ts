@@ -141,7 +141,7 @@ describe('openChannel', () => {
     expect(copies).to.equal(0)
   })
 
-  it('gives new messages to an iterator', async () => {
+  it('yields new messages to an iterator', async () => {
     const topic = newTopic()
     const alice = await open(topic)
     const bob = await open(topic)

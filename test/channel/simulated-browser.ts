@@ -65,7 +65,7 @@ export class Tab {
     return running.run(this, code)
   }
 
-  /** Runs a task after those that wait already. */
+  /** Runs a task after the tasks that are already queued. */
   queue(task: () => void): void {
     this.browser.time.after(0, () => this.runTask(task))
   }
@@ -139,7 +139,7 @@ export class Tab {
         if (writer === this) {
           tell()
         } else {
-          writer.queue(tell) // If the writer crashes first, other tabs do not hear of it.
+          writer.queue(tell) // If the writer crashes first, other tabs are not notified.
         }
       })
       removers.push(remove)
@@ -256,7 +256,7 @@ class LockManager {
     return [...this.#held, ...this.#waiting].some((lock) => lock.tab === tab)
   }
 
-  /** Releases what a crashed tab holds. */
+  /** Releases the locks of a crashed tab. */
   release(tab: Tab): void {
     for (const lock of [...this.#held, ...this.#waiting]) {
       if (lock.tab === tab) {

@@ -48,7 +48,7 @@ export interface Fate {
   isStored: boolean
 }
 
-/** Service nodes that lose, forget and delay things. */
+/** Service nodes that lose and delay messages, and forget subscribers. */
 export class Network {
   readonly nodes: readonly ServiceNode[]
   /** By payload. */
@@ -226,7 +226,7 @@ export class Link {
     this.#tab.queue(() => this.#listeners.tell({ peerId, connected: false }))
   }
 
-  /** Pushes a frame, all of a node on one stream. */
+  /** Pushes a frame. All frames from one node share a stream. */
   push(node: ServiceNode, frame: Uint8Array): void {
     this.#tab.queue(() => {
       this.#openStream(node)

@@ -20,7 +20,7 @@ const encoder = new TextEncoder()
 const START_MS = 1_700_000_000_000
 const TOPIC = '/app/1/chat/text'
 const LATE_ARRIVAL_MS = 5 * MINUTE
-/** Everything is found in this time: late messages, and the next of the comparisons that take place every 30 minutes. */
+/** Long enough to find every message: covers late arrivals and the next comparison, which runs every 30 minutes. */
 const CALM_MS = LATE_ARRIVAL_MS + 35 * MINUTE
 
 /** A channel that is open in a tab. */
@@ -220,7 +220,7 @@ class Conversation {
           )
       }
     },
-    /** Somebody without this library writes. */
+    /** Sends a message as a client without this library would. */
     stranger: (): void => {
       const data = `stranger-${++this.#count}`
       this.#note(`${data} is sent`)
@@ -416,7 +416,7 @@ class Conversation {
     }
   }
 
-  /** Closes all channels. Nothing may go on afterwards. */
+  /** Closes all channels. Nothing may keep running afterwards. */
   async #close(): Promise<void> {
     const tabs = new Set(this.#browsers.flatMap((browser) => [...browser.tabs]))
     let closed = 0

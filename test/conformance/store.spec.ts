@@ -188,7 +188,7 @@ describe('conformance: store', () => {
     })
   })
 
-  it('knows a node by its address, also after it has told its peer id', async () => {
+  it('finds a node by its address, even after its peer id is known', async () => {
     const [first = ''] = context.target.addresses.at(-1) ?? []
     const address = first.replace(/\/p2p\/.*/, '')
     const node = await createLightNode({ serviceNodes: [address], allowPrivateAddresses: true })

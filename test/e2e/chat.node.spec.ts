@@ -66,7 +66,7 @@ describe('the example page', () => {
     return page
   }
 
-  it('asks whoever opens an invitation for a name', async () => {
+  it('asks for a name when an invitation is opened', async () => {
     const page = await open({ room: ROOM, node: addressOf(first!) })
     await page.getByRole('heading', { name: `Join #${ROOM}` }).waitFor()
     await page.getByLabel('Your name').fill('Ada')
@@ -75,7 +75,7 @@ describe('the example page', () => {
     await page.context().close()
   })
 
-  it('lets two people chat through different nodes, and shows how far a message has got', async () => {
+  it('lets two people chat through different nodes, and shows the status of a message', async () => {
     const ada = await join('Ada', first!)
     const grace = await join('Grace', second!)
     await say(ada, 'Hello!')
@@ -87,7 +87,7 @@ describe('the example page', () => {
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 
-  it('lets only those read a private room who have its link, and marks a name with a new key', async () => {
+  it('shows a private room only to people with its link, and marks a name whose key has changed', async () => {
     const ada = await open({ node: addressOf(first!) })
     await ada.getByLabel('Your name').fill('Ada')
     await ada.getByLabel('Room').fill(ROOM)

@@ -245,7 +245,7 @@ describe('FilterClient, with scripted nodes', () => {
         const message = makeMessage(index, TOPIC, world.clock.nowMs)
         await world.push('b', message)
         if (index < 4) {
-          await world.push('a', message) // The last one of these is no sample.
+          await world.push('a', message) // The client does not sample the last of these messages.
         }
         await untilCount(received, index + 1)
       }
@@ -291,7 +291,7 @@ describe('FilterClient, with scripted nodes', () => {
   })
 
   describe('several subscriptions', () => {
-    it('closing one does not end another with the same topic, also of another client', async () => {
+    it('closing one does not end another with the same topic, even across clients', async () => {
       const world = new FilterWorld('a')
       const [shared = '', own = ''] = makeTopics(2)
       const pubsubTopic = PUBSUB_TOPIC
@@ -330,7 +330,7 @@ describe('FilterClient, with scripted nodes', () => {
   })
 
   describe('pushes', () => {
-    it('takes them on one stream and on many, each message once [FI-12]', async () => {
+    it('accepts pushes on one stream or on many, and delivers each message once [FI-12]', async () => {
       const world = new FilterWorld('a', 'b')
       const received: StoredMessage[] = []
       const subscription = await world
@@ -338,7 +338,7 @@ describe('FilterClient, with scripted nodes', () => {
         .subscribe(ON_SHARD_0, (message) => received.push(message))
       await world.clock.pass(0)
       for (let index = 0; index < 300; index++) {
-        await world.push('a', makeMessage(index)) // each stream stays open, as those of go-waku
+        await world.push('a', makeMessage(index)) // each stream stays open, as with go-waku
       }
       await world.push('b', makeMessage(0))
       await world.push('b', makeMessage(300))
@@ -367,7 +367,7 @@ describe('FilterClient, with scripted nodes', () => {
       await subscription.close()
     })
 
-    it('takes messages on many streams, even if none of them can be closed', async () => {
+    it('accepts messages on many streams, even if none of them can be closed', async () => {
       const world = new FilterWorld('a')
       const received: StoredMessage[] = []
       const subscription = await world
@@ -466,7 +466,7 @@ describe('FilterClient, with scripted nodes', () => {
       expect(first).to.have.property('message', 'enough')
     })
 
-    it('returns what it has at the timeout', async () => {
+    it('returns a partial subscription at the timeout', async () => {
       const world = new FilterWorld('a')
       const [first = '', second = ''] = makeTopics(2)
       const client = world.createClient()

@@ -159,7 +159,7 @@ describe('FilterClient, with hostile nodes', () => {
     await subscription.close()
   })
 
-  it('closes what a node opens beyond 512 streams, and goes on receiving from another one [FI-14]', async () => {
+  it('closes the streams of a node beyond the first 512, and keeps receiving from another one [FI-14]', async () => {
     const [good, bad] = await Promise.all([startFilterNode(), startFilterNode()])
     const node = await startLightNode([good.address, bad.address])
     const received: StoredMessage[] = []
@@ -179,7 +179,7 @@ describe('FilterClient, with hostile nodes', () => {
   })
 
   for (const [what, [event, misbehave]] of Object.entries(MISBEHAVIOUR)) {
-    it(`reports a node that ${what}, and goes on receiving from another one [FI-14]`, async () => {
+    it(`reports a node that ${what}, and keeps receiving from another one [FI-14]`, async () => {
       const [good, bad] = await Promise.all([startFilterNode(), startFilterNode()])
       const node = await startLightNode([good.address, bad.address])
       let nowMs = Date.now()

@@ -74,7 +74,7 @@ export class ScriptedFilterNode {
   /** Subscribed topics: pubsub topic, space, content topic. */
   readonly topics = new Set<string>()
   readonly requests: ReceivedRequest[] = []
-  /** Returns the status of a request that the node refuses. What it throws breaks the stream. */
+  /** Returns the status of a request that the node refuses. Throwing breaks the stream. */
   refuse: (request: FilterSubscribeRequest) => number | undefined | Promise<number | undefined> =
     () => undefined
   readonly #clock: Clock

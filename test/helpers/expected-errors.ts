@@ -1,4 +1,4 @@
-// Keeps errors off the console that specs throw in listeners on purpose.
+// Hides the errors that specs deliberately throw in listeners from the console.
 const { error: print } = console
 
 console.error = (...values: readonly unknown[]): void => {

@@ -1,4 +1,4 @@
-// Makes lists of nodes for the DNS (EIP-1459), as a publisher does, and wrong ones.
+// Creates valid and invalid DNS node lists (EIP-1459).
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
@@ -10,7 +10,7 @@ const encodeText = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 const BRANCH = 'enrtree-branch:'
 
-/** What a node record says. */
+/** The contents of a node record. */
 export interface RecordInit {
   /** A secp256k1 key, 32 bytes. */
   readonly secretKey?: Uint8Array

@@ -30,7 +30,7 @@ export async function serveTestPage(...modules: readonly (string | URL)[]): Prom
     globalName: 'page',
     target: 'es2022',
     define: { global: 'globalThis' },
-    // tsx inserts calls of it into functions that a test sends to the page.
+    // tsx inserts calls to this helper into functions that a test sends to the page.
     banner: { js: 'globalThis.__name = (value) => value' },
     write: false
   })

@@ -24,7 +24,7 @@ describe('Listeners', () => {
     expect(told).to.deep.equal([])
   })
 
-  it('shows on the console what a listener throws', () => {
+  it('logs the error of a listener to the console', () => {
     const { error: original } = console
     const shown: unknown[] = []
     console.error = (error: unknown) => shown.push(error)

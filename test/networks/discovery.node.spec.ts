@@ -97,7 +97,7 @@ describe('discovery', () => {
     expect(light.connectedPeers).to.deep.equal([own.node.peerId])
   })
 
-  it('reports that the list cannot be read, and goes on with the nodes of the app', async () => {
+  it('reports that the list cannot be read, and continues with the nodes of the app', async () => {
     const { node } = await listedNode()
     const network = await serve({ ...createTree('nodes.example', []), texts: new Map() })
     const light = await start({ network, serviceNodes: node.multiaddrs })
@@ -159,7 +159,7 @@ describe('discovery', () => {
       return { peerId, multiaddrs: [address] }
     }
 
-    it('searches on until a node offers the service that is needed', async () => {
+    it('keeps searching until a node offers the service that is needed', async () => {
       const nodes = [
         ...(await Promise.all(Array.from({ length: 6 }, () => startNode(LIGHT_PUSH_3_PROTOCOL)))),
         await startNode(STORE_QUERY_3_PROTOCOL)

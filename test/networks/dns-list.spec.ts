@@ -175,7 +175,7 @@ describe('dnsList', () => {
 describe('a resolver of dnsList', () => {
   useFastTime()
 
-  it('is followed by the next one if it fails, lies or hangs', async () => {
+  it('is replaced by the next one if it fails, returns wrong data or hangs', async () => {
     const tree = createTree('nodes.example', records(2))
     const failing: TxtResolver = async () => {
       throw new Error('refused')

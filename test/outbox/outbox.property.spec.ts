@@ -151,7 +151,7 @@ function assertLedger(scenario: Scenario, entries: readonly OutboxEntry[], world
       const bytes = new Set(left.filter((other) => other.hash === hash).map(({ bytes }) => bytes))
       expect(bytes.size, `${about}: identical bytes`).to.equal(1)
     }
-    // These store nodes lose nothing, so a message with a new timestamp was never stored under the old one, if one could be asked.
+    // These store nodes lose nothing, so if a lookup succeeded, a restamped message was not stored under its old timestamp.
     if ((world.silences.get(info[0] ?? '')?.most ?? 0) < 5) {
       expect(hashes.length, `${about}: no duplicate`).to.be.lessThan(2)
     }
@@ -168,7 +168,7 @@ function assertLedger(scenario: Scenario, entries: readonly OutboxEntry[], world
     }
   }
   expect(world.vanished, 'neither in the outbox nor in the archive').to.deep.equal([])
-  // The order is guaranteed only among the entries of one tab. An entry that gets a new timestamp a second time has let others pass.
+  // The order is guaranteed only among the entries of one tab. Later entries may overtake one that is restamped twice.
   for (const [tab, topic] of [0, 1].flatMap((tab) =>
     TOPICS.map((topic) => [tab, topic] as const)
   )) {

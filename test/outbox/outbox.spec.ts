@@ -369,7 +369,7 @@ describe('createOutbox', () => {
   })
 
   describe('restamp', () => {
-    it('sends a message again that another store node lacks, five times with growing pauses, and it stays published', async () => {
+    it('resends a message that another store node lacks five times with growing pauses, and keeps it published', async () => {
       const outbox = await create(new Tab(), {
         confirm: 'stored',
         restamp: true,
@@ -434,7 +434,7 @@ describe('createOutbox', () => {
   })
 
   describe('retry', () => {
-    it('sends an entry again that failed, under its id and with its content', async () => {
+    it('resends a failed entry, under its id and with its content', async () => {
       world.pushes = ['refused']
       const outbox = await create()
       const { id } = await outbox.enqueue(text('one'))

@@ -157,7 +157,7 @@ export class World {
   readonly kept = new Set<string>()
   /** Entries whose content was deleted without being in the local archive. */
   readonly vanished: string[] = []
-  /** By the first hash of a look-up: how often it has failed in a row, and the most of it. */
+  /** By the first hash of a look-up: how often it has failed in a row, and the highest such count. */
   readonly silences = new Map<string, { now: number; most: number }>()
   pushCount = 0
   lookupCount = 0

@@ -95,7 +95,7 @@ const OTHER_PACKAGES = [
 /** Set-ups whose bundles are compared. */
 const BUNDLERS = ['Vite', 'webpack', 'esbuild', 'Rollup', 'Parcel']
 
-/** Only ends what hangs, such as a runtime that does not exit after `close()`. */
+/** Only ends a process that hangs, such as a runtime that does not exit after `close()`. */
 const TIMEOUT_S = 240
 
 const root = fileURLToPath(new URL('../../', import.meta.url))

@@ -9,7 +9,7 @@ import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import type * as killed from './killed-page.ts'
 import { type Death, OPENED_MS, type Outcome, toRandom } from './killed-page.ts'
 
-/** Globals of the pages. */
+/** Global variables in the pages. */
 declare const page: typeof killed
 declare const die: () => Promise<never>
 

@@ -28,7 +28,7 @@ class Page {
   /**
    * Receives a message.
    *
-   * @param errorMs - of the sender's clock
+   * @param errorMs - the error of the sender's clock
    * @param lateMs - how long ago it was sent
    */
   receive(errorMs = 0, lateMs = 0): void {
@@ -68,7 +68,7 @@ describe('ClockSkew', () => {
     expect(page.skew.ms).to.equal(undefined)
   })
 
-  it('resists senders with a wrong clock as long as they are fewer than half', () => {
+  it('tolerates senders with a wrong clock as long as they are fewer than half', () => {
     const page = new Page(30_000)
     for (const errorMs of [20_000, 0, 20_000, 0, 0, 20_000, 0]) {
       page.pass(2_000)
@@ -78,7 +78,7 @@ describe('ClockSkew', () => {
     expect(page.skew.ms).to.equal(30_000)
   })
 
-  it('resists the messages that a frozen page receives when it continues', () => {
+  it('is not misled by the messages that a frozen page receives when it continues', () => {
     const page = new Page(0)
     for (let count = 0; count < 3; count++) {
       page.pass(2_000)

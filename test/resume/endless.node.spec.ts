@@ -49,7 +49,7 @@ describe('a node that invents messages endlessly', () => {
       isFinished = true
     })
     await world.time.runUntil(world.time.nowMs + 2 * HOUR_MS)
-    expect(isFinished).to.equal(true) // Later, limits in real time would end it.
+    expect(isFinished).to.equal(true) // Check now: later, a real timeout would end the run anyway.
     await running
     const texts = await world.texts()
     expect(texts.filter((text) => text.startsWith('honest'))).to.have.length(10)

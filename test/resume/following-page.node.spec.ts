@@ -14,7 +14,7 @@ import type * as followingPage from './following-page.ts'
 
 const NO_FAULTS = { refuse: 0, cut: 0, corrupt: 0, stall: 0, blackhole: 0, maxDelayMs: 0 }
 
-/** Global of the pages. */
+/** A global variable in the pages. */
 declare const page: typeof followingPage
 
 describe('Resume.follow in Chromium over service nodes', () => {

@@ -377,7 +377,7 @@ export async function simulate(seed: number): Promise<Outcome> {
       ? { before: BigInt(time.nowMs - random.int(3 * HOUR)) * 1_000_000n }
       : { maxCount: random.int(20) }
     note(`prunes ${await archive.prune(limits)} messages`)
-    deliveries.clear() // They may be read again.
+    deliveries.clear() // Pruned messages may be fetched again.
   }
 
   function setClock(): void {

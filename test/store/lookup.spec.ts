@@ -45,7 +45,7 @@ describe('StoreClient.lookup', () => {
     await failureOf('ERR_NO_USABLE_PEER', () => store.has(wanted, nobody))
   })
 
-  it('asks a node that was known by its address before it told its peer id', async () => {
+  it('asks a node that was known by its address before its peer id was known', async () => {
     const peers = new FakePeers([archivePeer(filled(), 'a')])
     peers.candidates = () => [{ peerId: 'a', hasId: (id) => id === 'address of a' }]
     const found = await new StoreClient(peers).has(hashes.slice(0, 1), { peerId: 'address of a' })

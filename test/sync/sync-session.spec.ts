@@ -336,7 +336,7 @@ describe('SyncSession', () => {
       expect(reply!.length).to.be.within(4_500, 5_200)
     })
 
-    it('answers a list within one time with a list', () => {
+    it('answers an item list that covers a single timestamp with an item list', () => {
       const [held, wanted] = [toEntry(START + 5n, 1), toEntry(START + 5n, 2)]
       const { timestamp: lower } = held
       const upperHash = new Uint8Array(32).fill(0xff)

@@ -33,7 +33,7 @@ export async function askFilter(
   )
 }
 
-/** What a subscriber received. */
+/** The pushes that a subscriber received. */
 export interface Pushes {
   readonly messages: WakuMessage[]
   readonly texts: string[]

@@ -31,7 +31,7 @@ export type Release = keyof typeof CHANGES
 /** All releases, oldest first. */
 export const RELEASES = Object.keys(CHANGES) as Release[]
 
-/** Returns the habits of a release, or of the newest one. */
+/** Returns the behaviour of a release, or of the newest one. */
 export function habitsOf(release?: Release): Habits {
   const until = release === undefined ? RELEASES : RELEASES.slice(0, RELEASES.indexOf(release) + 1)
   return Object.assign({ ...CHANGES['0.38'] }, ...until.map((each) => CHANGES[each])) as Habits
