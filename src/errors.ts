@@ -120,13 +120,12 @@ export abstract class WakuLightError extends Error {
 export class InvalidArgumentError extends WakuLightError {
   override readonly name: string = 'InvalidArgumentError'
   override readonly code = 'ERR_INVALID_ARGUMENT'
+  /** The name of the argument, or a path such as `criteria.timeStart`. */
+  readonly parameter: string
 
-  constructor(
-    /** The name of the argument, or a path such as `criteria.timeStart`. */
-    readonly parameter: string,
-    problem: string
-  ) {
+  constructor(parameter: string, problem: string) {
     super(`${parameter} ${problem}`)
+    this.parameter = parameter
   }
 }
 
@@ -134,14 +133,15 @@ export class InvalidArgumentError extends WakuLightError {
 export class MessageTooLargeError extends WakuLightError {
   override readonly name: string = 'MessageTooLargeError'
   override readonly code = 'ERR_MESSAGE_TOO_LARGE'
+  /** Size of the encoded message in bytes. */
+  readonly sizeBytes: number
+  /** The limit in bytes. */
+  readonly limitBytes: number
 
-  constructor(
-    /** Size of the encoded message in bytes. */
-    readonly sizeBytes: number,
-    /** The limit in bytes. */
-    readonly limitBytes: number
-  ) {
+  constructor(sizeBytes: number, limitBytes: number) {
     super(`message of ${sizeBytes} bytes exceeds the limit of ${limitBytes} bytes`)
+    this.sizeBytes = sizeBytes
+    this.limitBytes = limitBytes
   }
 }
 
@@ -155,15 +155,15 @@ export class InvalidMessageError extends WakuLightError {
 export class ProtocolViolationError extends WakuLightError {
   override readonly name: string = 'ProtocolViolationError'
   override readonly code = 'ERR_PROTOCOL_VIOLATION'
+  /** What was wrong, as a stable identifier such as `request-id`, `order` or `cursor`. */
+  readonly detail: string
+  /** Peer id of the service node. */
+  readonly peerId?: string | undefined
 
-  constructor(
-    /** What was wrong, as a stable identifier such as `request-id`, `order` or `cursor`. */
-    readonly detail: string,
-    message: string,
-    /** Peer id of the service node. */
-    readonly peerId?: string
-  ) {
+  constructor(detail: string, message: string, peerId?: string) {
     super(message)
+    this.detail = detail
+    this.peerId = peerId
   }
 }
 
@@ -197,11 +197,10 @@ export interface PeerFailure {
 export class NoUsablePeerError extends WakuLightError {
   override readonly name: string = 'NoUsablePeerError'
   override readonly code = 'ERR_NO_USABLE_PEER'
+  /** The reason for each node. */
+  readonly failures: readonly PeerFailure[]
 
-  constructor(
-    /** The reason for each node. */
-    readonly failures: readonly PeerFailure[]
-  ) {
+  constructor(failures: readonly PeerFailure[]) {
     const reasons = failures
       .map(({ peerId, error }) =>
         error.message.startsWith(peerId) ? error.message : `${peerId}: ${error.message}`
@@ -212,6 +211,7 @@ export class NoUsablePeerError extends WakuLightError {
         ? 'no service node is configured'
         : `no service node could be used (${reasons})`
     )
+    this.failures = failures
   }
 }
 
@@ -225,13 +225,12 @@ export class ConnectionError extends WakuLightError {
 export class AddressError extends WakuLightError {
   override readonly name: string = 'AddressError'
   override readonly code = 'ERR_ADDRESS'
+  /** The address, with credentials removed. */
+  readonly address: string
 
-  constructor(
-    /** The address, with credentials removed. */
-    readonly address: string,
-    reason: string
-  ) {
+  constructor(address: string, reason: string) {
     super(`${address}: ${reason}`)
+    this.address = address
   }
 }
 
@@ -239,18 +238,20 @@ export class AddressError extends WakuLightError {
 export class ClusterMismatchError extends WakuLightError {
   override readonly name: string = 'ClusterMismatchError'
   override readonly code = 'ERR_CLUSTER_MISMATCH'
+  /** The cluster id in use. */
+  readonly clusterId: number
+  /** The cluster id of the node; undefined if it states none. */
+  readonly remoteClusterId: number | undefined
+  /** Peer id of the service node. */
+  readonly peerId: string
 
-  constructor(
-    /** The cluster id in use. */
-    readonly clusterId: number,
-    /** The cluster id of the node; undefined if it states none. */
-    readonly remoteClusterId: number | undefined,
-    /** Peer id of the service node. */
-    readonly peerId: string
-  ) {
+  constructor(clusterId: number, remoteClusterId: number | undefined, peerId: string) {
     super(
       `service node is of cluster ${remoteClusterId ?? '(not stated)'}, not of cluster ${clusterId}`
     )
+    this.clusterId = clusterId
+    this.remoteClusterId = remoteClusterId
+    this.peerId = peerId
   }
 }
 
@@ -264,13 +265,12 @@ export class UnsupportedError extends WakuLightError {
 export class LimitExceededError extends WakuLightError {
   override readonly name: string = 'LimitExceededError'
   override readonly code = 'ERR_LIMIT_EXCEEDED'
+  /** The limit. */
+  readonly limit: number
 
-  constructor(
-    message: string,
-    /** The limit. */
-    readonly limit: number
-  ) {
+  constructor(message: string, limit: number) {
     super(message)
+    this.limit = limit
   }
 }
 
@@ -278,14 +278,15 @@ export class LimitExceededError extends WakuLightError {
 export class TimeoutError extends WakuLightError {
   override readonly name: string = 'TimeoutError'
   override readonly code = 'ERR_TIMEOUT'
+  /** The operation that timed out, such as `push` or `dial`. */
+  readonly operation: string
+  /** The timeout in milliseconds. */
+  readonly timeoutMs: number
 
-  constructor(
-    /** The operation that timed out, such as `push` or `dial`. */
-    readonly operation: string,
-    /** The timeout in milliseconds. */
-    readonly timeoutMs: number
-  ) {
+  constructor(operation: string, timeoutMs: number) {
     super(`${operation} did not finish within ${timeoutMs} ms`)
+    this.operation = operation
+    this.timeoutMs = timeoutMs
   }
 }
 
@@ -303,15 +304,14 @@ export class ClosedError extends WakuLightError {
 export class IncompleteHistoryError extends WakuLightError {
   override readonly name: string = 'IncompleteHistoryError'
   override readonly code = 'ERR_INCOMPLETE_HISTORY'
+  /** Where to continue: pass it as the `position` option. Everything before it was delivered. */
+  readonly position: string
 
-  constructor(
-    /** Where to continue: pass it as the `position` option. Everything before it was delivered. */
-    readonly position: string,
-    cause: unknown
-  ) {
+  constructor(position: string, cause: unknown) {
     super(`history is incomplete: ${cause instanceof Error ? cause.message : 'unknown cause'}`, {
       cause
     })
+    this.position = position
   }
 }
 
@@ -338,14 +338,12 @@ export type StorageFailure =
 export class StorageError extends WakuLightError {
   override readonly name: string = 'StorageError'
   override readonly code = 'ERR_STORAGE'
+  /** Why the database cannot be used. */
+  readonly reason: StorageFailure
 
-  constructor(
-    /** Why the database cannot be used. */
-    readonly reason: StorageFailure,
-    message: string,
-    options?: { cause?: unknown }
-  ) {
+  constructor(reason: StorageFailure, message: string, options?: { cause?: unknown }) {
     super(message, options)
+    this.reason = reason
   }
 }
 

@@ -56,7 +56,10 @@ const VERSION = 0x61
 /** What their reader reads from. */
 class Input {
   #at = 0
-  constructor(readonly bytes: Uint8Array) {}
+  readonly bytes: Uint8Array
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
   get length(): number {
     return this.bytes.length - this.#at
   }

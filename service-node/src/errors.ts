@@ -8,14 +8,12 @@ export type ServiceNodeErrorCode =
 /** The service node could not start, or its archive failed. */
 export class ServiceNodeError extends Error {
   override readonly name = 'ServiceNodeError'
+  /** Identifies the kind of error. Does not change between releases. */
+  readonly code: ServiceNodeErrorCode
 
-  constructor(
-    /** Identifies the kind of error. Does not change between releases. */
-    readonly code: ServiceNodeErrorCode,
-    message: string,
-    options?: { cause?: unknown }
-  ) {
+  constructor(code: ServiceNodeErrorCode, message: string, options?: { cause?: unknown }) {
     super(message, options)
+    this.code = code
   }
 }
 

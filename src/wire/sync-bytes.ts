@@ -11,8 +11,11 @@ export const HASH_BYTES = 32
 /** Reads a payload of Waku Sync. Every method throws {@link InvalidMessageError} if the payload is truncated. */
 export class SyncReader {
   #position = 0
+  readonly bytes: Uint8Array
 
-  constructor(readonly bytes: Uint8Array) {}
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
 
   get isAtEnd(): boolean {
     return this.#position === this.bytes.length

@@ -78,11 +78,10 @@ export class ScriptedFilterNode {
   refuse: (request: FilterSubscribeRequest) => number | undefined | Promise<number | undefined> =
     () => undefined
   readonly #clock: Clock
+  readonly peerId: string
 
-  constructor(
-    readonly peerId: string,
-    clock: Clock
-  ) {
+  constructor(peerId: string, clock: Clock) {
+    this.peerId = peerId
     this.#clock = clock
   }
 

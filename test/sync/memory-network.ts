@@ -13,8 +13,10 @@ export class MemoryNode implements SyncNode {
   agentVersion = 'waku-light'
   #peers: MemoryNode[] = []
   #listeners = new Set<(change: { peerId: string; connected: boolean }) => void>()
+  readonly peerId: string
 
-  constructor(readonly peerId: string) {
+  constructor(peerId: string) {
+    this.peerId = peerId
     this.streamHost = {
       handle: async (protocol: string, handler: Handler) => {
         this.handlers.set(protocol, handler)

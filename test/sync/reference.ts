@@ -31,12 +31,16 @@ export class ReferenceNode {
   readonly threshold: number = 100
   readonly partitions: bigint = 8n
   readonly #entries: readonly Entry[]
+  readonly pubsubTopics: readonly string[]
+  readonly contentTopics: readonly string[]
 
   constructor(
     entries: Iterable<Entry>,
-    readonly pubsubTopics: readonly string[] = [],
-    readonly contentTopics: readonly string[] = []
+    pubsubTopics: readonly string[] = [],
+    contentTopics: readonly string[] = []
   ) {
+    this.pubsubTopics = pubsubTopics
+    this.contentTopics = contentTopics
     this.#entries = [...entries].sort(compareSyncIds)
   }
 
