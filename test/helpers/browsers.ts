@@ -1,11 +1,15 @@
 import { spawnSync } from 'node:child_process'
 
 /**
- * Returns the path of Chromium or Chrome: `CHROME_BIN`, an installed browser, or the package of
- * Debian, which it installs if necessary.
+ * Debian's Chromium without a user interface, which opens a page in half the time. Its script in /usr/bin does not pass on
+ * signals, so Karma would leave the browser running.
  */
+const HEADLESS_SHELL = '/usr/lib/chromium/chromium-headless-shell'
+
+/** Returns the path of Chromium or Chrome: `CHROME_BIN`, or an installed browser. On Debian, it installs one if necessary. */
 export function findChromium(): string {
-  const installed = (): string | undefined => which('chromium', 'chromium-browser', 'google-chrome')
+  const installed = (): string | undefined =>
+    which(HEADLESS_SHELL, 'chromium', 'chromium-browser', 'google-chrome')
   const found = process.env['CHROME_BIN'] ?? installed() ?? (installOnDebian(), installed())
   if (found === undefined) {
     throw new Error('no Chromium found: install it, or set CHROME_BIN to its path')
@@ -24,8 +28,9 @@ function which(...names: readonly string[]): string | undefined {
 }
 
 function installOnDebian(): void {
-  console.error('no Chromium found: running apt-get install chromium')
-  for (const args of [['update'], ['install', '--yes', '--no-install-recommends', 'chromium']]) {
+  console.error('no Chromium found: running apt-get install chromium-headless-shell')
+  const install = ['install', '--yes', '--no-install-recommends', 'chromium-headless-shell']
+  for (const args of [['update'], install]) {
     spawnSync('apt-get', ['-qq', ...args], { stdio: ['ignore', 'ignore', 'inherit'] })
   }
 }
