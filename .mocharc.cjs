@@ -6,7 +6,7 @@ const isAll = !process.argv.some((argument) => argument.includes('.spec.ts'))
 module.exports = {
   spec: isAll ? listSpecs('test/**/*.spec.ts', 'service-node/test/**/*.spec.ts') : [],
   ignore: '**/*.browser.spec.ts',
-  import: ['tsx'],
+  import: ['./scripts/use-sources.js'],
   require: ['test/setup.ts'],
   reporter: 'dot',
   timeout: TIMEOUT_MS,

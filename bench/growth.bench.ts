@@ -24,7 +24,7 @@ try {
   const rows = []
   for (const count of counts) {
     const args = [join(folder, `${count}.db`), String(count), CONTENT_TOPIC]
-    execFileSync(process.execPath, ['--import=tsx', inLib('fill-archive.ts'), ...args])
+    execFileSync(process.execPath, [...process.execArgv, inLib('fill-archive.ts'), ...args])
     const options = { execArgv: ['--expose-gc'] }
     const { message: growth } = await runScript<Growth>('growth-client.ts', args, options)
     rows.push({ stored: count, ...growth })

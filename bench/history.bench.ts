@@ -45,7 +45,7 @@ const files = Array.from({ length: NODES }, (_, index) => join(folder, `${index}
 const nodes: ChildProcess[] = []
 try {
   const fill = [FILL, String(count), CONTENT_TOPIC, endMs, ...files]
-  execFileSync(process.execPath, ['--import=tsx', ...fill])
+  execFileSync(process.execPath, [...process.execArgv, ...fill])
   const addresses: string[] = []
   for (const file of files) {
     addresses.push((await startNode(file)).message)

@@ -1,4 +1,4 @@
-// A bot that answers every message: npx tsx examples/bot.ts MULTIADDR
+// A bot that answers every message: npx node examples/bot.ts MULTIADDR
 import { json, openChannel } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
 

@@ -1,4 +1,4 @@
-// npx tsx examples/history.ts MULTIADDR
+// npx node examples/history.ts MULTIADDR
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
 

@@ -1,4 +1,4 @@
-// npx tsx examples/outbox.ts MULTIADDR [TEXT]
+// npx node examples/outbox.ts MULTIADDR [TEXT]
 // In a page, `indexedDbStorage('my-chat-outbox')` in place of `memoryStorage()` survives a reload.
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'

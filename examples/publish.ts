@@ -1,4 +1,4 @@
-// npx tsx examples/publish.ts MULTIADDR [TEXT]
+// npx node examples/publish.ts MULTIADDR [TEXT]
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 

@@ -1,4 +1,4 @@
-// npx tsx examples/resume.ts MULTIADDR
+// npx node examples/resume.ts MULTIADDR
 import { createMemoryArchive } from 'waku-light/archive'
 import { FilterClient } from 'waku-light/filter'
 import { createLightNode } from 'waku-light/node'

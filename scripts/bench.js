@@ -20,7 +20,7 @@ if (files.length > 0 && !existsSync(`${root}/test/interop/js-waku/node_modules`)
 }
 for (const file of files) {
   console.log(`\n## ${basename(file, '.bench.ts')}`)
-  const { status } = spawnSync(process.execPath, ['--import=tsx', file], {
+  const { status } = spawnSync(process.execPath, ['--import=./scripts/use-sources.js', file], {
     cwd: root,
     stdio: 'inherit'
   })

@@ -46,7 +46,7 @@ function restart(node) {
 }
 
 if (isRecent(process.versions.node)) {
-  import('#main')
+  import('./dist/cli/main.js')
     .then(function (module) {
       return module.main(process.argv.slice(2))
     })

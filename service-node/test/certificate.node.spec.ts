@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
-import { CLI, NODE_ARGS, ROOT } from './helpers/cli.ts'
+import { CLI, ROOT } from './helpers/cli.ts'
 import { Resources } from './helpers/resources.ts'
 
 describe('waku-light-service-node with a certificate', () => {
@@ -27,11 +27,10 @@ describe('waku-light-service-node with a certificate', () => {
     }
     install('')
     const options = ['--listen', '/ip4/127.0.0.1/tcp/0/tls/ws', '--log-level', 'silent']
-    const child = spawn(
-      process.execPath,
-      [...NODE_ARGS, CLI, ...options, '--tls-cert', cert, '--tls-key', key],
-      { cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit'] }
-    )
+    const child = spawn(process.execPath, [CLI, ...options, '--tls-cert', cert, '--tls-key', key], {
+      cwd: ROOT,
+      stdio: ['ignore', 'pipe', 'inherit']
+    })
     resources.add(() => child.kill('SIGKILL'))
     const [address] = (await once(createInterface(child.stdout), 'line')) as [string]
     const port = Number(/\/tcp\/(\d+)\//.exec(address)?.[1])

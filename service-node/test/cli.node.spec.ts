@@ -6,7 +6,7 @@ import { createInterface, type Interface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { expect } from 'chai'
 import { parseCommand, UsageError } from '../src/cli/cli-options.ts'
-import { CLI, NODE_ARGS, ROOT, runCli } from './helpers/cli.ts'
+import { CLI, ROOT, runCli } from './helpers/cli.ts'
 import { encodeMessage } from './helpers/messages.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
@@ -88,7 +88,7 @@ describe('waku-light-service-node', () => {
   afterEach(() => resources.release())
 
   function start(args: string[]): { child: ChildProcess; stdout: Interface; stderr: Interface } {
-    const child = spawn(process.execPath, [...NODE_ARGS, CLI, ...args], {
+    const child = spawn(process.execPath, [CLI, ...args], {
       cwd: ROOT,
       stdio: ['ignore', 'pipe', 'pipe']
     })

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { expect } from 'chai'
 import { messageHash, toHex } from 'waku-light/message'
 import { decodeWakuMessage } from 'waku-light/wire'
-import { CLI, NODE_ARGS, ROOT } from './helpers/cli.ts'
+import { CLI, ROOT } from './helpers/cli.ts'
 import { CLUSTER, encodeMessage, TOPIC } from './helpers/messages.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
@@ -17,7 +17,6 @@ describe('durability', () => {
 
   async function spawnNode(file: string): Promise<{ child: ChildProcess; address: string }> {
     const args = [
-      ...NODE_ARGS,
       CLI,
       '--cluster-id',
       String(CLUSTER),

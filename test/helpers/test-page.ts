@@ -30,8 +30,6 @@ export async function serveTestPage(...modules: readonly (string | URL)[]): Prom
     globalName: 'page',
     target: 'es2022',
     define: { global: 'globalThis' },
-    // tsx inserts calls to this helper into functions that a test sends to the page.
-    banner: { js: 'globalThis.__name = (value) => value' },
     write: false
   })
   const server = createServer(({ url }, response) => {

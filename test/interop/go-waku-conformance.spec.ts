@@ -24,7 +24,13 @@ describe('go-waku: service node', () => {
    */
   async function runConformance(serviceNodes: readonly string[]): Promise<Report> {
     const specs = globSync('test/conformance/*.spec.ts', { cwd: ROOT })
-    const args = ['--no-config', '--import=tsx', '--reporter=json', '--timeout=30000', ...specs]
+    const args = [
+      '--no-config',
+      '--import=./scripts/use-sources.js',
+      '--reporter=json',
+      '--timeout=30000',
+      ...specs
+    ]
     const mocha = join(ROOT, 'node_modules/mocha/bin/mocha.js')
     const child = spawn(process.execPath, [mocha, ...args], {
       cwd: ROOT,

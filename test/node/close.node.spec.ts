@@ -103,14 +103,10 @@ describe('LightNode.close', () => {
     const service = await startScriptedNode({ echo: () => undefined })
     const proxy = await startProxy(service.port)
     const hole = await startBlackHole('websocket')
-    const child = fork(
-      new URL('./helpers/closing-process.ts', import.meta.url),
-      [
-        `/ip4/127.0.0.1/tcp/${proxy.port}/ws/p2p/${service.peerId}`,
-        `/ip4/127.0.0.1/tcp/${hole.port}/ws/p2p/${PEER_ID}`
-      ],
-      { execArgv: ['--import', 'tsx'] }
-    )
+    const child = fork(new URL('./helpers/closing-process.ts', import.meta.url), [
+      `/ip4/127.0.0.1/tcp/${proxy.port}/ws/p2p/${service.peerId}`,
+      `/ip4/127.0.0.1/tcp/${hole.port}/ws/p2p/${PEER_ID}`
+    ])
     const ended = once(child, 'exit')
     const connected = once(child, 'message')
     expect((await connected)[0]).to.equal('asking')

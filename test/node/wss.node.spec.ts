@@ -22,7 +22,6 @@ describe('createLightNode over wss', () => {
 
   async function ask(addresses: readonly string[], env: NodeJS.ProcessEnv): Promise<unknown> {
     const child = fork(new URL('./helpers/asking-process.ts', import.meta.url), addresses, {
-      execArgv: ['--import', 'tsx'],
       env: { ...process.env, ...env }
     })
     const [[answers], ended] = await Promise.all([once(child, 'message'), once(child, 'exit')])

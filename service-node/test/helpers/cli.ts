@@ -4,8 +4,6 @@ import { fileURLToPath } from 'node:url'
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 export const CLI = fileURLToPath(new URL('../../cli.js', import.meta.url))
-/** Runs the source files, not the build. */
-export const NODE_ARGS = ['--import=tsx', '--conditions=waku-light-source']
 
 export interface Run {
   readonly stdout: string
@@ -15,7 +13,7 @@ export interface Run {
 
 /** Runs the command until it exits. */
 export async function runCli(args: string[]): Promise<Run> {
-  const child = spawn(process.execPath, [...NODE_ARGS, CLI, ...args], {
+  const child = spawn(process.execPath, [CLI, ...args], {
     cwd: ROOT,
     stdio: ['ignore', 'pipe', 'pipe']
   })

@@ -1,0 +1,22 @@
+// With `node --import=./scripts/use-sources.js`, imports of our packages load their TypeScript sources instead of dist/.
+// Node strips the types itself, which is much faster than a loader such as tsx.
+import { readFileSync } from 'node:fs'
+import { registerHooks } from 'node:module'
+
+const sources = new Map(['../', '../service-node/'].flatMap(listSources))
+
+registerHooks({
+  resolve: (specifier, context, next) => next(sources.get(specifier) ?? specifier, context)
+})
+
+/** Pairs each import specifier of a package with the URL of its source file. */
+function listSources(folder) {
+  const manifest = new URL(`${folder}package.json`, import.meta.url)
+  const { name, exports } = JSON.parse(readFileSync(manifest, 'utf8'))
+  return Object.entries(exports)
+    .filter(([, { types }]) => types !== undefined)
+    .map(([subpath, { types }]) => [
+      name + subpath.slice(1),
+      new URL(types.replace('/dist/', '/src/').replace('.d.ts', '.ts'), manifest).href
+    ])
+}
