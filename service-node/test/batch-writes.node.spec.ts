@@ -8,6 +8,7 @@ import { LightPushClient } from 'waku-light/light-push'
 import { toHex } from 'waku-light/message'
 import { StoreClient } from 'waku-light/store'
 import { createServiceNode } from 'waku-light-service-node'
+import { isLong } from '../../test/helpers/property.ts'
 
 const NETWORK = { clusterId: 42, shards: [0] }
 const CONTENT_TOPIC = '/test/1/joined/bytes'
@@ -28,7 +29,7 @@ describe('batchWrites with mplex', () => {
     })
     try {
       const lightPush = new LightPushClient({ servicePeers })
-      const pushes = Array.from({ length: 32 }, async (_, index) => {
+      const pushes = Array.from({ length: isLong ? 32 : 12 }, async (_, index) => {
         const payload = crypto.getRandomValues(new Uint8Array(index % 2 === 0 ? 10 : 60_000))
         const result = await lightPush.push({ contentTopic: CONTENT_TOPIC, payload })
         expect(result).to.include({ status: 'published' })

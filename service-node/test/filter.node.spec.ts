@@ -3,6 +3,7 @@ import { fromHex, toHex } from 'waku-light/message'
 import { decodeFilterSubscribeResponse, FILTER_SUBSCRIBE_PROTOCOL } from 'waku-light/wire'
 import type { ServiceNode } from 'waku-light-service-node'
 import { failure } from '../../test/helpers/collect.ts'
+import { isLong } from '../../test/helpers/property.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { generateKey } from '../src/key-file.ts'
 import type { Client } from './helpers/client.ts'
@@ -221,7 +222,7 @@ describe('filter pushes', () => {
       await stream.closeRead()
       await stream.close()
     })
-    const sent = Array.from({ length: 100 }, (_, index) => `message ${index}`)
+    const sent = Array.from({ length: isLong ? 100 : 20 }, (_, index) => `message ${index}`)
     await Promise.all(sent.map((text) => push(client, node.multiaddrs[0], toMessage(text))))
     await waitFor('all messages', () => new Set(texts).size === sent.length)
     expect(texts).to.have.members(sent)

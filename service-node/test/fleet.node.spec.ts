@@ -12,10 +12,11 @@ import {
   startPostgres
 } from '../../scripts/lib/postgres.ts'
 import { isLong } from '../../test/helpers/property.ts'
+import { waitFor } from '../../test/helpers/wait-for.ts'
 
 const CONTENT_TOPIC = '/fleet/1/lobby/proto'
 /** `TEST_LONG=1 KILLS=100` takes six minutes. */
-const NODE_KILLS = Number(process.env.KILLS ?? (isLong ? 20 : 5))
+const NODE_KILLS = Number(process.env.KILLS ?? (isLong ? 20 : 1))
 const CLIENTS = Math.max(5, NODE_KILLS / 2)
 /** Time between two pushes of a client. */
 const PAUSE_MS = 250
@@ -34,7 +35,7 @@ describe('a fleet of service nodes on one PostgreSQL', () => {
       this.skip()
     }
     postgres = await startPostgres(installation)
-    fleet = await startFleet(3, postgres)
+    fleet = await startFleet(isLong ? 3 : 2, postgres)
   })
   after(async () => {
     await Promise.all(clients.map((client) => client.close()))
@@ -60,6 +61,11 @@ describe('a fleet of service nodes on one PostgreSQL', () => {
     }
   }
 
+  async function waitForPushes(): Promise<void> {
+    const count = results.published.length + CLIENTS
+    await waitFor('more messages are published', () => results.published.length >= count)
+  }
+
   /** Kills nodes, at most two at a time, and the database, and starts them again. In between, clients can push. */
   async function killAll(): Promise<void> {
     const nodes = [...fleet]
@@ -72,17 +78,15 @@ describe('a fleet of service nodes on one PostgreSQL', () => {
       while (kills < NODE_KILLS) {
         const number = ++kills
         const node = nodes.shift() as FleetNode
-        await Promise.all([restart(node), ...(number % 5 === 0 ? [restart(postgres)] : [])])
+        await Promise.all([restart(node), ...(number % 5 === 1 ? [restart(postgres)] : [])])
         nodes.push(node)
-        const before = results.published.length
-        while (results.published.length < before + CLIENTS) {
-          await sleep(100)
-        }
+        await waitForPushes()
         if (number % 10 === 0) {
           report(`${number} nodes killed`)
         }
       }
     }
+    await waitForPushes()
     await Promise.all([killOn(), killOn()])
   }
 

@@ -10,6 +10,7 @@ import {
   type StoreQueryRequest
 } from 'waku-light/wire'
 import { type ServiceNode } from 'waku-light-service-node'
+import { isLong } from '../../test/helpers/property.ts'
 import { toArchivedMessage } from '../src/archive/archived-message.ts'
 import { SqliteArchive } from '../src/archive/sqlite-archive.ts'
 import { SILENT_LOGGER } from '../src/logger.ts'
@@ -178,8 +179,9 @@ describe('store-query 3.0.0', () => {
   })
 
   it('sends pages of several megabytes', async () => {
-    const big = await resources.node({ standalone: true, now: () => NOW, maxPageBytes: 12_000_000 })
-    const sizes = Array.from({ length: 85 }, (_, index) => NOW + BigInt(index))
+    const [maxPageBytes, pageLength] = isLong ? [12_000_000, 79] : [4_500_000, 29]
+    const big = await resources.node({ standalone: true, now: () => NOW, maxPageBytes })
+    const sizes = Array.from({ length: pageLength + 6 }, (_, index) => NOW + BigInt(index))
     for (const timestamp of sizes) {
       await push(
         client,
@@ -188,7 +190,7 @@ describe('store-query 3.0.0', () => {
       )
     }
     const page = await query(client, big.multiaddrs[0], { paginationLimit: 100n })
-    expect(page.messages).to.have.lengthOf(79)
+    expect(page.messages).to.have.lengthOf(pageLength)
     const rest = await query(client, big.multiaddrs[0], {
       paginationLimit: 100n,
       paginationCursor: page.paginationCursor

@@ -11,6 +11,7 @@ import {
   type SyncProgress
 } from 'waku-light/sync'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
+import { isLong } from '../../test/helpers/property.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { toArchivedMessage } from '../src/archive/archived-message.ts'
 import { SqliteArchive } from '../src/archive/sqlite-archive.ts'
@@ -252,8 +253,9 @@ describe('sync', () => {
     await waitFor('both to have all', () => a.messageCount() === 41 && b.messageCount() === 41)
   })
 
-  it('transfers a thousand messages each way', async () => {
-    const [theirs, ours] = [makeStored(1_000), makeStored(1_000, 20n)]
+  it('transfers hundreds of messages each way', async () => {
+    const count = isLong ? 1_000 : 200
+    const [theirs, ours] = [makeStored(count), makeStored(count, 20n)]
     const database = `${resources.directory()}/archive.db`
     const archive = new SqliteArchive({ database, ...ARCHIVE })
     await Promise.all(
@@ -267,8 +269,8 @@ describe('sync', () => {
     await local.putMany(ours)
     const running = await sync(await lightNode(node), local)
     const result = await running.syncNow()
-    expect(result).to.deep.include({ outcome: 'reconciled', received: 1_000, sent: 1_000 })
-    await waitFor('the node to have all', () => node.messageCount() === 2_000)
+    expect(result).to.deep.include({ outcome: 'reconciled', received: count, sent: count })
+    await waitFor('the node to have all', () => node.messageCount() === 2 * count)
   })
 
   it('is off by default, and throws for invalid options', async () => {

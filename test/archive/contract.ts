@@ -3,6 +3,7 @@ import type { Archive, ArchiveCriteria, Coverage } from 'waku-light/archive'
 import { ClosedError } from 'waku-light/errors'
 import type { StoredMessage } from 'waku-light/store'
 import { collect, failure, failureOf, hashesOf } from '../helpers/collect.ts'
+import { isLong } from '../helpers/property.ts'
 import { history, stored, textsOf } from './messages.ts'
 
 /** Tests that every implementation of an archive must pass. */
@@ -33,10 +34,10 @@ export function archiveContract(name: string, create: () => Promise<Archive>): v
         expect(await archive.count()).to.equal(3)
       })
 
-      it('accepts no messages, and thousands', async () => {
+      it('accepts no messages, and more than a thousand', async () => {
         expect(await archive.putMany([])).to.deep.equal([])
-        const many = history(2_500)
-        expect(await archive.putMany(many)).to.have.length(2_500)
+        const many = history(isLong ? 2_500 : 1_100)
+        expect(await archive.putMany(many)).to.have.length(many.length)
         expect(await archive.putMany(many)).to.deep.equal([])
         expect(await collect(archive.walk())).to.deep.equal(many)
       })

@@ -4,7 +4,7 @@ import { simulate } from './simulation.ts'
 
 /** Short runs repeat the same histories; `npm run test:long` looks for new ones. */
 const FIRST = isLong ? seed : 1
-const RUNS = isLong ? 100 : 4
+const RUNS = isLong ? 100 : 1
 /** Earlier versions lost messages with these seeds. */
 const INSTRUCTIVE = [300_536, 300_622]
 

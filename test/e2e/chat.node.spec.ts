@@ -1,8 +1,11 @@
 import { expect } from 'chai'
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core'
 import { build, type PreviewServer, preview } from 'vite'
+import { LightPushClient } from 'waku-light/light-push'
+import { createLightNode } from 'waku-light/node'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { findChromium } from '../helpers/browsers.ts'
+import { isLong } from '../helpers/property.ts'
 
 const ROOM = 'tea room'
 const NETWORK = { clusterId: 66, shardCount: 8 }
@@ -64,6 +67,17 @@ describe('the example page', () => {
     const page = await open({ nick, room, node: addressOf(node) })
     await page.getByText('Connected').waitFor()
     return page
+  }
+
+  async function publish(room: string, texts: readonly string[]): Promise<void> {
+    const node = await createLightNode({ serviceNodes: first!.multiaddrs })
+    const lightPush = new LightPushClient(node)
+    const contentTopic = `/waku-light-chat/1/${encodeURIComponent(room)}/json`
+    for (const text of texts) {
+      const payload = new TextEncoder().encode(JSON.stringify({ nick: 'Ada', text }))
+      await lightPush.push({ contentTopic, payload })
+    }
+    await node.close()
   }
 
   it('asks for a name when an invitation is opened', async () => {
@@ -161,6 +175,8 @@ describe('the example page', () => {
 
   it('stays in place while older messages are loaded and new ones arrive', async () => {
     const texts = Array.from({ length: 60 }, (_, index) => `number ${index + 1}.`)
+    const typedCount = isLong ? texts.length : 5 // the others are published without a page, which is faster
+    await publish('long room', texts.slice(0, -typedCount))
     const ada = await join('Ada', first!, 'long room')
     await ada.getByLabel('Message', { exact: true }).evaluate((field, given) => {
       for (const text of given) {
@@ -168,7 +184,7 @@ describe('the example page', () => {
         input.value = text
         input.form?.requestSubmit()
       }
-    }, texts)
+    }, texts.slice(-typedCount))
     await message(ada, 'number 60.').getByRole('img', { name: 'stored' }).waitFor()
     const grace = await join('Grace', first!, 'long room')
     await message(grace, 'number 1.').waitFor()

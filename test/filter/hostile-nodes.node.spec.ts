@@ -10,6 +10,7 @@ import {
   FILTER_PUSH_PROTOCOL,
   FILTER_SUBSCRIBE_PROTOCOL
 } from 'waku-light/wire'
+import { isLong } from '../helpers/property.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { closeLightNodes, startLightNode } from '../node/helpers/light-node.ts'
 import {
@@ -79,7 +80,7 @@ describe('FilterClient, with hostile nodes', () => {
     await stopScriptedNodes()
   })
 
-  it('receives 300 messages of one node while another one opens a thousand bad streams [FI-12] [FI-14]', async () => {
+  it('receives 300 messages of one node while another one opens hundreds of bad streams [FI-12] [FI-14]', async () => {
     const [good, bad] = await Promise.all([startFilterNode(), startFilterNode()])
     const node = await startLightNode([good.address, bad.address])
     const received: StoredMessage[] = []
@@ -130,6 +131,7 @@ describe('FilterClient, with hostile nodes', () => {
   })
 
   it('holds back a node that pushes faster than the listener takes the messages [FI-12]', async () => {
+    const count = isLong ? 150 : 80
     const far = await startFilterNode()
     const node = await startLightNode([far.address])
     let sentBytes = 0
@@ -147,14 +149,14 @@ describe('FilterClient, with hostile nodes', () => {
       }
     )
     const stream = await openPushStream(connectionOf(far))
-    for (let index = 0; index < 150; index++) {
+    for (let index = 0; index < count; index++) {
       const push = makePush(index, CONTENT_TOPIC, 100_000)
       sentBytes += push.length
       if (!stream.send(push)) {
         await stream.onDrain()
       }
     }
-    await waitFor('all messages are received', () => receivedBytes === 150 * 100_000)
+    await waitFor('all messages are received', () => receivedBytes === count * 100_000)
     expect(maxUnreadBytes).to.be.below(4_000_000)
     await subscription.close()
   })
@@ -169,7 +171,9 @@ describe('FilterClient, with hostile nodes', () => {
     )
     await waitFor('both nodes push', () => subscription.state.peerIds.length === 2)
     const connection = connectionOf(bad)
-    await Promise.allSettled(Array.from({ length: 900 }, () => openPushStream(connection)))
+    await Promise.allSettled(
+      Array.from({ length: isLong ? 900 : 550 }, () => openPushStream(connection))
+    )
     await waitFor('the other streams are closed', () => pushStreamsOf(node).length <= 512)
     expect(pushStreamsOf(node)).to.not.have.length(0)
     const stream = await openPushStream(connectionOf(good))
@@ -286,9 +290,9 @@ function makePush(
   return encodePushFrame({ payload, contentTopic, timestamp }, PUBSUB_TOPIC)
 }
 
-/** Opens a thousand streams, fifty at a time. */
+/** Opens hundreds of streams, fifty at a time. */
 async function attack(connection: Connection): Promise<void> {
-  for (let batch = 0; batch < 20; batch++) {
+  for (let batch = 0; batch < (isLong ? 20 : 5); batch++) {
     await Promise.all(
       Array.from({ length: 50 }, async (_, index) => {
         const stream = await openPushStream(connection)

@@ -17,11 +17,11 @@ describe('LightPushClient.push, aborted at any time', () => {
     for (const { libp2p } of services) {
       await libp2p.handle(PUSH, () => undefined)
     }
+    const node = await startLightNode(services.map(({ address }) => address))
+    for (const { peerId } of services) {
+      await askEcho(node, { peerId })
+    }
     for (let turns = 8; turns < 24; turns++) {
-      const node = await startLightNode(services.map(({ address }) => address))
-      for (const { peerId } of services) {
-        await askEcho(node, { peerId })
-      }
       let wasWritten = false
       // one of two nodes gets its request immediately, the other one at its normal pace
       const servicePeers: ServicePeers = {
@@ -54,7 +54,6 @@ describe('LightPushClient.push, aborted at any time', () => {
       const isWritten = wasWritten
       controller.abort(new Error('mine'))
       expect(await info).to.equal(isWritten ? 'unknown' : 'nothing was written')
-      await node.close()
     }
   })
 })

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { toHex } from 'waku-light/message'
 import { isFinished, type Outbox, type OutboxEntry } from 'waku-light/outbox'
-import { runs, seed } from '../helpers/property.ts'
+import { isLong, runs, seed } from '../helpers/property.ts'
 import { flush, LOOKUPS, PUSHES, Tab, TOPICS, text, World } from './world.ts'
 
 const HOUR = 3_600_000
@@ -193,8 +193,8 @@ describe(`createOutbox with random faults (seed ${seed})`, () => {
     )
   })
 
-  it('survives a crash at every step', async () => {
-    for (let crashAt = 1; crashAt < 100; crashAt++) {
+  it('survives a crash at any step', async () => {
+    for (let crashAt = 1; crashAt < 100; crashAt += isLong ? 1 : 5) {
       const scenario: Scenario = {
         orders: [0, 0, 1].map((topic, index) => ({ topic, tab: index % 2, afterMs: 0 })),
         pushes: ['answer-lost', 'request-lost', 'not-sent'],

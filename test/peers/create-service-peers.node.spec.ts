@@ -9,6 +9,7 @@ import { expect } from 'chai'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { createServicePeers, LightPushClient, type ServicePeer, StoreClient } from 'waku-light'
 import { RemoteStatusError } from 'waku-light/errors'
+import { isLong } from '../helpers/property.ts'
 import { caught, countedSignal } from '../node/helpers/caught.ts'
 import { askEcho, BODY, closeLightNodes, startLightNode } from '../node/helpers/light-node.ts'
 import { closedPort, stopRawServers } from '../node/helpers/raw-server.ts'
@@ -77,7 +78,7 @@ describe('createServicePeers', () => {
     expect(new LightPushClient({ servicePeers })).to.be.instanceOf(LightPushClient)
   })
 
-  it('completes a thousand requests without exceeding the limit on concurrent ones [RE-8]', async () => {
+  it('completes hundreds of requests without exceeding the limit on concurrent ones [RE-8]', async () => {
     let running = 0
     let most = 0
     const service = await startScriptedNode({
@@ -95,7 +96,7 @@ describe('createServicePeers', () => {
     })
     const node = await startLightNode([service.address])
     const counted = countedSignal()
-    const bodies = Array.from({ length: 1000 }, (_, index) =>
+    const bodies = Array.from({ length: isLong ? 1000 : 200 }, (_, index) =>
       Uint8Array.of(index >> 8, index & 0xff)
     )
     const replies = await Promise.all(

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { type BrowserContext, chromium } from 'playwright-core'
 import { findChromium } from '../helpers/browsers.ts'
-import { runs, seed } from '../helpers/property.ts'
+import { isLong, seed } from '../helpers/property.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import type * as killed from './killed-page.ts'
 import { type Death, OPENED_MS, type Outcome, toRandom } from './killed-page.ts'
@@ -13,9 +13,11 @@ import { type Death, OPENED_MS, type Outcome, toRandom } from './killed-page.ts'
 declare const page: typeof killed
 declare const die: () => Promise<never>
 
-const RUNS = runs(20)
+/** The short form repeats one history, in which pages are known to be killed. */
+const FIRST_SEED = isLong ? seed : 1
+const RUNS = isLong ? 20 : 1
 
-describe(`Resume.run in a page that is killed (seed ${seed})`, () => {
+describe(`Resume.run in a page that is killed (seed ${FIRST_SEED})`, () => {
   let context: BrowserContext | undefined
   let folder = ''
   let testPage: TestPage
@@ -62,7 +64,7 @@ describe(`Resume.run in a page that is killed (seed ${seed})`, () => {
   it('stores each message once [SY-1] [RE-7]', async () => {
     let deaths = 0
     for (let run = 0; run < RUNS; run++) {
-      const runSeed = seed + run
+      const runSeed = FIRST_SEED + run
       const random = toRandom(runSeed)
       let outcome: Outcome | undefined
       for (const nowMs of OPENED_MS) {

@@ -116,7 +116,7 @@ describe('Resume.follow in Chromium over service nodes', () => {
   }
 
   it('loses nothing when the page is killed at any step', async () => {
-    for (let lastCall = 1; lastCall <= (isLong ? 20 : 3); lastCall++) {
+    for (let lastCall = 1; lastCall <= (isLong ? 20 : 2); lastCall++) {
       await send(`before ${lastCall}`)
       const dying = await open({ lastCall })
       await send(`during ${lastCall}`)

@@ -3,7 +3,7 @@ import { isLong, seed } from '../helpers/property.ts'
 import { simulate } from './simulation.ts'
 
 /** Takes about a minute in `npm run test:long` on an idle core. */
-const RUNS = isLong ? 1_500 : 50
+const RUNS = isLong ? 1_500 : 10
 
 /** Messages were pruned while older ones were loaded, or while a gap was filled. */
 const ONCE_FAILED = [1_004_657, 4_001_155, 7_000_849]

@@ -45,7 +45,7 @@ const GOALS = {
 const DIRECTIONS = isLong ? (['forward', 'backward'] as const) : (['forward'] as const)
 const SHAPE_NAMES = isLong
   ? (Object.keys(SHAPES) as (keyof typeof SHAPES)[])
-  : (['random', 'bursts'] as const)
+  : (['bursts'] as const)
 
 /** Walks to the end, and counts round trips and requests. */
 async function walkAll(
@@ -161,7 +161,7 @@ describe('parallel', () => {
   })
 
   it('buffers at most one page per walk, and sends no request while nobody pulls', async () => {
-    for (const shape of ['random', 'clumps', 'bursts'] as const) {
+    for (const shape of isLong ? (['random', 'clumps', 'bursts'] as const) : SHAPE_NAMES) {
       const rounds = new Rounds()
       const archive = archiveOf(SHAPES[shape].slice(0, 200))
       const peers = new FakePeers([rounds.slow(archivePeer(archive))])
@@ -186,16 +186,17 @@ describe('parallel', () => {
   })
 
   it('respects the time range, and returns positions that every strategy can resume from', async () => {
-    const archive = archiveOf(SHAPES.random.slice(0, 2000))
+    const count = isLong ? 1650 : 450
+    const archive = archiveOf(SHAPES.random.slice(0, count + 350))
     const times = archive.rows.map(({ message }) => message.timestamp ?? 0n)
-    const criteria = { ...CRITERIA, timeStart: times[150], timeEnd: times[1800] }
+    const criteria = { ...CRITERIA, timeStart: times[150], timeEnd: times[150 + count] }
     for (const direction of ['forward', 'backward'] as const) {
       const plain = await walkAll(archive, { direction }, criteria)
-      expect(plain.hashes).to.have.length(1650)
+      expect(plain.hashes).to.have.length(count)
       const client = new StoreClient(new FakePeers([archivePeer(archive)]))
       const found: string[] = []
       let position: string | undefined
-      for (let round = 0; found.length < 1650; round++) {
+      for (let round = 0; found.length < count; round++) {
         const options = { direction, position, strategy: round % 2 ? undefined : parallel(4) }
         let count = 0
         for await (const page of client.queryPages(criteria, options)) {

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { generateKeyPair } from '@libp2p/crypto/keys'
 import {
   createServiceNode,
   type ServiceNode,
@@ -21,6 +22,8 @@ export class Resources {
     const node = await createServiceNode({
       clusterId: CLUSTER,
       handshakeTimeoutMs: 60_000, // a busy machine answers late
+      // Node has Ed25519 built in. The default, secp256k1, makes each handshake much slower.
+      privateKey: options.keyFile === undefined ? await generateKeyPair('Ed25519') : undefined,
       ...options
     })
     this.add(() => node.close())
