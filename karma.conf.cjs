@@ -5,13 +5,21 @@ const { listSpecs, TIMEOUT_MS } = require('./test/specs.cjs')
 
 const BUNDLE = join(__dirname, '.cache/karma/specs.js')
 
+/** With `--short`, as in `npm test`: the main specs of IndexedDB, WebCrypto and websockets. The others run only in Node then. */
+const SHORT_SPECS = [
+  'test/**/*.browser.spec.ts',
+  'test/{channel,conformance}/*.spec.ts',
+  'test/{encryption/encryption,node/crypto}.spec.ts'
+]
+
 module.exports = async (config) => {
+  await import('./scripts/use-sources.js')
   const { findChromium, findFirefox } = await import('./test/helpers/browsers.ts')
   const { startServiceNodes } = await import('./test/browser/start-service-nodes.ts')
 
   process.env.CHROME_BIN = findChromium()
   process.env.FIREFOX_BIN = findFirefox()
-  await bundleSpecs()
+  await bundleSpecs(process.env.SPECS ?? (config.short ? SHORT_SPECS : 'test/**/*.spec.ts'))
   const { close: _, ...serviceNodes } = await startServiceNodes()
 
   config.set({
@@ -52,10 +60,8 @@ function CountsReporter() {
   }
 }
 
-async function bundleSpecs() {
-  const specs = listSpecs(process.env.SPECS ?? 'test/**/*.spec.ts').filter(
-    (spec) => !spec.endsWith('.node.spec.ts')
-  )
+async function bundleSpecs(patterns) {
+  const specs = listSpecs(patterns).filter((spec) => !spec.endsWith('.node.spec.ts'))
   // mocha ignores unhandled rejections; thrown, they fail the running test
   const setup = "addEventListener('unhandledrejection', ({ reason }) => { throw reason })"
   await build({

@@ -18,7 +18,8 @@ const gates = {
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(gates)
 const failed = []
-await run('build', 'npm run --silent build') // several gates read dist/
+// Several gates read dist/. `npm run build` skips the type check, to save time in `npm start` and `npm test`.
+await run('build', 'tsc -b service-node/tsconfig.build.json && npm run --silent build')
 await Promise.all([work(), work()])
 console.log(failed.length === 0 ? 'all gates passed' : `failed: ${failed.join(', ')}`)
 process.exitCode = failed.length === 0 ? 0 : 1

@@ -9,7 +9,7 @@ const isLong = process.env.TEST_LONG !== undefined
 exports.TIMEOUT_MS = 600_000
 
 /** Lists specs. With `TEST_LONG`, lists only the specs that it affects: they import `property.ts`, directly or through `properties.ts`. */
-exports.listSpecs = (...patterns) =>
+exports.listSpecs = (patterns) =>
   globSync(patterns, { cwd: ROOT })
     .filter((spec) => !/node_modules|^test.interop/.test(spec))
     .filter(
