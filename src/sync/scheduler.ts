@@ -6,7 +6,7 @@ import {
 } from '../errors.ts'
 import { backoffMs, Pauses } from '../lib/backoff.ts'
 import { delay, until } from '../lib/deadline.ts'
-import { createLocks } from '../lib/locks.ts'
+import { requestLock } from '../lib/locks.ts'
 import { fromMilliseconds, type TimeInput, toNanoseconds } from '../lib/time.ts'
 import type { SyncContext } from './context.ts'
 import type { SyncWindow } from './engine/sync-session.ts'
@@ -101,7 +101,7 @@ export class Scheduler {
     const { settings, signal } = this.#context
     const { intervalMs, lockName, locks, pauseWhileHidden, visibility } = settings
     await this.#report(() =>
-      createLocks(locks)(lockName, true, signal, async () => {
+      requestLock(locks, lockName, { signal }, async () => {
         // The caller of createSync adds its listeners first.
         await delay(0, signal)
         for (;;) {
