@@ -1,5 +1,5 @@
 /**
- * `waku-light`: everything but the light node itself, which is `waku-light/node`.
+ * `waku-light`: light push, store, messages and errors. The light node and all other parts have their own subpaths.
  *
  * @packageDocumentation
  */
