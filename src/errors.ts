@@ -247,7 +247,7 @@ export class ClusterMismatchError extends WakuLightError {
 
   constructor(clusterId: number, remoteClusterId: number | undefined, peerId: string) {
     super(
-      `service node is of cluster ${remoteClusterId ?? '(not stated)'}, not of cluster ${clusterId}`
+      `service node is in cluster ${remoteClusterId ?? '(not stated)'}, not in cluster ${clusterId}`
     )
     this.clusterId = clusterId
     this.remoteClusterId = remoteClusterId
@@ -353,7 +353,7 @@ export class StorageFullError extends WakuLightError {
   override readonly code = 'ERR_STORAGE_FULL'
 
   constructor(options?: { cause?: unknown }) {
-    super('no room is left for the local database', options)
+    super('the local database is out of space', options)
   }
 }
 

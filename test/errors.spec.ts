@@ -29,7 +29,7 @@ import {
 const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
   [new DecryptionError('wrong key'), 'wrong key', {}],
   [new StorageError('lost', 'gone'), 'gone', { reason: 'lost' }],
-  [new StorageFullError(), 'no room is left for the local database', {}],
+  [new StorageFullError(), 'the local database is out of space', {}],
   [new InvalidArgumentError('a.b', 'is wrong'), 'a.b is wrong', { parameter: 'a.b' }],
   [
     new MessageTooLargeError(3, 2),
@@ -52,7 +52,7 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
   [new AddressError('/ip4', 'is insecure'), '/ip4: is insecure', { address: '/ip4' }],
   [
     new ClusterMismatchError(1, 0, 'p'),
-    'service node is of cluster 0, not of cluster 1',
+    'service node is in cluster 0, not in cluster 1',
     { clusterId: 1, remoteClusterId: 0, peerId: 'p' }
   ],
   [new UnsupportedError('no'), 'no', {}],

@@ -352,6 +352,6 @@ function notify(
   messages: readonly ArchivedMessage[]
 ): void {
   if (messages.length > 0) {
-    listeners.tell(messages.toSorted(compareMessages))
+    listeners.emit(messages.toSorted(compareMessages))
   }
 }

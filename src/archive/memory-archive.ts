@@ -100,10 +100,10 @@ export function createMemoryArchive(): Archive {
         putValue(marks, key, value)
       }
       if (entries.length > 0) {
-        addListeners.tell(entries)
+        addListeners.emit(entries)
       }
       if (confirmed.length > 0) {
-        confirmListeners.tell(confirmed)
+        confirmListeners.emit(confirmed)
       }
       return added
     },

@@ -353,7 +353,7 @@ class OpenChannel<T> implements Channel<T> {
       this.#list.setEntry(entry)
     }
     if (isArrival && content !== undefined) {
-      this.#arrivals.tell(identity.id)
+      this.#arrivals.emit(identity.id)
     }
   }
 
@@ -371,7 +371,7 @@ class OpenChannel<T> implements Channel<T> {
       this.#list.setEntry(entry, content)
     }
     if (!isKnown && content !== undefined) {
-      this.#arrivals.tell(id)
+      this.#arrivals.emit(id)
     }
   }
 
@@ -404,7 +404,7 @@ class OpenChannel<T> implements Channel<T> {
       this.#status = status
     }
     if (isChanged || areMessagesChanged) {
-      this.#listeners.tell()
+      this.#listeners.emit()
     }
   }
 

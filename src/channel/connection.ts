@@ -126,7 +126,7 @@ export class Connection {
     const closed = new AbortController()
     const ended = AbortSignal.any([signal, closed.signal])
     const removeListener = node.onStateChange((state) => {
-      this.#listeners.tell(state)
+      this.#listeners.emit(state)
       if (state.status === 'closed') {
         closed.abort()
       }
@@ -134,7 +134,7 @@ export class Connection {
     const store = new StoreClient(node)
     const filter = new FilterClient(node)
     this.#clients = { lightPush: new LightPushClient(node), store }
-    this.#listeners.tell(node.state)
+    this.#listeners.emit(node.state)
     try {
       while (!ended.aborted) {
         const { waking } = this.#pauses

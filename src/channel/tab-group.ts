@@ -268,6 +268,6 @@ export class TabGroup {
 
   #setState(state: GroupState): void {
     this.#state = state
-    this.#listeners.tell()
+    this.#listeners.emit()
   }
 }

@@ -81,7 +81,7 @@ export class FilterNodes implements PushReceiver {
       this.#start()
     }
     this.#assign()
-    this.#changes.tell() // lets a pending remove() return
+    this.#changes.emit() // lets a pending remove() return
   }
 
   /** Stops serving a subscription. If it was the last one, unsubscribes from the nodes and waits briefly for their answers. */
@@ -250,7 +250,7 @@ export class FilterNodes implements PushReceiver {
       this.#stop(failure)
     }
     this.#assign()
-    this.#changes.tell()
+    this.#changes.emit()
   }
 
   #emit(event: FilterProgress): void {

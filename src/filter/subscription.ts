@@ -87,7 +87,7 @@ export class Subscription implements FilterSubscription, Subscriber {
     }
     if (JSON.stringify(state) !== JSON.stringify(this.#state)) {
       this.#state = state
-      this.#listeners.tell(state)
+      this.#listeners.emit(state)
     }
   }
 }

@@ -19,7 +19,7 @@ export class Listeners<Event> {
   }
 
   /** Calls all listeners. See {@link report}. */
-  tell(event: Event): void {
+  emit(event: Event): void {
     for (const listener of this.#all) {
       report(listener, event)
     }

@@ -50,7 +50,7 @@ const MAX_INBOUND_STREAMS = 512
  * Creates a light node, which connects to one of its service nodes and stays connected. Resolves without waiting for the
  * connection: {@link LightNode.state} shows when it is there, and calls wait for it.
  *
- * @throws {@link InvalidArgumentError} for options that are wrong or do not go together
+ * @throws {@link InvalidArgumentError} for options that are invalid or conflict
  *
  * @example
  * ```ts
@@ -309,7 +309,7 @@ class StartedNode implements LightNode {
     this.#isReporting = true
     for (let { state } = this; !isSameState(this.#reportedState, state); { state } = this) {
       this.#reportedState = state
-      this.#stateListeners.tell(state)
+      this.#stateListeners.emit(state)
     }
     this.#isReporting = false
   }
@@ -322,7 +322,7 @@ class StartedNode implements LightNode {
     for (const peerId of new Set([...before, ...now])) {
       const connected = now.has(peerId)
       if (before.has(peerId) !== connected) {
-        this.#connectionListeners.tell({ peerId, connected })
+        this.#connectionListeners.emit({ peerId, connected })
       }
     }
   }

@@ -9,7 +9,7 @@ const BASE_POINT = /* @__PURE__ */ Uint8Array.from({ length: 32 }, (_, index) =>
   index === 0 ? 9 : 0
 )
 
-/** What precedes the raw bytes of a key in its protobuf. `privateKeyFromRaw` and `publicKeyFromRaw` would make the bundle larger. */
+/** Protobuf prefixes of raw keys. `privateKeyFromRaw` and `publicKeyFromRaw` would make the bundle larger. */
 const ED25519_PRIVATE_KEY = [8, 1, 18, 64]
 const SECP256K1_PUBLIC_KEY = [8, 2, 18, 33]
 

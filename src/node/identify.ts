@@ -25,7 +25,7 @@ export interface IdentifyComponents {
   readonly registrar: Pick<Libp2p, 'handle' | 'getProtocols'>
 }
 
-/** What peers tell each other. The fields that are left out describe addresses. */
+/** The identify message, without the fields that describe addresses. */
 interface Identity {
   publicKey: Uint8Array
   protocols: string[]
@@ -49,15 +49,15 @@ const TIMEOUT_MS = 5_000
 /** Limit of other implementations for one message, in bytes. */
 const MAX_MESSAGE_BYTES = 8 * 1024
 
-/** A peer may divide what it tells into this many messages. */
+/** A peer may split its identity into this many messages. */
 const MAX_MESSAGES = 10
 
-/** The reference node lists 13. Whoever asks for the state of the node goes through all of them. */
+/** Limits the protocols of a peer, because each read of the node's state scans them. The reference node lists 13. */
 const MAX_PROTOCOLS = 1_000
 
 /**
  * Exchanges protocols and versions with each new peer, for libp2p's `services`. @libp2p/identify also exchanges addresses, which a
- * light node does not need. To verify their signature takes a seventh of the CPU time of a cold start.
+ * light node does not need. Verifying their signature takes a seventh of the CPU time of a cold start.
  *
  * @see https://github.com/libp2p/specs/blob/master/identify/README.md
  */
@@ -74,14 +74,14 @@ export function identify(components: IdentifyComponents): Startable {
     const signal = AbortSignal.timeout(TIMEOUT_MS)
     const frames = createFrames(stream, MAX_MESSAGE_BYTES)
     try {
-      let told = new Uint8Array(0)
+      let received = new Uint8Array(0)
       for (let count = 0; count < MAX_MESSAGES; count++) {
         const message = await frames.read(signal)
         if (message === undefined) {
           break
         }
-        told = concat([told, message]) // protobuf messages in a row are one message
-        await report(connection, readFields<Identity>(told, IDENTITY_FIELDS, MAX_PROTOCOLS))
+        received = concat([received, message]) // protobuf messages in a row are one message
+        await report(connection, readFields<Identity>(received, IDENTITY_FIELDS, MAX_PROTOCOLS))
       }
       await frames.close(signal)
     } catch {

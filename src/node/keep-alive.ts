@@ -37,7 +37,7 @@ export class KeepAlive {
   watch(connection: Connection): void {
     const monitor = new Monitor(connection, this.#options)
     this.#monitors.set(connection, monitor)
-    onRequest(connection, (bytes) => monitor.requested(bytes))
+    onRequest(connection, (bytes) => monitor.reportRequest(bytes))
     connection.addEventListener('close', () => {
       this.#monitors.delete(connection)
       monitor.stop()
@@ -70,7 +70,7 @@ class Monitor {
     this.#schedule()
   }
 
-  requested(bytes: number): void {
+  reportRequest(bytes: number): void {
     const isAnswered = this.#heardAtMs > this.#requestedAtMs
     this.#requestedBytes = bytes + (isAnswered ? 0 : this.#requestedBytes)
     this.#requestedAtMs = performance.now()
@@ -151,7 +151,7 @@ export const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 
 /**
  * Answers pings by sending back what was received. Both reference nodes close connections that do not answer. The ping service of
- * libp2p does the same in many times the bytes.
+ * libp2p does the same, but makes the bundle much larger.
  */
 export function answerPing(stream: Stream): void {
   stream.addEventListener('message', ({ data }) => {

@@ -1,6 +1,6 @@
 import type { Connection, StreamMuxer } from '@libp2p/interface'
 import { heardAtMs, onRequest } from '../peers/connection-hooks.ts'
-import { release } from '../peers/request.ts'
+import { releaseStream } from '../peers/request.ts'
 import { encodeListRequests } from './multistream.ts'
 
 /** Enough lists of protocols to fill a TCP segment of 1,460 bytes: the reference node lists 13 protocols in about 370 bytes. */
@@ -33,7 +33,7 @@ export function releaseAnswers(
     const stream = await createStream()
     stream.send(encodeListRequests(LISTS_PER_SEGMENT))
     await stream.close()
-    await release(connection, stream) // nobody needs the lists
+    await releaseStream(connection, stream) // nobody needs the lists
   }
   onRequest(connection, (_bytes, isStreamNew) => {
     const silentMs = performance.now() - heardAtMs(connection)

@@ -49,7 +49,7 @@ interface Attempt {
 }
 
 /**
- * Negotiates protocols without waiting for the peer's reply: that of the encrypter, the muxer and each outgoing stream. libp2p
+ * Negotiates the encrypter, the muxer and each outgoing stream without waiting for the peer's reply. libp2p
  * waits each time, so that a first request takes more than six round trips and each later one two. This way it takes three and one.
  *
  * If a peer cannot handle it, the handshake is repeated at once with waiting, and later streams of the connection wait.
@@ -211,7 +211,7 @@ export class OptimisticNegotiation {
 /**
  * Passes the expected reply to libp2p as soon as it has proposed its first encrypter, and checks the real reply later.
  *
- * @returns tells {@link Negotiation.replyDelayMs}
+ * @returns a function that reads {@link Negotiation.replyDelayMs}
  */
 function assumeEncrypter(upgrader: Upgrader, connection: MultiaddrConnection): () => number {
   const [protocol = ''] = upgrader.getConnectionEncrypters().keys()
@@ -266,7 +266,7 @@ export class OptimisticMuxer implements OptimisticStreams {
   #isDisabled = false
   #isUnread = false
 
-  /** The muxer must listen to the connection already, as data goes to the listeners of that moment. */
+  /** The muxer must already listen to the connection, because data only reaches the listeners that exist when it arrives. */
   constructor(options: OptimisticMuxerOptions) {
     this.#options = options
     const { muxer, secured, now } = options

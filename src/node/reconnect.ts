@@ -4,7 +4,7 @@ import { until, withSignals } from '../lib/deadline.ts'
 import type { Service } from '../peers/peer.ts'
 import type { ManagedServicePeers, ServicePeer } from '../peers/service-peers.ts'
 
-/** A connection that lasted this long was stable, in milliseconds. Others count as failures. */
+/** A connection that lasted this long was stable, in milliseconds. Shorter ones count as failures. */
 const STABLE_MS = 3_000
 
 /** Options of {@link Reconnector}. */
@@ -19,7 +19,7 @@ export interface ReconnectorOptions extends PauseSettings {
   readonly now: () => number
 }
 
-/** Somebody waits for a node that offers a service. */
+/** A call that waits for a node that offers a service. */
 interface Request extends PromiseWithResolvers<ServicePeer> {
   readonly service: Service
   readonly onFailure: (failure: PeerFailure) => void

@@ -35,7 +35,7 @@ export class EntryList {
       return
     }
     this.#entries.set(entry.id, entry)
-    this.listeners.tell({ entry, previousState: previous?.state })
+    this.listeners.emit({ entry, previousState: previous?.state })
   }
 
   delete(id: string): void {

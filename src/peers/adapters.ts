@@ -67,7 +67,7 @@ function batchPerTurn<Secured extends { readonly connection: MessageStream }>(
       try {
         send(data)
       } catch (error) {
-        connection.abort(error as Error) // the writers cannot be told any more
+        connection.abort(error as Error) // the calls that wrote the data have already returned
       }
     }
   }

@@ -27,7 +27,7 @@ const WEBSOCKET_ADDRESS = /^(ip4|ip6|dns|dns4|dns6) tcp (ws|wss|tls ws|tls sni w
  */
 export function parseServiceAddress(address: string, policy: AddressPolicy): ServiceAddress {
   const refuse = (reason: string): never => {
-    throw new AddressError(toShown(address), reason)
+    throw new AddressError(formatAddress(address), reason)
   }
   const parsed = parse(address, refuse)
   const components = parsed.getComponents()
@@ -46,7 +46,7 @@ export function parseServiceAddress(address: string, policy: AddressPolicy): Ser
   const host = hostname.replace(/^\[|\]$|\.$/g, '')
   const local = isLoopback(host)
   if (policy.secureContextOnly && protocol === 'ws:' && !local) {
-    refuse('a page that came by https may not open ws; use wss')
+    refuse('an https page cannot open ws; use wss')
   }
   if (!policy.allowPrivateAddresses && !local && isPrivate(host)) {
     refuse('is in a private network; set allowPrivateAddresses to allow it')
@@ -74,7 +74,7 @@ export function toUrl(address: Multiaddr): URL | undefined {
 }
 
 /** Formats an address for errors and logs: one short line without anything that looks like credentials. */
-export function toShown(address: unknown): string {
+export function formatAddress(address: unknown): string {
   if (typeof address !== 'string') {
     return `(a value of type ${address === null ? 'null' : typeof address})`
   }
@@ -98,7 +98,7 @@ function parse(address: string, refuse: (reason: string) => never): Multiaddr {
   try {
     return multiaddr(multiaddr(address).bytes)
   } catch (cause) {
-    const reason = cause instanceof Error ? `: ${toShown(cause.message)}` : ''
+    const reason = cause instanceof Error ? `: ${formatAddress(cause.message)}` : ''
     return refuse(`is not a multiaddr${reason}`)
   }
 }

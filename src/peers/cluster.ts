@@ -13,11 +13,11 @@ import {
 import type { Peer } from './peer.ts'
 import { answer, exchange } from './request.ts'
 
-/** How to build {@link Cluster}. */
+/** Options of {@link Cluster}. */
 export interface ClusterInit {
-  /** Left out: learnt from the first node that is asked for it. */
+  /** If undefined, the network is learnt from the first node that answers. */
   readonly network: NetworkConfig | undefined
-  /** For one exchange of metadata, in milliseconds. */
+  /** Timeout for one exchange of metadata, in milliseconds. */
   readonly timeoutMs: number
   readonly logger: Logger
   /** Ends all exchanges. */
@@ -162,10 +162,10 @@ const MAX_SHARD = 1023
 /**
  * Derives the network from a node's metadata. Metadata lists the shards that the node serves, not those of the network. So the
  * shards of a known cluster are used instead; otherwise the node is assumed to serve all shards from `0` to `n - 1`. Any other list
- * is taken for static sharding.
+ * is treated as static sharding.
  *
  * @throws {@link UnsupportedError} if the node states no cluster or no shards
- * @throws {@link ProtocolViolationError} if what it states is out of range
+ * @throws {@link ProtocolViolationError} if its cluster or a shard is out of range
  */
 export function toNetworkConfig({ clusterId, shards }: Metadata): NetworkConfig {
   if (clusterId === undefined) {

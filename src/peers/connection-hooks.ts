@@ -7,7 +7,7 @@ import type { Connection, MessageStream, Stream } from '@libp2p/interface'
 export const MAX_SILENCE_MS = 60_000
 
 /**
- * State of a protocol negotiation that was sent without waiting for the answer. `invalid`: the peer answered something else than
+ * State of a protocol negotiation that was sent without waiting for the answer. `invalid`: the peer answered something other than
  * the protocol or a refusal.
  */
 export type NegotiationState = 'unsent' | 'pending' | 'agreed' | 'refused' | 'invalid'
@@ -34,7 +34,7 @@ export interface OptimisticStreams {
 /** Called after a request was sent, with its length, and whether its stream was opened for it without waiting. */
 export type RequestListener = (bytes: number, isStreamNew: boolean) => void
 
-/** What the light node attaches to its connections. Those of any other libp2p have nothing of it. */
+/** State that the light node attaches to its connections. It stays empty if the app brings its own libp2p. */
 interface Hooks {
   optimisticStreams?: OptimisticStreams
   heardAtMs?: number
@@ -81,7 +81,7 @@ export function onRequest(connection: Connection, listener: RequestListener): vo
 }
 
 /** Reports that a request was sent, which the peer should answer. */
-export function requested(connection: Connection, bytes: number, isStreamNew = false): void {
+export function reportRequest(connection: Connection, bytes: number, isStreamNew = false): void {
   for (const listener of hooksOf(connection).requestListeners) {
     listener(bytes, isStreamNew)
   }

@@ -37,7 +37,7 @@ import type {
  * In browsers, libp2p's default connection gater refuses loopback and plain ws. Addresses are checked here, so yours may allow
  * all of them.
  *
- * @throws {@link InvalidArgumentError} for options that are wrong or do not go together
+ * @throws {@link InvalidArgumentError} for options that are invalid or conflict
  *
  * @example
  * ```ts
@@ -54,10 +54,10 @@ export async function createServicePeers(
   return peers
 }
 
-/** How long the known nodes are tried before a search for further ones starts beside them, in milliseconds. */
+/** How long the known nodes are tried before a search for further ones starts as well, in milliseconds. */
 const SEARCH_HEAD_START_MS = 1_000
 
-/** Reasons in an error: a list may have hundreds of nodes. */
+/** Limits the reasons in one error, because a network may list hundreds of nodes. */
 const MAX_FAILURES = 20
 
 class Libp2pServicePeers implements ManagedServicePeers {
@@ -109,7 +109,7 @@ class Libp2pServicePeers implements ManagedServicePeers {
     })
     this.#peers.listen(this.#closing.signal)
     if (this.#peers.usable.length === 0) {
-      await this.#discovery?.readCache() // so that the first dial starts as early as that of a given node
+      await this.#discovery?.readCache() // so that the first dial starts as early as with a configured node
     }
   }
 
@@ -256,7 +256,7 @@ class Libp2pServicePeers implements ManagedServicePeers {
     return await this.#whileOpen(signal, (linked) => this.#findService(service, linked, onFailure))
   }
 
-  /** Runs something that the caller's signal and `close()` both abort. */
+  /** Runs a task that the caller's signal and `close()` both abort. */
   async #whileOpen<T>(signal: AbortSignal, run: (linked: AbortSignal) => Promise<T>): Promise<T> {
     return await withSignals([this.#closing.signal, signal], run)
   }
@@ -277,19 +277,19 @@ class Libp2pServicePeers implements ManagedServicePeers {
     try {
       return peer.connectionIn(this.#libp2p) ?? (await this.#dialer.dial(peer, signal))
     } catch (error) {
-      this.#peers.changed() // a search continues when nodes have failed
+      this.#peers.emitChange() // a search continues when nodes have failed
       throw error
     }
   }
 
   /**
    * Finds or opens a connection and checks the node's cluster. If negotiation is optimistic, requests do not wait for the check
-   * but run beside it.
+   * but run at the same time.
    */
   async #connect(peer: Peer, signal: AbortSignal): Promise<ReadyConnection> {
     const connection = await this.#connectionTo(peer, signal)
     const checked = this.#cluster.check(connection, peer)
-    checked.catch(() => this.#peers.changed())
+    checked.catch(() => this.#peers.emitChange())
     if (optimisticStreamsOf(connection) === undefined) {
       await checked
     }
@@ -299,7 +299,7 @@ class Libp2pServicePeers implements ManagedServicePeers {
   /** Resolves when the platform is online again, or a node is connected. */
   async #untilOnline(signal: AbortSignal): Promise<void> {
     const ended = new AbortController()
-    onOnline(() => this.#peers.changed(), ended.signal)
+    onOnline(() => this.#peers.emitChange(), ended.signal)
     try {
       await until(this, () => this.isConnected || !isOffline(), signal)
     } finally {
@@ -316,7 +316,7 @@ class Libp2pServicePeers implements ManagedServicePeers {
     const check = async (peer: Peer, inner: AbortSignal): Promise<ServicePeer> => {
       const { connection, checked } = await this.#connect(peer, inner)
       await withSignals([inner], () => checked)
-      const services = servicesOf(await this.#peers.identified(peer, connection, inner))
+      const services = servicesOf(await this.#peers.waitForProtocols(peer, connection, inner))
       if (service === undefined ? services.length === 0 : !services.includes(service)) {
         throw new UnsupportedError(`the node does not offer ${service ?? 'any service'}`)
       }
@@ -326,7 +326,7 @@ class Libp2pServicePeers implements ManagedServicePeers {
   }
 
   /**
-   * Tries all nodes until one succeeds, and those that are found meanwhile. See {@link firstOf}.
+   * Tries all nodes until one succeeds, including nodes that are discovered meanwhile. See {@link firstOf}.
    *
    * @param tried - nodes not to try
    */

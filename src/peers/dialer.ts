@@ -11,7 +11,7 @@ import { delay, withDeadline } from '../lib/deadline.ts'
 import { isOffline } from '../lib/listeners.ts'
 import type { Peer } from './peer.ts'
 
-/** How long a node, or one of its addresses, is tried alone before the next one is tried beside it, in milliseconds. */
+/** How long a node, or one of its addresses, is tried alone before the next one is tried as well, in milliseconds. */
 const HEAD_START_MS = 250
 
 /** Time between the first two dials of a node that cannot be reached, in milliseconds. It doubles with each failure. */
@@ -26,7 +26,7 @@ interface Pause {
   readonly untilMs: number
 }
 
-/** Dials service nodes, each of them once at a time and with a pause after a failure. */
+/** Dials service nodes. Runs at most one dial per node, and pauses after a failure. */
 export class Dialer {
   readonly #libp2p: Pick<Libp2p, 'dial'>
   readonly #dialTimeoutMs: number

@@ -14,7 +14,7 @@ import type { PeerSettings } from './options.ts'
 import { Peer, toPeers } from './peer.ts'
 import type { PeerList } from './peer-list.ts'
 
-/** A search for further nodes runs while fewer nodes answer. */
+/** A search for further nodes runs while fewer nodes than this answer. */
 const ENOUGH_NODES = 2
 
 /** A search pauses while this many nodes are still to be tried. */
@@ -25,13 +25,13 @@ const SEARCH_TIMEOUT_MS = 60_000
 /** Shortest time between two searches, in milliseconds. */
 const SEARCH_INTERVAL_MS = 5_000
 
-/** The same while a node is connected. */
+/** Shortest time between two searches while a node is connected, in milliseconds. */
 const IDLE_SEARCH_INTERVAL_MS = 600_000
 
-/** How long the first requests of a connection are left alone before a search for a second node, in milliseconds. */
+/** Delays the search for a second node, so that it does not slow down the first requests. In milliseconds. */
 const IDLE_DELAY_MS = 2_000
 
-/** What a {@link Discovery} works with. */
+/** Dependencies of {@link Discovery}. */
 export interface DiscoveryInit {
   readonly network: Network
   readonly settings: PeerSettings
@@ -42,7 +42,7 @@ export interface DiscoveryInit {
   readonly signal: AbortSignal
 }
 
-/** Adds nodes to the peer list while too few answer: first those that answered lately, then those of the network's sources. */
+/** Adds nodes to the peer list while too few answer: first from the cache, then from the network's sources. */
 export class Discovery {
   /** Why sources could not be read in the last search. */
   failures: readonly PeerFailure[] = []
@@ -86,14 +86,14 @@ export class Discovery {
       }
     } finally {
       this.#demand--
-      peers.changed()
+      peers.emitChange()
     }
     const error = new ConnectionError('there are no further nodes that can be used')
     const ends = this.#sources.map(({ name }) => ({ peerId: name, error }))
     throw new NoUsablePeerError(this.failures.length > 0 ? this.failures : ends)
   }
 
-  /** Adds the nodes that answered lately. */
+  /** Adds the nodes that answered recently. */
   async readCache(): Promise<void> {
     this.#isCacheRead = true
     for (const node of await this.#cache.load()) {
@@ -133,7 +133,7 @@ export class Discovery {
     )
   }
 
-  get #isShort(): boolean {
+  get #hasTooFew(): boolean {
     const answering = this.#init.peers.promising.filter(
       ({ hasAnswered, dialScore }) => hasAnswered && dialScore.value >= 0
     )
@@ -142,7 +142,7 @@ export class Discovery {
 
   /** True if a call waits for a node, or if too few nodes answer and none is left to be tried. */
   get #isWanted(): boolean {
-    return this.#demand > 0 || (this.#isShort && this.#untried.length === 0)
+    return this.#demand > 0 || (this.#hasTooFew && this.#untried.length === 0)
   }
 
   #start(intervalMs: number): void {
@@ -155,7 +155,7 @@ export class Discovery {
 
   readonly #onSearched = (): void => {
     this.#isSearching = false
-    this.#init.peers.changed()
+    this.#init.peers.emitChange()
   }
 
   async #search(): Promise<void> {
@@ -197,12 +197,12 @@ export class Discovery {
     }
   }
 
-  /** Waits while a call tries the nodes that were found, so that only few are tried at a time. */
+  /** Waits while a call tries the nodes that were found, so that only a few are tried at a time. */
   async #hasEnough(signal: AbortSignal): Promise<boolean> {
     const isFull = (): boolean =>
       this.#untried.filter((peer) => peer.source !== undefined).length >= MAX_UNTRIED
     await until(this.#init.peers, () => this.#demand === 0 || !isFull(), signal)
-    return this.#demand === 0 && (isFull() || !this.#isShort)
+    return this.#demand === 0 && (isFull() || !this.#hasTooFew)
   }
 
   /** Adds a node, unless it is known. One that could not be reached before is tried again. */

@@ -11,10 +11,10 @@ import { delay, until, withSignals } from '../lib/deadline.ts'
 /** A varint of four bytes reaches 256 MiB; no protocol here has larger frames. */
 const MAX_LENGTH_BYTES = 4
 
-/** Written in one turn of the event loop, in bytes. */
+/** How many bytes are written in one turn of the event loop. */
 const PIECE_BYTES = 32 * 1024
 
-/** Buffered beyond the frame that is being read, in bytes. */
+/** How many bytes are buffered beyond the frame that is being read. */
 const READ_AHEAD_BYTES = 64 * 1024
 
 /** The length prefix of a frame. */
@@ -43,7 +43,7 @@ export function readLength(bytes: Uint8Array, maxBytes: number): FrameLength | u
     length += (byte & 0x7f) * 2 ** (7 * prefixBytes++)
     const isLast = byte <= 0x7f
     if (length > maxBytes || (!isLast && prefixBytes === MAX_LENGTH_BYTES)) {
-      throw tooLong(maxBytes)
+      throw createTooLongError(maxBytes)
     }
     if (isLast) {
       return { length, prefixBytes }
@@ -63,7 +63,7 @@ export function encodeLength(length: number): Uint8Array {
 }
 
 /** The error for a peer that sends a longer frame than it may. */
-export function tooLong(maxBytes: number): LimitExceededError {
+export function createTooLongError(maxBytes: number): LimitExceededError {
   return new LimitExceededError(`the peer sent more than ${maxBytes} bytes`, maxBytes)
 }
 
@@ -232,13 +232,13 @@ export function createFrames(stream: FrameStream, maxBytes: number): Frames {
     failure ??= event.error
     wake()
   }
-  const release = (): void => {
+  const removeListeners = (): void => {
     stream.removeEventListener('message', onMessage)
     stream.removeEventListener('end', onEnd)
     stream.removeEventListener('close', onEnd)
   }
   const abort = (): void => {
-    release()
+    removeListeners()
     stream.abort(new ConnectionError('the stream is no longer needed'))
   }
   const take = (): Uint8Array | undefined => {
@@ -250,7 +250,7 @@ export function createFrames(stream: FrameStream, maxBytes: number): Frames {
     }
     start += sizeBytes
     receivedBytes += sizeBytes
-    const frame = bytes.slice(start - length, start) // a copy: whoever keeps it must not keep the whole buffer
+    const frame = bytes.slice(start - length, start) // a copy, so that the frame does not keep the whole buffer alive
     if (!isFull() && stream.readStatus === 'paused') {
       // `resume()` dispatches what has arrived and then tells the muxer to continue, even if the stream was paused meanwhile.
       isResuming = true
@@ -303,7 +303,7 @@ export function createFrames(stream: FrameStream, maxBytes: number): Frames {
     async close(signal) {
       try {
         await stream.close({ signal })
-        release()
+        removeListeners()
         await stream.closeRead({ signal })
       } catch {
         abort()
@@ -314,9 +314,9 @@ export function createFrames(stream: FrameStream, maxBytes: number): Frames {
       try {
         await stream.close({ signal })
         while ((await this.read(signal)) !== undefined) {
-          // Nothing that the peer sends now is of use.
+          // Discards the remaining frames.
         }
-        release()
+        removeListeners()
       } catch (error) {
         abort()
         throw error
@@ -325,7 +325,7 @@ export function createFrames(stream: FrameStream, maxBytes: number): Frames {
   }
 }
 
-/** Converts what broke a stream. A node refuses a protocol only after the first write if negotiation is optimistic. */
+/** Converts the error of a stream. A node refuses a protocol only after the first write if negotiation is optimistic. */
 function toStreamError(cause: unknown): ConnectionError | UnsupportedError {
   return cause instanceof Error && cause.name === 'UnsupportedProtocolError'
     ? new UnsupportedError('the peer does not speak the protocol', { cause })

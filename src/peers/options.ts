@@ -25,7 +25,7 @@ export interface ServicePeersOptions {
   /** The cluster, and how its traffic is sharded. @default as stated by the first service node that answers */
   readonly network?: Network | undefined
   /**
-   * Multiaddrs of the service nodes, most wanted first. Addresses with the same peer id belong to one node. Required unless the
+   * Multiaddrs of the service nodes, in order of preference. Addresses with the same peer id belong to one node. Required unless the
    * network has a `discovery`.
    */
   readonly serviceNodes?: readonly string[] | undefined

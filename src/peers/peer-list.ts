@@ -9,7 +9,7 @@ import type { KnownPeer, RequestQueue } from './service-peers.ts'
 /** How long a node may take to list its protocols, in milliseconds. */
 const IDENTIFY_TIMEOUT_MS = 5_000
 
-/** Length of the list from which on a new node replaces one that cannot be used. */
+/** Once the list has this many nodes, a new node replaces an unusable one. */
 const MAX_PEERS = 200
 
 /** The service nodes: which are connected, which protocols they speak, and in which order to try them. */
@@ -33,12 +33,12 @@ export class PeerList {
         if (peer !== undefined) {
           peer.protocols = detail.protocols
           peer.hasAnswered = true
-          this.changed()
+          this.emitChange()
         }
       },
       { signal }
     )
-    this.#libp2p.addEventListener('connection:open', () => this.changed(), { signal })
+    this.#libp2p.addEventListener('connection:open', () => this.emitChange(), { signal })
     this.#libp2p.addEventListener(
       'connection:close',
       ({ detail }) => {
@@ -46,7 +46,7 @@ export class PeerList {
         if (peer !== undefined && !this.#isConnected(peer)) {
           peer.protocols = undefined // it may come back with another version
         }
-        this.changed()
+        this.emitChange()
       },
       { signal }
     )
@@ -59,16 +59,16 @@ export class PeerList {
 
   /** Adds a node that was found. It replaces the one with the same id and, if the list is full, one that cannot be used. */
   add(peer: Peer): void {
-    const isUseless = ({ source, refusal, dialScore }: Peer): boolean =>
+    const isUnusable = ({ source, refusal, dialScore }: Peer): boolean =>
       source !== undefined && (refusal !== undefined || dialScore.value < 0)
     const same = this.#peers.findIndex((other) => other.hasId(peer.peerId))
     const index =
-      same >= 0 || this.#peers.length < MAX_PEERS ? same : this.#peers.findIndex(isUseless)
+      same >= 0 || this.#peers.length < MAX_PEERS ? same : this.#peers.findIndex(isUnusable)
     if (index >= 0) {
       this.#peers.splice(index, 1)
     }
     this.#peers.push(peer)
-    this.changed()
+    this.emitChange()
   }
 
   /** All nodes, in the order in which they were added. */
@@ -99,7 +99,7 @@ export class PeerList {
   /**
    * Returns all nodes, best first, see {@link ServicePeers.candidates}.
    *
-   * @param protocols - what they are needed for; empty: anything
+   * @param protocols - the protocols that the nodes should speak; empty to accept any node
    */
   ranked(protocols: readonly string[] = []): readonly Peer[] {
     const peers = this.#peers.filter(
@@ -108,7 +108,7 @@ export class PeerList {
     return rank(peers, protocols, (peer) => this.#isConnected(peer))
   }
 
-  /** The nodes that may be used, best first, without those that were found and could never be reached. */
+  /** The usable nodes, best first. Omits discovered nodes that were never reachable. */
   get promising(): readonly Peer[] {
     return this.ranked().filter(({ refusal, isGivenUp }) => refusal === undefined && !isGivenUp)
   }
@@ -159,13 +159,13 @@ export class PeerList {
     return this.#listeners.add(listener)
   }
 
-  /** Must be called when one of the above may have changed. */
-  changed(): void {
-    this.#listeners.tell()
+  /** Notifies the listeners. Call it whenever the state of a node may have changed. */
+  emitChange(): void {
+    this.#listeners.emit()
   }
 
-  /** Waits until a node has listed its protocols. Returns none if the connection ends before. */
-  async identified(
+  /** Waits until a node has listed its protocols. Returns none if the connection ends first. */
+  async waitForProtocols(
     peer: Peer,
     connection: Connection,
     signal: AbortSignal
@@ -185,7 +185,7 @@ export class PeerList {
 /** Outweighs a success at another node, but not a failure at this one. */
 const CONNECTED = 1.5
 
-/** Each outweighs everything before it. */
+/** Penalties in the ranking. Each one outweighs all smaller ones together. */
 const RATE_LIMITED = 100
 const UNSUPPORTED = 2 * RATE_LIMITED
 const REFUSED = 2 * UNSUPPORTED

@@ -47,7 +47,7 @@ export function assertService(service: Service): void {
 /** A score loses half of its weight in this time, in milliseconds. */
 const HALF_LIFE_MS = 60_000
 
-/** What a failure subtracts; a success sets the score to 1. */
+/** A failure subtracts this from the score; a success sets the score to 1. */
 const FAILURE_COST = 2
 
 /** Lowest score: after some minutes, a node that always failed is as good as one that nobody has tried. */
@@ -143,27 +143,27 @@ export class PeerService {
 
 /** A service node and what is known about it. */
 export class Peer {
-  /** Where the node was found: the name of a {@link NodeSource}, or `cache`. Undefined: the app has given it. */
+  /** Where the node was found: the name of a {@link NodeSource}, or `cache`. Undefined if the app configured it. */
   source: string | undefined
   /** The services that its source lists. */
   listedServices: readonly Service[] | undefined
-  /** True once it has listed its protocols. */
+  /** True once the node has listed its protocols. */
   hasAnswered = false
   /** Why the last dial failed. */
   dialError: Error | undefined
   /** The addresses that may be dialed, in the order given. */
   readonly multiaddrs: Multiaddr[] = []
-  /** How reliably it could be dialed. */
+  /** How reliably the node could be dialed. */
   readonly dialScore = new PeerScore(Date.now)
   /** By name, see {@link serviceOf}. */
   readonly services = new Map<string, PeerService>()
-  /** The shards that it listed in its metadata. */
+  /** The shards that the node listed in its metadata. */
   shards: readonly number[] | undefined
   /** Why addresses are not used. */
   readonly skipped: WakuLightError[] = []
-  /** Why it must not be used. */
+  /** Why the node must not be used. */
   refusal: WakuLightError | undefined
-  /** The protocols that it listed in identify. */
+  /** The protocols that the node listed in identify. */
   protocols: readonly string[] | undefined
   readonly #key: string
   readonly #limits: RequestLimits

@@ -13,9 +13,9 @@ import {
   MAX_SILENCE_MS,
   type OptimisticStreams,
   optimisticStreamsOf,
-  requested
+  reportRequest
 } from './connection-hooks.ts'
-import { PacedWriter, readLength, tooLong } from './frames.ts'
+import { createTooLongError, PacedWriter, readLength } from './frames.ts'
 import type { DeliveryState, PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
 
 /** A connection that can take a request. */
@@ -25,21 +25,21 @@ export interface ReadyConnection {
   readonly checked: Promise<void>
 }
 
-/** A stream that breaks while it opens, a connection that opens no more streams, and a new connection. */
+/** Enough for the worst case: the stream breaks, the connection then opens no more streams, and a new connection works. */
 const MAX_TRIES = 3
 
-/** Answered streams that the node keeps open; beyond that, the oldest is reset. */
+/** How many answered streams a node may keep open. Beyond that, the oldest is reset. */
 export const MAX_LINGERING_STREAMS = 8
 
 /** How much of a request leaves at once: less than the receive window of any node, more than the default size limit of a message. */
-const FREE_BYTES = 192 * 1024
+const UNPACED_BYTES = 192 * 1024
 
-/** What may be buffered beyond one frame, in bytes. */
+/** How many bytes may be buffered beyond one frame. */
 const BUFFER_MARGIN_BYTES = 64 * 1024
 
 /**
  * Sends a request and reads the response. Connections and streams often turn out to be dead only when they are used. A request
- * that the node cannot have read is then sent again, and once also one that it may have read, if it is idempotent.
+ * that the node cannot have read is then sent again. An idempotent request is repeated once even if the node may have read it.
  *
  * @param connect - finds or opens a connection
  * @throws as `connect` and {@link exchange}, and what `checked` rejects with
@@ -66,11 +66,11 @@ export async function sendRequest(
       return { ...response, peerId: connection.remotePeer.toString(), isRepeated }
     } catch (error) {
       const isBroken = hasErrorCode(error, 'ERR_CONNECTION') && !signal.aborted
-      const isUnsure: boolean = delivery === 'sent' && request.isIdempotent === true && !isRepeated
-      if (!isBroken || tries === MAX_TRIES || !(isUnsure || delivery === 'not-sent')) {
+      const mayRepeat: boolean = delivery === 'sent' && request.isIdempotent === true && !isRepeated
+      if (!isBroken || tries === MAX_TRIES || !(mayRepeat || delivery === 'not-sent')) {
         throw error
       }
-      isRepeated ||= isUnsure
+      isRepeated ||= mayRepeat
     }
   }
 }
@@ -92,14 +92,14 @@ export async function exchange(
 ): Promise<PeerResponse> {
   const spare = takeSpareStream(connection, request.protocols)
   if (spare !== undefined) {
-    return await converse(connection, spare, 'spare', request, signal)
+    return await exchangeOnStream(connection, spare, 'spare', request, signal)
   }
   const optimistic = optimisticStreamsOf(connection)
   if (optimistic !== undefined) {
     return await exchangeOptimistically(connection, optimistic, request, signal)
   }
   const stream = await openStream(connection, request.protocols, signal)
-  return await converse(connection, stream, 'negotiated', request, signal)
+  return await exchangeOnStream(connection, stream, 'negotiated', request, signal)
 }
 
 /** Sends the request before the node has agreed to the protocol, and falls back to the next protocol if it refuses. */
@@ -111,11 +111,11 @@ async function exchangeOptimistically(
 ): Promise<PeerResponse> {
   const onAgreed = (): void => request.onDelivery?.('accepted')
   for (const protocol of optimistic.sortProtocols(request.protocols)) {
-    const { stream, state } = await opened(connection, [protocol], signal, () =>
+    const { stream, state } = await withTypedErrors(connection, [protocol], signal, () =>
       optimistic.open(protocol, signal, onAgreed)
     )
     try {
-      return await converse(connection, stream, 'new', request, signal)
+      return await exchangeOnStream(connection, stream, 'new', request, signal)
     } catch (error) {
       const negotiation = state()
       if (negotiation === 'unsent' || negotiation === 'unread' || negotiation === 'refused') {
@@ -123,14 +123,14 @@ async function exchangeOptimistically(
       }
       const isTimeout = hasErrorCode(signal.reason, 'ERR_TIMEOUT')
       if (negotiation === 'pending' && (!signal.aborted || isTimeout)) {
-        optimistic.disable() // the node may not cope with it
+        optimistic.disable() // the node may not support optimistic negotiation
       }
       if (negotiation !== 'refused' || signal.aborted) {
         throw error
       }
     }
   }
-  throw unsupported(request.protocols)
+  throw createUnsupportedError(request.protocols)
 }
 
 /** A stream for a later request. It is undefined until it is negotiated. */
@@ -185,21 +185,23 @@ function takeSpareStream(connection: Connection, protocols: readonly string[]): 
   if (stream.remoteWriteStatus === 'writable' && stream.readBufferLength === 0) {
     return stream
   }
-  giveUp(stream)
+  discardStream(stream)
   return undefined
 }
 
-/** True if the connection may be dead, or if nobody records what arrives on it. */
+/** True if the connection may be dead, or if its traffic is not monitored. */
 function isSilent(connection: Connection): boolean {
   const heardMs = heardAtMs(connection)
   return heardMs === 0 || performance.now() - heardMs > MAX_SILENCE_MS
 }
 
 /**
+ * Writes the request on an open stream, and reads the response.
+ *
  * @param state - `new`: the negotiation travels with the request; `spare`: negotiated some time ago, so the node may be about to end
  * the stream
  */
-async function converse(
+async function exchangeOnStream(
   connection: Connection,
   stream: Stream,
   state: 'new' | 'negotiated' | 'spare',
@@ -212,18 +214,18 @@ async function converse(
     signal.throwIfAborted() // in the same turn as the first write
     request.onDelivery?.(state === 'negotiated' ? 'accepted' : 'sent')
   } catch (error) {
-    giveUp(stream)
+    discardStream(stream)
     throw error
   }
   try {
     const frames = lpStream(stream, frameLimits(request.maxResponseBytes))
     write(stream, body)
-    requested(connection, body.length, state === 'new')
+    reportRequest(connection, body.length, state === 'new')
     const bytes = await readFrame(frames, request.maxResponseBytes, signal)
-    await release(connection, stream)
+    await releaseStream(connection, stream)
     return { protocol: stream.protocol, bytes }
   } catch (error) {
-    throw failed(stream, error, signal)
+    throw failStream(stream, error, signal)
   }
 }
 
@@ -246,12 +248,12 @@ export async function answer(
       await stream.close()
     })
   } catch (error) {
-    throw failed(stream, error, signal)
+    throw failStream(stream, error, signal)
   }
 }
 
 /**
- * Opens a stream with the first of the protocols that the node speaks. The number of streams is for the caller to limit.
+ * Opens a stream with the first of the protocols that the node speaks. The caller must limit the number of streams.
  *
  * @throws {@link UnsupportedError}, {@link ConnectionError}, or the signal's own reason
  */
@@ -260,12 +262,13 @@ export async function openStream(
   protocols: readonly string[],
   signal: AbortSignal
 ): Promise<Stream> {
-  return await opened(connection, protocols, signal, () =>
+  return await withTypedErrors(connection, protocols, signal, () =>
     connection.newStream([...protocols], { signal, maxOutboundStreams: Infinity })
   )
 }
 
-async function opened<T>(
+/** Calls `open`, and converts libp2p's errors to ours. */
+async function withTypedErrors<T>(
   connection: Connection,
   protocols: readonly string[],
   signal: AbortSignal,
@@ -277,7 +280,7 @@ async function opened<T>(
   } catch (error) {
     signal.throwIfAborted()
     if (nameOf(error) === 'UnsupportedProtocolError') {
-      throw unsupported(protocols, error)
+      throw createUnsupportedError(protocols, error)
     }
     const failure = new ConnectionError('a stream could not be opened', { cause: error })
     if (/^(Connection|Muxer)ClosedError$/.test(nameOf(error))) {
@@ -287,7 +290,7 @@ async function opened<T>(
   }
 }
 
-function unsupported(protocols: readonly string[], cause?: unknown): UnsupportedError {
+function createUnsupportedError(protocols: readonly string[], cause?: unknown): UnsupportedError {
   return new UnsupportedError(`the peer speaks none of ${protocols.join(', ')}`, { cause })
 }
 
@@ -296,7 +299,7 @@ function unsupported(protocols: readonly string[], cause?: unknown): Unsupported
  * leave listeners behind: resetting the stream ends it.
  */
 function write(stream: Stream, body: Uint8Array): void {
-  new PacedWriter(stream, FREE_BYTES)
+  new PacedWriter(stream, UNPACED_BYTES)
     .write(body)
     .then(() => stream.close())
     .catch((error: unknown) => stream.log.trace('the request broke - %e', error))
@@ -313,13 +316,13 @@ async function readFrame(
     return (await frames.read({ signal })).subarray() as Uint8Array<ArrayBuffer>
   } catch (error) {
     if (/^InvalidDataLength|^StreamBufferError/.test(nameOf(error))) {
-      throw tooLong(maxBytes)
+      throw createTooLongError(maxBytes)
     }
     throw error
   }
 }
 
-/** Buffers little more than one frame, so that a node that goes on sending is cut off. */
+/** Buffers little more than one frame, so that a node that keeps sending is cut off. */
 function frameLimits(maxBytes: number): Parameters<typeof lpStream>[1] {
   return {
     maxDataLength: maxBytes,
@@ -334,35 +337,35 @@ function frameLimits(maxBytes: number): Parameters<typeof lpStream>[1] {
   }
 }
 
-/** Ends an answered stream, and resets the oldest of those that the node never ends. */
-export async function release(connection: Connection, stream: Stream): Promise<void> {
+/** Ends an answered stream, and resets the oldest ones if the node keeps too many open. */
+export async function releaseStream(connection: Connection, stream: Stream): Promise<void> {
   if (stream.writeStatus !== 'closed') {
-    giveUp(stream)
+    discardStream(stream)
     return
   }
   if (stream.readStatus === 'readable') {
-    stream.pause() // otherwise the muxer goes on granting window for whatever the node sends
+    stream.pause() // otherwise the muxer keeps granting window for whatever the node sends
   }
   await stream.closeRead()
   const lingering = connection.streams.filter(
     ({ direction, readStatus, writeStatus }) =>
       direction === 'outbound' && readStatus === 'closed' && writeStatus === 'closed'
   )
-  lingering.slice(0, -MAX_LINGERING_STREAMS).forEach(giveUp)
+  lingering.slice(0, -MAX_LINGERING_STREAMS).forEach(discardStream)
 }
 
-function giveUp(stream: Stream): void {
+function discardStream(stream: Stream): void {
   stream.abort(new ConnectionError('the stream is no longer needed'))
 }
 
 /** Resets the stream and returns the error to throw. */
-function failed(stream: Stream, error: unknown, signal: AbortSignal): unknown {
-  const typed = toTyped(error)
+function failStream(stream: Stream, error: unknown, signal: AbortSignal): unknown {
+  const typed = toTypedError(error)
   stream.abort(typed)
   return signal.aborted ? signal.reason : typed
 }
 
-function toTyped(error: unknown): WakuLightError {
+function toTypedError(error: unknown): WakuLightError {
   if (isWakuLightError(error)) {
     return error
   }

@@ -15,20 +15,20 @@ export interface ServicePeer {
   hasId?(peerId: string): boolean
 }
 
-/** Tells whether a node is the one that an id names, also if the id is the address that it had before its peer id was known. */
+/** Checks whether an id refers to a node. The id may be the address that the node was known by before its peer id. */
 export function hasId(peer: ServicePeer, peerId: string): boolean {
   return peer.hasId?.(peerId) ?? peer.peerId === peerId
 }
 
 /**
- * How far a request got. `not-sent`: the node has read nothing. `sent`: bytes have left, and the node may not read them.
+ * How far a request got. `not-sent`: the node has read nothing. `sent`: bytes have left, but the node might not read them.
  * `accepted`: the node has agreed to read them.
  */
 export type DeliveryState = 'not-sent' | 'sent' | 'accepted'
 
 /** A request on a stream of its own. */
 export interface PeerRequest {
-  /** Protocol ids, most wanted first. */
+  /** Protocol ids, in order of preference. */
   readonly protocols: readonly string[]
   /** Encodes the request for one of the protocols; called again with the next one if the node does not speak the first. */
   readonly encode: (protocol: string) => Uint8Array
@@ -47,7 +47,7 @@ export interface PeerResponse {
   /** The protocol that was spoken. */
   readonly protocol: string
   readonly bytes: Uint8Array<ArrayBuffer>
-  /** True if the request was sent twice, so that the response may be that to a duplicate. @default false */
+  /** True if the request was sent twice, so the node may have treated it as a duplicate. @default false */
   readonly isRepeated?: boolean | undefined
 }
 
@@ -72,19 +72,19 @@ export interface ServicePeers {
    */
   waitForConnection?(signal: AbortSignal): Promise<void>
   /**
-   * Returns all nodes, best first: connected nodes, then those that served well lately, then untried ones. Recent failures move
+   * Returns all nodes, best first: connected nodes, then those that served well recently, then untried ones. Recent failures move
    * a node back for some minutes. Last come nodes that are rate limited, then those that lack the protocols, then those that
    * cannot be used at all.
    *
-   * @param protocols - what the node is needed for. Left out: anything
+   * @param protocols - the protocols that the node should speak; omit them to accept any node
    */
   candidates(protocols?: readonly string[]): readonly ServicePeer[]
   /**
    * Reports whether a node's response was good, for the ranking in {@link ServicePeers.candidates}. Failures of
    * {@link ServicePeers.request} itself are counted already.
    *
-   * @param protocols - those of the request
-   * @param error - left out: the response was good
+   * @param protocols - the protocols of the request
+   * @param error - omit it if the response was good
    */
   reportResult?(peer: ServicePeer, protocols: readonly string[], error?: Error): void
   /**
@@ -111,7 +111,7 @@ export interface ServicePeers {
   openStream?(peer: ServicePeer, protocols: readonly string[], signal: AbortSignal): Promise<Stream>
 }
 
-/** What a client needs; a light node is one. */
+/** Dependencies of a client. A light node provides them. */
 export interface ClientComponents {
   readonly servicePeers: ServicePeers
 }
@@ -140,7 +140,7 @@ export interface KnownPeer {
   /** `app`: it was given. `cache`: it has answered on an earlier visit. Otherwise the name of the {@link NodeSource}. */
   readonly source: string
   readonly isConnected: boolean
-  /** What it offers: as it says itself once it is connected, before that as its source says. Undefined if neither does. */
+  /** The services that the node offers, according to its source until it is connected. Undefined if they are unknown. */
   readonly services: readonly Service[] | undefined
   /** Why it is not used, such as an address that cannot be opened from here, or the last failed dial. */
   readonly error?: Error

@@ -59,7 +59,7 @@ export class SharedState {
     const next = { ...this.#current, ...change }
     if (!isSame(next, this.#current)) {
       this.#current = next
-      this.#listeners.tell(next)
+      this.#listeners.emit(next)
       this.#notifyTabs()
     }
   }

@@ -78,7 +78,7 @@ export async function createSync(
   const closing = new AbortController()
   const { signal } = closing
   const listeners = new Listeners<SyncProgress>()
-  const emit: Emit = (event) => listeners.tell(event)
+  const emit: Emit = (event) => listeners.emit(event)
   const index = await openLocalIndex(components.archive, settings.maxEntries, indexedSince())
   const context: SyncContext = {
     ...components,

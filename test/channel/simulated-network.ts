@@ -223,7 +223,7 @@ export class Link {
   }
 
   disconnect({ peerId }: ServiceNode): void {
-    this.#tab.queue(() => this.#listeners.tell({ peerId, connected: false }))
+    this.#tab.queue(() => this.#listeners.emit({ peerId, connected: false }))
   }
 
   /** Pushes a frame. All frames from one node share a stream. */

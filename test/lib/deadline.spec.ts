@@ -195,7 +195,7 @@ function changing() {
   let count = 0
   return {
     count: () => count,
-    changed: () => listeners.tell(),
+    changed: () => listeners.emit(),
     onChange: (listener: () => void) => {
       count++
       const end = listeners.add(listener)

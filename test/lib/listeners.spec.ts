@@ -13,14 +13,14 @@ describe('Listeners', () => {
     }
     const end = listeners.add(note)
     listeners.add(note)
-    listeners.tell(1)
+    listeners.emit(1)
     expect(told.splice(0)).to.deep.equal(['note 1', 'note 1'])
     end()
     end()
-    listeners.tell(2)
+    listeners.emit(2)
     expect(told.splice(0)).to.deep.equal(['note 2'])
     listeners.clear()
-    listeners.tell(3)
+    listeners.emit(3)
     expect(told).to.deep.equal([])
   })
 

@@ -15,9 +15,9 @@ describe('identify', () => {
     await stopScriptedNodes()
   })
 
-  it('reads what a node divides into several messages', async () => {
+  it('reads an identity that is split into several messages', async () => {
     const service = await startScriptedNode()
-    await tell(service, async (stream) => {
+    await pushIdentify(service, async (stream) => {
       const frames = lpStream(stream)
       await frames.write(listed(LIGHT_PUSH_3_PROTOCOL))
       await frames.write(listed(STORE_QUERY_3_PROTOCOL))
@@ -31,7 +31,7 @@ describe('identify', () => {
   it('reads no more than ten messages, so that endless empty ones cannot block the page', async () => {
     const service = await startScriptedNode()
     const ended = Promise.withResolvers<void>()
-    await tell(service, async (stream) => {
+    await pushIdentify(service, async (stream) => {
       stream.addEventListener('close', () => ended.resolve())
       const frames = lpStream(stream)
       await frames.write(listed(STORE_QUERY_3_PROTOCOL))
@@ -48,7 +48,7 @@ describe('identify', () => {
 
   it('does not wait until the node closes the stream', async () => {
     const service = await startScriptedNode()
-    await tell(service, (stream) => lpStream(stream).write(listed(STORE_QUERY_3_PROTOCOL)))
+    await pushIdentify(service, (stream) => lpStream(stream).write(listed(STORE_QUERY_3_PROTOCOL)))
     const node = await startLightNode([service.address])
     const { services } = await until(node, ({ status }) => status === 'ready')
     expect(services).to.deep.equal(['store'])
@@ -65,7 +65,7 @@ describe('identify', () => {
     expect(services).to.deep.equal(['store'])
   })
 
-  it('keeps the protocols if a node tells only its new version', async () => {
+  it('keeps the protocols if a node sends only its new version', async () => {
     const service = await startScriptedNode()
     await service.libp2p.handle(STORE_QUERY_3_PROTOCOL, () => undefined)
     const node = await startLightNode([service.address])
@@ -82,7 +82,7 @@ describe('identify', () => {
     it(`resets the stream if a message ${what}`, async () => {
       const service = await startScriptedNode()
       const ended = Promise.withResolvers<string>()
-      await tell(service, async (stream) => {
+      await pushIdentify(service, async (stream) => {
         stream.addEventListener('close', () => ended.resolve(stream.status))
         await lpStream(stream).write(bytes)
         await stream.close()
@@ -95,7 +95,7 @@ describe('identify', () => {
 })
 
 /** Changes how a node answers identify. */
-async function tell(
+async function pushIdentify(
   { libp2p }: ScriptedNode,
   answer: (stream: Stream) => Promise<unknown>
 ): Promise<void> {

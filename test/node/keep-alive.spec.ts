@@ -2,7 +2,7 @@ import type { Connection, StreamCloseEvent } from '@libp2p/interface'
 import { byteStream, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { answerPing, KeepAlive, PING_PROTOCOL, ping } from '../../src/node/keep-alive.ts'
-import { requested } from '../../src/peers/connection-hooks.ts'
+import { reportRequest } from '../../src/peers/connection-hooks.ts'
 import { useFastTime } from '../helpers/fast-time.ts'
 import { caught, countedSignal, withCountedTimers } from './helpers/caught.ts'
 import { closeMemoryConnections, connectInMemory } from './helpers/memory-connection.ts'
@@ -132,21 +132,21 @@ describe('KeepAlive', () => {
 
   it('pings after a second if a request is not answered', async () => {
     const never = setUp(Infinity)
-    requested(never.connection, 300)
+    reportRequest(never.connection, 300)
     const test = setUp(20_000)
-    requested(test.connection, 300)
+    reportRequest(test.connection, 300)
     test.hear()
-    requested(test.connection, 300)
+    reportRequest(test.connection, 300)
     const startedAt = performance.now()
     ;(await test.asked()).resolve()
     expect(performance.now() - startedAt).to.be.above(500)
     expect(test.pings()).to.equal(1)
     // a response arrives after each request
     test.hear()
-    requested(test.connection, 300)
+    reportRequest(test.connection, 300)
     ;(await test.asked()).reject(new Error('no answer'))
     await test.aborted
-    requested(test.connection, 300)
+    reportRequest(test.connection, 300)
     expect(never.pings()).to.equal(0)
   })
 
@@ -154,10 +154,10 @@ describe('KeepAlive', () => {
     const large = setUp(20_000)
     const small = setUp(20_000)
     large.hear()
-    requested(large.connection, 150_000)
-    requested(large.connection, 300) // a small request behind the large one
+    reportRequest(large.connection, 150_000)
+    reportRequest(large.connection, 300) // a small request behind the large one
     small.hear()
-    requested(small.connection, 300)
+    reportRequest(small.connection, 300)
     ;(await small.asked()).resolve()
     expect(large.pings()).to.equal(0)
     for (const test of [small, large]) {

@@ -9,7 +9,7 @@ describe('the peer store of a light node', () => {
     await stopScriptedNodes()
   })
 
-  it('holds what identify tells about a connected peer, without its addresses', async () => {
+  it('stores the identity of a connected peer, without its addresses', async () => {
     const service = await startScriptedNode()
     const { streamHost } = await startLightNode([service.address])
     const peer = await waitFor('identify', async () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import type { AddressError } from '../../src/errors.ts'
-import { parseServiceAddress, toShown, toUrl } from '../../src/peers/addresses.ts'
+import { formatAddress, parseServiceAddress, toUrl } from '../../src/peers/addresses.ts'
 
 const PEER_ID = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
 const OPEN = { secureContextOnly: false, allowPrivateAddresses: false }
@@ -112,9 +112,9 @@ describe('parseServiceAddress [RE-11]', () => {
   })
 
   it('rejects ws addresses on an https page, except loopback', () => {
-    expect(refusal('/dns4/a.example/tcp/80/ws', SECURE).message).to.include('came by https')
-    expect(refusal('/dns4/127.a.example/tcp/80/ws', SECURE).message).to.include('came by https')
-    expect(refusal('/dns4/localhost.example/tcp/80/ws', SECURE).message).to.include('came by https')
+    expect(refusal('/dns4/a.example/tcp/80/ws', SECURE).message).to.include('an https page')
+    expect(refusal('/dns4/127.a.example/tcp/80/ws', SECURE).message).to.include('an https page')
+    expect(refusal('/dns4/localhost.example/tcp/80/ws', SECURE).message).to.include('an https page')
     expect(taken('/dns4/a.example/tcp/443/wss', SECURE)).to.equal(true)
     expect(taken('/dns4/a.example/tcp/443/tls/ws', SECURE)).to.equal(true)
     expect(taken('/ip4/127.0.0.1/tcp/80/ws', SECURE)).to.equal(true)
@@ -205,15 +205,15 @@ describe('parseServiceAddress [RE-11]', () => {
   })
 })
 
-describe('toShown', () => {
+describe('formatAddress', () => {
   it('keeps an ordinary address unchanged', () => {
     const address = `/dns4/a.example/tcp/443/wss/p2p/${PEER_ID}`
-    expect(toShown(address)).to.equal(address)
+    expect(formatAddress(address)).to.equal(address)
   })
 
   it('names the type of a value that is not a string', () => {
-    expect(toShown(null)).to.equal('(a value of type null)')
-    expect(toShown(Symbol('x'))).to.equal('(a value of type symbol)')
+    expect(formatAddress(null)).to.equal('(a value of type null)')
+    expect(formatAddress(Symbol('x'))).to.equal('(a value of type symbol)')
   })
 })
 
