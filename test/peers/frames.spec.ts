@@ -4,7 +4,6 @@ import { lpStream, multiaddrConnectionPair, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { compareBytes } from '../../src/lib/bytes.ts'
 import { createFrames, PacedWriter } from '../../src/peers/frames.ts'
-import { isLong } from '../helpers/property.ts'
 import { countedSignal, caught as rejection } from '../node/helpers/caught.ts'
 
 const { signal } = new AbortController()
@@ -123,11 +122,10 @@ describe('createFrames', () => {
   })
 
   it('buffers little if it is read slowly', async () => {
-    const length = isLong ? 80 : 25
     const { stream, opened, close } = await yamuxPair()
     const writer = new PacedWriter(stream)
     const writing = (async () => {
-      for (let count = 0; count < length; count++) {
+      for (let count = 0; count < 80; count++) {
         await writer.write(new Uint8Array(100_000).fill(count))
       }
       await stream.close()
@@ -142,7 +140,7 @@ describe('createFrames', () => {
       frame = await frames.read(signal)
     }
     await writing
-    expect(read).to.deep.equal(Array.from({ length }, (_, count) => count))
+    expect(read).to.deep.equal(Array.from({ length: 80 }, (_, count) => count))
     expect(maxUnread).to.be.at.most(1_000_000)
     close()
   })
