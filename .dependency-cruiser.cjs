@@ -43,7 +43,7 @@ module.exports = {
       name: 'not-resolvable',
       severity: 'error',
       comment: 'an import that leads nowhere',
-      from: { path: '^(src|service-node/src|examples)/' },
+      from: { path: '^(src|[^/]+/src|examples)/' },
       to: { couldNotResolve: true }
     },
     ...layers,
@@ -96,21 +96,22 @@ module.exports = {
     {
       name: 'users-import-by-name',
       severity: 'error',
-      comment: 'service-node/ and examples/ use the package as everyone does: by its public names',
-      from: { path: '^(service-node|examples)/' },
+      comment:
+        'the other packages and examples/ use the package as everyone does: by its public names',
+      from: { path: '^(service-node|rln/src|sdk/src|examples)/' },
       to: { path: '^src/', dependencyTypesNot: ['aliased', 'npm'] }
     },
     {
       name: 'sources-without-tests',
       severity: 'error',
-      from: { path: '^(src|service-node/src|examples)/' },
+      from: { path: '^(src|[^/]+/src|examples)/' },
       to: { path: '^(test|bench|service-node/test)/' }
     },
     {
       name: 'declared-packages-only',
       severity: 'error',
       comment: 'what is imported at run time stands in dependencies',
-      from: { path: '^(src|service-node/src)/' },
+      from: { path: '^(src|[^/]+/src)/' },
       // what one workspace has at run time another may have for its tests
       to: {
         dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
@@ -121,7 +122,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^(dist|service-node/dist|examples/[^/]+/dist|\\.cache)/' },
+    exclude: { path: '^(dist|(service-node|rln|sdk)/dist|examples/[^/]+/dist|\\.cache)/' },
     tsPreCompilationDeps: true,
     combinedDependencies: true,
     tsConfig: { fileName: 'tsconfig.json' },

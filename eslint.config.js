@@ -28,9 +28,9 @@ const shapeOfCode = [
 ]
 
 const impure = [
-  { object: 'Date', property: 'now', message: 'Pure room: take the time as an argument.' },
-  { object: 'Math', property: 'random', message: 'Pure room: take random values as arguments.' },
-  { object: 'performance', property: 'now', message: 'Pure room: take the time as an argument.' }
+  { object: 'Date', property: 'now', message: 'Pure folder: take the time as an argument.' },
+  { object: 'Math', property: 'random', message: 'Pure folder: take random values as arguments.' },
+  { object: 'performance', property: 'now', message: 'Pure folder: take the time as an argument.' }
 ]
 
 export default defineConfig(
@@ -84,7 +84,7 @@ export default defineConfig(
     }
   },
   {
-    files: ['src/**/*.ts', 'service-node/src/**/*.ts'],
+    files: ['src/**/*.ts', '*/src/**/*.ts'],
     rules: {
       '@typescript-eslint/no-non-null-assertion': 'error',
       'no-console': 'error',
@@ -125,13 +125,13 @@ export default defineConfig(
           'WebSocket'
         ].map((name) => ({
           name,
-          message: 'Pure room: no clock, randomness, input or output.'
+          message: 'Pure folder: no clock, randomness, input or output.'
         }))
       ]
     }
   },
   {
-    files: ['test/**/*.ts', 'service-node/test/**/*.ts', 'bench/**/*.ts'],
+    files: ['test/**/*.ts', '*/test/**/*.ts', 'bench/**/*.ts'],
     rules: {
       // chai speaks in expressions, and scripted fakes return what a hostile peer would
       '@typescript-eslint/no-unused-expressions': 'off',

@@ -1,4 +1,5 @@
 // Runs the specs that work in browsers: in Chromium, and in Firefox if it is installed. SPECS=glob selects some of them.
+// BROWSERS=Chromium,Firefox names the browsers, and fails if one is missing.
 const { join } = require('node:path')
 const { build } = require('esbuild')
 const { listSpecs, TIMEOUT_MS } = require('./test/specs.cjs')
@@ -7,19 +8,26 @@ const BUNDLE = join(__dirname, '.cache/karma/specs.js')
 
 /** With `--short`, as in `npm test`: the main specs of IndexedDB, WebCrypto and websockets. The others run only in Node then. */
 const SHORT_SPECS = [
-  'test/**/*.browser.spec.ts',
+  '{test,*/test}/**/*.browser.spec.ts',
   'test/{channel,conformance}/*.spec.ts',
   'test/{encryption/encryption,node/crypto}.spec.ts'
 ]
 
 module.exports = async (config) => {
   await import('./scripts/use-sources.js')
-  const { findChromium, findFirefox } = await import('./test/helpers/browsers.ts')
+  const { findChromium, findFirefox, isRoot } = await import('./test/helpers/browsers.ts')
   const { startServiceNodes } = await import('./test/browser/start-service-nodes.ts')
 
   process.env.CHROME_BIN = findChromium()
-  process.env.FIREFOX_BIN = findFirefox()
-  await bundleSpecs(process.env.SPECS ?? (config.short ? SHORT_SPECS : 'test/**/*.spec.ts'))
+  const installed = ['Chromium']
+  const firefox = findFirefox()
+  if (firefox !== undefined) {
+    process.env.FIREFOX_BIN = firefox
+    installed.push('Firefox')
+  }
+  await bundleSpecs(
+    process.env.SPECS ?? (config.short ? SHORT_SPECS : '{test,*/test}/**/*.spec.ts')
+  )
   const { close: _, ...serviceNodes } = await startServiceNodes()
 
   config.set({
@@ -36,9 +44,13 @@ module.exports = async (config) => {
       serviceNodes, // test/browser/service-nodes.ts reads them
       env: { FC_SEED: process.env.FC_SEED, TEST_LONG: process.env.TEST_LONG }
     },
-    browsers: findFirefox() === undefined ? ['Chromium'] : ['Chromium', 'FirefoxHeadless'],
+    browsers: (process.env.BROWSERS?.split(',') ?? installed).map((name) => `Headless${name}`),
     customLaunchers: {
-      Chromium: { base: 'Chrome', flags: ['--headless', '--no-sandbox', '--disable-dev-shm-usage'] }
+      HeadlessChromium: {
+        base: 'Chrome',
+        flags: ['--headless', '--disable-dev-shm-usage', ...(isRoot ? ['--no-sandbox'] : [])]
+      },
+      HeadlessFirefox: { base: 'FirefoxHeadless' }
     },
     reporters: ['dots', 'counts'],
     hostname: '127.0.0.1',
@@ -53,7 +65,7 @@ module.exports = async (config) => {
   })
 }
 
-/** Prints the counts as mocha does, for .ci/run. */
+/** Prints the counts as mocha does, for scripts/test.js and .ci/run. */
 function CountsReporter() {
   this.onRunComplete = (_, { success, failed }) => {
     console.log(`\n  ${success} passing\n  ${failed} failing`)

@@ -1,13 +1,14 @@
 // `npm run check`: every gate that is not a test, two at a time. `npm run check -- lint types` runs only these.
 import { exec } from 'node:child_process'
+import { packages } from './lib/package.js'
 
-const packages = ['.', 'service-node']
+const sources = packages.map((folder) => `${folder}/src`).join(' ')
 const gates = {
   lint: 'eslint --max-warnings=0 .',
   types: 'tsc && tsc -p examples/chat',
   generated: 'node scripts/generate.js --check',
   format: 'biome check',
-  layers: 'depcruise --config .dependency-cruiser.cjs src service-node/src examples bench test',
+  layers: `depcruise --config .dependency-cruiser.cjs ${sources} examples bench test`,
   unused: 'knip --no-progress --no-config-hints',
   sizes: 'node bench/sizes.js',
   package: packages
@@ -19,7 +20,7 @@ const gates = {
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(gates)
 const failed = []
 // Several gates read dist/. `npm run build` skips the type check, to save time in `npm start` and `npm test`.
-await run('build', 'tsc -b service-node/tsconfig.build.json && npm run --silent build')
+await run('build', 'node scripts/build.js --types')
 await Promise.all([work(), work()])
 console.log(failed.length === 0 ? 'all gates passed' : `failed: ${failed.join(', ')}`)
 process.exitCode = failed.length === 0 ? 0 : 1

@@ -2,8 +2,9 @@
 // Node strips the types itself, which is much faster than a loader such as tsx.
 import { readFileSync } from 'node:fs'
 import { registerHooks } from 'node:module'
+import { packages } from './lib/package.js'
 
-const sources = new Map(['../', '../service-node/'].flatMap(listSources))
+const sources = new Map(packages.flatMap(listSources))
 
 registerHooks({
   resolve: (specifier, context, next) => next(sources.get(specifier) ?? specifier, context)
@@ -11,7 +12,7 @@ registerHooks({
 
 /** Pairs each import specifier of a package with the URL of its source file. */
 function listSources(folder) {
-  const manifest = new URL(`${folder}package.json`, import.meta.url)
+  const manifest = new URL(`../${folder}/package.json`, import.meta.url)
   const { name, exports } = JSON.parse(readFileSync(manifest, 'utf8'))
   return Object.entries(exports)
     .filter(([, { types }]) => types !== undefined)

@@ -1,6 +1,6 @@
 // Which specs `npm test` and `npm run test:long` run.
 const { globSync, readFileSync } = require('node:fs')
-const { join } = require('node:path')
+const { join, sep } = require('node:path')
 
 const ROOT = join(__dirname, '..')
 const isLong = process.env.TEST_LONG !== undefined
@@ -11,6 +11,7 @@ exports.TIMEOUT_MS = 600_000
 /** Lists specs. With `TEST_LONG`, lists only the specs that it affects: they import `property.ts`, directly or through `properties.ts`. */
 exports.listSpecs = (patterns) =>
   globSync(patterns, { cwd: ROOT })
+    .map((spec) => spec.replaceAll(sep, '/'))
     .filter((spec) => !/node_modules|^test.interop/.test(spec))
     .filter(
       (spec) => !isLong || /\/propert(y|ies)\.ts'/.test(readFileSync(join(ROOT, spec), 'utf8'))

@@ -7,6 +7,11 @@ export const root = fileURLToPath(new URL('../..', import.meta.url))
 
 const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
+/** The folders of the workspaces that are built and packed. */
+export const packages = manifest.workspaces.filter((folder) =>
+  existsSync(join(root, folder, 'tsconfig.build.json'))
+)
+
 /**
  * The subpaths that contain code, without the bundle of several: `specifier` is what users import, `file` the built module,
  * `source` its source file.

@@ -1,36 +1,91 @@
 import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { posix, win32 } from 'node:path'
 
-/**
- * Debian's Chromium without a user interface, which opens a page in half the time. Its script in /usr/bin does not pass on
- * signals, so Karma would leave the browser running.
- */
-const HEADLESS_SHELL = '/usr/lib/chromium/chromium-headless-shell'
+/** What a search for a browser depends on. */
+export interface Machine {
+  readonly platform: string
+  readonly env: NodeJS.ProcessEnv
+  readonly exists: (path: string) => boolean
+}
 
-/** Returns the path of Chromium or Chrome: `CHROME_BIN`, or an installed browser. On Debian, it installs one if necessary. */
-export function findChromium(): string {
-  const installed = (): string | undefined =>
-    which(HEADLESS_SHELL, 'chromium', 'chromium-browser', 'google-chrome')
-  const found = process.env['CHROME_BIN'] ?? installed() ?? (installOnDebian(), installed())
+/** Where a browser is kept: relative to the folders for applications on macOS and Windows, and to those of `PATH` elsewhere. */
+type Places = Readonly<Record<'darwin' | 'win32' | 'other', readonly string[]>>
+
+const CHROMIUM: Places = {
+  darwin: ['Google Chrome', 'Chromium', 'Microsoft Edge'].map(
+    (name) => `${name}.app/Contents/MacOS/${name}`
+  ),
+  win32: [
+    'Google/Chrome/Application/chrome.exe',
+    'Chromium/Application/chrome.exe',
+    'Microsoft/Edge/Application/msedge.exe'
+  ],
+  other: [
+    // Debian's Chromium without a user interface opens a page in half the time. Its script in /usr/bin does not pass on
+    // signals, so Karma would leave the browser running.
+    '/usr/lib/chromium/chromium-headless-shell',
+    'chromium',
+    'chromium-browser',
+    'google-chrome',
+    'google-chrome-stable'
+  ]
+}
+
+const FIREFOX: Places = {
+  darwin: ['Firefox.app/Contents/MacOS/firefox'],
+  win32: ['Mozilla Firefox/firefox.exe'],
+  other: ['firefox-esr', 'firefox']
+}
+
+const THIS_MACHINE: Machine = { platform: process.platform, env: process.env, exists: existsSync }
+
+/** Chromium does not start as root unless its sandbox is off. Everybody else keeps the sandbox. */
+export const isRoot = process.getuid?.() === 0
+
+/** Returns the path of Chromium or Chrome: `CHROME_BIN`, or an installed browser. As root on Debian, it installs one if necessary. */
+export function findChromium(machine = THIS_MACHINE): string {
+  let found = machine.env['CHROME_BIN'] || search(CHROMIUM, machine)
+  if (found === undefined && isRoot && machine.exists('/etc/debian_version')) {
+    installOnDebian()
+    found = search(CHROMIUM, machine)
+  }
   if (found === undefined) {
-    throw new Error('no Chromium found: install it, or set CHROME_BIN to its path')
+    throw new Error(
+      'no Chrome or Chromium found: install one (on Debian: sudo apt-get install chromium-headless-shell), or set CHROME_BIN to its path'
+    )
   }
   return found
 }
 
-/** Returns the path of Firefox, or undefined if it is not installed. */
-export function findFirefox(): string | undefined {
-  return process.env['FIREFOX_BIN'] ?? which('firefox-esr', 'firefox')
+/** Returns the options with which Playwright launches Chromium. */
+export function chromiumOptions(): { executablePath: string; chromiumSandbox: boolean } {
+  return { executablePath: findChromium(), chromiumSandbox: !isRoot }
 }
 
-function which(...names: readonly string[]): string | undefined {
-  const { stdout } = spawnSync('which', names, { encoding: 'utf8' })
-  return stdout?.split('\n', 1)[0] || undefined
+/** Returns the path of Firefox: `FIREFOX_BIN`, or an installed one. Undefined if there is none. */
+export function findFirefox(machine = THIS_MACHINE): string | undefined {
+  return machine.env['FIREFOX_BIN'] || search(FIREFOX, machine)
+}
+
+function search(places: Places, { platform, env, exists }: Machine): string | undefined {
+  const system = platform === 'darwin' || platform === 'win32' ? platform : 'other'
+  const folders: readonly (string | undefined)[] = {
+    darwin: ['/Applications', `${env['HOME']}/Applications`],
+    win32: [env['PROGRAMFILES'], env['PROGRAMFILES(X86)'], env['LOCALAPPDATA']],
+    other: env['PATH']?.split(':') ?? []
+  }[system]
+  const { resolve } = system === 'win32' ? win32 : posix
+  return places[system]
+    .flatMap((place) => folders.flatMap((folder) => (folder ? resolve(folder, place) : [])))
+    .find((path) => exists(path))
 }
 
 function installOnDebian(): void {
   console.error('no Chromium found: running apt-get install chromium-headless-shell')
   const install = ['install', '--yes', '--no-install-recommends', 'chromium-headless-shell']
+  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
   for (const args of [['update'], install]) {
-    spawnSync('apt-get', ['-qq', ...args], { stdio: ['ignore', 'ignore', 'inherit'] })
+    spawnSync('apt-get', ['-qq', ...args], { env, stdio: ['ignore', 'ignore', 'inherit'] })
   }
 }

@@ -1,0 +1,28 @@
+// `npm run build`: compiles all packages, and bundles the library for pages without a bundler. It also runs when somebody installs
+// from git. --clean deletes earlier output first; --types checks the types, which takes longer.
+import { execSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { build } from 'esbuild'
+import { packages, root } from './lib/package.js'
+
+if (process.argv.includes('--clean')) {
+  for (const folder of packages) {
+    rmSync(join(root, folder, 'dist'), { recursive: true, force: true })
+  }
+}
+const projects = packages.map((folder) => `${folder}/tsconfig.build.json`).join(' ')
+execSync(`tsc -b ${projects}${process.argv.includes('--types') ? '' : ' --noCheck'}`, {
+  cwd: root,
+  stdio: 'inherit'
+})
+await build({
+  absWorkingDir: root,
+  entryPoints: ['dist/bundle.js'],
+  outfile: 'dist/waku-light.min.js',
+  bundle: true,
+  minify: true,
+  format: 'esm',
+  target: 'es2022',
+  legalComments: 'none'
+})
