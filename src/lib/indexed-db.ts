@@ -90,12 +90,17 @@ export async function change<T>(
     ])
     return result
   } catch (error) {
-    try {
-      transaction.abort()
-    } catch {
-      // the transaction has already ended
-    }
+    abort(transaction)
     throw transaction.error ?? error
+  }
+}
+
+/** Undoes a transaction, unless it has ended. */
+export function abort(transaction: IDBTransaction): void {
+  try {
+    transaction.abort()
+  } catch {
+    // the transaction has already ended
   }
 }
 

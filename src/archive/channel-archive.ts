@@ -1,0 +1,58 @@
+import type { DatabaseOptions } from '../lib/database.ts'
+import type { StoredMessage } from '../message/message.ts'
+import type { Archive, ArchiveKey, Coverage } from './archive.ts'
+
+/** Records that a message has arrived. It is written in the same transaction as the message, and outlives it. */
+export interface Receipt extends ArchiveKey {
+  /** The order of arrival in its content topic: 1, 2, 3. Messages of one transaction are numbered by timestamp. */
+  readonly seq: number
+  /** What all copies of the message share; see {@link ChannelArchiveInit.identify}. */
+  readonly id: string
+  /** The size of the payload. */
+  readonly sizeBytes: number
+  /** By the local clock. 0 if the message was stored before the archive kept receipts. */
+  readonly arrivedAtMs: number
+  /** True if a channel has ever decoded the message, false if all that tried have failed. */
+  readonly isDecoded?: boolean | undefined
+  /** When the message was removed. If it is fetched again, it gets a second receipt. */
+  readonly prunedAtMs?: number | undefined
+  /** The message was removed as undecodable. {@link Archive.has} still says true, so that it is not fetched again. */
+  readonly isDropped?: boolean | undefined
+}
+
+/** Which receipts of a content topic to read. */
+export interface ReceiptQuery {
+  readonly contentTopic: string
+  /** @default 0 */
+  readonly afterSeq?: number | undefined
+  /** Returns only the first ones. */
+  readonly limit?: number | undefined
+}
+
+/** The archive of channels, which also keeps a {@link Receipt} of each message. */
+export interface ChannelArchive extends Archive {
+  /** Returns receipts in order of arrival. Without a query, returns those of all topics. */
+  receipts(query?: ReceiptQuery): Promise<Receipt[]>
+  /** Returns the receipts that have one of these ids, in order of arrival. */
+  findReceipts(contentTopic: string, ids: readonly string[]): Promise<Receipt[]>
+  /** Returns the highest {@link Receipt.seq} that a topic has ever had, or 0. */
+  lastSeq(contentTopic: string): Promise<number>
+  /**
+   * Changes receipts, and every coverage, in one transaction. Removes the message of each receipt that gains `prunedAtMs`.
+   *
+   * @param update - gets the receipt as it is stored now; returns undefined to forget that of a removed message
+   */
+  updateReceipts(
+    receipts: readonly Pick<Receipt, 'contentTopic' | 'seq'>[],
+    update: (receipt: Receipt) => Receipt | undefined,
+    updateCoverage?: (coverage: Coverage, name: string) => Coverage
+  ): Promise<void>
+}
+
+/** What a {@link ChannelArchive} is opened with. */
+export interface ChannelArchiveInit {
+  /** Returns a short text that is the same for all copies of a message. It is stored, so it is part of the format. Never throws. */
+  readonly identify: (message: StoredMessage) => string
+  /** After `cleared`, the archive goes on, empty. After any other loss, every call rejects with the error. */
+  readonly onLost?: DatabaseOptions['onLost']
+}

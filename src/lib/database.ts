@@ -1,0 +1,187 @@
+import { hasErrorCode, StorageError, TimeoutError } from '../errors.ts'
+import { MAX_TIMER_MS } from './deadline.ts'
+import { abort, resultOf, toStorageError } from './indexed-db.ts'
+
+/** How long to wait for a database that another tab blocks, in milliseconds. */
+export const OPEN_TIMEOUT_MS = 10_000
+
+/** A script has `deleted` the database, a newer version of the app has `upgraded` it, or the user or the browser has `cleared` it. */
+export type Loss = 'deleted' | 'upgraded' | 'cleared'
+
+/** Options of a {@link Database}. */
+export interface DatabaseOptions {
+  readonly version: number
+  /**
+   * Creates the object stores, or migrates them from `oldVersion`, which is 0 for a new database. It may await requests of its
+   * transaction, and nothing else. If it fails or the tab is killed, the database stays as it was.
+   */
+  readonly upgrade: (open: IDBOpenDBRequest, oldVersion: number) => unknown
+  /** Limits the wait for the database, but not a migration. @default 10000 */
+  readonly timeoutMs?: number | undefined
+  /** After these losses, the database starts again empty. After any other, every operation rejects. */
+  readonly survives?: readonly Loss[] | undefined
+  readonly onLost?: ((error: StorageError, loss: Loss) => void) | undefined
+}
+
+/**
+ * An IndexedDB database. Opens when it is first used, and again when the browser has closed it, as iOS does in the background. Never
+ * blocks a tab that deletes or upgrades it.
+ */
+export class Database {
+  readonly #name: string
+  readonly #options: DatabaseOptions
+  #opening: Promise<IDBDatabase> | undefined
+  /** If a database that should exist is new, it was cleared. */
+  #shouldExist = false
+  #lost: StorageError | undefined
+
+  constructor(name: string, options: DatabaseOptions) {
+    this.#name = name
+    this.#options = options
+  }
+
+  /**
+   * Runs an operation. Operations start in the order of their calls.
+   *
+   * @throws {@link StorageError} or {@link StorageFullError}
+   */
+  async use<T>(operation: (database: IDBDatabase) => Promise<T>): Promise<T> {
+    if (this.#lost !== undefined) {
+      throw this.#lost
+    }
+    this.#opening ??= this.#open()
+    const opening = this.#opening
+    let database: IDBDatabase | undefined
+    try {
+      database = await opening
+      return await operation(database)
+    } catch (cause) {
+      const error = toStorageError(cause)
+      // Safari loses connections without an event, and then fails with an UnknownError.
+      if (this.#opening === opening && (!database || hasErrorCode(error, 'ERR_STORAGE'))) {
+        this.#opening = undefined
+        database?.close()
+      }
+      throw this.#lost ?? error
+    }
+  }
+
+  /** Closes the connection after the running transactions. The next operation opens it again. */
+  async close(): Promise<void> {
+    const opening = this.#opening
+    this.#opening = undefined
+    this.#shouldExist = false
+    await opening?.then((database) => database.close()).catch(() => {})
+  }
+
+  async #open(): Promise<IDBDatabase> {
+    const database = await connect(this.#name, {
+      ...this.#options,
+      upgrade: (request, oldVersion) => {
+        if (this.#shouldExist && oldVersion === 0) {
+          this.#lose('cleared')
+        }
+        if (this.#lost !== undefined) {
+          throw this.#lost
+        }
+        return this.#options.upgrade(request, oldVersion)
+      }
+    })
+    this.#shouldExist = true
+    database.onversionchange = ({ newVersion }) => {
+      database.close()
+      this.#opening = undefined
+      this.#lose(newVersion === null ? 'deleted' : 'upgraded')
+    }
+    database.onclose = () => {
+      this.#opening = undefined
+      this.use(async () => {}).catch(() => {}) // Finds out now whether the data is gone.
+    }
+    return database
+  }
+
+  #lose(loss: Loss): void {
+    const by = loss === 'upgraded' ? ' by another version of the app' : ''
+    const error = new StorageError('lost', `the database was ${loss}${by}`)
+    this.#shouldExist = false
+    if (!this.#options.survives?.includes(loss)) {
+      this.#lost = error
+    }
+    this.#options.onLost?.(error, loss)
+  }
+}
+
+/**
+ * Deletes a database. Every {@link Database} that has it open, in any tab, reports it as `deleted`.
+ *
+ * @throws {@link StorageError}; if the reason is `blocked`, the browser still deletes it once the other tab lets go
+ */
+export async function deleteDatabase(name: string, timeoutMs = OPEN_TIMEOUT_MS): Promise<void> {
+  try {
+    await waitFor(() => indexedDB.deleteDatabase(name), timeoutMs)
+  } catch (error) {
+    throw toStorageError(error)
+  }
+}
+
+async function connect(
+  name: string,
+  { version, upgrade, timeoutMs = OPEN_TIMEOUT_MS }: DatabaseOptions
+): Promise<IDBDatabase> {
+  let failure: unknown
+  const start = (): IDBOpenDBRequest => {
+    const request = indexedDB.open(name, version)
+    request.onupgradeneeded = async ({ oldVersion }) => {
+      const transaction = request.transaction as IDBTransaction
+      // The request only says that it was aborted, also when the disk is full.
+      transaction.onabort = () => {
+        failure = transaction.error ?? failure
+      }
+      try {
+        if (failure !== undefined) {
+          throw failure // Nobody waits any more, and a logout may have come in between.
+        }
+        await upgrade(request, oldVersion)
+      } catch (error) {
+        failure = error
+        abort(transaction)
+      }
+    }
+    request.addEventListener('success', () => failure !== undefined && request.result.close())
+    return request
+  }
+  try {
+    return await waitFor(start, timeoutMs)
+  } catch (error) {
+    failure ??= error
+    throw failure
+  }
+}
+
+/** Waits for a request to open or delete a database, which other tabs can hold up. */
+async function waitFor(start: () => IDBOpenDBRequest, timeoutMs: number): Promise<IDBDatabase> {
+  if (globalThis.indexedDB === undefined) {
+    throw new StorageError('unavailable', 'IndexedDB is not available here')
+  }
+  const { promise: expired, reject } = Promise.withResolvers<never>()
+  // There is no `blocked` event if the other tab is frozen, or if an earlier request still waits.
+  const expire = (): void =>
+    reject(
+      new StorageError('blocked', 'another tab holds the database; close or reload that tab', {
+        cause: new TimeoutError('open', timeoutMs)
+      })
+    )
+  const timer = setTimeout(expire, Math.min(timeoutMs, MAX_TIMER_MS))
+  try {
+    const request = start()
+    request.addEventListener('upgradeneeded', () => clearTimeout(timer))
+    return await Promise.race([resultOf<IDBDatabase>(request), expired])
+  } catch (error) {
+    // private windows and sandboxed iframes
+    throw error instanceof Error && ['SecurityError', 'InvalidStateError'].includes(error.name)
+      ? new StorageError('unavailable', 'IndexedDB is not allowed here', { cause: error })
+      : error
+  } finally {
+    clearTimeout(timer)
+  }
+}
