@@ -83,6 +83,11 @@ export const ERROR_CODES = {
     retryHelps: true,
     whatToDo: 'continue: pass `position` to a new query with the same criteria'
   },
+  ERR_NOT_STORED: {
+    cause: 'messages of a channel are not known to have reached a store node',
+    retryHelps: true,
+    whatToDo: 'call `flush` again, or `retry` for each of `ids` that was given up'
+  },
   ERR_DECRYPTION: {
     cause: 'the message is not encrypted, was encrypted with another key, or was altered',
     retryHelps: false,
@@ -315,6 +320,19 @@ export class IncompleteHistoryError extends WakuLightError {
   }
 }
 
+/** Messages of a channel are not known to have reached a store node. */
+export class NotStoredError extends WakuLightError {
+  override readonly name: string = 'NotStoredError'
+  override readonly code = 'ERR_NOT_STORED'
+  /** The ids of the messages. */
+  readonly ids: readonly string[]
+
+  constructor(ids: readonly string[], reason: string) {
+    super(`${ids.length} ${ids.length === 1 ? 'message is' : 'messages are'} not stored: ${reason}`)
+    this.ids = ids
+  }
+}
+
 /** A payload cannot be decrypted. */
 export class DecryptionError extends WakuLightError {
   override readonly name: string = 'DecryptionError'
@@ -372,6 +390,7 @@ interface ErrorByCode {
   ERR_TIMEOUT: TimeoutError
   ERR_CLOSED: ClosedError
   ERR_INCOMPLETE_HISTORY: IncompleteHistoryError
+  ERR_NOT_STORED: NotStoredError
   ERR_DECRYPTION: DecryptionError
   ERR_STORAGE: StorageError
   ERR_STORAGE_FULL: StorageFullError
