@@ -15,6 +15,7 @@ import {
   isWakuLightError,
   LimitExceededError,
   MessageTooLargeError,
+  NotStoredError,
   NoUsablePeerError,
   ProtocolViolationError,
   RemoteStatusError,
@@ -27,6 +28,7 @@ import {
 
 /** One error of each class, with its fields. */
 const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
+  [new NotStoredError(['a'], 'offline'), '1 message is not stored: offline', { ids: ['a'] }],
   [new DecryptionError('wrong key'), 'wrong key', {}],
   [new StorageError('lost', 'gone'), 'gone', { reason: 'lost' }],
   [new StorageFullError(), 'the local database is out of space', {}],

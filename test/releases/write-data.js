@@ -1,0 +1,150 @@
+// Lets a release write the files in test/releases/COMMIT/data. Needs pg_dump.
+//
+//   npx node test/releases/write-data.js COMMIT FOLDER     FOLDER is a built checkout of that commit
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { chromium } from 'playwright-core'
+import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
+import { serveTestPage } from '../helpers/test-page.ts'
+
+const [release, checkout] = process.argv.slice(2)
+/** It has no channels, encryption or PostgreSQL, and other names for some options. */
+const isFirst = release === '9615d23'
+const data = `test/releases/${release}/data`
+const inCheckout = (path) => pathToFileURL(resolve(checkout, path))
+const { exports } = JSON.parse(readFileSync(inCheckout('package.json'), 'utf8'))
+rmSync(data, { recursive: true, force: true })
+mkdirSync(data, { recursive: true })
+
+const { createServiceNode } = await import(inCheckout('./service-node/dist/index.js'))
+const options = {
+  clusterId: 66,
+  shardCount: 8,
+  standalone: true,
+  maxMessageBytes: 1_000,
+  listen: ['/ip4/127.0.0.1/tcp/0/ws']
+}
+const postgres = isFirst ? undefined : await startPostgres(findPostgres())
+const peer = await createServiceNode({ ...options, database: postgres?.url })
+const node = await createServiceNode({
+  ...options,
+  [isFirst ? 'databaseFile' : 'database']: `${data}/sqlite.db`,
+  keyFile: `${data}/node.key`,
+  peers: peer.multiaddrs
+})
+await node.resumed
+await new Promise((done) => setTimeout(done, 3_000)) // for the relay mesh
+
+const folders = [
+  'node',
+  'light-push',
+  'store',
+  'archive',
+  'resume',
+  'outbox',
+  ...(isFirst ? [] : ['channel', 'encryption'])
+]
+const site = await serveTestPage(
+  new URL('indexed-db-dump.ts', import.meta.url),
+  ...folders.map((folder) => inCheckout(exports[`./${folder}`][isFirst ? 'import' : 'default']))
+)
+const browser = await chromium.launch(chromiumOptions())
+const tab = await browser.newPage()
+await tab.goto(site.url)
+const facts = {
+  peerId: node.peerId,
+  ...(await tab.evaluate(writeArchive, node.multiaddrs)),
+  ...(!isFirst && (await tab.evaluate(writeChannel, node.multiaddrs))),
+  ...(await tab.evaluate(writeOutbox, [node.multiaddrs, isFirst])),
+  messageCount: node.messageCount(),
+  writtenAtMs: Date.now()
+}
+writeFileSync(`${data}/indexed-db.json`, `${await tab.evaluate('page.dumpDatabases()')}\n`)
+writeFileSync(`${data}/facts.json`, `${JSON.stringify(facts, null, 2)}\n`)
+await browser.close()
+site.close()
+await node.close()
+await peer.close()
+if (postgres !== undefined) {
+  const dump = execFileSync('pg_dump', ['--inserts', '--no-owner', postgres.url], {
+    encoding: 'utf8'
+  })
+  writeFileSync(`${data}/postgres.sql`, dump.replace(/^(--.*|\\.*)?\n/gm, ''))
+  await postgres.stop()
+}
+
+/** Publishes "0" to "11", fetches them with resume, and keeps the position after the first five. */
+async function writeArchive(serviceNodes) {
+  const node = await page.createLightNode({ serviceNodes })
+  const store = new page.StoreClient(node)
+  const contentTopics = ['/release/1/history/plain']
+  for (let count = 0; count < 12; count++) {
+    const payload = new TextEncoder().encode(count)
+    await new page.LightPushClient(node).push({ contentTopic: contentTopics[0], payload })
+    await new Promise((done) => setTimeout(done, 20))
+  }
+  const archive = await page.createIndexedDbArchive('history')
+  await page.createResume({ archive, store, node }, { contentTopics, name: 'history' }).run()
+  await archive.setMark('read-until', 7)
+  const { value } = await store.queryPages({ contentTopics }, { pageLimit: 5 }).next()
+  await archive.close()
+  await node.close()
+  return { position: value.position }
+}
+
+/** Leaves an encrypted channel with somebody else's message, an own one, and one that was written offline. */
+async function writeChannel(serviceNodes) {
+  const key = await page.deriveKey('correct horse', '/release/1/chat/rfc26')
+  const user = await page.loadKeyPair('user')
+  const codec = page.encrypted(page.text(), { key, signingKey: user.privateKey })
+  const online = () => page.createLightNode({ serviceNodes })
+  const ids = []
+  for (const [text, storage, connect] of [
+    ['theirs', undefined, online],
+    ['mine', 'chat', online],
+    ['offline', 'chat', () => new Promise(() => {})]
+  ]) {
+    const chat = await page.openChannel('/release/1/chat/rfc26', { codec, storage, connect })
+    ids.push(await chat.send(text))
+    while (
+      connect === online &&
+      (chat.messages.length < ids.length || chat.messages.at(-1).status !== 'stored')
+    ) {
+      await new Promise((done) => setTimeout(done, 100))
+    }
+    await chat.close()
+  }
+  return { ids, key: page.formatKey(key), publicKey: page.formatKey(user.publicKey) }
+}
+
+/** Leaves an entry for each thing that can happen to a message. Its id and its payload say which. */
+async function writeOutbox([serviceNodes, isFirst]) {
+  const node = await page.createLightNode({ serviceNodes })
+  const unreachable = await page.createLightNode({ serviceNodes: ['/ip4/127.0.0.1/tcp/1'] })
+  const states = {}
+  const send = async (id, node, isDone, options) => {
+    const storage = page.indexedDbStorage('outbox')
+    const lightPush = new page.LightPushClient(node)
+    const store = new page.StoreClient(node)
+    const outbox = await page.createOutbox(
+      { lightPush, store, ...(!isFirst && { storage }) },
+      { confirm: 'stored', ...options, ...(isFirst && { storage }) }
+    )
+    const payload = new TextEncoder().encode(id.padEnd(id === 'refused' ? 1_001 : 0))
+    await outbox.enqueue({ contentTopic: '/release/1/outbox/plain', payload }, { id })
+    do await new Promise((done) => setTimeout(done, 300))
+    while (!isDone(outbox.get(id)))
+    for (const entry of outbox.list()) states[entry.id] = entry.state
+    await outbox.close()
+  }
+  await send('delivered', node, page.isFinished)
+  await send('refused', node, page.isFinished)
+  await send('too-old', unreachable, page.isFinished, { maxAgeMs: 100 })
+  WebSocket.prototype.send = () => {}
+  await send('unanswered', node, ({ state }) => state === 'sending')
+  await send('waiting', unreachable, () => true)
+  return { states }
+}
