@@ -14,6 +14,8 @@ export interface ArchivedMessage extends StoredMessage {
   readonly isConfirmed?: boolean | undefined
   /** True if the message was missing when its time range was compared with a store node, so the user may have read past it. */
   readonly isLate?: boolean | undefined
+  /** Set if a channel has replaced an impossible timestamp by the time of arrival: the hash of the message as it was received. */
+  readonly originalHash?: Uint8Array | undefined
 }
 
 /** Options of {@link Archive.putMany}. */
@@ -111,7 +113,7 @@ export interface Archive {
    * @throws the signal's reason; the messages may have been stored anyway
    */
   putMany(
-    messages: readonly (StoredMessage & Pick<ArchivedMessage, 'isLate'>)[],
+    messages: readonly (StoredMessage & Pick<ArchivedMessage, 'isLate' | 'originalHash'>)[],
     options?: PutOptions
   ): Promise<StoredMessage[]>
   /** Tells for each hash whether its message is stored. */

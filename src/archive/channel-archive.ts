@@ -14,6 +14,8 @@ export interface Receipt extends ArchiveKey {
   readonly arrivedAtMs: number
   /** True if a channel has ever decoded the message, false if all that tried have failed. */
   readonly isDecoded?: boolean | undefined
+  /** The message has an `originalHash`, so its timestamp is not its author's. */
+  readonly isRedated?: boolean | undefined
   /** When the message was removed. If it is fetched again, it gets a second receipt. */
   readonly prunedAtMs?: number | undefined
   /** The message was removed as undecodable. {@link Archive.has} still says true, so that it is not fetched again. */
@@ -30,7 +32,7 @@ export interface ReceiptQuery {
 }
 
 /** The archive of channels, which also keeps a {@link Receipt} of each message. */
-export interface ChannelArchive extends Archive {
+export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'identify'> {
   /** Returns receipts in order of arrival. Without a query, returns those of all topics. */
   receipts(query?: ReceiptQuery): Promise<Receipt[]>
   /** Returns the receipts that have one of these ids, in order of arrival. */
@@ -47,6 +49,10 @@ export interface ChannelArchive extends Archive {
     update: (receipt: Receipt) => Receipt | undefined,
     updateCoverage?: (coverage: Coverage, name: string) => Coverage
   ): Promise<void>
+  /** Returns the marks whose keys start with a prefix. */
+  getMarks(prefix: string): Promise<Map<string, unknown>>
+  /** Like {@link Archive.onAdd}, but reads no messages. */
+  onArrival(listener: (contentTopic: string, receipts: readonly Receipt[]) => void): () => void
 }
 
 /** What a {@link ChannelArchive} is opened with. */

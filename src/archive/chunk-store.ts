@@ -1,7 +1,8 @@
 import { compareBytes, toHex } from '../lib/bytes.ts'
 import { change, resultOf, storeOf } from '../lib/indexed-db.ts'
 import { compareMessages } from '../message/order.ts'
-import type { ArchivedMessage, Coverage } from './archive.ts'
+import type { ArchivedMessage } from './archive.ts'
+import type { Receipt } from './channel-archive.ts'
 import {
   CHUNK_SPAN,
   type Chunk,
@@ -9,43 +10,26 @@ import {
   invertKey,
   toChunks,
   toContents,
-  toKey,
   toTimeKey
 } from './chunk.ts'
-import {
-  cutCoverage,
-  MAX_TIME,
-  MIN_TIME,
-  type PutInput,
-  type Selection,
-  timeOf,
-  type toPruneLimits,
-  toSelection
-} from './input.ts'
+import type { PutInput, Selection } from './input.ts'
 
+/** All object stores of an archive. */
+export const STORES: readonly string[] = ['chunks', 'marks', 'coverage', 'receipts', 'lastSeqs']
 /** Chunks in the first read of a walk: enough for a screen. Each further read doubles, up to the limit. */
 const FIRST_READ_CHUNKS = 4
-const MAX_READ_CHUNKS = 32
+export const MAX_READ_CHUNKS = 32
 
-type Key = Uint8Array<ArrayBuffer>
+export type Key = Uint8Array<ArrayBuffer>
 
 /** Runs an operation on the database, aborts it with the call or the archive, and converts its errors. */
 export type Run = <T>(operation: (database: IDBDatabase) => Promise<T>) => Promise<T>
 
-/** Creates or upgrades the object stores. */
-export function upgradeSchema({ result, transaction }: IDBOpenDBRequest, oldVersion: number): void {
-  if (oldVersion < 1) {
-    const chunks = result.createObjectStore('chunks', { keyPath: 'start' })
-    chunks.createIndex('hashes', 'hashes', { unique: true, multiEntry: true })
-  }
-  if (oldVersion < 2) {
-    transaction?.objectStore('chunks').createIndex('end', 'end', { unique: true })
-    result.createObjectStore('marks')
-  }
-  if (oldVersion < 3) {
-    result.createObjectStore('coverage')
-  }
-}
+/** Writes the receipts of new messages in their transaction. */
+export type AddReceipts = (
+  transaction: IDBTransaction,
+  messages: readonly ArchivedMessage[]
+) => Promise<Receipt[]>
 
 /** The changes made by a transaction. */
 export interface Changes {
@@ -53,31 +37,35 @@ export interface Changes {
   readonly added: readonly Chunk[]
   /** Messages that were stored before, and that this transaction confirmed. */
   readonly confirmed: readonly ArchivedMessage[]
+  readonly receipts: readonly Receipt[]
 }
 
 /** Adds messages without duplicates, confirms messages, and sets marks and coverage, in one transaction. */
 export async function addMessages(
   database: IDBDatabase,
-  { entries, confirmed, marks, coverage }: Omit<PutInput, 'messages'>
+  { entries, confirmed, marks, coverage }: Omit<PutInput, 'messages'>,
+  addReceipts: AddReceipts | undefined
 ): Promise<Changes> {
-  const names = ['chunks', 'marks', 'coverage']
   const unconfirmed = new Map(confirmed.map((hash) => [toHex(hash), hash]))
   const messages = entries.map((entry) =>
     unconfirmed.has(toHex(entry.messageHash)) ? { ...entry, isConfirmed: true } : entry
   )
-  return await change(database, names, async (chunks, markStore, coverageStore) => {
+  return await change(database, STORES, async (chunks, markStore, coverageStore) => {
     for (const [name, update] of coverage) {
       putValue(coverageStore, name, update(await resultOf(coverageStore.get(name))))
     }
     for (const [key, value] of marks) {
       putValue(markStore, key, value)
     }
-    const chunked = toChunks(messages).map((chunk) => addChunk(chunks, chunk))
+    const chunked = toChunks(messages, addReceipts ? undefined : 1).map((chunk) =>
+      addChunk(chunks, chunk)
+    )
     const added = (await Promise.all(chunked)).flat()
     for (const hash of added.flatMap(({ hashes }) => hashes)) {
       unconfirmed.delete(toHex(hash))
     }
-    return { added, confirmed: await confirmMessages(chunks, unconfirmed) }
+    const receipts = (await addReceipts?.(chunks.transaction, added.flatMap(fromChunk))) ?? []
+    return { added, receipts, confirmed: await confirmMessages(chunks, unconfirmed) }
   })
 }
 
@@ -120,7 +108,10 @@ async function addChunk(store: IDBObjectStore, chunk: Chunk): Promise<Chunk[]> {
   }
   const hashes = store.index('hashes')
   const found = await Promise.all(chunk.hashes.map((hash) => resultOf(hashes.getKey(hash))))
-  const rest = toChunks(fromChunk(chunk).filter((_, index) => found[index] === undefined))
+  const rest = toChunks(
+    fromChunk(chunk).filter((_, index) => found[index] === undefined),
+    chunk.lacksReceipts
+  )
   for (const part of rest) {
     store.add(part)
   }
@@ -188,9 +179,11 @@ export async function countMessages(database: IDBDatabase): Promise<number> {
 /** Iterates over the matching messages in order. Holds one read in memory, and the chunks that overlap with the next one. */
 export async function* walkMessages(
   run: Run,
-  { forward, from, to, matches }: Selection
+  { forward, topic, from, to, matches }: Selection
 ): AsyncGenerator<ArchivedMessage> {
   const order: typeof compareMessages = forward ? compareMessages : (a, b) => compareMessages(b, a)
+  const side = forward ? 'start' : 'end'
+  const index = topic === undefined ? side : `topic-${side}`
   const upper = forward ? toTimeKey(to) : invertKey(toTimeKey(from - 1n))
   let lower = forward ? toTimeKey(from - CHUNK_SPAN) : invertKey(toTimeKey(to + CHUNK_SPAN + 1n))
   let pending: ArchivedMessage[] = []
@@ -203,9 +196,12 @@ export async function* walkMessages(
     const chunks =
       compareBytes(lower, upper) < 0
         ? await run((database) => {
-            const range = IDBKeyRange.bound(lower, upper, !isFirst, true)
+            const inIndex = (key: Key): IDBValidKey => (topic === undefined ? key : [topic, key])
+            const range = IDBKeyRange.bound(inIndex(lower), inIndex(upper), !isFirst, true)
             const store = storeOf(database, 'chunks')
-            return resultOf<Chunk[]>((forward ? store : store.index('end')).getAll(range, limit))
+            return resultOf<Chunk[]>(
+              (index === 'start' ? store : store.index(index)).getAll(range, limit)
+            )
           })
         : []
     isFirst = false
@@ -213,7 +209,7 @@ export async function* walkMessages(
     for (const chunk of chunks) {
       const messages = fromChunk(chunk)
       pending.push(...messages.filter(matches))
-      lower = chunk[forward ? 'start' : 'end']
+      lower = chunk[side]
       // The chunks of the next read start after this one does.
       edge = chunks.length < limit ? undefined : messages.at(forward ? 0 : -1)
     }
@@ -233,85 +229,17 @@ export async function* walkMessages(
   }
 }
 
-/**
- * Removes old messages.
- *
- * @returns the number of messages removed
- */
-export async function pruneMessages(
-  run: Run,
-  { before, maxCount }: ReturnType<typeof toPruneLimits>
-): Promise<number> {
-  const limit = toTimeKey(before)
-  for (;;) {
-    const count = maxCount === Infinity ? 0 : await run(countMessages)
-    const oldest = count > maxCount ? await keyAt(run, count - maxCount) : limit
-    const removed = await run((database) =>
-      compareBytes(oldest, limit) > 0
-        ? removeBefore(database, oldest, maxCount, before)
-        : removeBefore(database, limit, 0, before)
-    )
-    if (removed !== undefined) {
-      return removed
-    }
-  }
-}
-
-/** Returns the key of the message with this index, or the highest key if there are fewer messages. */
-async function keyAt(run: Run, index: number): Promise<Key> {
-  let passed = 0
-  for await (const message of walkMessages(run, toSelection())) {
-    if (passed++ === index) {
-      return toKey(message)
-    }
-  }
-  return toTimeKey(MAX_TIME)
-}
-
-/**
- * Removes all messages before a key. Cuts the coverage after the last of them, or at `start` if that is later.
- *
- * @returns the number of messages removed; undefined, without removing any, if fewer than `minCount` would be left because
- * another call has pruned meanwhile
- */
-async function removeBefore(
-  database: IDBDatabase,
-  key: Key,
-  minCount: number,
-  start: bigint
-): Promise<number | undefined> {
-  return await change(database, ['chunks', 'coverage'], async (store, coverageStore) => {
-    const count = minCount > 0 ? await resultOf<number>(store.index('hashes').count()) : Infinity
-    const kept: ArchivedMessage[] = []
-    let removed = 0 // Counting the store before and after takes longer.
-    let coveredFrom = start
-    for (let lower = toTimeKey(MIN_TIME); compareBytes(lower, key) < 0; ) {
-      const range = IDBKeyRange.bound(lower, key, removed > 0, true)
-      const chunks = await resultOf<Chunk[]>(store.getAll(range, MAX_READ_CHUNKS))
-      for (const chunk of chunks) {
-        for (const message of fromChunk(chunk)) {
-          if (compareBytes(toKey(message), key) >= 0) {
-            kept.push(message)
-          } else {
-            removed++
-            const next = timeOf(message) + 1n
-            coveredFrom = next > coveredFrom ? next : coveredFrom
-          }
-        }
+/** Removes messages, a few at a time, because their chunks have to be read. */
+export async function removeMessages(store: IDBObjectStore, hashes: readonly Key[]): Promise<void> {
+  const removed = new Set(hashes.map(toHex))
+  for (let start = 0; start < hashes.length; start += MAX_READ_CHUNKS) {
+    const keys = await findKeys(store, hashes.slice(start, start + MAX_READ_CHUNKS))
+    for (const chunk of await readChunks(store, keys)) {
+      store.delete(chunk.start)
+      const kept = fromChunk(chunk).filter(({ messageHash }) => !removed.has(toHex(messageHash)))
+      for (const rest of toChunks(kept, chunk.lacksReceipts)) {
+        store.add(rest)
       }
-      lower = chunks.at(-1)?.start ?? key
     }
-    if (count - removed < minCount) {
-      return undefined
-    }
-    store.delete(IDBKeyRange.upperBound(key, true))
-    for (const chunk of toChunks(kept)) {
-      store.add(chunk)
-    }
-    for (const name of await resultOf<string[]>(coverageStore.getAllKeys())) {
-      const coverage = await resultOf<Coverage>(coverageStore.get(name))
-      coverageStore.put(cutCoverage(coverage, coveredFrom), name)
-    }
-    return removed
-  })
+  }
 }

@@ -1,6 +1,7 @@
 import { compareMessages } from '../message/order.ts'
 import type { ArchivedMessage, ArchivePosition } from './archive.ts'
 import { MAX_TIME, MIN_TIME, timeOf } from './input.ts'
+import { byTopic } from './receipts.ts'
 
 /** Limits of a chunk. Writing a record costs ten times more than writing its bytes, so messages are stored in groups. */
 const MAX_MESSAGES = 20
@@ -15,10 +16,13 @@ const TIME_BYTES = 8
 const KEY_BYTES = 40
 
 /**
- * A database record: some messages in order. Chunks can overlap in time, but a message is in only one of them. Keys are made by
+ * A database record: some messages of one content topic, in order. Chunks can overlap in time, but a message is in only one of them. Keys are made by
  * {@link toKey}.
  */
 export interface Chunk {
+  readonly topic: string
+  /** Set until the messages have receipts. A number, because IndexedDB cannot index `true`. */
+  readonly lacksReceipts?: 1 | undefined
   /** Key of the first message. */
   readonly start: Uint8Array<ArrayBuffer>
   /** Key of the last message, inverted by {@link invertKey}. */
@@ -29,14 +33,15 @@ export interface Chunk {
 }
 
 /** Sorts messages and groups them into chunks. */
-export function toChunks(messages: readonly ArchivedMessage[]): Chunk[] {
+export function toChunks(messages: readonly ArchivedMessage[], lacksReceipts?: 1): Chunk[] {
   const chunks: ArchivedMessage[][] = []
   let current: ArchivedMessage[] = []
   let bytes = MAX_PAYLOAD_BYTES
-  for (const message of messages.toSorted(compareMessages)) {
+  for (const message of [...byTopic(messages.toSorted(compareMessages)).values()].flat()) {
     const [first = message] = current
     if (
       bytes >= MAX_PAYLOAD_BYTES ||
+      message.contentTopic !== first.contentTopic ||
       current.length === MAX_MESSAGES ||
       timeOf(message) - timeOf(first) > CHUNK_SPAN
     ) {
@@ -48,6 +53,8 @@ export function toChunks(messages: readonly ArchivedMessage[]): Chunk[] {
     bytes += message.payload.length
   }
   return chunks.map((group) => ({
+    topic: (group[0] as ArchivedMessage).contentTopic,
+    lacksReceipts,
     start: toKey(group[0] as ArchivePosition),
     end: invertKey(toKey(group.at(-1) as ArchivePosition)),
     hashes: group.map(({ messageHash }) => messageHash),

@@ -1,29 +1,25 @@
-import { ClosedError, hasErrorCode, StorageError, type WakuLightError } from '../errors.ts'
+import { ClosedError, type StorageError } from '../errors.ts'
 import { assertText } from '../lib/checks.ts'
-import { withDeadline, withSignals } from '../lib/deadline.ts'
-import {
-  type DatabaseInit,
-  openDatabase,
-  resultOf,
-  storeOf,
-  toStorageError
-} from '../lib/indexed-db.ts'
+import { Database, type DatabaseOptions } from '../lib/database.ts'
+import { assertTimeoutMs, withDeadline, withSignals } from '../lib/deadline.ts'
+import { resultOf, storeOf } from '../lib/indexed-db.ts'
 import { Listeners, report } from '../lib/listeners.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import type { Archive, ArchiveCallOptions, ArchivedMessage, PutOptions } from './archive.ts'
+import type { Receipt } from './channel-archive.ts'
 import { fromChunk } from './chunk.ts'
 import {
+  type AddReceipts,
   addMessages,
   countMessages,
   findKeys,
-  pruneMessages,
   type Run,
   readChunks,
   readMessages,
-  upgradeSchema,
   walkMessages
 } from './chunk-store.ts'
+import { addEarlierMethods, type EarlierArchiveMethods } from './deprecated.ts'
 import { GroupCommit } from './group-commit.ts'
 import {
   type PutInput,
@@ -34,8 +30,9 @@ import {
   toPutInput,
   toSelection
 } from './input.ts'
-
-const SCHEMA_VERSION = 3
+import { pruneMessages } from './prune-chunks.ts'
+import { byTopic } from './receipts.ts'
+import { SCHEMA_VERSION, upgradeSchema } from './schema.ts'
 
 /** Options of {@link createIndexedDbArchive}. */
 export interface IndexedDbArchiveOptions {
@@ -47,6 +44,9 @@ export interface IndexedDbArchiveOptions {
   readonly onLost?: ((error: StorageError) => void) | undefined
 }
 
+/** @deprecated Use {@link IndexedDbArchiveOptions}. */
+export type IndexedDbArchiveInit = IndexedDbArchiveOptions
+
 /** Default options of {@link createIndexedDbArchive}. */
 export const INDEXED_DB_DEFAULTS = { timeoutMs: 10_000 } as const
 
@@ -55,7 +55,7 @@ export const INDEXED_DB_DEFAULTS = { timeoutMs: 10_000 } as const
  *
  * @param name - of the database; use a different one for each network and account
  * @throws {@link StorageError} if the database cannot be opened; `reason` is `unavailable`, `newer-schema`, `blocked` or `failed`
- * @throws {@link TimeoutError} if the database does not open in time
+ * @throws {@link StorageFullError} if there is no room to upgrade it
  * @throws the signal's reason
  *
  * @example
@@ -68,79 +68,62 @@ export const INDEXED_DB_DEFAULTS = { timeoutMs: 10_000 } as const
 export async function createIndexedDbArchive(
   name: string,
   options: IndexedDbArchiveOptions = {}
-): Promise<Archive> {
+): Promise<Archive & EarlierArchiveMethods> {
+  const { timeoutMs = INDEXED_DB_DEFAULTS.timeoutMs, signal, onLost } = options
   assertText('name', name)
-  const ended = new AbortController()
-  const connection = new Connection(name, options, (error) => {
-    if (!ended.signal.aborted) {
-      ended.abort(error)
-      report(options.onLost, error)
-    }
+  assertTimeoutMs(timeoutMs)
+  const { archive, runner } = await openArchiveStore(name, {
+    timeoutMs,
+    signal,
+    onLost: (error) => report(onLost, error)
   })
-  await connection.open(options.signal)
-  return toArchive(connection, new BroadcastChannel(`waku-light/archive/${name}`), ended)
+  return addEarlierMethods({
+    ...archive,
+    prune: async (limits, call) => await pruneMessages(runner(call), toPruneLimits(limits))
+  })
 }
 
-/** Opens the database again when the browser has closed it, as iOS does in the background. */
-class Connection {
-  readonly #name: string
-  readonly #options: IndexedDbArchiveOptions
-  readonly #onLost: (error: StorageError) => void
-  #opening: Promise<IDBDatabase> | undefined
-  #hasOpened = false
+/** What the plain archive and the archive of channels share. */
+export interface ArchiveStore {
+  readonly archive: Omit<Archive, 'prune'>
+  readonly runner: (options?: ArchiveCallOptions) => Run
+  /** Gets the new receipts of each content topic, whichever tab wrote them. */
+  readonly arrivals: Listeners<[string, Receipt[]]>
+}
 
-  constructor(
-    name: string,
-    options: IndexedDbArchiveOptions,
-    onLost: (error: StorageError) => void
-  ) {
-    this.#name = name
-    this.#options = options
-    this.#onLost = onLost
-  }
+export interface ArchiveStoreInit
+  extends Omit<DatabaseOptions, 'version' | 'upgrade'>,
+    ArchiveCallOptions {
+  /** Runs before the archive is used. */
+  readonly prepare?: (database: IDBDatabase) => Promise<void>
+  readonly addReceipts?: AddReceipts
+}
 
-  async open(signal?: AbortSignal): Promise<IDBDatabase> {
-    this.#opening ??= this.#connect(signal)
-    return await this.#opening
-  }
-
-  close(): void {
-    this.#opening?.then((database) => database.close()).catch(() => {})
-  }
-
-  /** Makes the next call open the database again. */
-  forget(): void {
-    this.#opening = undefined
-  }
-
-  async #connect(signal: AbortSignal | undefined): Promise<IDBDatabase> {
-    try {
-      const database = await openArchive(this.#name, {
-        timeoutMs: this.#options.timeoutMs,
-        signal,
-        upgrade: (request, oldVersion) => {
-          if (this.#hasOpened && oldVersion === 0) {
-            // The user has cleared the site data.
-            this.#onLost(toLostError(null))
-            request.transaction?.abort()
-          } else {
-            upgradeSchema(request, oldVersion)
-          }
-        },
-        onLost: (newVersion) => {
-          this.forget()
-          if (newVersion !== undefined) {
-            this.#onLost(toLostError(newVersion))
-          }
+export async function openArchiveStore(
+  name: string,
+  { signal, prepare = async () => {}, addReceipts, ...options }: ArchiveStoreInit
+): Promise<ArchiveStore> {
+  const ended = new AbortController()
+  const connection = new Database(name, {
+    ...options,
+    version: SCHEMA_VERSION,
+    upgrade: upgradeSchema,
+    onLost: (error, loss) => {
+      if (!ended.signal.aborted) {
+        if (!options.survives?.includes(loss)) {
+          ended.abort(error)
         }
-      })
-      this.#hasOpened = true
-      return database
-    } catch (error) {
-      this.forget()
-      throw error
+        options.onLost?.(error, loss)
+      }
     }
+  })
+  try {
+    await withDeadline('open', { signal }, Infinity, () => connection.use(prepare))
+  } catch (error) {
+    void connection.close()
+    throw error
   }
+  return toStore(connection, new BroadcastChannel(`waku-light/archive/${name}`), ended, addReceipts)
 }
 
 /** Notifies other tabs of a transaction. */
@@ -149,48 +132,7 @@ interface Notice {
   readonly added: readonly Uint8Array<ArrayBuffer>[]
   /** Hashes of newly confirmed messages. */
   readonly confirmed: readonly Uint8Array<ArrayBuffer>[]
-}
-
-async function openArchive(
-  name: string,
-  {
-    timeoutMs = INDEXED_DB_DEFAULTS.timeoutMs,
-    signal,
-    ...init
-  }: Pick<IndexedDbArchiveOptions, 'timeoutMs' | 'signal'> &
-    Pick<DatabaseInit, 'upgrade' | 'onLost'>
-): Promise<IDBDatabase> {
-  let isBlocked = false
-  try {
-    return await withDeadline('open', { timeoutMs, signal }, timeoutMs, async (ended) => {
-      const database = await openDatabase(name, {
-        ...init,
-        version: SCHEMA_VERSION,
-        onBlocked: () => {
-          isBlocked = true
-        }
-      })
-      if (ended.aborted) {
-        database.close()
-      }
-      return database
-    })
-  } catch (error) {
-    if (isBlocked && hasErrorCode(error, 'ERR_TIMEOUT')) {
-      throw new StorageError('blocked', 'another tab has an older version of the database open', {
-        cause: error
-      })
-    }
-    if (signal?.aborted) {
-      throw error
-    }
-    throw toStorageError(error)
-  }
-}
-
-function toLostError(newVersion: number | null): StorageError {
-  const cause = newVersion === null ? 'deleted' : 'upgraded by another version of the app'
-  return new StorageError('lost', `the database was ${cause}`)
+  readonly receipts: readonly Receipt[]
 }
 
 /**
@@ -199,11 +141,13 @@ function toLostError(newVersion: number | null): StorageError {
  * @param channel - sends a {@link Notice} to other tabs
  * @param ended - aborted here when the archive is closed, or by the caller when the database is lost
  */
-function toArchive(
-  connection: Connection,
+function toStore(
+  connection: Database,
   channel: BroadcastChannel,
-  ended: AbortController
-): Archive {
+  ended: AbortController,
+  addReceipts: AddReceipts | undefined
+): ArchiveStore {
+  const arrivals: ArchiveStore['arrivals'] = new Listeners()
   const addListeners = new Listeners<readonly ArchivedMessage[]>()
   const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
   const puts = new GroupCommit(commit)
@@ -213,7 +157,8 @@ function toArchive(
     channel.close()
     addListeners.clear()
     confirmListeners.clear()
-    connection.close()
+    arrivals.clear()
+    void connection.close()
   }
   ended.signal.addEventListener('abort', release)
   if (ended.signal.aborted) {
@@ -221,7 +166,7 @@ function toArchive(
   }
   channel.onmessage = ({ data }) => {
     // Fails if the database is closed, or if a newer version of this package sent something else.
-    handleNotice(data as Notice).catch(() => {})
+    runner()((database) => handleNotice(database, data as Notice)).catch(() => {})
   }
 
   function assertUsable({ signal }: ArchiveCallOptions = {}): void {
@@ -232,54 +177,48 @@ function toArchive(
     signal?.throwIfAborted()
   }
 
-  function toError(error: unknown): WakuLightError {
-    const converted = toStorageError(error)
-    if (hasErrorCode(converted, 'ERR_STORAGE') && converted.reason === 'lost') {
-      connection.forget() // Some browsers close the database without an event.
-    }
-    return converted
-  }
-
   function runner(options?: ArchiveCallOptions): Run {
     return async (operation) => {
       assertUsable(options)
-      return await withSignals([options?.signal, ended.signal], async () => {
-        try {
-          return await operation(await connection.open())
-        } catch (error) {
-          throw toError(error)
-        }
-      })
+      return await withSignals([options?.signal, ended.signal], () => connection.use(operation))
     }
   }
 
   async function commit(input: Omit<PutInput, 'messages'>): Promise<ReadonlySet<Uint8Array>> {
-    const { added, confirmed } = await connection
-      .open()
-      .then((database) => addMessages(database, input))
-      .catch((error: unknown) => {
-        throw toError(error)
-      })
+    const { added, confirmed, receipts } = await connection.use((database) =>
+      addMessages(database, input, addReceipts)
+    )
     if (added.length + confirmed.length > 0 && !ended.signal.aborted) {
       channel.postMessage({
         added: added.map(({ start }) => start),
-        confirmed: confirmed.map(({ messageHash }) => messageHash)
+        confirmed: confirmed.map(({ messageHash }) => messageHash),
+        receipts
       } satisfies Notice)
+      announce(receipts)
       notify(addListeners, added.flatMap(fromChunk))
       notify(confirmListeners, confirmed)
     }
     return new Set(added.flatMap(({ hashes }) => hashes))
   }
 
-  async function handleNotice({ added, confirmed }: Notice): Promise<void> {
-    const database = await connection.open()
+  function announce(receipts: readonly Receipt[]): void {
+    for (const topic of byTopic(receipts)) {
+      arrivals.emit(topic)
+    }
+  }
+
+  async function handleNotice(
+    database: IDBDatabase,
+    { added, confirmed, receipts }: Notice
+  ): Promise<void> {
+    announce(receipts)
     if (addListeners.size > 0) {
       notify(
         addListeners,
         (await readChunks(storeOf(database, 'chunks'), added)).flatMap(fromChunk)
       )
     }
-    if (confirmListeners.size > 0) {
+    if (confirmListeners.size > 0 && confirmed.length > 0) {
       const messages = await readMessages(database, confirmed)
       notify(
         confirmListeners,
@@ -310,7 +249,7 @@ function toArchive(
       : await puts.put(input, [options.signal, ended.signal])
   }
 
-  return {
+  const archive: ArchiveStore['archive'] = {
     putMany,
     async has(hashes, options) {
       const wanted = toHashes(hashes)
@@ -324,7 +263,6 @@ function toArchive(
     walk: (criteria, options) => walk(toSelection(criteria), options),
     walkKeys: (criteria, options) => toArchiveKeys(walk(toSelection(criteria), options)),
     count: (options) => runner(options)(countMessages),
-    prune: async (limits, options) => await pruneMessages(runner(options), toPruneLimits(limits)),
     getCoverage: (name, options) =>
       runner(options)((opened) => resultOf(storeOf(opened, 'coverage').get(name))),
     getMark: (key, options) =>
@@ -345,6 +283,7 @@ function toArchive(
       await closing
     }
   }
+  return { archive, runner, arrivals }
 }
 
 function notify(

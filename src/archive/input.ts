@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { assertInteger, assertKnownKeys, definedOnly, isBytes } from '../lib/checks.ts'
-import { cutRanges } from '../lib/ranges.ts'
+import { cutRanges, type TimeRange } from '../lib/ranges.ts'
 import { type TimeInput, toNanoseconds } from '../lib/time.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
@@ -44,6 +44,8 @@ export interface PutInput {
 /** Checked {@link ArchiveCriteria}. */
 export interface Selection {
   readonly forward: boolean
+  /** Set if exactly one content topic matches. */
+  readonly topic: string | undefined
   /** Inclusive. */
   readonly from: bigint
   /** Exclusive. */
@@ -107,6 +109,7 @@ export function toSelection(criteria: ArchiveCriteria = {}): Selection {
   const topics = new Set(contentTopics)
   return {
     forward,
+    topic: topics.size === 1 ? String(contentTopics[0]) : undefined,
     from,
     to,
     matches: (message) =>
@@ -135,10 +138,20 @@ export function toPruneLimits({ before, maxCount = Infinity }: PruneLimits): {
 /** Removes everything before a time from a coverage. */
 export function cutCoverage(coverage: Coverage, start: bigint): Coverage {
   return {
+    ...mapRanges(coverage, (ranges) => cutRanges(ranges, start)),
+    since: coverage.since < start ? start : coverage.since
+  }
+}
+
+/** Changes each list of ranges in a coverage. */
+export function mapRanges(
+  coverage: Coverage,
+  change: (ranges: readonly TimeRange[]) => readonly TimeRange[]
+): Coverage {
+  const lists = Object.entries(coverage).filter(([, value]) => Array.isArray(value))
+  return {
     ...coverage,
-    since: coverage.since < start ? start : coverage.since,
-    compared: cutRanges(coverage.compared, start),
-    settled: cutRanges(coverage.settled, start)
+    ...Object.fromEntries(lists.map(([key, ranges]) => [key, change(ranges as TimeRange[])]))
   }
 }
 
@@ -154,7 +167,7 @@ export async function* toArchiveKeys(
 /** Copies the bytes as well: a view into a received frame would keep the whole frame, in memory and in a database. */
 function copyMessage(message: ArchivedMessage): ArchivedMessage {
   const { messageHash, pubsubTopic, contentTopic, payload, version, timestamp } = message ?? {}
-  const { meta, rateLimitProof, isLate } = message ?? {}
+  const { meta, rateLimitProof, isLate, originalHash } = message ?? {}
   if (typeof contentTopic !== 'string' || typeof pubsubTopic !== 'string') {
     throw new InvalidArgumentError('message', 'must have a content topic and a pubsub topic')
   }
@@ -168,6 +181,7 @@ function copyMessage(message: ArchivedMessage): ArchivedMessage {
     meta: meta === undefined ? undefined : copyBytes(meta, 'meta'),
     rateLimitProof:
       rateLimitProof === undefined ? undefined : copyBytes(rateLimitProof, 'rateLimitProof'),
+    originalHash: originalHash && copyHash(originalHash, 'message.originalHash'),
     isLate: isLate ? true : undefined
   })
 }

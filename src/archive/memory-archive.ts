@@ -4,7 +4,14 @@ import { Listeners } from '../lib/listeners.ts'
 import { partitionPoint } from '../lib/partition-point.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
-import type { Archive, ArchiveCallOptions, ArchivedMessage, Coverage } from './archive.ts'
+import type {
+  Archive,
+  ArchiveCallOptions,
+  ArchivedMessage,
+  ArchivePosition,
+  Coverage
+} from './archive.ts'
+import { addEarlierMethods, type EarlierArchiveMethods } from './deprecated.ts'
 import {
   cutCoverage,
   type Selection,
@@ -26,13 +33,28 @@ import {
  * for await (const message of archive.walk({ direction: 'backward' })) show(message)
  * ```
  */
-export function createMemoryArchive(): Archive {
+export function createMemoryArchive(): Archive & EarlierArchiveMethods {
+  return addEarlierMethods(createMemoryStore().archive)
+}
+
+/** An archive in memory, and the access to it that the archive of channels needs. */
+export interface MemoryStore {
+  readonly archive: Archive
+  readonly marks: ReadonlyMap<string, unknown>
+  /** Removes messages, and changes every coverage. */
+  readonly remove: (
+    messages: readonly ArchivePosition[],
+    updateCoverage?: (coverage: Coverage, name: string) => Coverage
+  ) => void
+}
+
+export function createMemoryStore(): MemoryStore {
   const addListeners = new Listeners<readonly ArchivedMessage[]>()
   const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
   const byHash = new Map<string, ArchivedMessage>()
   const marks = new Map<string, unknown>()
   let coverage = new Map<string, Coverage>()
-  const sorted: ArchivedMessage[] = []
+  let sorted: ArchivedMessage[] = []
   let isClosed = false
 
   function assertUsable({ signal }: ArchiveCallOptions = {}): void {
@@ -72,7 +94,21 @@ export function createMemoryArchive(): Archive {
     }
   }
 
-  return {
+  const remove: MemoryStore['remove'] = (messages, updateCoverage) => {
+    assertUsable()
+    if (updateCoverage !== undefined) {
+      coverage = new Map([...coverage].map(([name, value]) => [name, updateCoverage(value, name)]))
+    }
+    const removed = new Set<ArchivedMessage | undefined>()
+    for (const { messageHash } of messages) {
+      const hash = toHex(messageHash)
+      removed.add(byHash.get(hash))
+      byHash.delete(hash)
+    }
+    sorted = removed.size === 0 ? sorted : sorted.filter((entry) => !removed.has(entry))
+  }
+
+  const archive: Archive = {
     async putMany(messages, options = {}) {
       assertUsable(options)
       const input = toPutInput(messages, options)
@@ -125,16 +161,13 @@ export function createMemoryArchive(): Archive {
       assertUsable(options)
       const { before, maxCount } = toPruneLimits(limits)
       const old = countWhile(sorted, (entry) => timeOf(entry) < before)
-      const removed = sorted.splice(0, Math.max(old, sorted.length - maxCount))
+      const removed = sorted.slice(0, Math.max(old, sorted.length - maxCount))
       let coveredFrom = before
       for (const message of removed) {
-        byHash.delete(toHex(message.messageHash))
         const next = timeOf(message) + 1n
         coveredFrom = next > coveredFrom ? next : coveredFrom
       }
-      for (const [name, value] of coverage) {
-        coverage.set(name, cutCoverage(value, coveredFrom))
-      }
+      remove(removed, (value) => cutCoverage(value, coveredFrom))
       return removed.length
     },
     async getCoverage(name, options) {
@@ -169,6 +202,7 @@ export function createMemoryArchive(): Archive {
       sorted.length = 0
     }
   }
+  return { archive, marks, remove }
 }
 
 function putValue<T>(values: Map<string, T>, key: string, value: T | undefined): void {

@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { type BrowserContext, chromium, type Page } from 'playwright-core'
 import type * as archives from 'waku-light/archive'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
-import type { history } from './messages.ts'
+import type * as helpers from './page.ts'
 
 /** Loaded into the pages by this test. */
-declare const page: typeof archives & { readonly history: typeof history }
+declare const page: typeof archives & typeof helpers
 declare global {
   var archive: archives.Archive
   var reported: number
@@ -23,10 +23,10 @@ describe('createIndexedDbArchive in a real Chromium', () => {
   let browser: BrowserContext
 
   before(async () => {
-    testPage = await serveTestPage('waku-light/archive', new URL('messages.ts', import.meta.url))
+    testPage = await serveTestPage('waku-light/archive', new URL('page.ts', import.meta.url))
     // Without a folder, Chromium would keep its databases in memory.
     folder = await mkdtemp(join(tmpdir(), 'waku-light-archive-'))
-    browser = await chromium.launchPersistentContext(folder, { executablePath: findChromium() })
+    browser = await chromium.launchPersistentContext(folder, chromiumOptions())
   })
 
   after(async () => {
@@ -143,6 +143,49 @@ describe('createIndexedDbArchive in a real Chromium', () => {
     ])
     expect(count).to.equal(mark)
     expect(count).to.be.at.least(200)
+  })
+
+  for (const [step, method] of [
+    ['splits the chunks', 'add'],
+    ['writes the receipts', 'put']
+  ] as const) {
+    it(`opens version 3 whole after a tab was killed while it ${step}`, async () => {
+      const tab = await open('idle')
+      const tools = await browser.newCDPSession(tab)
+      await tools.send('Debugger.enable')
+      const paused = new Promise((resolve) => tools.once('Debugger.paused', resolve))
+      await tab.evaluate((name) => page.migrateUntilPaused(name, 1_500), method)
+      await paused
+      const crashed = tab.waitForEvent('crash')
+      tools.send('Page.crash').catch(() => {})
+      await crashed
+      const found = await (await open('idle')).evaluate(async (name) => {
+        const opened = await new page.Databases().channelArchive(name)
+        const ids = (await opened.receipts()).map(({ id }) => id)
+        const walked = await page.collect(opened.walk({ contentTopics: [page.TOPICS[1]] }))
+        return [await opened.count(), ids.length, new Set(ids).size, walked.length]
+      }, method)
+      expect(found).to.deep.equal([1_500, 1_500, 1_500, 500])
+    })
+  }
+
+  it('tells channels unasked that the site data was cleared, and goes on empty', async () => {
+    const tab = await browser.newPage()
+    await tab.goto(testPage.url)
+    await tab.evaluate(async () => {
+      globalThis.archive = await new page.Databases().channelArchive('goes-on', {
+        onLost: (_, loss) => {
+          globalThis.lost = loss
+        }
+      })
+      await archive.putMany(page.history(10))
+    })
+    const tools = await browser.newCDPSession(tab)
+    const { origin } = new URL(testPage.url)
+    await tools.send('Storage.clearDataForOrigin', { origin, storageTypes: 'all' })
+    await tab.waitForFunction(() => globalThis.lost === 'cleared')
+    await tab.evaluate(() => archive.putMany(page.history(3)))
+    expect(await tab.evaluate(() => archive.count())).to.equal(3)
   })
 
   // Must run last, because it deletes the data of the other tests.

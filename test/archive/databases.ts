@@ -3,6 +3,9 @@ import {
   createIndexedDbArchive,
   type IndexedDbArchiveOptions
 } from 'waku-light/archive'
+import type { ChannelArchive, ChannelArchiveInit } from '../../src/archive/channel-archive.ts'
+import { openChannelArchive } from '../../src/archive/indexed-db-channel-archive.ts'
+import { identify } from './messages.ts'
 
 /** Creates databases with unique names for a test, and deletes them all in {@link Databases.clear}. */
 export class Databases {
@@ -20,6 +23,16 @@ export class Databases {
   /** Opens an archive, in a new database unless a name is given. */
   async archive(name = this.name(), options?: IndexedDbArchiveOptions): Promise<Archive> {
     const archive = await createIndexedDbArchive(name, options)
+    this.#archives.push(archive)
+    return archive
+  }
+
+  /** The same for the archive of channels. */
+  async channelArchive(
+    name = this.name(),
+    init?: Partial<ChannelArchiveInit>
+  ): Promise<ChannelArchive> {
+    const archive = await openChannelArchive(name, { identify, ...init })
     this.#archives.push(archive)
     return archive
   }

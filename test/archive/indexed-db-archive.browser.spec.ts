@@ -6,8 +6,8 @@ import { collect, failure, failureOf } from '../helpers/collect.ts'
 import { archiveContract } from './contract.ts'
 import { Databases, settled } from './databases.ts'
 import { history, stored, textsOf } from './messages.ts'
+import { writeOldVersion } from './old-versions.ts'
 import { archiveProperties } from './properties.ts'
-import { openVersion1 } from './version-1.ts'
 
 const shared = new Databases()
 const create = async (): ReturnType<Databases['archive']> => await shared.archive()
@@ -131,7 +131,7 @@ describe('createIndexedDbArchive', () => {
     it('is upgraded from version 1 without losing messages', async () => {
       const name = databases.name()
       const old = history(45)
-      await openVersion1(databases, name, old)
+      ;(await writeOldVersion(databases, name, old, 1)).close()
       const archive = await databases.archive(name)
       expect(await collect(archive.walk())).to.deep.equal(old)
       expect(await collect(archive.walk({ direction: 'backward' }))).to.deep.equal(old.toReversed())

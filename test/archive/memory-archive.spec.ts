@@ -1,4 +1,6 @@
 import { createMemoryArchive } from 'waku-light/archive'
+import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
+import { channelArchiveContract } from './channel-contract.ts'
 import { archiveContract } from './contract.ts'
 import { archiveProperties } from './properties.ts'
 
@@ -6,3 +8,6 @@ const create = async (): Promise<ReturnType<typeof createMemoryArchive>> => crea
 
 archiveContract('createMemoryArchive', create)
 archiveProperties('createMemoryArchive', create, 100)
+channelArchiveContract('createMemoryChannelArchive', async (init) =>
+  createMemoryChannelArchive(init)
+)

@@ -30,3 +30,17 @@ export function textsOf(messages: readonly (StoredMessage | undefined)[]): strin
     message === undefined ? '-' : new TextDecoder().decode(message.payload)
   )
 }
+
+export const TOPICS = ['/app/1/a/proto', '/app/1/b/proto', '/app/1/c/proto'] as const
+
+/** Like {@link history}, but the topics take turns. */
+export function mixedHistory(count: number): StoredMessage[] {
+  return history(count).map(({ timestamp }, index) =>
+    stored(timestamp, `m${index}`, { contentTopic: TOPICS[index % 3] as string })
+  )
+}
+
+/** Messages that start with the same text are copies of each other. */
+export function identify({ payload }: StoredMessage): string {
+  return new TextDecoder().decode(payload.subarray(0, 16))
+}

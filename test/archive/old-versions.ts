@@ -1,16 +1,23 @@
 import type { StoredMessage } from 'waku-light/store'
 import type { Databases } from './databases.ts'
 
-/** Creates a database with the schema of version 1, which had no marks and no index to walk backward. */
-export async function openVersion1(
+/** Creates a database with the schema of an earlier version, whose chunks mix topics. Returns its connection. */
+export async function writeOldVersion(
   databases: Databases,
   name: string,
-  messages: readonly StoredMessage[]
-): Promise<void> {
-  const database = await databases.connect(name, 1, (fresh) => {
-    fresh
-      .createObjectStore('chunks', { keyPath: 'start' })
-      .createIndex('hashes', 'hashes', { unique: true, multiEntry: true })
+  messages: readonly StoredMessage[],
+  version: number
+): Promise<IDBDatabase> {
+  const database = await databases.connect(name, version, (fresh) => {
+    const chunks = fresh.createObjectStore('chunks', { keyPath: 'start' })
+    chunks.createIndex('hashes', 'hashes', { unique: true, multiEntry: true })
+    if (version >= 2) {
+      chunks.createIndex('end', 'end', { unique: true })
+      fresh.createObjectStore('marks').put('kept', 'old')
+    }
+    if (version >= 3) {
+      fresh.createObjectStore('coverage').put({ since: 1n, compared: [], settled: [] }, 'old')
+    }
   })
   const transaction = database.transaction('chunks', 'readwrite')
   const done = new Promise((resolve, reject) => {
@@ -27,7 +34,7 @@ export async function openVersion1(
     })
   }
   await done
-  database.close()
+  return database
 }
 
 function key({ timestamp = 0n, messageHash }: StoredMessage): Uint8Array {

@@ -1,0 +1,55 @@
+import { resultOf, storeOf } from '../lib/indexed-db.ts'
+import type { ChannelArchive, ChannelArchiveInit } from './channel-archive.ts'
+import { openArchiveStore } from './indexed-db-archive.ts'
+import {
+  addMissingReceipts,
+  addReceipts,
+  findReceipts,
+  isDropped,
+  readEntries,
+  readReceipts,
+  updateReceipts
+} from './receipt-store.ts'
+import { pruneByReceipts } from './receipts.ts'
+
+/**
+ * Opens the archive of channels in IndexedDB.
+ *
+ * @throws {@link StorageError} or {@link StorageFullError}
+ */
+export async function openChannelArchive(
+  name: string,
+  { identify, onLost }: ChannelArchiveInit
+): Promise<ChannelArchive> {
+  const { archive, runner, arrivals } = await openArchiveStore(name, {
+    survives: ['cleared'],
+    onLost,
+    prepare: (database) => addMissingReceipts(database, identify),
+    addReceipts: (transaction, messages) => addReceipts(transaction, messages, identify)
+  })
+  const run = runner()
+  const result: ChannelArchive = {
+    ...archive,
+    identify,
+    async has(hashes, options) {
+      const found = await archive.has(hashes, options)
+      return await runner(options)((database) => {
+        const store = storeOf(database, 'receipts')
+        return Promise.all(
+          hashes.map(async (hash, at) => found[at] || (await isDropped(store, hash)))
+        )
+      })
+    },
+    prune: (limits, options) => pruneByReceipts(result, limits, options?.signal),
+    receipts: (query) => run((database) => readReceipts(database, query)),
+    findReceipts: (...args) => run((database) => findReceipts(database, ...args)),
+    lastSeq: async (topic) =>
+      (await run<number | undefined>((database) =>
+        resultOf(storeOf(database, 'lastSeqs').get(topic))
+      )) ?? 0,
+    updateReceipts: (...args) => run((database) => updateReceipts(database, ...args)),
+    getMarks: (prefix) => run((database) => readEntries(storeOf(database, 'marks'), prefix)),
+    onArrival: (listener) => arrivals.add((event) => listener(...event))
+  }
+  return result
+}

@@ -1,0 +1,102 @@
+import { toHex } from '../lib/bytes.ts'
+import { Listeners } from '../lib/listeners.ts'
+import type { ChannelArchive, ChannelArchiveInit, Receipt } from './channel-archive.ts'
+import { createMemoryStore } from './memory-archive.ts'
+import { byTopic, isKept, pruneByReceipts, toReceipts } from './receipts.ts'
+
+interface TopicReceipts {
+  lastSeq: number
+  readonly bySeq: Map<number, Receipt>
+  readonly seqsById: Map<string, Set<number>>
+}
+
+/** Creates the archive of a channel that has no storage. */
+export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): ChannelArchive {
+  const { archive, marks, remove } = createMemoryStore()
+  const arrivals = new Listeners<[string, Receipt[]]>()
+  const topics = new Map<string, TopicReceipts>()
+  const dropped = new Set<string>()
+
+  function topicOf(contentTopic: string): TopicReceipts {
+    const topic = topics.get(contentTopic) ?? { lastSeq: 0, bySeq: new Map(), seqsById: new Map() }
+    topics.set(contentTopic, topic)
+    return topic
+  }
+
+  archive.onAdd((added) => {
+    for (const [contentTopic, messages] of byTopic(added)) {
+      const topic = topicOf(contentTopic)
+      const receipts = toReceipts(messages, topic.lastSeq, identify)
+      for (const receipt of receipts) {
+        const { id, seq } = receipt
+        topic.lastSeq = seq
+        topic.bySeq.set(seq, receipt)
+        topic.seqsById.set(id, (topic.seqsById.get(id) ?? new Set<number>()).add(seq))
+      }
+      arrivals.emit([contentTopic, receipts])
+    }
+  })
+
+  function replace(old: Receipt, receipt: Receipt | undefined): void {
+    const { bySeq, seqsById } = topicOf(old.contentTopic)
+    dropped[receipt?.isDropped ? 'add' : 'delete'](toHex(old.messageHash))
+    if (receipt !== undefined) {
+      bySeq.set(old.seq, receipt)
+      return
+    }
+    bySeq.delete(old.seq)
+    const seqs = seqsById.get(old.id)
+    if (seqs?.delete(old.seq) && seqs.size === 0) {
+      seqsById.delete(old.id)
+    }
+  }
+
+  const result: ChannelArchive = {
+    ...archive,
+    identify,
+    async has(hashes, options) {
+      const found = await archive.has(hashes, options)
+      return hashes.map((hash, index) => found[index] || dropped.has(toHex(hash)))
+    },
+    prune: (limits, options) => pruneByReceipts(result, limits, options?.signal),
+    async receipts(query) {
+      if (query === undefined) {
+        return [...topics.values()].flatMap(({ bySeq }) => [...bySeq.values()])
+      }
+      const { contentTopic, afterSeq = 0, limit = Infinity } = query
+      const { bySeq, lastSeq } = topicOf(contentTopic)
+      const found: Receipt[] = []
+      for (let seq = afterSeq + 1; seq <= lastSeq && found.length < limit; seq++) {
+        const receipt = bySeq.get(seq)
+        if (receipt !== undefined) {
+          found.push(receipt)
+        }
+      }
+      return found
+    },
+    async findReceipts(contentTopic, ids) {
+      const { bySeq, seqsById } = topicOf(contentTopic)
+      return [...new Set(ids)]
+        .flatMap((id) => [...(seqsById.get(id) ?? [])])
+        .sort((a, b) => a - b)
+        .map((seq) => bySeq.get(seq) as Receipt)
+    },
+    lastSeq: async (contentTopic) => topicOf(contentTopic).lastSeq,
+    async updateReceipts(receipts, update, updateCoverage) {
+      const changes = receipts
+        .flatMap(({ contentTopic, seq }) => topicOf(contentTopic).bySeq.get(seq) ?? [])
+        .map((old) => [old, update(old)] as const)
+      remove(
+        changes.flatMap(([old, receipt]) => (isKept(old) && !isKept(receipt) ? old : [])),
+        updateCoverage
+      )
+      for (const change of changes) {
+        replace(...change)
+      }
+    },
+    getMarks: async (prefix) =>
+      structuredClone(new Map([...marks].filter(([key]) => key.startsWith(prefix)))),
+    onArrival: (listener) => arrivals.add((event) => listener(...event))
+  }
+  return result
+}

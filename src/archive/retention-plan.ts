@@ -1,0 +1,158 @@
+import { fromMilliseconds } from '../lib/time.ts'
+import { compareMessages } from '../message/order.ts'
+import type { Receipt } from './channel-archive.ts'
+import { byTopic, isKept } from './receipts.ts'
+
+/** A topic keeps at most this many messages for its readers, unless its share of `maxMessages` is larger. */
+export const MAX_NEEDED_MESSAGES = 100_000
+/** The receipts of removed messages are kept for 90 days. */
+const REMEMBER_MS = 7_776_000_000
+/** Counted separately for undecodable messages, so that a flood of them does not make us forget the others. */
+const MAX_REMEMBERED = 50_000
+/** The newest undecodable messages of a topic stay. If a channel can decode one later, the key was wrong. */
+const UNDECODABLE_SAMPLES = 10
+/** How long an open channel may take to try a new message. */
+const TRY_MS = 600_000
+
+/** The limits of a storage. */
+export interface RetentionLimits {
+  readonly maxMessages: number
+  readonly maxAgeMs: number
+  /** Of all payloads together. */
+  readonly maxBytes?: number | undefined
+}
+
+/** Messages that a reader needs, and that stay although a limit is passed. */
+export interface Need {
+  readonly contentTopic: string
+  /** This many of the newest messages, until they are too old. Infinity keeps all, of any age. */
+  readonly newest?: number | undefined
+  /** All that arrived after this {@link Receipt.seq}. */
+  readonly afterArrival?: number | undefined
+}
+
+/** What has to go. */
+export interface RetentionPlan {
+  /** Undecodable messages, from anywhere in the history. */
+  readonly dropped: readonly Receipt[]
+  /** The oldest messages of some topics, in order. */
+  readonly pruned: readonly Receipt[]
+  /** Receipts of messages that were removed long ago. */
+  readonly forgotten: readonly Receipt[]
+  /** Topics that lose messages which a reader needs. */
+  readonly overflowed: readonly string[]
+  /** Some messages were not counted, because a channel is about to find out whether they are undecodable. */
+  readonly isWaiting: boolean
+}
+
+/**
+ * Decides what goes: what is too old, and then, while a limit is passed, undecodable messages, and the oldest of the largest topic.
+ * What readers need stays on top of the limits, so that it costs other topics nothing.
+ *
+ * @param nowMs - the time of the network, for timestamps
+ * @param localMs - the time of this computer, for receipts
+ */
+export function planRetention(
+  receipts: readonly Receipt[],
+  { maxMessages, maxAgeMs, maxBytes = Infinity }: RetentionLimits,
+  needs: readonly Need[],
+  nowMs: number,
+  localMs = nowMs
+): RetentionPlan {
+  const needsByTopic = byTopic(needs)
+  const before = fromMilliseconds(Math.max(0, nowMs - maxAgeMs))
+  const kept = receipts.filter(isKept).sort(compareMessages)
+  const young = kept.filter(({ timestamp }) => timestamp >= before)
+  const undecodable = byTopic(young.filter(isUndecodable))
+  const isUntried = ({ contentTopic, isDecoded, arrivedAtMs }: Receipt): boolean =>
+    isDecoded === undefined &&
+    Math.abs(localMs - arrivedAtMs) < TRY_MS &&
+    needsByTopic.has(contentTopic) &&
+    undecodable.has(contentTopic)
+  const isAwaited = ({ contentTopic, seq }: Receipt): boolean =>
+    needsByTopic.get(contentTopic)?.some(({ afterArrival = Infinity }) => seq > afterArrival) ===
+    true
+
+  // What stays if no reader needs anything.
+  const fitting = new Set(young.filter((receipt) => !isUntried(receipt)))
+  const droppable = [...undecodable.values()]
+    .flatMap((topic) => topic.slice(0, -UNDECODABLE_SAMPLES))
+    .sort(compareMessages)
+  shrink(fitting, droppable, maxMessages, () => 1)
+  shrink(fitting, droppable, maxBytes, ({ sizeBytes }) => sizeBytes)
+  const dropped = new Set(
+    droppable.filter((receipt) => !fitting.has(receipt) && !isAwaited(receipt))
+  )
+
+  const overflowed: string[] = []
+  const topics = byTopic(kept.filter((receipt) => !dropped.has(receipt)))
+  const pruned = [...topics].flatMap(([topic, all]) => {
+    const newest = Math.max(0, ...(needsByTopic.get(topic) ?? []).map((need) => need.newest ?? 0))
+    const readable = all.filter(
+      ({ isDecoded, timestamp }) => isDecoded !== false && timestamp >= before
+    )
+    const firstShown =
+      newest === Infinity ? all[0] : readable[Math.max(0, readable.length - newest)]
+    const excess = countUntil(all, (receipt) => fitting.has(receipt))
+    const unneeded = countUntil(
+      all,
+      (receipt) => receipt === firstShown || isAwaited(receipt) || isUntried(receipt)
+    )
+    const ceiling = Math.max(
+      MAX_NEEDED_MESSAGES,
+      all.filter((receipt) => fitting.has(receipt)).length
+    )
+    const count = Math.max(Math.min(excess, unneeded), all.length - ceiling)
+    if (count > unneeded) {
+      overflowed.push(topic)
+    }
+    return all.slice(0, count)
+  })
+  const forgotten = selectForgotten(receipts, localMs)
+  return { dropped: [...dropped], pruned, forgotten, overflowed, isWaiting: young.some(isUntried) }
+}
+
+/** A message that was stored before there were receipts may have been decoded then. */
+function isUndecodable({ isDecoded, arrivedAtMs }: Receipt): boolean {
+  return isDecoded === false && arrivedAtMs > 0
+}
+
+/** Removes receipts from a sorted set until it is within a limit: those in `first`, then always the oldest of the heaviest topic. */
+function shrink(
+  receipts: Set<Receipt>,
+  first: readonly Receipt[],
+  limit: number,
+  weigh: (receipt: Receipt) => number
+): void {
+  let total = [...receipts].reduce((sum, receipt) => sum + weigh(receipt), 0)
+  const remove = (receipt: Receipt): void => {
+    if (total > limit && receipts.delete(receipt)) {
+      total -= weigh(receipt)
+    }
+  }
+  first.forEach(remove)
+  // What the topic of a message weighs once that message is its oldest.
+  const weights = new Map<string, number>()
+  const ranked = [...receipts].reverse().map((receipt) => {
+    const weight = (weights.get(receipt.contentTopic) ?? 0) + weigh(receipt)
+    weights.set(receipt.contentTopic, weight)
+    return { receipt, weight }
+  })
+  for (const { receipt } of ranked.reverse().sort((a, b) => b.weight - a.weight)) {
+    remove(receipt)
+  }
+}
+
+function selectForgotten(receipts: readonly Receipt[], nowMs: number): Receipt[] {
+  const ageOf = ({ prunedAtMs = 0 }: Receipt): number => nowMs - prunedAtMs
+  const removed = receipts.filter((receipt) => !isKept(receipt))
+  removed.sort((a, b) => ageOf(a) - ageOf(b) || b.seq - a.seq)
+  return [...Map.groupBy(removed, isUndecodable).values()].flatMap((kind) =>
+    kind.filter((receipt, index) => index >= MAX_REMEMBERED || ageOf(receipt) > REMEMBER_MS)
+  )
+}
+
+function countUntil(receipts: readonly Receipt[], stops: (receipt: Receipt) => boolean): number {
+  const index = receipts.findIndex(stops)
+  return index === -1 ? receipts.length : index
+}

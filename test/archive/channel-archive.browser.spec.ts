@@ -1,0 +1,98 @@
+import { expect } from 'chai'
+import { readArrivals } from '../../src/archive/arrivals.ts'
+import { Database, deleteDatabase } from '../../src/lib/database.ts'
+import { collect, failureOf } from '../helpers/collect.ts'
+import { channelArchiveContract } from './channel-contract.ts'
+import { Databases, settled } from './databases.ts'
+import { history, mixedHistory, stored, TOPICS, textsOf } from './messages.ts'
+import { writeOldVersion } from './old-versions.ts'
+
+describe('openChannelArchive', () => {
+  const databases = new Databases()
+
+  after(() => databases.clear())
+
+  channelArchiveContract('IndexedDB', (init) => databases.channelArchive(undefined, init))
+
+  for (const version of [1, 2, 3]) {
+    it(`opens version ${version} whole, once the tab that blocks it has let go`, async () => {
+      const name = databases.name()
+      const many = mixedHistory(90)
+      const oldTab = await writeOldVersion(databases, name, many, version)
+      for (const _ of ['first', 'behind the first']) {
+        const error = await failureOf('ERR_STORAGE', () =>
+          databases.archive(name, { timeoutMs: 20 })
+        )
+        expect(error.reason).to.equal('blocked')
+      }
+      oldTab.close()
+      const archive = await databases.channelArchive(name)
+      expect(await collect(archive.walk())).to.deep.equal(many)
+      for (const topic of TOPICS) {
+        const own = many.filter(({ contentTopic }) => contentTopic === topic)
+        const walk = archive.walk({ contentTopics: [topic], direction: 'backward' })
+        expect(await collect(walk)).to.deep.equal(own.toReversed())
+        expect(textsOf(await readArrivals(archive, topic, 0))).to.deep.equal(textsOf(own))
+      }
+      expect(await archive.getMark('old')).to.equal(version >= 2 ? 'kept' : undefined)
+      expect((await archive.getCoverage('old'))?.since).to.equal(version >= 3 ? 1n : undefined)
+    })
+  }
+
+  it('undoes a migration that fails, and reports the cause', async () => {
+    const name = databases.name()
+    ;(await writeOldVersion(databases, name, history(30), 3)).close()
+    const failing = new Database(name, {
+      version: 4,
+      async upgrade({ transaction }) {
+        await settled((transaction as IDBTransaction).objectStore('chunks').clear())
+        throw new DOMException('full', 'QuotaExceededError')
+      }
+    })
+    await failureOf('ERR_STORAGE_FULL', () => failing.use(async () => {}))
+    expect(await (await databases.channelArchive(name)).receipts()).to.have.length(30)
+  })
+
+  it('numbers what a plain archive has stored, once, when two tabs open it', async () => {
+    const name = databases.name()
+    await (await databases.archive(name)).putMany(mixedHistory(2_100))
+    const [first, second] = await Promise.all([
+      databases.channelArchive(name),
+      databases.channelArchive(name)
+    ])
+    expect(await first.receipts()).to.have.length(2_100)
+    const told = new Promise((resolve) => second.onArrival((_, [receipt]) => resolve(receipt?.seq)))
+    await first.putMany([stored(1n, 'new')])
+    expect(await told).to.equal(701)
+  })
+
+  it('reads no message of other topics', async () => {
+    const archive = await databases.channelArchive()
+    await archive.putMany(mixedHistory(300))
+    const original = Reflect.get(IDBIndex.prototype, 'getAll')
+    const reads: IDBRequest<{ hashes: unknown[] }[]>[] = []
+    IDBIndex.prototype.getAll = function (...args) {
+      const request = original.apply(this, args)
+      reads.push(request as (typeof reads)[number])
+      return request
+    }
+    try {
+      await collect(archive.walk({ contentTopics: [TOPICS[0]] }))
+    } finally {
+      IDBIndex.prototype.getAll = original
+    }
+    expect(reads.flatMap(({ result }) => result).flatMap(({ hashes }) => hashes)).to.have.length(
+      100
+    )
+  })
+
+  it('stays deleted', async () => {
+    const name = databases.name()
+    const losses: string[] = []
+    const archive = await databases.channelArchive(name, { onLost: (_, loss) => losses.push(loss) })
+    await deleteDatabase(name)
+    await failureOf('ERR_STORAGE', () => archive.putMany(history(1)))
+    expect(losses).to.deep.equal(['deleted'])
+    expect((await indexedDB.databases()).map((one) => one.name)).not.to.include(name)
+  })
+})
