@@ -1,9 +1,10 @@
 import { hasErrorCode, StorageError, TimeoutError } from '../errors.ts'
-import { MAX_TIMER_MS } from './deadline.ts'
+import { delay, MAX_TIMER_MS } from './deadline.ts'
 import { abort, resultOf, toStorageError } from './indexed-db.ts'
 
 /** How long to wait for a database that another tab blocks, in milliseconds. */
-export const OPEN_TIMEOUT_MS = 10_000
+const OPEN_TIMEOUT_MS = 10_000
+const FIRST_REOPEN_MS = 100
 
 /** A script has `deleted` the database, a newer version of the app has `upgraded` it, or the user or the browser has `cleared` it. */
 export type Loss = 'deleted' | 'upgraded' | 'cleared'
@@ -95,9 +96,19 @@ export class Database {
     }
     database.onclose = () => {
       this.#opening = undefined
-      this.use(async () => {}).catch(() => {}) // Finds out now whether the data is gone.
+      void this.#reopen()
     }
     return database
+  }
+
+  /** Finds out whether the data is gone, without waiting for an operation. Opening fails while the browser is clearing it. */
+  async #reopen(): Promise<void> {
+    for (let pauseMs = FIRST_REOPEN_MS; pauseMs < OPEN_TIMEOUT_MS; pauseMs *= 2) {
+      await delay(pauseMs)
+      if (!this.#shouldExist || (await this.use(async () => true).catch(() => false))) {
+        return
+      }
+    }
   }
 
   #lose(loss: Loss): void {
