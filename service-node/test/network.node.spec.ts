@@ -24,6 +24,7 @@ import { CLUSTER, encodeMessage, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
+import { NO_LIMITS } from './reference-node/limits.ts'
 import { ReferenceNode } from './reference-node/reference-node.ts'
 
 type Muxer = () => StreamMuxerFactory
@@ -247,7 +248,12 @@ describe('relay', () => {
 
   it('relays ten messages of 50 kB at once to a slow reference node', async () => {
     const node = await resources.node()
-    const slow = await ReferenceNode.start({ clusterId: CLUSTER, shards: [0], isSlow: true })
+    const slow = await ReferenceNode.start({
+      clusterId: CLUSTER,
+      shards: [0],
+      isSlow: true,
+      limits: NO_LIMITS
+    })
     resources.add(() => slow.stop())
     await node.connect(slow.address)
     await waitFor('a peer that relays', () => node.relayPeerCount(TOPIC) > 0)

@@ -4,6 +4,7 @@ import { createLightNode, type LightNode } from 'waku-light/node'
 import { StoreClient, type StoreProgress } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { collect, messageAt } from '../../test/helpers/collect.ts'
+import { NO_LIMITS } from './reference-node/limits.ts'
 import { ReferenceNode, type ReferenceNodeOptions } from './reference-node/reference-node.ts'
 import { RELEASES } from './reference-node/releases.ts'
 
@@ -23,7 +24,7 @@ describe('StoreClient with reference nodes', () => {
   })
 
   async function start(options: Partial<ReferenceNodeOptions> = {}): Promise<ReferenceNode> {
-    const node = await ReferenceNode.start({ ...NETWORK, ...options })
+    const node = await ReferenceNode.start({ ...NETWORK, limits: NO_LIMITS, ...options })
     nodes.push(node)
     for (const day of [0n, 1n, 5n]) {
       node.archive.add(messageAt(START + day * DAY, `day ${day}`, CONTENT_TOPIC), PUBSUB_TOPIC)

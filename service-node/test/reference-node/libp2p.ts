@@ -8,6 +8,7 @@ import type {
   Libp2p,
   Listener,
   MessageStream,
+  PrivateKey,
   Stream,
   StreamMuxer,
   StreamMuxerFactory
@@ -18,7 +19,7 @@ import { webSockets } from '@libp2p/websockets'
 import { createLibp2p } from 'libp2p'
 import { wakuGossipsub } from '../../src/relay.ts'
 
-/** The largest message that the node relays. */
+/** The largest message that the node relays by default. */
 export const MAX_MESSAGE_BYTES = 153_600
 
 /** The flow-control window of a stream. A peer that exceeds it is disconnected. */
@@ -31,6 +32,9 @@ export type ReferenceLibp2p = Libp2p<{ pubsub: GossipSub }>
 
 export interface ReferenceLibp2pOptions {
   readonly host: string
+  readonly port?: number | undefined
+  readonly privateKey?: PrivateKey | undefined
+  readonly maxMessageBytes?: number | undefined
   readonly pubsubTopics: readonly string[]
   /** Whether the node delays window updates. */
   readonly isSlow: boolean
@@ -42,12 +46,17 @@ export interface ReferenceLibp2pOptions {
  */
 export async function createReferenceLibp2p({
   host,
+  port = 0,
+  privateKey,
+  maxMessageBytes = MAX_MESSAGE_BYTES,
   pubsubTopics,
   isSlow
 }: ReferenceLibp2pOptions): Promise<ReferenceLibp2p> {
   return await createLibp2p({
     start: false,
-    addresses: { listen: [`/ip4/${host}/tcp/0/ws`] },
+    privateKey,
+    nodeInfo: { userAgent: 'logos-delivery' },
+    addresses: { listen: [`/ip4/${host}/tcp/${port}/ws`] },
     transports: [webSocketsWithNagle],
     connectionEncrypters: [plainNoise],
     streamMuxers: [() => strictYamux(isSlow), mplex({ disconnectThreshold: Infinity })],
@@ -57,7 +66,7 @@ export async function createReferenceLibp2p({
     services: {
       identify: identify(),
       ping: ping(),
-      pubsub: wakuGossipsub(pubsubTopics, MAX_MESSAGE_BYTES)
+      pubsub: wakuGossipsub(pubsubTopics, maxMessageBytes)
     }
   })
 }

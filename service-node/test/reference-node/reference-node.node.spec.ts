@@ -12,6 +12,7 @@ import {
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import { waitFor } from '../../../test/helpers/wait-for.ts'
+import { askFilter, takePushes } from '../helpers/filter.ts'
 import {
   CLUSTER,
   CONTENT_TOPIC,
@@ -22,6 +23,7 @@ import {
 } from '../helpers/messages.ts'
 import { push } from '../helpers/push.ts'
 import { Resources } from '../helpers/resources.ts'
+import { NO_LIMITS } from './limits.ts'
 import { ReferenceNode, type ReferenceNodeOptions } from './reference-node.ts'
 import { RELEASES } from './releases.ts'
 import { serveSync } from './sync.ts'
@@ -66,7 +68,7 @@ describe('the scripted reference node', () => {
 
   for (const release of RELEASES) {
     it(`relays a message from one light node and serves it to another: ${release}`, async () => {
-      const [near, far] = [await start({ release }), await start({ release })]
+      const [near, far] = [await start({ release, limits: NO_LIMITS }), await start({ release })]
       await near.connect(far.address)
       const lightPush = new LightPushClient(await connect(near))
       await waitFor('a relayed message', async () => {
@@ -86,15 +88,49 @@ describe('the scripted reference node', () => {
     expect(await query(await start({ release: '0.40' }), 25n)).to.equal('509003')
   })
 
-  it('from 0.40 on, does not store messages that are pushed to it', async () => {
-    for (const [release, count] of [
-      ['0.39', 1],
-      ['0.40', 0]
-    ] as const) {
-      const node = await start({ release })
-      const { statusCode } = await push(await resources.client(), node.address, encodeMessage())
-      expect([statusCode, node.archive.rows.length]).to.deep.equal([200, count])
+  it('accepts five pushes a second, and stores those that are less than 20 s old', async () => {
+    const node = await start({ now: () => Number(NOW / 1_000_000n) })
+    const client = await resources.client()
+    const statuses: number[] = []
+    for (const age of [0n, 19n, 21n, -21n, 0n, 0n]) {
+      const message = encodeMessage({ timestamp: NOW - age * 1_000_000_000n })
+      statuses.push((await push(client, node.address, message)).statusCode)
     }
+    expect(statuses).to.deep.equal([200, 200, 200, 200, 200, 429])
+    expect(node.archive.rows).to.have.length(3)
+  })
+
+  it('answers 420 if a message is too large or its proof fails, also after a restart', async () => {
+    const first = await start({ maxMessageBytes: 200, checkProof: () => false })
+    const second = await first.restart()
+    resources.add(() => second.stop())
+    const client = await resources.client()
+    const large = encodeMessage({ payload: new Uint8Array(200) })
+    expect((await push(client, first.address, large)).statusDesc).to.include('maximum of 200')
+    expect(await push(client, first.address, encodeMessage())).to.include({
+      statusCode: 420,
+      statusDesc: 'RLN validation failed'
+    })
+  })
+
+  it('evicts the oldest client of an address, or stops pushing to it if it has a store stream', async () => {
+    const { address } = await start({ limits: { peersPerAddress: 1 } })
+    const [first, second, third] = [
+      await resources.client(),
+      await resources.client(),
+      await resources.client()
+    ]
+    const [missed, received] = [await takePushes(second), await takePushes(third)]
+    const evicted = await first.dial(address)
+    await second.open(address, STORE_QUERY_3_PROTOCOL)
+    await askFilter(second, address)
+    await waitFor('the eviction', () => evicted.status !== 'open')
+    await askFilter(third, address)
+    await push(third, address, encodeMessage())
+    await push(third, address, encodeMessage())
+    await waitFor('the pushes', () => received.messages.length === 2)
+    expect(await askFilter(second, address, { type: 'ping' })).to.include({ statusCode: 200 })
+    expect(missed.messages).to.have.length(0)
   })
 
   it('answers an undecodable request with a placeholder id', async () => {
@@ -127,7 +163,7 @@ describe('the scripted reference node', () => {
   })
 
   it('includes shards in sync payloads from 0.40 on', async () => {
-    const node = await start({ release: '0.40' })
+    const node = await start({ release: '0.40', limits: NO_LIMITS })
     await serveSync(node)
     const message = makeMessage({ timestamp: NOW })
     node.archive.add(message, TOPIC)

@@ -1,13 +1,17 @@
-import type { Connection } from '@libp2p/interface'
+import { generateKeyPair } from '@libp2p/crypto/keys'
+import type { Connection, PeerId, PrivateKey } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { formatPubsubTopic, toPubsubTopic, type WakuMessage } from 'waku-light/message'
 import {
   decodeLightPushRequest,
   decodeMetadata,
+  decodeStoreQueryRequest,
   decodeWakuMessage,
   encodeLightPushResponse,
   encodeMetadata,
+  encodeStoreQueryResponse,
+  FILTER_SUBSCRIBE_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL,
   type LightPushRequest,
   METADATA_PROTOCOL,
@@ -15,8 +19,11 @@ import {
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import { Archive } from '../../../test/helpers/archive.ts'
+import { RateLimiter } from '../../src/rate-limiter.ts'
 import { Relay } from '../../src/relay.ts'
+import { ReferenceFilter } from './filter.ts'
 import { createReferenceLibp2p, MAX_MESSAGE_BYTES, type ReferenceLibp2p } from './libp2p.ts'
+import { DEFAULT_LIMITS, type Limits } from './limits.ts'
 import { type Nested, omitDefaults } from './proto3.ts'
 import { type Habits, habitsOf, type Release } from './releases.ts'
 
@@ -29,6 +36,22 @@ export interface ReferenceNodeOptions {
   readonly isSlow?: boolean | undefined
   /** The address to listen at. @default '127.0.0.1' */
   readonly host?: string | undefined
+  readonly port?: number | undefined
+  readonly privateKey?: PrivateKey | undefined
+  /** The messages that its store starts with. */
+  readonly archive?: Archive | undefined
+  /** @default all */
+  readonly services?: readonly ('light-push' | 'store' | 'filter')[] | undefined
+  /** @default {@link DEFAULT_LIMITS} */
+  readonly limits?: Partial<Limits> | undefined
+  /** @default 153600 */
+  readonly maxMessageBytes?: number | undefined
+  /** Checks the rate-limit proof of each pushed or relayed message. A push that fails is answered with 420. */
+  readonly checkProof?: (message: WakuMessage, pubsubTopic: string) => boolean | Promise<boolean>
+  /** Whether a push is answered with 505 if the node has no relay peer. */
+  readonly needsRelayPeer?: boolean | undefined
+  /** The node's clock, in milliseconds. @default Date.now */
+  readonly now?: (() => number) | undefined
 }
 
 /** Changes the answer to a request. If it returns undefined, the node does not answer and leaves the stream open. */
@@ -45,8 +68,8 @@ const UNUSED_PROTOCOLS = [
 ]
 
 /**
- * A scripted peer that speaks light push 3, store 3, relay and metadata as a release of the reference node (logos-delivery) does,
- * with the same limits and encoding. It accepts a push even if it has no relay peers.
+ * A scripted peer that speaks light push 3, store 3, filter, relay and metadata as a release of the reference node (logos-delivery) does,
+ * with the same limits and encoding. By default it accepts a push even if it has no relay peers.
  */
 export class ReferenceNode {
   /** The messages in its store. */
@@ -55,6 +78,12 @@ export class ReferenceNode {
   readonly habits: Habits
   readonly pubsubTopics: readonly string[]
   readonly libp2p: ReferenceLibp2p
+  readonly limits: Limits
+  readonly maxMessageBytes: number
+  readonly filter: ReferenceFilter
+  readonly counts = { connections: 0, evictions: 0, pushes: 0, rateLimited: 0 }
+  readonly #pushLimiter: RateLimiter
+  #address = ''
   readonly #relay: Relay
   readonly #changes = new Map<string, ChangeAnswer>()
 
@@ -65,30 +94,44 @@ export class ReferenceNode {
   ) {
     this.options = options
     this.habits = habitsOf(options.release)
-    this.archive = new Archive(this.habits)
+    this.archive = options.archive ?? new Archive(this.habits)
     this.pubsubTopics = pubsubTopics
     this.libp2p = libp2p
-    this.#relay = new Relay(libp2p.services.pubsub, pubsubTopics, MAX_MESSAGE_BYTES)
+    this.limits = { ...DEFAULT_LIMITS, ...options.limits }
+    this.maxMessageBytes = options.maxMessageBytes ?? MAX_MESSAGE_BYTES
+    this.filter = new ReferenceFilter(libp2p)
+    const count = this.limits.pushesPerSecond
+    const rate = count === Infinity ? {} : { perService: { count, periodMs: 1000 } }
+    this.#pushLimiter = new RateLimiter(rate, () => this.now())
+    this.#relay = new Relay(libp2p.services.pubsub, pubsubTopics, this.maxMessageBytes)
   }
 
   static async start(options: ReferenceNodeOptions): Promise<ReferenceNode> {
     const { clusterId, shards, host = '127.0.0.1', isSlow = false } = options
+    const privateKey = options.privateKey ?? (await generateKeyPair('Ed25519'))
     const pubsubTopics = shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
-    const libp2p = await createReferenceLibp2p({ host, isSlow, pubsubTopics })
-    const node = new ReferenceNode(options, pubsubTopics, libp2p)
-    for (const protocol of UNUSED_PROTOCOLS) {
-      await libp2p.handle(protocol, (stream) => stream.abort(new Error('not scripted')))
-    }
-    await node.#serve(METADATA_PROTOCOL, () => encodeMetadata({ clusterId, shards }))
-    await node.#serve(LIGHT_PUSH_3_PROTOCOL, (request) => node.#push(request))
-    await node.#serve(STORE_QUERY_3_PROTOCOL, (request) =>
-      node.archive.answer(STORE_QUERY_3_PROTOCOL, request)
-    )
+    const libp2p = await createReferenceLibp2p({
+      ...options,
+      host,
+      isSlow,
+      privateKey,
+      pubsubTopics
+    })
+    const node = new ReferenceNode({ ...options, privateKey }, pubsubTopics, libp2p)
+    await node.#addServices()
     libp2p.addEventListener('connection:open', ({ detail }) => {
+      node.#limitConnections(detail)
       node.#checkCluster(detail).catch(() => detail.close())
     })
     await libp2p.start()
-    node.#relay.start((pubsubTopic, message) => node.archive.add(message, pubsubTopic))
+    node.#address = String(libp2p.getMultiaddrs()[0])
+    node.#relay.start((pubsubTopic, message, encoded) => {
+      void node.#isValid(message, pubsubTopic).then((isValid) => {
+        if (isValid) {
+          node.#accept(pubsubTopic, message, encoded)
+        }
+      })
+    })
     return node
   }
 
@@ -98,7 +141,16 @@ export class ReferenceNode {
 
   /** The multiaddr, including the peer id. */
   get address(): string {
-    return String(this.libp2p.getMultiaddrs()[0])
+    return this.#address
+  }
+
+  now(): number {
+    return (this.options.now ?? Date.now)()
+  }
+
+  /** The timestamp of a message of a given age. */
+  timeBefore(ageMs: number): bigint {
+    return BigInt(Math.floor(Math.max(0, this.now() - ageMs))) * 1_000_000n
   }
 
   /** Changes the answers of a protocol from now on. */
@@ -115,15 +167,41 @@ export class ReferenceNode {
     await this.libp2p.stop()
   }
 
+  /** Stops the node if it runs, and starts a new one with its address and its store. That lacks what was published in between. */
+  async restart(): Promise<ReferenceNode> {
+    await this.stop()
+    const port = Number(this.address.split('/')[4])
+    return await ReferenceNode.start({ ...this.options, port, archive: this.archive })
+  }
+
+  async #addServices(): Promise<void> {
+    const { clusterId, shards, services = ['light-push', 'store', 'filter'] } = this.options
+    for (const protocol of UNUSED_PROTOCOLS) {
+      await this.libp2p.handle(protocol, (stream) => stream.abort(new Error('not scripted')))
+    }
+    await this.#serve(METADATA_PROTOCOL, () => encodeMetadata({ clusterId, shards }))
+    if (services.includes('light-push')) {
+      await this.#serve(LIGHT_PUSH_3_PROTOCOL, (request) => this.#push(request))
+    }
+    if (services.includes('store')) {
+      await this.#serve(STORE_QUERY_3_PROTOCOL, (request) => this.#query(request))
+    }
+    if (services.includes('filter')) {
+      await this.#serve(FILTER_SUBSCRIBE_PROTOCOL, (request, peer) =>
+        this.filter.answer(request, peer)
+      )
+    }
+  }
+
   async #serve(
     protocol: string,
-    respond: (request: Uint8Array) => Uint8Array | Promise<Uint8Array>
+    respond: (request: Uint8Array, peer: PeerId) => Uint8Array | Promise<Uint8Array>
   ): Promise<void> {
     await this.libp2p.handle(
       protocol,
-      async (stream) => {
+      async (stream, { remotePeer }) => {
         const frames = lpStream(stream)
-        const usual = await respond((await frames.read()).subarray())
+        const usual = await respond((await frames.read()).subarray(), remotePeer)
         const answer = this.habits.omitsDefaults ? omitDefaults(usual, NESTED[protocol]) : usual
         const changed = (this.#changes.get(protocol) ?? ((same) => same))(answer)
         if (changed !== undefined) {
@@ -136,6 +214,12 @@ export class ReferenceNode {
   }
 
   async #push(request: Uint8Array): Promise<Uint8Array> {
+    this.counts.pushes++
+    if (!this.#pushLimiter.admit('', '')) {
+      this.counts.rateLimited++
+      const statusDesc = 'Request rejected due to too many requests'
+      return encodeLightPushResponse({ requestId: 'N/A', statusCode: 429, statusDesc })
+    }
     let decoded: LightPushRequest
     let message: WakuMessage
     try {
@@ -147,16 +231,96 @@ export class ReferenceNode {
     }
     const { requestId, message: encoded, ...given } = decoded
     const pubsubTopic = given.pubsubTopic ?? toPubsubTopic(message.contentTopic, this.options)
+    if (encoded.length > this.maxMessageBytes) {
+      const statusDesc = `Message size exceeded maximum of ${this.maxMessageBytes} bytes`
+      return encodeLightPushResponse({ requestId, statusCode: 420, statusDesc })
+    }
+    if (!(await this.#isValid(message, pubsubTopic))) {
+      return encodeLightPushResponse({
+        requestId,
+        statusCode: 420,
+        statusDesc: 'RLN validation failed'
+      })
+    }
     const result = await this.#relay.publish(pubsubTopic, encoded)
-    if (result.status === 'duplicate' || !this.pubsubTopics.includes(pubsubTopic)) {
+    const isAlone = result.status === 'no-peers' && this.options.needsRelayPeer
+    if (isAlone || result.status === 'duplicate' || !this.pubsubTopics.includes(pubsubTopic)) {
       const statusDesc = 'No peers for topic, skipping publish'
       return encodeLightPushResponse({ requestId, statusCode: 505, statusDesc })
     }
-    if (this.habits.storesOwnPublishes) {
-      this.archive.add(message, pubsubTopic)
-    }
+    this.#accept(pubsubTopic, message, encoded)
     const relayPeerCount = result.status === 'relayed' ? result.relayPeerCount : 1
     return encodeLightPushResponse({ requestId, statusCode: 200, relayPeerCount })
+  }
+
+  async #isValid(message: WakuMessage, pubsubTopic: string): Promise<boolean> {
+    return (await this.options.checkProof?.(message, pubsubTopic)) ?? true
+  }
+
+  #accept(pubsubTopic: string, message: WakuMessage, encoded: Uint8Array): void {
+    const driftMs = Math.abs(Number((message.timestamp ?? 0n) / 1_000_000n) - this.now())
+    if (!message.ephemeral && driftMs <= this.limits.maxDriftMs) {
+      this.archive.add(message, pubsubTopic)
+    }
+    this.filter.push(pubsubTopic, message.contentTopic, encoded)
+  }
+
+  #query(request: Uint8Array): Uint8Array {
+    const query = decodeStoreQueryRequest(request, 1000)
+    const { requestId, messageHashes, contentTopics, pubsubTopic, timeStart, timeEnd } = query
+    const hasCriteria = (contentTopics[0] ?? pubsubTopic ?? timeStart ?? timeEnd) !== undefined
+    if (
+      this.habits.checksQueries &&
+      (requestId === '' || (messageHashes.length > 0 && hasCriteria))
+    ) {
+      return encodeStoreQueryResponse({ requestId: '', statusCode: 400, messages: [] })
+    }
+    return this.#retained().answer(STORE_QUERY_3_PROTOCOL, request)
+  }
+
+  /** The archive without the messages that are older than the retention time. */
+  #retained(): Archive {
+    const oldest = this.timeBefore(this.limits.retentionMs)
+    if (oldest === 0n || this.archive.rows.every(({ storedTime }) => storedTime >= oldest)) {
+      return this.archive
+    }
+    const retained = new Archive({ ...this.habits, maxPage: this.archive.maxPage })
+    for (const { message, pubsubTopic, storedTime } of this.archive.rows) {
+      if (storedTime >= oldest) {
+        retained.add(message, pubsubTopic, storedTime)
+      }
+    }
+    return retained
+  }
+
+  /**
+   * All clients of a test have the same address. Relay peers do not count, since they would have their own. An evicted client with an
+   * open store stream keeps its connection, but gets no more filter pushes.
+   */
+  #limitConnections(added: Connection): void {
+    const { deafPeers } = this.filter
+    this.counts.connections++
+    deafPeers.delete(added.remotePeer.toString())
+    const open = this.libp2p.getConnections().filter(({ status }) => status === 'open')
+    if (open.length > this.limits.connections) {
+      added.abort(new Error('too many connections'))
+      return
+    }
+    const relayPeers = this.libp2p.services.pubsub.getPeers()
+    const clients = open
+      .filter(
+        ({ direction, remotePeer }) =>
+          direction === 'inbound' && !deafPeers.has(remotePeer.toString())
+      )
+      .filter(({ remotePeer }) => !relayPeers.some((peer) => peer.equals(remotePeer)))
+      .sort((a, b) => a.timeline.open - b.timeline.open)
+    for (const evicted of clients.slice(0, -this.limits.peersPerAddress)) {
+      this.counts.evictions++
+      deafPeers.add(evicted.remotePeer.toString())
+      if (!evicted.streams.some(({ protocol }) => protocol === STORE_QUERY_3_PROTOCOL)) {
+        evicted.abort(new Error('too many peers at this address'))
+      }
+    }
   }
 
   /** Rejects a new peer from another cluster. Older releases also reject one that does not answer. */

@@ -1,13 +1,15 @@
 /** The behaviour of a release of the reference node, logos-delivery. */
 export interface Habits {
-  /** Whether a node stores messages that were pushed to it directly. */
-  readonly storesOwnPublishes: boolean
+  /** Whether the store refuses an empty request id, and hashes together with a topic or a time. */
+  readonly checksQueries: boolean
   /** Whether answers leave out fields that have their default value (proto3). */
   readonly omitsDefaults: boolean
   /** Whether the store accepts time ranges of more than 24 hours. */
   readonly acceptsLongRanges: boolean
   /** Whether peers that do not answer a metadata request are disconnected. */
   readonly requiresMetadata: boolean
+  /** Whether sync refuses transfers that are too large, or that no session asked for. */
+  readonly checksTransfers: boolean
   /** The field that sync payloads start with. */
   readonly syncLayout: 'topics' | 'shards'
 }
@@ -15,14 +17,15 @@ export interface Habits {
 /** Each release lists only its changes. Add a new release at the end. */
 const CHANGES = {
   '0.38': {
-    storesOwnPublishes: true,
+    checksQueries: false,
+    checksTransfers: false,
     omitsDefaults: false,
     acceptsLongRanges: true,
     requiresMetadata: true,
     syncLayout: 'topics'
   },
   '0.39': { acceptsLongRanges: false },
-  '0.40': { storesOwnPublishes: false, omitsDefaults: true, syncLayout: 'shards' },
+  '0.40': { checksQueries: true, checksTransfers: true, omitsDefaults: true, syncLayout: 'shards' },
   '0.41': { requiresMetadata: false }
 } satisfies Record<string, Partial<Habits>> & { readonly '0.38': Habits }
 

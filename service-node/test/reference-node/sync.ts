@@ -1,6 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
-import { fromHex, toHex } from 'waku-light/message'
+import { fromHex, messageHash, messageSizeBytes, toHex } from 'waku-light/message'
 import {
   decodeTransfer,
   encodeTransfer,
@@ -8,26 +8,36 @@ import {
   type SyncId,
   TRANSFER_PROTOCOL
 } from 'waku-light/wire'
+import { decodeSyncPayload, encodeSyncPayload } from '../../../src/wire/sync.ts'
 import {
   ReferenceNode as ReferenceSession,
   type ReferenceStep
 } from '../../../test/sync/reference.ts'
 import type { ReferenceNode } from './reference-node.ts'
 
+/** This many unrequested transfers in a row reset the stream. */
+const MAX_UNREQUESTED = 10
+
 /** Makes a node answer Waku Sync sessions in the payload layout of its release. It starts none itself. */
 export async function serveSync(node: ReferenceNode): Promise<void> {
-  const { archive, libp2p } = node
+  const { archive, habits, libp2p } = node
+  /** The hashes that peers have listed in a session. */
+  const offered = new Set<string>()
   await libp2p.handle(RECONCILIATION_PROTOCOL, async (stream, connection) => {
     const frames = lpStream(stream)
-    const entries = archive.rows.map(({ message, hash, pubsubTopic }) => ({
+    const oldest = node.timeBefore(node.limits.syncRangeMs)
+    const recent = archive.rows.filter(({ storedTime }) => storedTime >= oldest)
+    const entries = recent.map(({ message, hash, pubsubTopic }) => ({
       timestamp: message.timestamp ?? 0n,
       hash: fromHex(hash),
       contentTopic: message.contentTopic,
       pubsubTopic
     }))
     const session = new ReferenceSession(entries, node.pubsubTopics)
+    const process = (payload: Uint8Array): ReferenceStep =>
+      session.process(skipOlder(payload, oldest, offered))
     for (let isOver = false; !isOver; ) {
-      const { reply, toSend, end } = answer(node, session, (await frames.read()).subarray())
+      const { reply, toSend, end } = answer(node, process, (await frames.read()).subarray())
       if (reply !== undefined) {
         await frames.write(reply)
       }
@@ -39,25 +49,51 @@ export async function serveSync(node: ReferenceNode): Promise<void> {
   await libp2p.handle(TRANSFER_PROTOCOL, async (stream) => {
     const frames = lpStream(stream)
     try {
-      for (;;) {
+      for (let unrequested = 0; unrequested < MAX_UNREQUESTED; ) {
         const { message, pubsubTopic } = decodeTransfer((await frames.read()).subarray())
-        archive.add(message, pubsubTopic)
+        if (habits.checksTransfers && messageSizeBytes(message) > node.maxMessageBytes) {
+          break
+        }
+        if (habits.checksTransfers && !offered.has(toHex(messageHash(pubsubTopic, message)))) {
+          unrequested++
+        } else {
+          unrequested = 0
+          archive.add(message, pubsubTopic)
+        }
       }
+      stream.abort(new Error('unwanted transfers'))
     } catch {
       await stream.close() // the peer is done, or sent an invalid payload
     }
   })
 }
 
+/** Turns the ranges that end before `oldest` into skips, and adds the items of the others to `offered`. */
+function skipOlder(bytes: Uint8Array, oldest: bigint, offered: Set<string>): Uint8Array {
+  const payload = decodeSyncPayload(bytes)
+  if (typeof payload === 'string') {
+    return bytes
+  }
+  const ranges = payload.ranges.map((range) =>
+    range.upper < oldest ? { ...range, type: 'skip' as const } : range
+  )
+  for (const { hash } of ranges.flatMap((range) =>
+    range.type === 'item-set' ? range.items : []
+  )) {
+    offered.add(toHex(hash))
+  }
+  return encodeSyncPayload({ ...payload, ranges })
+}
+
 /** Answers a payload in the layout of the node, and ends the session on any other layout. */
 function answer(
   { habits, pubsubTopics, options }: ReferenceNode,
-  session: ReferenceSession,
+  process: (payload: Uint8Array) => ReferenceStep,
   payload: Uint8Array
 ): ReferenceStep {
   try {
     if (habits.syncLayout === 'topics') {
-      return session.process(payload)
+      return process(payload)
     }
     const { clusterId, shards } = options
     const header = Uint8Array.of(clusterId, shards.length, ...shards)
@@ -68,9 +104,7 @@ function answer(
     const topics = pubsubTopics.map((topic) => [topic.length, ...new TextEncoder().encode(topic)])
     const olderHeader = Uint8Array.of(topics.length, ...topics.flat(), 0, 0)
     const ranges = payload.subarray(header.length)
-    const step = session.process(
-      ranges.length === 0 ? ranges : Uint8Array.of(...olderHeader, ...ranges)
-    )
+    const step = process(ranges.length === 0 ? ranges : Uint8Array.of(...olderHeader, ...ranges))
     const reply = step.reply?.subarray(olderHeader.length)
     return { ...step, ...(reply && { reply: Uint8Array.of(...header, ...reply) }) }
   } catch {
