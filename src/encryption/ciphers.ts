@@ -72,7 +72,7 @@ export async function decryptAsymmetric(
   const body = bytes.subarray(PUBLIC_KEY_BYTES, -MAC_BYTES)
   const own = recipient && deriveEphemeral(privateKey, body.subarray(0, IV_BYTES))
   const { cipherKey, macKey } =
-    recipient && own && isSame(own.publicKey, sender)
+    recipient && own && isSameOrNegated(own.publicKey, sender)
       ? deriveSharedKeys(own.privateKey, recipient)
       : deriveSharedKeys(privateKey, sender)
   const mac = await importKey(macKey, 'HMAC', 'verify')
@@ -85,6 +85,11 @@ export async function decryptAsymmetric(
   return new Uint8Array(
     await crypto.subtle.decrypt({ name: 'AES-CTR', counter, length: 128 }, aes, content)
   )
+}
+
+/** The recipient can decrypt with either point, and both have one replay id. So the author must be able to read both, too. */
+function isSameOrNegated(a: Uint8Array, b: Uint8Array): boolean {
+  return secp256k1.Point.fromBytes(a).x === secp256k1.Point.fromBytes(b).x
 }
 
 /**

@@ -1,9 +1,15 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { DecryptionError } from '../errors.ts'
 import { isSame } from '../lib/bytes.ts'
-import { assertMethod } from '../lib/checks.ts'
+import { assertMethod, assertObject } from '../lib/checks.ts'
 import type { Codec } from '../message/codec.ts'
-import { assertDecryptOptions, assertEncryptOptions, decrypt, encrypt } from './encryption.ts'
+import {
+  assertDecryptOptions,
+  assertEncryptOptions,
+  openEnvelope,
+  sealEnvelope
+} from './encryption.ts'
+import { readStamp } from './stamp.ts'
 
 /** Keys of a room, which everybody with `key` can read. */
 export interface RoomKeys {
@@ -22,7 +28,8 @@ export interface ConversationKeys {
 }
 
 /**
- * Encrypts the payloads of another codec. Signed messages have a `signer`.
+ * Encrypts the payloads of another codec. Signed messages have a `signer`. In a channel, each message is tied to its topic and its time of
+ * writing, so that a replay does not pass for a new message.
  *
  * @throws {@link InvalidArgumentError} for a key of the wrong length or form
  * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
@@ -37,6 +44,7 @@ export interface ConversationKeys {
  */
 export function encrypted<T>(codec: Codec<T>, keys: RoomKeys | ConversationKeys): Codec<T> {
   assertMethod('codec', codec, 'decode')
+  assertObject('keys', keys)
   const isRoom = 'key' in keys
   const reading = isRoom ? { key: keys.key } : keys
   const writing = isRoom ? keys : { publicKey: keys.publicKey, signingKey: keys.privateKey }
@@ -49,17 +57,18 @@ export function encrypted<T>(codec: Codec<T>, keys: RoomKeys | ConversationKeys)
         secp256k1.Point.fromBytes(keys.publicKey).toBytes(false)
       ]
   return {
-    async encode(data) {
-      const { payload } = await codec.encode(data)
-      return await encrypt(payload, writing)
+    async encode(data, context) {
+      const { payload } = await codec.encode(data, context)
+      return await sealEnvelope(payload, writing, context)
     },
     async decode(message) {
-      const { payload, signer } = await decrypt(message, reading)
+      const { payload, signer, padding } = await openEnvelope(message, reading)
       if (authors?.some((author) => isSame(author, signer)) === false) {
         throw new DecryptionError('the message has the wrong signer')
       }
+      const writtenAt = readStamp(padding, message.contentTopic)
       const { data } = await codec.decode({ ...message, payload, version: 0 })
-      return { data, signer }
+      return writtenAt === undefined ? { data, signer } : { data, signer, writtenAt }
     }
   }
 }

@@ -1,5 +1,6 @@
-import { DecryptionError, InvalidArgumentError } from '../errors.ts'
-import { assertKnownKeys, assertObject, definedOnly } from '../lib/checks.ts'
+import { DecryptionError, InvalidArgumentError, MessageTooLargeError } from '../errors.ts'
+import { assertObject, definedOnly, isBytes } from '../lib/checks.ts'
+import type { EncodeContext } from '../message/codec.ts'
 import type { WakuMessage } from '../message/message.ts'
 import {
   decryptAsymmetric,
@@ -7,8 +8,15 @@ import {
   encryptAsymmetric,
   encryptSymmetric
 } from './ciphers.ts'
-import { type Decrypted, decodeEnvelope, encodeEnvelope } from './envelope.ts'
+import {
+  type Decrypted,
+  decodeEnvelope,
+  type Envelope,
+  encodeEnvelope,
+  MAX_PAYLOAD_BYTES
+} from './envelope.ts'
 import { assertKey, assertPrivateKey, assertPublicKey, assertWebCrypto } from './keys.ts'
+import { createStamp } from './stamp.ts'
 
 /** `WakuMessage.version` of encrypted payloads. */
 const VERSION = 1
@@ -39,6 +47,7 @@ export type EncryptedPayload = Required<Pick<WakuMessage, 'payload' | 'version'>
 /**
  * Encrypts a payload as 26/WAKU2-PAYLOAD describes, version 1. Other Waku libraries can read it.
  *
+ * @throws {@link MessageTooLargeError} for 16 MiB or more, which the format cannot hold
  * @throws {@link InvalidArgumentError} for a key of the wrong length or form
  * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
  *
@@ -52,9 +61,27 @@ export async function encrypt(
   payload: Uint8Array,
   options: EncryptOptions
 ): Promise<EncryptedPayload> {
+  return await sealEnvelope(payload, options)
+}
+
+/** Like {@link encrypt}. With a context, the padding states the topic and the time of writing. */
+export async function sealEnvelope(
+  payload: Uint8Array,
+  options: EncryptOptions,
+  context?: EncodeContext
+): Promise<EncryptedPayload> {
   assertEncryptOptions(options)
   const { key, publicKey, signingKey } = options
-  const plain = encodeEnvelope(payload, signingKey)
+  if (typeof payload !== 'object' || payload?.length === undefined) {
+    throw new InvalidArgumentError('payload', 'must be a Uint8Array; use TextEncoder for text')
+  }
+  const limitBytes = Math.min(MAX_PAYLOAD_BYTES, context?.maxPayloadBytes ?? Infinity)
+  if (payload.length > limitBytes) {
+    throw new MessageTooLargeError(payload.length, limitBytes)
+  }
+  // `texts.map(codec.encode)` passes an index as the context.
+  const stamp = typeof context === 'object' ? createStamp(context) : undefined
+  const plain = encodeEnvelope(payload, signingKey, stamp)
   const encrypted =
     key === undefined
       ? await encryptAsymmetric(plain, publicKey as Uint8Array, signingKey)
@@ -82,7 +109,15 @@ export async function decrypt(
   options: DecryptOptions
 ): Promise<Decrypted> {
   assertDecryptOptions(options)
-  const { key, privateKey, publicKey } = options
+  const { payload, signer } = await openEnvelope(message, options)
+  return signer ? { payload, signer } : { payload }
+}
+
+/** Decrypts with keys that are already checked. */
+export async function openEnvelope(
+  message: Pick<WakuMessage, 'payload' | 'version'>,
+  { key, privateKey, publicKey }: DecryptOptions
+): Promise<Envelope> {
   if (message.version !== VERSION) {
     throw new DecryptionError('the message is not encrypted')
   }
@@ -121,9 +156,16 @@ type Assertions = Readonly<Record<string, (parameter: string, key: Uint8Array) =
 function assertKeys(options: object, either: Assertions, optional: Assertions): void {
   assertWebCrypto()
   assertObject('options', options)
+  if (isBytes(options)) {
+    throw new InvalidArgumentError('options', 'must name the key, as in { key }')
+  }
   const names = Object.keys(either)
   const assertions = { ...either, ...optional }
-  assertKnownKeys(options, Object.keys(assertions))
+  const unknown = Object.keys(options).find((name) => !Object.hasOwn(assertions, name))
+  if (unknown !== undefined) {
+    const known = Object.keys(assertions).join(', ')
+    throw new InvalidArgumentError(unknown, `is not a known option; these are: ${known}`)
+  }
   const given = Object.entries(definedOnly(options)) as [string, Uint8Array][]
   if (given.filter(([name]) => name in either).length !== 1) {
     throw new InvalidArgumentError('options', `must have either ${names.join(' or ')}`)

@@ -11,6 +11,9 @@ const SIGNATURE_BYTES = 65
 /** The plain text is padded to a multiple of this, so that its size reveals less. */
 const BLOCK_BYTES = 256
 
+/** The length field has at most three bytes. */
+export const MAX_PAYLOAD_BYTES = 0xffffff
+
 /** Decrypted content. */
 export interface Decrypted {
   readonly payload: Uint8Array<ArrayBuffer>
@@ -18,26 +21,34 @@ export interface Decrypted {
   readonly signer?: Uint8Array<ArrayBuffer> | undefined
 }
 
+/** Decrypted content with its padding. */
+export interface Envelope extends Decrypted {
+  readonly padding: Uint8Array
+}
+
 /**
  * Builds the plain text: flags, length, payload, random padding and signature.
  *
+ * @param stamp - the first bytes of the padding
  * @see 26/WAKU2-PAYLOAD
  */
 export function encodeEnvelope(
   payload: Uint8Array,
-  signingKey?: Uint8Array
+  signingKey?: Uint8Array,
+  stamp: Uint8Array = new Uint8Array()
 ): Uint8Array<ArrayBuffer> {
   const length: number[] = []
   for (let rest = payload.length; rest > 0 || length.length === 0; rest >>>= 8) {
     length.push(rest & 0xff)
   }
   const signatureBytes = signingKey === undefined ? 0 : SIGNATURE_BYTES
-  const contentBytes = 1 + length.length + payload.length + signatureBytes
+  const paddingAt = 1 + length.length + payload.length
+  const contentBytes = paddingAt + stamp.length + signatureBytes
   const plain = new Uint8Array(contentBytes + BLOCK_BYTES - (contentBytes % BLOCK_BYTES))
   const signatureAt = plain.length - signatureBytes
   plain.set([length.length | (signingKey === undefined ? 0 : IS_SIGNED), ...length])
   plain.set(payload, 1 + length.length)
-  crypto.getRandomValues(plain.subarray(1 + length.length + payload.length, signatureAt))
+  crypto.getRandomValues(plain.subarray(paddingAt, signatureAt)).set(stamp)
   if (signingKey !== undefined) {
     const hash = keccak_256(plain.subarray(0, signatureAt))
     const [recovery = 0, ...signature] = secp256k1.sign(hash, signingKey, {
@@ -54,7 +65,7 @@ export function encodeEnvelope(
  *
  * @throws {@link DecryptionError} if it is malformed
  */
-export function decodeEnvelope(plain: Uint8Array): Decrypted {
+export function decodeEnvelope(plain: Uint8Array): Envelope {
   const [flags = 0] = plain
   const lengthBytes = flags & LENGTH_BITS
   const isSigned = (flags & IS_SIGNED) !== 0
@@ -65,7 +76,8 @@ export function decodeEnvelope(plain: Uint8Array): Decrypted {
     throw new DecryptionError('the decrypted content is malformed')
   }
   const payload = new Uint8Array(plain.subarray(start, start + length))
-  return isSigned ? { payload, signer: recoverSigner(plain, signatureAt) } : { payload }
+  const padding = plain.subarray(start + length, signatureAt)
+  return { payload, padding, signer: isSigned ? recoverSigner(plain, signatureAt) : undefined }
 }
 
 function recoverSigner(plain: Uint8Array, signatureAt: number): Uint8Array<ArrayBuffer> {

@@ -12,13 +12,13 @@ export {
   encrypt
 } from './encryption.ts'
 export type { Decrypted } from './envelope.ts'
+export { loadKeyPair, restoreKeyPair } from './key-storage.ts'
 export {
   createKey,
   createKeyPair,
   deriveKey,
   formatKey,
   type KeyPair,
-  loadKeyPair,
   parseKey,
   toKeyPair
 } from './keys.ts'

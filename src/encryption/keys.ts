@@ -1,14 +1,18 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { InvalidArgumentError, UnsupportedError } from '../errors.ts'
-import { encodeText } from '../lib/bytes.ts'
+import { encodeText, fromHex } from '../lib/bytes.ts'
 import { assertText, isBytes } from '../lib/checks.ts'
-import { change, openDatabase, resultOf, toStorageError } from '../lib/indexed-db.ts'
+import { unwrap, warnOnce } from '../lib/input.ts'
+import { warnAboutTopic } from '../message/topics.ts'
 
 /** Length of a symmetric key and of a private key, in bytes. */
 const KEY_BYTES = 32
 
 /** Length of a public key as this package writes it, in bytes. */
 export const PUBLIC_KEY_BYTES = 65
+
+/** Other libraries may compress a public key to 33 bytes. */
+const KEY_LENGTHS: readonly number[] = [KEY_BYTES, 33, PUBLIC_KEY_BYTES]
 
 /** Rounds of PBKDF2 in {@link deriveKey}. */
 const DERIVATION_ROUNDS = 600_000
@@ -57,6 +61,12 @@ export async function deriveKey(
   assertText('passphrase', passphrase)
   assertText('contentTopic', contentTopic)
   assertWebCrypto()
+  warnAboutTopic(contentTopic)
+  if (unwrap(passphrase) !== passphrase) {
+    warnOnce(
+      'a passphrase has white space or quotes around it, or invisible characters; without them it gives another key'
+    )
+  }
   const secret = encodeText(passphrase.normalize('NFKC')) // Keyboards may encode the same text differently.
   const material = await crypto.subtle.importKey('raw', secret, 'PBKDF2', false, ['deriveBits'])
   const salt = encodeText(contentTopic)
@@ -65,12 +75,13 @@ export async function deriveKey(
 }
 
 /**
- * Formats a symmetric key or a public key as text for a link. Put it after the `#`, because browsers do not send that part to servers.
+ * Formats a key as text. In a link, put it after the `#`, because browsers do not send that part to servers.
  *
  * @throws {@link InvalidArgumentError} for anything else
  */
 export function formatKey(key: Uint8Array): string {
-  if (!isBytes(key) || key.length !== PUBLIC_KEY_BYTES) {
+  const isCompressed = key?.length === 33 && (key[0] === 2 || key[0] === 3)
+  if (!isBytes(key) || (key.length !== PUBLIC_KEY_BYTES && !isCompressed)) {
     assertKey('key', key)
   }
   return btoa(String.fromCharCode(...key))
@@ -80,46 +91,32 @@ export function formatKey(key: Uint8Array): string {
 }
 
 /**
- * Parses a key that {@link formatKey} has formatted.
+ * Parses a key that {@link formatKey} has formatted, or one in hex or base64. Ignores white space, quotes and a leading `#`.
  *
  * @throws {@link InvalidArgumentError} for anything else
  */
 export function parseKey(text: string): Uint8Array<ArrayBuffer> {
-  if (typeof text !== 'string' || !/^([\w-]{43}|[\w-]{87})$/.test(text)) {
-    throw new InvalidArgumentError('text', 'must be a key of 43 characters, or a public key of 87')
+  assertText('text', text)
+  const digits = unwrap(text).replace(/^#|\s|=$|%3D$/gi, '')
+  const hex = /^(?:0x)?([\da-f]*)$/i.exec(digits)?.[1]
+  if (hex !== undefined && KEY_LENGTHS.includes(hex.length / 2)) {
+    return fromHex(hex)
   }
-  const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'))
+  if (/[^\w+/-]/.test(digits)) {
+    throw new InvalidArgumentError('text', 'is neither base64 nor hex; pass only the key itself')
+  }
+  // The 44 characters of a compressed public key start with the byte 2 or 3.
+  if (!/^(.{43}|.{87}|A[^A-Za-f].{42})$/.test(digits)) {
+    throw new InvalidArgumentError(
+      'text',
+      `has ${(hex ?? digits).length} characters, but a key has 43 (64 in hex) and a public key 87 (130); copy it again`
+    )
+  }
+  if (hex !== undefined) {
+    warnOnce('parseKey read a key as base64 that looks like hex and may be cut off')
+  }
+  const binary = atob(digits.replaceAll('-', '+').replaceAll('_', '/'))
   return Uint8Array.from(binary, (character) => character.charCodeAt(0))
-}
-
-/**
- * Loads the user's key pair from IndexedDB, and creates it on the first visit. Every script of the page's origin can read it.
- *
- * @param name - of the database
- * @throws {@link StorageError} or {@link StorageFullError} if the key cannot be read or stored
- */
-export async function loadKeyPair(name: string): Promise<KeyPair> {
-  assertText('name', name)
-  try {
-    const database = await openDatabase(name, {
-      version: 1,
-      upgrade: ({ result }) => result.createObjectStore('keys'),
-      onLost: () => {}
-    })
-    try {
-      const privateKey = await change(database, ['keys'], async (keys) => {
-        const stored = await resultOf<Uint8Array<ArrayBuffer> | undefined>(keys?.get('private'))
-        const key = stored ?? createKeyPair().privateKey
-        await resultOf(keys.put(key, 'private'))
-        return key
-      })
-      return toKeyPair(privateKey)
-    } finally {
-      database.close()
-    }
-  } catch (error) {
-    throw toStorageError(error)
-  }
 }
 
 /**
@@ -140,7 +137,10 @@ export function assertWebCrypto(): void {
  */
 export function assertKey(parameter: string, key: Uint8Array): void {
   if (!isBytes(key) || key.length !== KEY_BYTES || key.every((byte) => byte === 0)) {
-    throw new InvalidArgumentError(parameter, `must be a key of ${KEY_BYTES} bytes`)
+    throw new InvalidArgumentError(
+      parameter,
+      `must be a key of ${KEY_BYTES} bytes${adviceFor(key)}`
+    )
   }
 }
 
@@ -163,6 +163,13 @@ export function assertPrivateKey(parameter: string, key: Uint8Array): void {
  */
 export function assertPublicKey(parameter: string, key: Uint8Array): void {
   if (!isBytes(key) || !secp256k1.utils.isValidPublicKey(key)) {
-    throw new InvalidArgumentError(parameter, 'must be a secp256k1 public key')
+    throw new InvalidArgumentError(parameter, `must be a secp256k1 public key${adviceFor(key)}`)
   }
+}
+
+function adviceFor(key: unknown): string {
+  if (typeof key === 'string') {
+    return '; use parseKey for text, or deriveKey for a passphrase'
+  }
+  return key instanceof Promise ? '; await it first' : ''
 }

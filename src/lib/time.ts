@@ -1,14 +1,22 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { isDate } from './checks.ts'
+import { warnOnce } from './input.ts'
 
 /** Nanoseconds in a millisecond. */
 export const NANOSECONDS_PER_MS = 1_000_000n
+
+/** Dates from 2001 to 2286 have this many digits in other units. As nanoseconds, they are all in 1970. */
+const UNIT_BY_DIGITS: Readonly<Record<number, string>> = {
+  10: 'seconds',
+  13: 'milliseconds',
+  16: 'microseconds'
+}
 
 /** A point in time: nanoseconds since the Unix epoch, or a `Date`. */
 export type TimeInput = bigint | Date
 
 /**
- * Converts a time to nanoseconds since the Unix epoch, without loss of precision.
+ * Converts a time to nanoseconds since the Unix epoch, without loss of precision. Warns once if a `bigint` looks like another unit.
  *
  * @param time - nanoseconds as a `bigint`, or a `Date` (milliseconds)
  * @param parameter - the name of the argument, for errors
@@ -18,6 +26,10 @@ export function toNanoseconds(time: TimeInput, parameter: string): bigint {
   let nanoseconds: bigint
   if (typeof time === 'bigint') {
     nanoseconds = time
+    const unit = UNIT_BY_DIGITS[String(time).length]
+    if (unit !== undefined && time > 0n) {
+      warnOnce(`${parameter} looks like ${unit}, but a bigint counts nanoseconds; pass a Date`)
+    }
   } else if (isDate(time) && !Number.isNaN(time.getTime())) {
     nanoseconds = fromMilliseconds(time.getTime())
   } else {

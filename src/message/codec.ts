@@ -1,6 +1,19 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { encodeText } from '../lib/bytes.ts'
+import { warnOnce } from '../lib/input.ts'
 import type { WakuMessage } from './message.ts'
+
+/** Deeper JSON overflows the stack of code that copies or renders it. */
+const MAX_JSON_DEPTH = 1000
+
+/** What a channel knows about the message that it asks a codec to encode. */
+export interface EncodeContext {
+  readonly contentTopic: string
+  /** When the user wrote the message, in nanoseconds. It may be sent much later. */
+  readonly writtenAt: bigint
+  /** A larger payload cannot be sent, so the codec may refuse it before doing expensive work. */
+  readonly maxPayloadBytes?: number | undefined
+}
 
 /** The parts of a message that hold its content. */
 export interface EncodedContent {
@@ -14,18 +27,20 @@ export interface DecodedContent<T> {
   readonly data: T
   /** Public key of the author, if the message is signed. */
   readonly signer?: Uint8Array | undefined
+  /** The time of writing in nanoseconds, if the payload states it in a way that a replay cannot change. */
+  readonly writtenAt?: bigint | undefined
 }
 
 /** Turns the data of an app into payloads, and back. Both methods may be asynchronous. */
 export interface Codec<T> {
-  /** Throws if the data cannot be sent. */
-  encode(data: T): EncodedContent | Promise<EncodedContent>
+  /** Throws if the data cannot be sent. A codec that wraps another one should pass `context` on. */
+  encode(data: T, context?: EncodeContext): EncodedContent | Promise<EncodedContent>
   /** Throws if the message does not come from this app. */
   decode(message: WakuMessage): DecodedContent<T> | Promise<DecodedContent<T>>
 }
 
 /**
- * Encodes data as JSON.
+ * Encodes data as JSON. Data that is nested more than 1,000 levels deep is neither encoded nor decoded.
  *
  * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic
  *
@@ -41,26 +56,27 @@ export function json<T>(isValid?: (value: unknown) => boolean): Codec<T> {
     }
   }
   return {
-    encode(data) {
+    encode(data, context) {
       check(data)
-      const encoded: string | undefined = JSON.stringify(data)
-      if (encoded === undefined) {
-        throw new InvalidArgumentError('data', 'cannot be written as JSON')
-      }
+      const encoded = toJson(data)
+      // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
+      assertDepth(encoded.slice(0, context?.maxPayloadBytes))
       return { payload: encodeText(encoded) }
     },
     decode({ payload }) {
-      const data: unknown = JSON.parse(decodeText(payload))
+      const encoded = decodeText(payload)
+      assertDepth(encoded)
+      const data: unknown = JSON.parse(encoded)
       check(data)
       return { data: data as T }
     }
   }
 }
 
-/** Encodes text as UTF-8. */
+/** Encodes text as UTF-8. Refuses objects that have no text form. */
 export function text(): Codec<string> {
   return {
-    encode: (data) => ({ payload: encodeText(data) }),
+    encode: (data) => ({ payload: encodeText(toText(data)) }),
     decode: ({ payload }) => ({ data: decodeText(payload) })
   }
 }
@@ -75,4 +91,54 @@ export function bytes(): Codec<Uint8Array> {
 
 function decodeText(payload: Uint8Array): string {
   return new TextDecoder('utf-8', { fatal: true }).decode(payload)
+}
+
+function toText(data: unknown): string {
+  if (typeof data !== 'string') {
+    if (!('toString' in Object(data)) || String(data).includes('[object ')) {
+      throw new InvalidArgumentError('data', 'must be a string; use the codec json() for objects')
+    }
+    warnOnce(`text() got ${typeof data} data, which readers get as a string; use json() or bytes()`)
+  }
+  return data as string // TextEncoder converts it
+}
+
+function toJson(data: unknown): string {
+  let reason: string = typeof data
+  try {
+    const encoded: string | undefined = JSON.stringify(data, warnIfLost)
+    if (encoded !== undefined) {
+      return encoded
+    }
+  } catch (error) {
+    reason = String(error)
+  }
+  throw new InvalidArgumentError('data', `cannot be written as JSON: ${reason}`)
+}
+
+/** Maps, sets, bytes, files and promises have a tag, and JSON turns them into plain objects, most of them empty. */
+function warnIfLost(_key: string, value?: { [Symbol.toStringTag]?: string } | null): unknown {
+  const tag = typeof value === 'object' && value?.[Symbol.toStringTag]
+  if (tag) {
+    warnOnce(`json() cannot keep a value of type ${tag}; convert it to an array or a string`)
+  }
+  return value
+}
+
+/** Counts brackets, because parsing would already take the memory. */
+function assertDepth(encoded: string): void {
+  let depth = 0
+  let isInString = false
+  for (let index = 0; index < encoded.length; index++) {
+    const character = encoded[index]
+    if (character === '"') {
+      isInString = !isInString
+    } else if (isInString) {
+      index += character === '\\' ? 1 : 0
+    } else if (character === ']' || character === '}') {
+      depth--
+    } else if ((character === '[' || character === '{') && ++depth > MAX_JSON_DEPTH) {
+      throw new InvalidArgumentError('data', `is nested more than ${MAX_JSON_DEPTH} levels deep`)
+    }
+  }
 }

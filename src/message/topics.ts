@@ -2,6 +2,7 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import { InvalidArgumentError } from '../errors.ts'
 import { encodeText } from '../lib/bytes.ts'
 import { assertInteger, assertText } from '../lib/checks.ts'
+import { unwrap, warnOnce } from '../lib/input.ts'
 
 /** The parts of a content topic. */
 export interface ContentTopicParts {
@@ -40,6 +41,23 @@ export type NetworkConfig = AutoSharding | StaticSharding
 
 const MAX_CLUSTER_ID = 0xffff
 const MAX_SHARD = 1023
+const TOPIC_FORM = '/{application}/{version}/{name}/{encoding}'
+
+/** Warns about a content or pubsub topic that is probably not the one that was meant. The name of a room may be secret, so it is not printed. */
+export function warnAboutTopic(topic: unknown, parameter = 'contentTopic'): void {
+  if (typeof topic !== 'string') {
+    return
+  }
+  if (unwrap(topic) !== topic || /\s\/|\/\s|\p{Cc}/u.test(topic)) {
+    warnOnce(
+      `${parameter} has stray white space, a line end, quotes or invisible characters; without them it is another topic`
+    )
+  } else if (topic.normalize() !== topic) {
+    warnOnce(`${parameter} is not in Unicode form NFC, as typed text is; call normalize() on it`)
+  } else if (/\/(undefined|\[object \w+\])(\/|$)/.test(topic)) {
+    warnOnce(`${parameter} was built from a value that is undefined or not a string`)
+  }
+}
 
 /**
  * Parses a content topic.
@@ -56,14 +74,15 @@ export function parseContentTopic(
   const [empty, ...parts] = typeof contentTopic === 'string' ? contentTopic.split('/') : []
   const generation = parts.length === 5 ? parts.shift() : '0'
   const [application, version, name, encoding] = parts
-  if (empty !== '' || parts.length !== 4 || !application || !version || !name || !encoding) {
+  if (empty === '' && (parts.length > 4 || !/^[0-9]{1,9}$/.test(generation ?? ''))) {
     throw new InvalidArgumentError(
       parameter,
-      'must have the form /{application}/{version}/{name}/{encoding}'
+      `has a slash too many for ${TOPIC_FORM}; write a slash in a name as %2F`
     )
   }
-  if (!/^[0-9]{1,9}$/.test(generation ?? '')) {
-    throw new InvalidArgumentError(parameter, 'must have a number as its generation')
+  if (empty !== '' || !application || !version || !name || !encoding) {
+    const found = empty ? `, but starts with ${JSON.stringify(empty[0])}` : ''
+    throw new InvalidArgumentError(parameter, `must have the form ${TOPIC_FORM}${found}`)
   }
   return { generation: Number(generation), application, version, name, encoding }
 }
@@ -125,6 +144,9 @@ export function toPubsubTopic(
     const shard = toShard(contentTopic, network.shards, parameter)
     return formatPubsubTopic({ clusterId: network.clusterId, shard })
   }
+  if (network.pubsubTopics === undefined) {
+    assertNetworkConfig(network)
+  }
   const [only, ...others] = network.pubsubTopics
   if (only === undefined || others.length > 0) {
     throw new InvalidArgumentError(
@@ -151,10 +173,12 @@ export function toContentTopics(
   }
   for (const contentTopic of contentTopics as readonly string[]) {
     assertText(parameter, contentTopic)
+    warnAboutTopic(contentTopic, parameter)
     if (pubsubTopic === undefined) {
       parseContentTopic(contentTopic, parameter)
     }
   }
+  warnAboutTopic(pubsubTopic, 'pubsubTopic')
   return [...new Set(contentTopics as readonly string[])].sort()
 }
 
@@ -169,11 +193,18 @@ export function assertNetworkConfig(network: NetworkConfig): void {
     assertShards(network.shards)
     return
   }
+  if (network.pubsubTopics === undefined) {
+    throw new InvalidArgumentError(
+      'shards',
+      'is missing: list their ids, such as [0, 1] for a numShardsInCluster of 2'
+    )
+  }
   if (!Array.isArray(network.pubsubTopics) || network.pubsubTopics.length === 0) {
     throw new InvalidArgumentError('pubsubTopics', 'must be a non-empty array')
   }
   for (const topic of network.pubsubTopics) {
     assertText('pubsubTopics', topic)
+    warnAboutTopic(topic, 'pubsubTopics')
     const shard = parsePubsubTopic(topic)
     if (shard !== undefined && shard.clusterId !== network.clusterId) {
       throw new InvalidArgumentError(

@@ -1,0 +1,143 @@
+import { sha256 } from '@noble/hashes/sha2.js'
+import { encodeText, fromHex, isSame, toHex } from '../lib/bytes.ts'
+import { fromMilliseconds } from '../lib/time.ts'
+import type { EncodedContent } from './codec.ts'
+import type { WakuMessage } from './message.ts'
+
+/** Identifies the layout of `meta`: these bytes, the time of writing, random bytes, and the mark of the author's browser. */
+const PREFIX = /* @__PURE__ */ encodeText('wlc1')
+const PREFIX_BYTES = 4
+const TIME_BYTES = 8
+const RANDOM_BYTES = 8
+const MARK_BYTES = 8
+const MARK_START = PREFIX_BYTES + TIME_BYTES + RANDOM_BYTES
+const META_BYTES = MARK_START + MARK_BYTES
+const ID_BYTES = 16
+
+/** `version` of encrypted messages. */
+const ENCRYPTED = 1
+
+/** Messages are usually sent within this time after they were written, in nanoseconds. */
+const DAY = 86_400_000_000_000n
+
+/** Points of secp256k1, y² = x³ + 7. Importing the curve would add it to apps that do not encrypt. */
+const FIELD_PRIME = 0xfffffffffffffffffffffffffffffffffffffffffffffffffffffffefffffc2fn
+const UNCOMPRESSED = 4
+const Y_START = 33
+const POINT_BYTES = 65
+
+type IdentifiedFields = Pick<WakuMessage, 'meta' | 'payload' | 'version' | 'timestamp'> & {
+  readonly messageHash: Uint8Array
+  /** The hash on the network, if this is a local copy with another timestamp. */
+  readonly originalHash?: Uint8Array | undefined
+}
+
+/** Identifies a message across its copies. */
+export interface Identity {
+  /** The same for all copies of a message. */
+  readonly id: string
+  /** See {@link replayId}. */
+  readonly replayId: string
+  /** True if the message was marked with this browser's secret. */
+  readonly isOwn: boolean
+  /**
+   * True if the copy was sent within a day of the time of writing. Always false for encrypted messages, because anyone can republish
+   * them with a different time of writing.
+   */
+  readonly isTimely: boolean
+}
+
+/**
+ * Creates the `meta` of a new message, and its id. Both stay the same when the message is sent again, so that readers recognise it.
+ *
+ * @param secret - 32 bytes that only this browser knows
+ * @param writtenAtMs - milliseconds since the Unix epoch
+ */
+export function createIdentity(
+  content: EncodedContent,
+  secret: Uint8Array,
+  writtenAtMs: number
+): { readonly id: string; readonly meta: Uint8Array<ArrayBuffer> } {
+  const meta = new Uint8Array(META_BYTES)
+  meta.set(PREFIX)
+  new DataView(meta.buffer).setBigInt64(PREFIX_BYTES, fromMilliseconds(writtenAtMs))
+  crypto.getRandomValues(meta.subarray(PREFIX_BYTES + TIME_BYTES, MARK_START))
+  const hash = hashContent(content, meta)
+  meta.set(createMark(hash, secret), MARK_START)
+  return { id: toId(hash), meta }
+}
+
+/**
+ * Identifies a message. If its `meta` is not from {@link createIdentity}, the id is the message hash, or the payload hash if the
+ * message is encrypted.
+ */
+export function identify(message: IdentifiedFields, secret: Uint8Array): Identity {
+  const { meta, timestamp = 0n } = message
+  const isEncrypted = message.version === ENCRYPTED
+  if (!isOurs(meta)) {
+    return { id: idOf(message), replayId: replayId(message), isOwn: false, isTimely: !isEncrypted }
+  }
+  const hash = hashContent(message, meta)
+  const id = toId(hash)
+  const age = timestamp - new DataView(meta.buffer, meta.byteOffset).getBigInt64(PREFIX_BYTES)
+  return {
+    id,
+    replayId: idOfTwin(message) ?? id,
+    isOwn: isSame(meta.subarray(MARK_START), createMark(hash, secret)),
+    isTimely: !isEncrypted && age < DAY && age > -DAY
+  }
+}
+
+/** Returns an id that a message shares with every copy that somebody without its key can make. */
+export function replayId(message: IdentifiedFields): string {
+  return idOfTwin(message) ?? idOf(message)
+}
+
+function idOf(message: IdentifiedFields): string {
+  return message.version === ENCRYPTED || isOurs(message.meta)
+    ? toId(hashContent(message, message.meta))
+    : toHex(message.originalHash ?? message.messageHash)
+}
+
+/**
+ * A payload for a public key starts with a point (x, y), and also decrypts with (x, -y). If y is odd, this returns the id of that twin.
+ * Just skipping the point would let a forgery that nobody can decrypt pass for the real message.
+ */
+function idOfTwin({ payload, version }: EncodedContent): string | undefined {
+  if (version !== ENCRYPTED || payload[0] !== UNCOMPRESSED || payload.length < POINT_BYTES) {
+    return undefined
+  }
+  const x = BigInt(`0x${toHex(payload.subarray(1, Y_START))}`)
+  const y = BigInt(`0x${toHex(payload.subarray(Y_START, POINT_BYTES))}`)
+  if (y % 2n === 0n || y >= FIELD_PRIME || (x * x * x + 7n - y * y) % FIELD_PRIME !== 0n) {
+    return undefined
+  }
+  const twin = new Uint8Array(payload)
+  twin.set(fromHex((FIELD_PRIME - y).toString(16).padStart(64, '0')), Y_START)
+  return toId(sha256(twin))
+}
+
+function isOurs(meta: Uint8Array | undefined): meta is Uint8Array {
+  return meta?.length === META_BYTES && isSame(meta.subarray(0, PREFIX_BYTES), PREFIX)
+}
+
+function toId(hash: Uint8Array): string {
+  return toHex(hash.subarray(0, ID_BYTES))
+}
+
+/**
+ * Hashes the parts that all copies of a message share. An encrypted payload is unique, so it is hashed alone. If `meta` were
+ * included, anyone could replay the payload as a new message by changing `meta`, even without the key.
+ */
+function hashContent({ payload, version }: EncodedContent, meta = new Uint8Array()): Uint8Array {
+  const hash = sha256.create()
+  if (version !== ENCRYPTED) {
+    hash.update(meta.subarray(0, MARK_START))
+  }
+  return hash.update(payload).digest()
+}
+
+/** Creates the author's mark. Without the secret, it cannot be forged and looks random. */
+function createMark(hash: Uint8Array, secret: Uint8Array): Uint8Array {
+  return sha256.create().update(secret).update(hash).digest().subarray(0, MARK_BYTES)
+}
