@@ -7,6 +7,7 @@ export type { Retention } from './archive/archive.ts'
 export type { Clock } from './clock.ts'
 export { ServiceNodeError, type ServiceNodeErrorCode } from './errors.ts'
 export type { FilterOptions } from './filter/subscriptions.ts'
+export type { RateLimit, RateLimits } from './limits/rate-limiter.ts'
 export type { Logger } from './logger.ts'
 export {
   DEFAULT_OPTIONS,
@@ -14,7 +15,6 @@ export {
   type ServiceNodeOptions,
   type SyncOptions
 } from './options.ts'
-export type { RateLimit, RateLimits } from './rate-limiter.ts'
-export { RELAY_PROTOCOL } from './relay.ts'
+export { RELAY_PROTOCOL } from './relay/relay.ts'
 export type { Resumed } from './resume/node-resume.ts'
 export { createServiceNode, type ServiceNode } from './service-node.ts'

@@ -5,8 +5,8 @@ import { FILTER_LIMITS } from 'waku-light/wire'
 import type { Retention } from './archive/archive.ts'
 import { type Clock, systemClock } from './clock.ts'
 import type { FilterLimits, FilterOptions } from './filter/subscriptions.ts'
+import type { RateLimits } from './limits/rate-limiter.ts'
 import { type Logger, SILENT_LOGGER } from './logger.ts'
-import type { RateLimits } from './rate-limiter.ts'
 
 /** Options of {@link createServiceNode}. All are optional. */
 export interface ServiceNodeOptions {

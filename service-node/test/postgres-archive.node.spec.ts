@@ -7,7 +7,7 @@ import {
   startPostgres
 } from '../../scripts/lib/postgres.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
-import type { Health } from '../src/admin-server.ts'
+import type { Health } from '../src/admin/admin-server.ts'
 import type { Archive } from '../src/archive/archive.ts'
 import { type ArchivedMessage, toArchivedMessage } from '../src/archive/archived-message.ts'
 import { openArchive } from '../src/archive/open-archive.ts'

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { multiaddr } from '@multiformats/multiaddr'
 import { errorMessage } from '../errors.ts'
+import type { RateLimit } from '../limits/rate-limiter.ts'
 import type { ServiceNodeOptions } from '../options.ts'
-import type { RateLimit } from '../rate-limiter.ts'
 
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug'] as const
 

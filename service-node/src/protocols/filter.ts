@@ -6,7 +6,7 @@ import {
   type FilterSubscribeRequest
 } from 'waku-light/wire'
 import type { FilterLimits, FilterSubscriptions } from '../filter/subscriptions.ts'
-import type { RateLimits } from '../rate-limiter.ts'
+import type { RateLimits } from '../limits/rate-limiter.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
 import type { Service } from './service.ts'
 

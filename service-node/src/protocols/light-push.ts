@@ -1,6 +1,6 @@
 import { toPubsubTopic, type WakuMessage } from 'waku-light/message'
-import type { PublishOutcome } from '../publisher.ts'
-import type { RateLimits } from '../rate-limiter.ts'
+import type { RateLimits } from '../limits/rate-limiter.ts'
+import type { PublishOutcome } from '../relay/publisher.ts'
 
 /** Space in a request for the topic and the request id, in bytes. Older reference nodes have the same limit. */
 export const PUSH_OVERHEAD_BYTES = 64 * 1024

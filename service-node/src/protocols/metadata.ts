@@ -7,7 +7,7 @@ import {
   MAX_METADATA_BYTES,
   METADATA_PROTOCOL
 } from 'waku-light/wire'
-import { ask } from '../exchange.ts'
+import { ask } from './exchange.ts'
 import type { Service } from './service.ts'
 
 const GRACE_MS = 150

@@ -1,10 +1,10 @@
 import type { Connection, PeerId, Stream } from '@libp2p/interface'
-import { toNetwork } from '../connection-limits.ts'
-import { serveExchange } from '../exchange.ts'
-import type { Metrics } from '../metrics.ts'
+import type { Metrics } from '../admin/metrics.ts'
+import { toNetwork } from '../limits/connection-limits.ts'
+import { RateLimiter } from '../limits/rate-limiter.ts'
 import type { ResolvedOptions } from '../options.ts'
-import { RateLimiter } from '../rate-limiter.ts'
-import type { RelayNode } from '../relay-node.ts'
+import type { RelayNode } from '../relay/relay-node.ts'
+import { serveExchange } from './exchange.ts'
 import type { Service } from './service.ts'
 
 export interface ServiceHostInit {

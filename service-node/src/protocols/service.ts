@@ -1,6 +1,6 @@
 import type { PeerId } from '@libp2p/interface'
+import type { RateLimits } from '../limits/rate-limiter.ts'
 import type { Logger } from '../logger.ts'
-import type { RateLimits } from '../rate-limiter.ts'
 
 /** A request-response protocol that the node serves. */
 export interface Service {

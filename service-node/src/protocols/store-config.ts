@@ -1,5 +1,5 @@
 import type { Pages } from '../archive/archive.ts'
-import type { RateLimits } from '../rate-limiter.ts'
+import type { RateLimits } from '../limits/rate-limiter.ts'
 
 /** Configuration of all store protocols. */
 export interface StoreConfig {

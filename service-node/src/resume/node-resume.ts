@@ -7,12 +7,12 @@ import {
 } from 'waku-light/errors'
 import { createResume, type Resume, type ResumeState } from 'waku-light/resume'
 import type { StoreClient } from 'waku-light/store'
+import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
 import { errorMessage } from '../errors.ts'
-import type { Metrics } from '../metrics.ts'
 import type { ResolvedOptions, ResumeOptions } from '../options.ts'
-import type { StorePeers } from '../store-peers.ts'
 import { toResumeArchive } from './resume-archive.ts'
+import type { StorePeers } from './store-peers.ts'
 
 /** Time limit for one peer, as a multiple of the request timeout: five minutes by default. Then another peer continues. */
 const PEER_TIMEOUT_FACTOR = 10

@@ -2,11 +2,11 @@ import type { IdentifyResult } from '@libp2p/interface'
 import type { StoreClient } from 'waku-light/store'
 import { createSync, type Sync, type SyncNode, type SyncProgress } from 'waku-light/sync'
 import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
+import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
 import { errorMessage } from '../errors.ts'
-import type { Metrics } from '../metrics.ts'
 import type { ResolvedOptions } from '../options.ts'
-import type { RelayNode } from '../relay-node.ts'
+import type { RelayNode } from '../relay/relay-node.ts'
 import { toSyncArchive } from './sync-archive.ts'
 
 /** An index of this size takes 64 MB. */

@@ -13,9 +13,9 @@ import {
   type StoreQueryResponse
 } from 'waku-light/wire'
 import type { ServiceNode } from 'waku-light-service-node'
-import { generateKey } from '../../src/key-file.ts'
+import { generateKey } from '../../src/input/key-file.ts'
 import { resolveOptions } from '../../src/options.ts'
-import { createRelayNode } from '../../src/relay-node.ts'
+import { createRelayNode } from '../../src/relay/relay-node.ts'
 import { CLUSTER, TOPIC } from './messages.ts'
 import type { Resources } from './resources.ts'
 

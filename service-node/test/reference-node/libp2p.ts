@@ -17,7 +17,7 @@ import { mplex } from '@libp2p/mplex'
 import { ping } from '@libp2p/ping'
 import { webSockets } from '@libp2p/websockets'
 import { createLibp2p } from 'libp2p'
-import { wakuGossipsub } from '../../src/relay.ts'
+import { wakuGossipsub } from '../../src/relay/relay.ts'
 
 /** The largest message that the node relays by default. */
 export const MAX_MESSAGE_BYTES = 153_600

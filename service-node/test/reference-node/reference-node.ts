@@ -19,8 +19,8 @@ import {
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import { Archive } from '../../../test/helpers/archive.ts'
-import { RateLimiter } from '../../src/rate-limiter.ts'
-import { Relay } from '../../src/relay.ts'
+import { RateLimiter } from '../../src/limits/rate-limiter.ts'
+import { Relay } from '../../src/relay/relay.ts'
 import { ReferenceFilter } from './filter.ts'
 import { createReferenceLibp2p, MAX_MESSAGE_BYTES, type ReferenceLibp2p } from './libp2p.ts'
 import { DEFAULT_LIMITS, type Limits } from './limits.ts'

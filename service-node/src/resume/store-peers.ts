@@ -4,9 +4,9 @@ import type { PeerRequest, PeerResponse, ServicePeer, ServicePeers } from 'waku-
 import { ConnectionError } from 'waku-light/errors'
 import type { StaticSharding } from 'waku-light/message'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
-import { ask } from './exchange.ts'
-import { RELAY_PROTOCOL } from './relay.ts'
-import type { RelayNode } from './relay-node.ts'
+import { ask } from '../protocols/exchange.ts'
+import { RELAY_PROTOCOL } from '../relay/relay.ts'
+import type { RelayNode } from '../relay/relay-node.ts'
 
 export interface StorePeersInit {
   readonly node: RelayNode

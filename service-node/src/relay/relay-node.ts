@@ -18,10 +18,10 @@ import { ping } from '@libp2p/ping'
 import { byteStream } from '@libp2p/utils'
 import { createLibp2p } from 'libp2p'
 import { adaptWindows, batchWrites } from 'waku-light'
-import { ConnectionLimits } from './connection-limits.ts'
-import type { ResolvedOptions } from './options.ts'
+import { ConnectionLimits } from '../limits/connection-limits.ts'
+import { createTransports } from '../limits/transports.ts'
+import type { ResolvedOptions } from '../options.ts'
 import { wakuGossipsub } from './relay.ts'
-import { createTransports } from './transports.ts'
 
 /** A libp2p node with gossipsub. */
 export type RelayNode = Libp2p<{ pubsub: GossipSub }>

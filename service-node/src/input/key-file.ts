@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
-import { errorMessage, ServiceNodeError } from './errors.ts'
+import { errorMessage, ServiceNodeError } from '../errors.ts'
 
 /** Generates a secp256k1 key, the type that Waku's node records (ENR) need. */
 export function generateKey(): Promise<PrivateKey> {

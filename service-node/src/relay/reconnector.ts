@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { errorMessage } from './errors.ts'
-import type { Logger } from './logger.ts'
+import { errorMessage } from '../errors.ts'
+import type { Logger } from '../logger.ts'
 
 export interface ReconnectorInit {
   readonly logger: Logger

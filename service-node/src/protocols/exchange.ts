@@ -1,7 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { ConnectionError, LimitExceededError, UnsupportedError } from 'waku-light/errors'
-import { closeGracefully, discard, toFrame, waitForClose, writeFrame } from './streams.ts'
+import { closeGracefully, discard, toFrame, waitForClose, writeFrame } from '../streams.ts'
 
 export interface ExchangeOptions {
   /** Largest request, in bytes, not counting the length prefix. */

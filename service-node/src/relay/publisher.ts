@@ -3,9 +3,9 @@ import {
   type ArchivedMessage,
   isArchivable,
   toArchivedMessage
-} from './archive/archived-message.ts'
-import type { Clock } from './clock.ts'
-import type { FilterSubscriptions } from './filter/subscriptions.ts'
+} from '../archive/archived-message.ts'
+import type { Clock } from '../clock.ts'
+import type { FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { Relay } from './relay.ts'
 
 /** The result of a push. */

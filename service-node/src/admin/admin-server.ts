@@ -1,6 +1,6 @@
 import { createServer, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { errorMessage, ServiceNodeError } from './errors.ts'
+import { errorMessage, ServiceNodeError } from '../errors.ts'
 import type { Metrics } from './metrics.ts'
 
 /** The response of `GET /health`. A node that answers is alive. */
