@@ -3,6 +3,7 @@ import { InvalidArgumentError } from '../errors.ts'
 import { encodeText } from '../lib/bytes.ts'
 import { assertInteger, assertText } from '../lib/checks.ts'
 import { unwrap, warnOnce } from '../lib/input.ts'
+import { type CountedSharding, listShards, withShardList } from './deprecated.ts'
 
 /** The parts of a content topic. */
 export interface ContentTopicParts {
@@ -26,6 +27,8 @@ export interface AutoSharding {
   readonly clusterId: number
   /** Ids of all shards of the network, 0 to 1023 each. Their order matters. */
   readonly shards: readonly number[]
+  /** @deprecated Use `shards`. */
+  readonly shardCount?: number | undefined
 }
 
 /** Static sharding: the application chooses its pubsub topics. */
@@ -91,16 +94,19 @@ export function parseContentTopic(
  * Derives the shard of a content topic under automatic sharding. The last eight bytes of SHA-256 over application and version are a
  * big-endian number; that number modulo the number of shards is an index in `shards`.
  *
- * @param shards - ids of all shards of the network
+ * @param shards - ids of all shards of the network. Passing their number is deprecated
  * @param parameter - the name of the argument, for errors
  * @throws {@link InvalidArgumentError} for a malformed topic, a generation other than 0, or wrong shards
  * @see 51/WAKU2-RELAY-SHARDING, automatic sharding
  */
 export function toShard(
   contentTopic: string,
-  shards: readonly number[],
+  shards: readonly number[] | number,
   parameter = 'contentTopic'
 ): number {
+  if (typeof shards === 'number') {
+    return toShard(contentTopic, listShards(shards), parameter)
+  }
   assertShards(shards)
   const { generation, application, version } = parseContentTopic(contentTopic, parameter)
   if (generation !== 0) {
@@ -137,9 +143,10 @@ export function parsePubsubTopic(pubsubTopic: string): Shard | undefined {
  */
 export function toPubsubTopic(
   contentTopic: string,
-  network: NetworkConfig,
+  config: NetworkConfig | CountedSharding,
   parameter = 'contentTopic'
 ): string {
+  const network = withShardList<NetworkConfig>(config)
   if ('shards' in network) {
     const shard = toShard(contentTopic, network.shards, parameter)
     return formatPubsubTopic({ clusterId: network.clusterId, shard })
@@ -187,7 +194,8 @@ export function toContentTopics(
  *
  * @throws {@link InvalidArgumentError} naming the wrong field
  */
-export function assertNetworkConfig(network: NetworkConfig): void {
+export function assertNetworkConfig(config: NetworkConfig | CountedSharding): void {
+  const network = withShardList<NetworkConfig>(config)
   assertInteger('clusterId', network.clusterId, 0, MAX_CLUSTER_ID)
   if ('shards' in network) {
     assertShards(network.shards)

@@ -3,13 +3,7 @@ import { InvalidArgumentError } from '../errors.ts'
 import { encodeText, toHex } from '../lib/bytes.ts'
 import { assertKnownKeys, assertObject, assertText } from '../lib/checks.ts'
 import { type TimeInput, toNanoseconds } from '../lib/time.ts'
-import {
-  type NetworkConfig,
-  parsePubsubTopic,
-  toContentTopics,
-  toPubsubTopic
-} from '../message/topics.ts'
-import type { ServicePeer } from '../peers/service-peers.ts'
+import { type NetworkConfig, toContentTopics, toPubsubTopic } from '../message/topics.ts'
 
 /** Largest number of content topics in one request (13/WAKU2-STORE). */
 const MAX_CONTENT_TOPICS = 10
@@ -51,6 +45,32 @@ export interface SubQuery {
   readonly contentTopics: readonly string[]
 }
 
+/** Our names for those of `@waku/sdk` and of logos-delivery's REST API. */
+const OUR_NAMES: Readonly<Record<string, string>> = {
+  0: '{ contentTopics }',
+  contentTopic: 'contentTopics',
+  startTime: 'timeStart',
+  endTime: 'timeEnd',
+  paginationLimit: 'the option pageLimit',
+  pageSize: 'the option pageLimit',
+  paginationForward: 'the option direction',
+  ascending: 'the option direction',
+  paginationCursor: 'the option position',
+  cursor: 'the option position'
+}
+
+/** @throws {@link InvalidArgumentError} for an unknown key, with our name for it if there is one */
+export function assertStoreKeys(values: object, known: readonly string[], prefix = ''): void {
+  const foreign = Object.keys(OUR_NAMES).find((key) => Object.hasOwn(values, key))
+  if (foreign !== undefined) {
+    throw new InvalidArgumentError(
+      prefix + foreign,
+      `is not a known option; use ${OUR_NAMES[foreign]}`
+    )
+  }
+  assertKnownKeys(values, known, prefix)
+}
+
 /**
  * Validates criteria.
  *
@@ -58,7 +78,7 @@ export interface SubQuery {
  */
 export function toCriteria(input: StoreCriteria): Criteria {
   assertObject('criteria', input)
-  assertKnownKeys(input, ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd'], 'criteria.')
+  assertStoreKeys(input, ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd'], 'criteria.')
   const { contentTopics = [], pubsubTopic, timeStart, timeEnd } = input
   // Sorted, so that the same topics are always split into the same requests. Cursors are valid for the same request
   // only.
@@ -101,12 +121,6 @@ export function toSubQueries(
     }
   }
   return subQueries
-}
-
-/** False if a node says that it does not serve the shard of a pubsub topic. */
-export function servesTopic({ shards = [] }: ServicePeer, pubsubTopic = ''): boolean {
-  const { shard } = parsePubsubTopic(pubsubTopic) ?? {}
-  return shard === undefined || shards.length === 0 || shards.includes(shard)
 }
 
 /** A digest of everything that a position depends on: criteria, direction, and whether only hashes are requested. */

@@ -6,6 +6,7 @@
 export type { StoredMessage } from '../message/message.ts'
 export type { SortKey } from '../message/order.ts'
 export type { StoreCriteria } from './criteria.ts'
+export type { OrderKey, StoreGeneration, Walker } from './deprecated.ts'
 export type { FollowProgress } from './follow.ts'
 export {
   type FollowOptions,
@@ -33,6 +34,7 @@ export type {
 export { STORE_BETA4 } from './store-beta4.ts'
 export { StoreClient } from './store-client.ts'
 export { STORE_QUERY_3 } from './store-query-3.ts'
+export { fillGaps, type MergeOptions } from './strategies/deprecated.ts'
 export { parallel } from './strategies/parallel.ts'
 export { readAhead } from './strategies/read-ahead.ts'
 export {

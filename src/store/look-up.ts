@@ -59,7 +59,7 @@ function assertHashes(hashes: readonly unknown[]): void {
     throw new InvalidArgumentError('hashes', 'must be an array')
   }
   if (hashes.some((hash) => !isBytes(hash) || hash.length !== MESSAGE_HASH_BYTES)) {
-    const problem = `must hold Uint8Arrays of ${MESSAGE_HASH_BYTES} bytes`
+    const problem = `must hold Uint8Arrays of ${MESSAGE_HASH_BYTES} bytes; use fromHex for text`
     throw new InvalidArgumentError('hashes', problem)
   }
 }

@@ -1,5 +1,6 @@
 import type { CallOptions } from '../options.ts'
 import type { StoreCriteria } from './criteria.ts'
+import type { DeprecatedStoreInit } from './deprecated.ts'
 import type { FollowProgress } from './follow.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
 import type { StoreProtocol } from './protocol-version.ts'
@@ -31,6 +32,8 @@ export interface WalkOptions extends CallOptions<StoreProgress> {
   readonly peerId?: string | undefined
   /** {@link readAhead}, {@link parallel} or {@link sources}. @default page by page */
   readonly strategy?: WalkStrategy | undefined
+  /** @deprecated Use `strategy`. */
+  readonly walker?: WalkStrategy | undefined
 }
 
 /** Options of {@link StoreClient.queryPages}. The strategy determines the type of the pages. */
@@ -66,7 +69,7 @@ export interface LookupOptions extends CallOptions<StoreProgress> {
 }
 
 /** Options of {@link StoreClient}. */
-export interface StoreClientInit {
+export interface StoreClientInit extends DeprecatedStoreInit {
   /** Versions of the protocol, preferred one first. @default store-query 3.0.0, then store 2.0.0-beta4 */
   readonly protocols?: readonly StoreProtocol[] | undefined
   /** Time limit for one request to one node, in milliseconds. @default 15000 */

@@ -2,6 +2,7 @@ import { fromString } from 'uint8arrays/from-string'
 import { toString as toText } from 'uint8arrays/to-string'
 import { InvalidArgumentError } from '../errors.ts'
 import { compareBytes, encodeText, isSame } from '../lib/bytes.ts'
+import { unwrap } from '../lib/input.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages, type SortKey } from '../message/order.ts'
 import type { StoreProtocol } from './protocol-version.ts'
@@ -173,7 +174,10 @@ export function encodePosition({ digest, node, last }: WalkPosition): string {
 export function decodePosition(token: string, digest: string): WalkPosition {
   const position = parseToken(token)
   if (position === undefined) {
-    throw new InvalidArgumentError('position', 'is not a valid position')
+    throw new InvalidArgumentError(
+      'position',
+      'is not a valid position: pass all of page.position, or undefined to start'
+    )
   }
   if (position.digest !== digest) {
     throw new InvalidArgumentError('position', 'belongs to other criteria or another direction')
@@ -184,7 +188,9 @@ export function decodePosition(token: string, digest: string): WalkPosition {
 function parseToken(token: string): WalkPosition | undefined {
   try {
     // Anything that does not have this shape throws below, or its digest differs.
-    const [version, digest, node, last] = JSON.parse(toText(fromBase64(token))) as TokenContent
+    const [version, digest, node, last] = JSON.parse(
+      toText(fromBase64(unwrap(token)))
+    ) as TokenContent
     return version === VERSION
       ? { digest, node: node ? toNode(node) : undefined, last: last ? toLast(last) : undefined }
       : undefined

@@ -1,4 +1,4 @@
-import { ClosedError, ProtocolViolationError, UnsupportedError } from '../errors.ts'
+import { ClosedError, hasErrorCode, ProtocolViolationError, UnsupportedError } from '../errors.ts'
 import { createRequestId, isSame } from '../lib/bytes.ts'
 import { withDeadline, withSignals } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
@@ -6,11 +6,14 @@ import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import type { RejectedEntry, StoreProgress } from './page.ts'
 import type { PageQuery, RawPage, StoreProtocol } from './protocol-version.ts'
 
-/**
- * Largest answer, in bytes: 100 messages of the largest size that the reference node accepts, and their hashes and
- * topics.
- */
-const MAX_PAGE_BYTES = 100 * 153_600 + 64 * 1024
+/** Room in an answer for hashes and topics. */
+const OVERHEAD_BYTES = 64 * 1024
+
+/** How many bytes of messages an answer may have: 100 of the usual largest size. A network with even larger messages gets room for one. */
+const MAX_PAGE_BYTES = 100 * 153_600
+
+/** After a page that was too large, ask for this many times fewer messages. */
+const SHRINK_FACTOR = 10
 
 /** Dependencies and settings shared by all store requests. */
 export interface RequestContext {
@@ -37,6 +40,8 @@ export class StoreSession {
   readonly #context: RequestContext
   readonly #ended = new AbortController()
   #protocols: readonly StoreProtocol[]
+  /** Limits the messages in a page while they are large. */
+  #limit = Infinity
 
   constructor(context: RequestContext, peer: ServicePeer, protocols = context.protocols) {
     this.#context = context
@@ -50,14 +55,31 @@ export class StoreSession {
     return this.#protocols[0] as StoreProtocol
   }
 
-  /** Requests one page. */
+  /** Requests one page. Nodes limit pages by count only, so if it is too large, this asks for fewer messages. */
   async ask(query: PageQuery): Promise<RawPage> {
+    const { maxMessageBytes = 0 } = this.#context.servicePeers
+    const maxBytes = Math.max(MAX_PAGE_BYTES, maxMessageBytes) + OVERHEAD_BYTES
+    for (;;) {
+      const limit = Math.min(query.limit, this.#limit)
+      try {
+        return await this.#request({ ...query, limit }, maxBytes)
+      } catch (error) {
+        if (!hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') || error.limit !== maxBytes || limit <= 1) {
+          throw error
+        }
+        // Well below the limit, so that the page also arrives in time on a slow link.
+        this.#limit = Math.ceil(limit / SHRINK_FACTOR)
+      }
+    }
+  }
+
+  async #request(query: PageQuery, maxResponseBytes: number): Promise<RawPage> {
     const { servicePeers, requestTimeoutMs, onProgress } = this.#context
     const requestId = createRequestId(4)
     const request = {
       protocols: toProtocolIds(this.#protocols),
       encode: (protocol: string) => this.#find(protocol).encode(query, requestId),
-      maxResponseBytes: MAX_PAGE_BYTES,
+      maxResponseBytes,
       isIdempotent: true
     }
     const { peerId, protocol, bytes } = await withSignals(
@@ -67,6 +89,9 @@ export class StoreSession {
           servicePeers.request(this.peer, request, inner)
         )
     )
+    if (bytes.length < maxResponseBytes / SHRINK_FACTOR) {
+      this.#limit *= 2
+    }
     this.peerId = peerId
     this.#protocols = [this.#find(protocol)]
     const page = this.version.decode(bytes, { query, requestId, peerId })
@@ -148,6 +173,7 @@ export function withCandidates(
   select: (peers: readonly ServicePeer[]) => readonly ServicePeer[]
 ): ServicePeers {
   return {
+    maxMessageBytes: servicePeers.maxMessageBytes,
     network: (signal) => servicePeers.network(signal),
     waitForConnection: async (signal) => await servicePeers.waitForConnection?.(signal),
     request: (peer, request, signal) => servicePeers.request(peer, request, signal),

@@ -11,6 +11,7 @@ import {
   encodeHistoryQueryBeta2,
   STORE_BETA2_PROTOCOL
 } from '../wire/store-beta2.ts'
+import { orderByDigest, type StoreGeneration } from './deprecated.ts'
 import { MAX_ENTRIES, type StoreProtocol } from './protocol-version.ts'
 
 /**
@@ -25,7 +26,7 @@ import { MAX_ENTRIES, type StoreProtocol } from './protocol-version.ts'
  * const store = new StoreClient(node, { protocols: [STORE_BETA2] })
  * ```
  */
-export const STORE_BETA2: StoreProtocol = {
+export const STORE_BETA2: StoreProtocol & StoreGeneration = {
   protocol: STORE_BETA2_PROTOCOL,
   looksUpHashes: false,
   filtersByTime: false,
@@ -58,5 +59,6 @@ export const STORE_BETA2: StoreProtocol = {
     }
     return { entries, cursor, completeness: 'more' }
   },
-  sortKey: legacySortKey
+  sortKey: legacySortKey,
+  orderKey: orderByDigest
 }

@@ -7,6 +7,7 @@ import {
   HISTORY_ERROR,
   STORE_BETA4_PROTOCOL
 } from '../wire/store-beta4.ts'
+import { orderByDigest, type StoreGeneration } from './deprecated.ts'
 import { MAX_ENTRIES, type StoreProtocol } from './protocol-version.ts'
 
 /** Descriptions of `HistoryResponse.error`, which is only a number. */
@@ -22,7 +23,7 @@ const ERROR_TEXTS: Readonly<Record<number, string>> = {
  *
  * @see 13/WAKU2-STORE
  */
-export const STORE_BETA4: StoreProtocol = {
+export const STORE_BETA4: StoreProtocol & StoreGeneration = {
   protocol: STORE_BETA4_PROTOCOL,
   looksUpHashes: false,
   filtersByTime: true,
@@ -55,5 +56,6 @@ export const STORE_BETA4: StoreProtocol = {
       completeness: isMore ? 'more' : messages.length > 0 ? 'complete' : 'unverifiable'
     }
   },
-  sortKey: legacySortKey
+  sortKey: legacySortKey,
+  orderKey: orderByDigest
 }

@@ -5,7 +5,8 @@ import { assertTimeoutMs, delay } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
-import { digestCriteria, type StoreCriteria, toCriteria } from './criteria.ts'
+import { assertStoreKeys, digestCriteria, type StoreCriteria, toCriteria } from './criteria.ts'
+import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
 import { lookUp, selectLookUpVersions } from './look-up.ts'
 import {
@@ -54,7 +55,8 @@ export class StoreClient {
    * @param components - a light node, or anything else with service peers
    * @throws {@link InvalidArgumentError} if an option is invalid or the service peers are missing
    */
-  constructor(components: ClientComponents, init: StoreClientInit = {}) {
+  constructor(components: ClientComponents, options: StoreClientInit = {}) {
+    const init = upgradeInit(options)
     assertKnownKeys(init, ['protocols', 'requestTimeoutMs', 'platform'])
     const {
       protocols = [STORE_QUERY_3, STORE_BETA4],
@@ -69,6 +71,16 @@ export class StoreClient {
     this.#platform = { now: Date.now, sleep: delay, ...init.platform }
   }
 
+  /** Keeps Vue from wrapping the client in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'StoreClient'
+  }
+
+  /** @deprecated Use `strategy` instead of `walker`. */
+  queryPages<Page extends MessagePage>(
+    criteria: StoreCriteria,
+    options: Omit<PagesOptions<Page>, 'walker'> & { readonly walker: Walker<Page> }
+  ): AsyncGenerator<Page>
   /**
    * Reads history page by page. Each page is requested when you pull it. There is always a last page, even if it is
    * empty, and its {@link MessagePage.completeness} says whether the history is complete.
@@ -80,9 +92,10 @@ export class StoreClient {
    */
   queryPages<Page extends MessagePage = MessagePage>(
     criteria: StoreCriteria,
-    options: PagesOptions<Page> = {}
-  ): AsyncGenerator<Page> {
-    return this.#walk(criteria, options, true) as AsyncGenerator<Page>
+    options?: PagesOptions<Page>
+  ): AsyncGenerator<Page>
+  queryPages(criteria: StoreCriteria, options: WalkOptions = {}): AsyncGenerator<MessagePage> {
+    return this.#walk(criteria, upgradeWalker(options), true)
   }
 
   /**
@@ -107,7 +120,7 @@ export class StoreClient {
     options: LastOptions = {}
   ): Promise<StoredMessage[]> {
     assertInteger('count', count, 1)
-    assertKnownKeys(options, [...CALL_OPTIONS, 'pageLimit', 'strategy'])
+    assertStoreKeys(upgradeWalker(options), [...CALL_OPTIONS, 'pageLimit', 'strategy'])
     const pageLimit = options.pageLimit ?? Math.min(count, STORE_DEFAULTS.pageLimit)
     const messages: StoredMessage[] = []
     for await (const message of this.query(criteria, {
@@ -135,7 +148,7 @@ export class StoreClient {
     criteria: Omit<StoreCriteria, 'timeEnd'>,
     options: FollowOptions = {}
   ): AsyncGenerator<StoredMessage> {
-    assertKnownKeys(options, [
+    assertStoreKeys(upgradeWalker(options), [
       ...CALL_OPTIONS,
       ...['pageLimit', 'strategy', 'intervalMs', 'overlapMs']
     ])
@@ -186,7 +199,7 @@ export class StoreClient {
     criteria: StoreCriteria,
     options: WalkOptions = {}
   ): AsyncGenerator<Pick<StoredMessage, 'messageHash'>> {
-    return flatten(this.#walk(criteria, options, false), options)
+    return flatten(this.#walk(criteria, upgradeWalker(options), false), options)
   }
 
   /**
@@ -228,7 +241,7 @@ export class StoreClient {
     includeData: boolean
   ): AsyncGenerator<MessagePage> {
     const checked = toCriteria(criteria)
-    assertKnownKeys(options, [
+    assertStoreKeys(options, [
       ...CALL_OPTIONS,
       ...['direction', 'pageLimit', 'position', 'strategy']
     ])

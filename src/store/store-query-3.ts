@@ -6,6 +6,7 @@ import {
   STORE_QUERY_3_PROTOCOL
 } from '../wire/store-query-3.ts'
 import { isLongRange } from './criteria.ts'
+import { orderByHash, type StoreGeneration } from './deprecated.ts'
 import { MAX_ENTRIES, type RawEntry, type StoreProtocol } from './protocol-version.ts'
 
 /**
@@ -13,7 +14,7 @@ import { MAX_ENTRIES, type RawEntry, type StoreProtocol } from './protocol-versi
  *
  * @see 13/WAKU2-STORE
  */
-export const STORE_QUERY_3: StoreProtocol = {
+export const STORE_QUERY_3: StoreProtocol & StoreGeneration = {
   protocol: STORE_QUERY_3_PROTOCOL,
   looksUpHashes: true,
   filtersByTime: true,
@@ -55,7 +56,8 @@ export const STORE_QUERY_3: StoreProtocol = {
       completeness: cursor === undefined ? 'complete' : 'more'
     }
   },
-  sortKey: (message) => message
+  sortKey: (message) => message,
+  orderKey: orderByHash
 }
 
 function toEntry(bytes: Uint8Array): RawEntry {

@@ -8,11 +8,12 @@ import {
 import { compareMessages } from '../message/order.ts'
 import { type NetworkConfig, toPubsubTopic } from '../message/topics.ts'
 import { decodeWakuMessage } from '../wire/message.ts'
-import { isLongRange, servesTopic } from './criteria.ts'
+import { isLongRange } from './criteria.ts'
 import type { RejectedEntry, RejectionReason } from './page.ts'
 import { type LastDelivered, type RequestPosition, wasDelivered } from './position.ts'
 import type { Completeness, PageQuery, RawEntry } from './protocol-version.ts'
 import type { FetchedPage, StoreSession } from './session.ts'
+import { servesTopic } from './shards.ts'
 
 /** Pages in a row without entries, or with repeated ones only, before the node counts as failed. */
 const MAX_EMPTY_PAGES = 3
@@ -178,7 +179,12 @@ class PageVerifier {
       return { messages, rejected, completeness, start, end }
     }
     this.#assertFound()
-    if (!this.#hasEntries && !servesTopic(this.#session.peer, this.#expected.query.pubsubTopic)) {
+    const { query, network } = this.#expected
+    if (
+      !this.#hasEntries &&
+      network &&
+      !servesTopic(this.#session.peer, query.pubsubTopic, network)
+    ) {
       completeness = 'unverifiable'
     }
     const end = { cursor, after: messages.at(-1)?.messageHash ?? start.after }

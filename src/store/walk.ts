@@ -1,12 +1,12 @@
 import { rawPipe } from 'it-pipe'
-import { hasErrorCode, IncompleteHistoryError, UnsupportedError } from '../errors.ts'
+import { hasErrorCode, IncompleteHistoryError } from '../errors.ts'
 import { hedge } from '../lib/concurrency.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
-import { digestSplit, type SubQuery, servesTopic, toSubQueries } from './criteria.ts'
+import { digestSplit, type SubQuery, toSubQueries } from './criteria.ts'
 import { canContinueByTime, chooseNode, Failures } from './failover.ts'
 import { MessageQueue, mergeQueues } from './merge.ts'
 import type { MessagePage, RejectedEntry } from './page.ts'
@@ -19,6 +19,7 @@ import {
 } from './position.ts'
 import type { PageQuery } from './protocol-version.ts'
 import { type FetchedPage, findVersion, StoreSession, toProtocolIds } from './session.ts'
+import { countServed, createUnservedError, hasAnyMessage } from './shards.ts'
 import type { WalkInit } from './strategy.ts'
 import { RecentHashes, type VerifiedPage, verifyPages } from './verification.ts'
 
@@ -109,27 +110,22 @@ class SerialWalk implements Walk<MessagePage> {
   /** Fetches the next page from any node. */
   async #fetch(failures: Failures, signal: AbortSignal): Promise<MessagePage> {
     const network = await this.#init.servicePeers.network(signal)
-    let unserved: Answer | undefined
+    const unserved: Answer[] = []
     for (;;) {
       try {
         this.#current ??= await this.#waitForNode(network, failures, signal)
       } catch (error) {
-        if (unserved === undefined || signal.aborted) {
-          throw error
-        }
-        return this.#toPage(unserved)
+        signal.throwIfAborted()
+        return this.#toPage(await this.#findQuiet(unserved, error, signal))
       }
       const answer = await this.#ask(this.#current, network, failures, signal)
       this.#current = answer?.walk
-      if (answer !== undefined && isUnserved(answer)) {
-        // Another node may serve the shard. If not, this is all there is.
-        unserved ??= answer
+      if (answer !== undefined && isUnserved(answer, network)) {
+        // Another node may serve the shard.
+        const { peer, subQueries } = answer.walk
+        unserved.push(answer)
         this.#current = undefined
-        failures.add(
-          answer.walk.peer,
-          new UnsupportedError('the node does not serve this shard'),
-          signal
-        )
+        failures.add(peer, createUnservedError(peer, subQueries, network), signal)
       } else if (answer !== undefined) {
         const page = this.#toPage(answer)
         if (!isEmpty(page)) {
@@ -137,6 +133,22 @@ class SerialWalk implements Walk<MessagePage> {
         }
       }
     }
+  }
+
+  /** Returns the empty answer of a node that does not state the shard, but has messages of it at other times. Otherwise throws `error`. */
+  async #findQuiet(
+    answers: readonly Answer[],
+    error: unknown,
+    signal: AbortSignal
+  ): Promise<Answer> {
+    for (const answer of answers) {
+      const { session, subQueries } = answer.walk
+      session.signal = signal
+      if (await hasAnyMessage(session, subQueries).catch(() => false)) {
+        return answer
+      }
+    }
+    throw error
   }
 
   /** Switches to the best node that can continue. Waits if nodes only refuse because of their rate limits. */
@@ -228,7 +240,7 @@ class SerialWalk implements Walk<MessagePage> {
     const candidates = servicePeers
       .candidates(toProtocolIds(protocols))
       .filter(({ peerId }) => peerId !== asked?.peerId)
-      .sort((a, b) => countServed(b, subQueries) - countServed(a, subQueries))
+      .sort((a, b) => countServed(b, subQueries, network) - countServed(a, subQueries, network))
     const choices = { ...this.#init, candidates, split }
     const { peer, node, ...choice } = chooseNode(choices, this.#position, failures)
     const { last } = this.#position
@@ -254,7 +266,7 @@ class SerialWalk implements Walk<MessagePage> {
     })
     return {
       peer,
-      topics: subQueries.map(({ pubsubTopic }) => pubsubTopic),
+      subQueries,
       session,
       node: { split, bound },
       pages: mergeRequests(session, requests, this.#init)
@@ -275,8 +287,7 @@ class SerialWalk implements Walk<MessagePage> {
 /** A walk at one node. */
 interface NodeWalk {
   readonly peer: ServicePeer
-  /** The requested pubsub topics. */
-  readonly topics: readonly (string | undefined)[]
+  readonly subQueries: readonly SubQuery[]
   readonly session: StoreSession
   readonly node: Pick<NodePosition, 'split' | 'bound'>
   readonly pages: AsyncGenerator<NodePage>
@@ -288,16 +299,12 @@ interface Answer {
   readonly page: NodePage
 }
 
-function countServed(peer: ServicePeer, subQueries: readonly SubQuery[]): number {
-  return subQueries.filter(({ pubsubTopic }) => servesTopic(peer, pubsubTopic)).length
-}
-
 /** True if a node has nothing because it does not serve any of the requested shards. */
-function isUnserved({ walk: { peer, topics }, page }: Answer): boolean {
+function isUnserved({ walk: { peer, subQueries }, page }: Answer, network: NetworkConfig): boolean {
   return (
     page.messages.length === 0 &&
     page.completeness === 'unverifiable' &&
-    !topics.some((topic) => servesTopic(peer, topic))
+    countServed(peer, subQueries, network) === 0
   )
 }
 

@@ -109,7 +109,7 @@ describe('toShard', () => {
   })
 
   it('rejects invalid lists of shards', () => {
-    for (const shards of [[], [-1], [1.5], [1024], ['1'], [3, 3], 8, undefined]) {
+    for (const shards of [[], [-1], [1.5], [1024], ['1'], [3, 3], '8', undefined]) {
       throwsFor('shards', () => toShard('/a/1/b/proto', shards as never))
     }
     expect(toShard('/a/1/b/proto', [1023])).to.equal(1023)
@@ -190,7 +190,7 @@ describe('assertNetworkConfig', () => {
     ['shards', { clusterId: 1, shards: [] }],
     ['shards', { clusterId: 1, shards: [1024] }],
     ['shards', { clusterId: 1, shards: undefined }],
-    ['pubsubTopics', { clusterId: 1 }],
+    ['shards', { clusterId: 1 }],
     ['pubsubTopics', { clusterId: 1, pubsubTopics: [] }],
     ['pubsubTopics', { clusterId: 1, pubsubTopics: '/waku/2/rs/1/0' }],
     ['pubsubTopics', { clusterId: 1, pubsubTopics: [''] }],

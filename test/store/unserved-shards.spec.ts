@@ -1,5 +1,12 @@
 import { expect } from 'chai'
-import { type MessagePage, StoreClient, sources, type WalkOptions } from 'waku-light/store'
+import {
+  type MessagePage,
+  parallel,
+  StoreClient,
+  type StoreCriteria,
+  sources,
+  type WalkOptions
+} from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { collect, messageAt } from '../helpers/collect.ts'
 import { type FakePeer, FakePeers } from '../helpers/fake-peers.ts'
@@ -19,7 +26,7 @@ function node(peerId: string, shards: readonly number[] | undefined, hasMessage 
 
 async function lastPage(
   peers: FakePeers,
-  criteria: { contentTopics: string[] } = CRITERIA,
+  criteria: StoreCriteria = CRITERIA,
   options: WalkOptions = {}
 ): Promise<MessagePage | undefined> {
   return (await collect(new StoreClient(peers).queryPages(criteria, options))).at(-1)
@@ -44,12 +51,25 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
     }
   })
 
-  it('does not report an empty history as complete', async () => {
+  it('names the requested topic and the stated shards if no node serves it', async () => {
     const peers = new FakePeers([node('one', [0, 1]), node('two', [3])])
-    expect(await lastPage(peers)).to.include({ completeness: 'unverifiable' })
-    expect(await lastPage(peers, CRITERIA, { strategy: sources('all') })).to.include({
+    for (const pubsubTopic of [PUBSUB_TOPIC, '/waku/2/default-waku/proto', '/waku/2/rs/9/3']) {
+      for (const strategy of [undefined, sources('all'), parallel(2)]) {
+        expect(await lastPage(peers, { ...CRITERIA, pubsubTopic }, { strategy }).catch(String))
+          .to.contain(`${pubsubTopic}, only shards 0, 1 of cluster 1`)
+          .and.contain('only shards 3')
+      }
+    }
+  })
+
+  it('accepts a quiet time at a node that serves more than it states', async () => {
+    const peers = new FakePeers([node('one', [0], true)])
+    expect(await lastPage(peers, { ...CRITERIA, timeStart: 5n })).to.include({
       completeness: 'unverifiable'
     })
+  })
+
+  it('does not report a history as complete if the node serves only some of its shards', async () => {
     const both = { contentTopics: [CONTENT_TOPIC, OTHER_TOPIC] }
     expect(await lastPage(new FakePeers([node('one', [2], true)]), both)).to.include({
       completeness: 'unverifiable'

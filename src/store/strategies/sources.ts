@@ -10,6 +10,7 @@ import { assertInteger, assertKnownKeys, assertPositive } from '../../lib/checks
 import { withDeadline } from '../../lib/deadline.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { compareMessages } from '../../message/order.ts'
+import { upgradeSourcesOptions } from '../deprecated.ts'
 import { reportFault } from '../failover.ts'
 import { MessageQueue, mergeQueues } from '../merge.ts'
 import type { MessagePage, RejectedEntry } from '../page.ts'
@@ -27,7 +28,9 @@ import { readPages, type Walk, walk } from '../walk.ts'
 
 /** Defaults of {@link sources}; times in milliseconds. */
 export const SOURCES_DEFAULTS = {
-  nodeTimeoutMs: 5_000
+  nodeTimeoutMs: 5_000,
+  /** @deprecated Use `nodeTimeoutMs`. */
+  patienceMs: 5_000
 } as const
 
 /** Largest number of nodes that are read in parallel. */
@@ -44,6 +47,10 @@ export interface SourcesOptions {
   readonly nodeTimeoutMs?: number | undefined
   /** The strategy for reading each node. @default page by page */
   readonly strategy?: WalkStrategy | undefined
+  /** @deprecated Use `strategy`. */
+  readonly walker?: WalkStrategy | undefined
+  /** @deprecated Use `nodeTimeoutMs`. */
+  readonly patienceMs?: number | undefined
 }
 
 /** The state of one node. */
@@ -96,8 +103,9 @@ export function sources(
   count: number | 'all',
   options: SourcesOptions = {}
 ): WalkStrategy<SourcesPage> {
-  assertKnownKeys(options, ['nodeTimeoutMs', 'strategy'])
-  const { nodeTimeoutMs = SOURCES_DEFAULTS.nodeTimeoutMs, strategy = { begin: walk } } = options
+  const current = upgradeSourcesOptions(options)
+  assertKnownKeys(current, ['nodeTimeoutMs', 'strategy'])
+  const { nodeTimeoutMs = SOURCES_DEFAULTS.nodeTimeoutMs, strategy = { begin: walk } } = current
   if (count !== 'all') {
     assertInteger('count', count, 1, MAX_SOURCES)
   }
