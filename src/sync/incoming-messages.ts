@@ -1,5 +1,5 @@
 import { Pauses } from '../lib/backoff.ts'
-import { toHex } from '../lib/bytes.ts'
+import { isSame, toHex } from '../lib/bytes.ts'
 import { withSignals } from '../lib/deadline.ts'
 import { messageHash, type StoredMessage, type WakuMessage } from '../message/message.ts'
 import { assertLimit } from '../wire/sync-bytes.ts'
@@ -34,6 +34,9 @@ export class IncomingMessages {
   closesAtMs: number | undefined
   /** The number of messages that were new in the archive. */
   received = 0
+  /** True if the sample has arrived, and is on a topic that we did not ask for. */
+  isSampleForeign = false
+  #sample: Uint8Array | undefined
   /** Accepted messages that are not stored yet. */
   readonly #accepted: Record<Source, StoredMessage[]> = { transfer: [], store: [] }
   readonly #init: IncomingMessagesInit
@@ -79,6 +82,12 @@ export class IncomingMessages {
     }
   }
 
+  /** Expects one message that shows whether the peer applies our topics. */
+  expectSample(id: SyncId): void {
+    this.#sample = id.hash
+    this.expect([id], false)
+  }
+
   /**
    * Accepts a message for the next {@link IncomingMessages.store}.
    *
@@ -102,6 +111,11 @@ export class IncomingMessages {
       timestamp >= timeEnd ||
       !this.#matches({ pubsubTopic, contentTopic })
     ) {
+      if (this.#sample && isSame(this.#sample, messageHash(pubsubTopic, message))) {
+        this.isSampleForeign = true
+        this.#missing.delete(toHex(this.#sample))
+        this.#pauses.wake()
+      }
       return 'outside'
     }
     const hash = messageHash(pubsubTopic, message)

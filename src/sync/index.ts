@@ -5,6 +5,7 @@
  * @packageDocumentation
  */
 
+export type { AnswerTuning, SyncInit, SyncLocks, SyncStore, SyncVisibility } from './deprecated.ts'
 export type { SyncReplyOptions } from './engine/reply.ts'
 export {
   type SyncBounds,

@@ -10,8 +10,10 @@ import {
 import { delay } from '../lib/deadline.ts'
 import type { Locks } from '../lib/locks.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { warnAboutTopic } from '../message/topics.ts'
 import type { ServicePeers, StreamHost } from '../peers/service-peers.ts'
 import type { StoreClient } from '../store/store-client.ts'
+import { MAX_TRANSFER_BYTES } from '../wire/sync-transfer.ts'
 import type { SyncSessionOptions } from './engine/sync-session.ts'
 
 /** Dependencies of {@link createSync}. */
@@ -32,7 +34,10 @@ export interface SyncNode {
    * The nodes to sync with. Sync connects to them as needed. Without this, it syncs with connected peers that support the
    * protocol.
    */
-  readonly servicePeers?: Pick<ServicePeers, 'candidates' | 'openStream'> | undefined
+  readonly servicePeers?:
+    | (Pick<ServicePeers, 'candidates' | 'openStream' | 'maxMessageBytes'> &
+        Partial<Pick<ServicePeers, 'network' | 'request'>>)
+    | undefined
   /** Calls a listener when a peer connects or disconnects. Without this, sync does not start right after a reconnection. */
   onConnectionChange?(
     listener: (change: { readonly peerId: string; readonly connected: boolean }) => void
@@ -116,6 +121,8 @@ export interface SyncOptions {
   readonly maxMessages?: number | undefined
   /** The largest total size of the messages that one session accepts. @default 268435456, 256 MiB */
   readonly maxMessageBytes?: number | undefined
+  /** The largest single message to transfer, with its pubsub topic. @default the limit of the node's network, at least 153600 */
+  readonly maxTransferBytes?: number | undefined
   /** The largest number of peers to answer at the same time. @default 4 */
   readonly maxServedSessions?: number | undefined
   /** Tuning and limits of the protocol. @default chosen for the peer */
@@ -156,10 +163,15 @@ export type SyncSettings = SyncPlatform & {
 }
 
 /** @throws {@link InvalidArgumentError} naming the invalid option */
-export function toSyncSettings(options: SyncOptions = {}): SyncSettings {
+export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): SyncSettings {
   const { platform, ...given } = options
   const defaults = {
     ...SYNC_DEFAULTS,
+    // The limit of a network leaves 1 KiB for the pubsub topic.
+    maxTransferBytes: Math.max(
+      MAX_TRANSFER_BYTES,
+      (node?.servicePeers?.maxMessageBytes ?? 0) + 1024
+    ),
     pubsubTopics: [],
     contentTopics: [],
     serve: false,
@@ -186,13 +198,14 @@ export function toSyncSettings(options: SyncOptions = {}): SyncSettings {
     }
     for (const topic of settings[parameter]) {
       assertText(parameter, topic)
+      warnAboutTopic(topic, parameter)
     }
   }
   const { jitterMs } = settings
-  assertPositive(
-    { ...settings, jitterMs: jitterMs === 0 ? 1 : jitterMs },
-    Object.keys(SYNC_DEFAULTS)
-  )
+  assertPositive({ ...settings, jitterMs: jitterMs === 0 ? 1 : jitterMs }, [
+    ...Object.keys(SYNC_DEFAULTS),
+    'maxTransferBytes'
+  ])
   return settings
 }
 

@@ -9,11 +9,13 @@ export interface SyncResult {
   readonly peerId: string
   readonly role: SyncRole
   readonly window: SyncWindow
+  /** Present if the peer does not compare the start of `window`: it was seen to compare from this time on, in nanoseconds. */
+  readonly comparedSince?: bigint
   /**
    * - `in-sync`: there was no difference.
    * - `reconciled`: all differences were found and transferred.
    * - `partial`: some messages were not transferred (see `missing` and `unsent`), or the session ended before all differences were
-   *   found. The next session continues.
+   *   found. The next session continues. Also if the peer does not go back far enough: see `comparedSince`.
    * - `mismatch`: the peers have no topic in common, so nothing was compared.
    */
   readonly outcome: 'in-sync' | 'reconciled' | 'partial' | 'mismatch'

@@ -2,7 +2,8 @@ import {
   hasErrorCode,
   InvalidArgumentError,
   NoUsablePeerError,
-  type PeerFailure
+  type PeerFailure,
+  UnsupportedError
 } from '../errors.ts'
 import { backoffMs, Pauses } from '../lib/backoff.ts'
 import { delay, until } from '../lib/deadline.ts'
@@ -13,7 +14,7 @@ import type { SyncWindow } from './engine/sync-session.ts'
 import type { PageVisibility, SyncSettings } from './options.ts'
 import type { SyncResult } from './progress.ts'
 import { runSession, type SessionCall } from './run-session.ts'
-import { findSyncPeers, isPeerError } from './sync-peers.ts'
+import { findSyncPeers, isPeerError, listKnownPeers } from './sync-peers.ts'
 
 /** Chooses peers to sync with, and starts sessions automatically: now, after every reconnection, and at an interval. */
 export class Scheduler {
@@ -61,8 +62,22 @@ export class Scheduler {
    * @throws {@link NoUsablePeerError} with a reason for each peer, the archive's error, or the signal's reason
    */
   async syncWithAny(window: SyncWindow, call: SessionCall): Promise<SyncResult> {
+    return await this.#syncWithFirst(await this.#findPeers(call.signal), window, call)
+  }
+
+  /** @throws {@link NoUsablePeerError} if no peer offers sync */
+  async #findPeers(signal: AbortSignal): Promise<string[]> {
     const { node, settings } = this.#context
-    return await this.#syncWithFirst(await findSyncPeers(node, settings.random), window, call)
+    if (listKnownPeers(node).size === 0) {
+      await node.servicePeers?.network?.(signal) // waits for the search for nodes
+    }
+    const peerIds = await findSyncPeers(node, settings.random)
+    if (peerIds.length === 0) {
+      const error = new UnsupportedError('the node does not offer Waku Sync')
+      const named = node.servicePeers?.candidates() ?? []
+      throw new NoUsablePeerError(named.map(({ peerId }) => ({ peerId, error })))
+    }
+    return peerIds
   }
 
   async #syncWithFirst(
@@ -119,13 +134,13 @@ export class Scheduler {
 
   /** Syncs with a peer that is not avoided and has no session, preferring the one that has just connected. */
   async #syncOnce(prune: () => void): Promise<void> {
-    const { node, settings, sessions } = this.#context
+    const { settings, sessions, signal } = this.#context
     const newPeer = this.#newPeer
     this.#newPeer = undefined
     prune()
     const hasSession = (peerId: string): boolean =>
       sessions.forPeer(peerId).some(({ closesAtMs }) => closesAtMs === undefined)
-    const peerIds = (await findSyncPeers(node, settings.random))
+    const peerIds = (await this.#findPeers(signal))
       .filter((peerId) => this.#backoff.allows(peerId) && !hasSession(peerId))
       .sort((a, b) => Number(b === newPeer) - Number(a === newPeer))
     await this.#syncWithFirst(peerIds, toWindow(settings), this.#context)

@@ -1,8 +1,11 @@
 import type { Connection, Peer } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode, isWakuLightError, type WakuLightError } from '../errors.ts'
+import { delay } from '../lib/deadline.ts'
 import { createFrames, type Frames } from '../peers/frames.ts'
 import { openStream } from '../peers/request.ts'
+import { hasId } from '../peers/service-peers.ts'
 import { RECONCILIATION_PROTOCOL } from '../wire/sync.ts'
+import { connectByRequest } from './deprecated.ts'
 import type { SyncNode } from './options.ts'
 
 /** Returns the service nodes, or all connected peers if the node has no list of service nodes. */
@@ -13,23 +16,56 @@ export function listKnownPeers({ servicePeers, streamHost }: SyncNode): Readonly
   )
 }
 
-/** Returns the peers that support sync, in random order. Includes service nodes that were not connected yet. */
+/** Returns the peers that support sync, in random order. Includes those that have not listed their protocols yet. */
 export async function findSyncPeers(node: SyncNode, random: () => number): Promise<string[]> {
   const peerIds: string[] = []
   for (const peerId of listKnownPeers(node)) {
-    const { protocols = [] } = (await findIdentifiedPeer(node, peerId)) ?? {}
-    const isUnknown = protocols.length === 0 && node.servicePeers !== undefined
-    if (isUnknown || protocols.includes(RECONCILIATION_PROTOCOL)) {
+    const peer = await findIdentifiedPeer(node, peerId)
+    if (peer === undefined || peer.protocols.includes(RECONCILIATION_PROTOCOL)) {
       peerIds.splice((1 - random()) * (peerIds.length + 1), 0, peerId)
     }
   }
   return peerIds
 }
 
+/**
+ * Connects to a service node, and returns its peer id. A node may be known only by its address until then, but its transfers arrive
+ * under its peer id.
+ */
+export async function connectTo(node: SyncNode, id: string, signal: AbortSignal): Promise<string> {
+  const { servicePeers } = node
+  if (servicePeers === undefined || findConnection(node, id) !== undefined) {
+    return id
+  }
+  if (servicePeers.openStream === undefined) {
+    await connectByRequest(servicePeers, id, signal)
+  } else if (id.includes('/')) {
+    const stream = await servicePeers.openStream({ peerId: id }, ['/ipfs/id/1.0.0'], signal)
+    stream.abort(new ConnectionError('nothing to send'))
+  }
+  return servicePeers.candidates().find((peer) => hasId(peer, id))?.peerId ?? id
+}
+
 /** Returns the name and version with which a connected peer identifies itself, or an empty string. */
 export async function agentOf(node: SyncNode, peerId: string): Promise<string> {
   const peer = await findIdentifiedPeer(node, peerId)
   return new TextDecoder().decode(peer?.metadata.get('AgentVersion'))
+}
+
+/** Like {@link agentOf}, but gives a peer that has just connected a second to identify itself. */
+export async function waitForAgent(
+  node: SyncNode,
+  peerId: string,
+  signal: AbortSignal
+): Promise<string> {
+  for (let tries = 0; tries < 20 && !(await findIdentifiedPeer(node, peerId)); tries++) {
+    await delay(50, signal)
+  }
+  return await agentOf(node, peerId)
+}
+
+export function isReferenceAgent(agent: string): boolean {
+  return /nwaku|logos-delivery/i.test(agent)
 }
 
 /** True if a peer caused an error, so that another peer may do better. False if the archive failed or was closed. */
@@ -75,7 +111,9 @@ function findConnection({ streamHost }: SyncNode, peerId: string): Connection | 
 async function findIdentifiedPeer(node: SyncNode, peerId: string): Promise<Peer | undefined> {
   const connection = findConnection(node, peerId)
   try {
-    return connection && (await node.streamHost.peerStore.get(connection.remotePeer))
+    const peer = connection && (await node.streamHost.peerStore.get(connection.remotePeer))
+    // libp2p records the protocol of every stream, so a list of protocols does not show that identify has finished.
+    return peer?.metadata.has('AgentVersion') ? peer : undefined
   } catch {
     return undefined
   }

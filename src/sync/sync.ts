@@ -1,14 +1,16 @@
 import type { StreamHandler } from '@libp2p/interface'
 import { ClosedError, hasErrorCode } from '../errors.ts'
 import { withDeadline, withSignals } from '../lib/deadline.ts'
+import { warnOnce } from '../lib/input.ts'
 import { Listeners, report } from '../lib/listeners.ts'
 import { fromMilliseconds, type TimeInput } from '../lib/time.ts'
 import type { CallOptions } from '../options.ts'
 import { createFrames } from '../peers/frames.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../wire/store-query-3.ts'
 import { RECONCILIATION_PROTOCOL } from '../wire/sync.ts'
-import { MAX_TRANSFER_BYTES, TRANSFER_PROTOCOL } from '../wire/sync-transfer.ts'
+import { TRANSFER_PROTOCOL } from '../wire/sync-transfer.ts'
 import type { SyncContext } from './context.ts'
+import { type DeprecatedSyncComponents, type SyncInit, upgradeArguments } from './deprecated.ts'
 import { RecentSessions } from './incoming-messages.ts'
 import { openLocalIndex } from './local-index.ts'
 import {
@@ -18,10 +20,13 @@ import {
   toSyncSettings
 } from './options.ts'
 import type { Emit, SyncProgress, SyncResult } from './progress.ts'
-import { answerSession, runSession, sessionOptions } from './run-session.ts'
+import { sessionOptions } from './reconcile.ts'
+import { answerSession, runSession } from './run-session.ts'
 import { Scheduler, toWindow } from './scheduler.ts'
 import { MAX_LOOKUP_BYTES, serveLookup } from './serve-lookups.ts'
 import { receiveMessages } from './transfer.ts'
+
+const CALL_OPTIONS: readonly string[] = ['peer', 'from', 'to', 'signal', 'timeoutMs', 'onProgress']
 
 /** Options of {@link Sync.syncNow}. */
 export interface SyncNowOptions extends CallOptions<SyncProgress> {
@@ -64,12 +69,16 @@ export interface Sync {
  * ```
  * @see WAKU-STORE-SYNC
  */
+export function createSync(components: SyncComponents, options?: SyncOptions): Promise<Sync>
+/** @deprecated Pass `archive` with the components. */
+export function createSync(components: DeprecatedSyncComponents, init: SyncInit): Promise<Sync>
 export async function createSync(
-  components: SyncComponents,
-  options: SyncOptions = {}
+  given: SyncComponents | DeprecatedSyncComponents,
+  init: SyncOptions = {}
 ): Promise<Sync> {
+  const [components, options] = upgradeArguments(given, init)
   assertComponents(components)
-  const settings = toSyncSettings(options)
+  const settings = toSyncSettings(options, components.node)
   const { now, rangeMs, jitterMs, intervalMs, timeoutMs } = settings
   // Messages are pruned only before a session, so the index must reach further back than a session does.
   const indexedMs = rangeMs + jitterMs + Math.min(2 * intervalMs, rangeMs)
@@ -118,6 +127,9 @@ export async function createSync(
 
     async syncNow(call = {}) {
       const { peer, onProgress } = call
+      for (const name of Object.keys(call).filter((key) => !CALL_OPTIONS.includes(key))) {
+        warnOnce(`syncNow ignores ${name}; its options are ${CALL_OPTIONS.join(', ')}`)
+      }
       const window = toWindow(settings, call)
       const emitToAll: Emit = (event) => {
         emit(event)
@@ -149,7 +161,7 @@ const MAX_INBOUND_STREAMS = 8
 async function handleStreams(context: SyncContext, handled: string[]): Promise<void> {
   const { node, settings, emit, signal } = context
   const handlers = [
-    [TRANSFER_PROTOCOL, MAX_TRANSFER_BYTES, receiveMessages, true],
+    [TRANSFER_PROTOCOL, settings.maxTransferBytes, receiveMessages, true],
     [
       RECONCILIATION_PROTOCOL,
       sessionOptions(settings).maxPayloadBytes,

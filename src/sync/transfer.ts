@@ -15,7 +15,7 @@ import type { SyncContext } from './context.ts'
 import type { SyncLayout } from './engine/sync-session.ts'
 import type { IncomingMessages } from './incoming-messages.ts'
 import type { SyncProgress, SyncRejection } from './progress.ts'
-import { isPeerError, listKnownPeers, openFrames } from './sync-peers.ts'
+import { agentOf, isPeerError, isReferenceAgent, listKnownPeers, openFrames } from './sync-peers.ts'
 
 /** Messages to read from the archive, or to store in it, at a time. */
 const BATCH_MESSAGES = 64
@@ -38,13 +38,16 @@ export async function sendMessages(
   { toSend, layout }: { readonly toSend: readonly SyncId[]; readonly layout: SyncLayout },
   signal: AbortSignal
 ): Promise<number> {
+  // Before v0.40, the reference node closes the stream on a larger frame, whatever its network allows.
+  const isFixed = layout !== 'spec' && isReferenceAgent(await agentOf(node, peerId))
+  const maxBytes = Math.min(settings.maxTransferBytes, isFixed ? MAX_TRANSFER_BYTES : Infinity)
   let sent = 0
   let frames: Frames | undefined
   try {
     for (let start = 0; start < toSend.length; start += BATCH_MESSAGES) {
       const batch = toSend.slice(start, start + BATCH_MESSAGES).map(({ hash }) => hash)
       for (const message of await archive.get(batch)) {
-        const frame = message && toFrame(message, layout)
+        const frame = message && toFrame(message, layout, maxBytes)
         if (frame !== undefined) {
           frames ??= await openFrames(node, peerId, TRANSFER_PROTOCOL, MAX_TRANSFER_BYTES, signal)
           await frames.write(frame, signal)
@@ -66,10 +69,14 @@ export async function sendMessages(
   }
 }
 
-function toFrame(message: StoredMessage, layout: SyncLayout): Uint8Array | undefined {
+function toFrame(
+  message: StoredMessage,
+  layout: SyncLayout,
+  maxBytes: number
+): Uint8Array | undefined {
   const { pubsubTopic } = message
   try {
-    return encodeTransfer({ pubsubTopic, message }, layout === 'spec')
+    return encodeTransfer({ pubsubTopic, message }, layout === 'spec', { maxBytes })
   } catch {
     return undefined
   }
@@ -123,7 +130,7 @@ function offer(
 ): SyncRejection | undefined {
   let transferred: TransferredMessage
   try {
-    transferred = decodeTransfer(frame)
+    transferred = decodeTransfer(frame, { maxBytes: Infinity }) // the stream has limited the frame
   } catch {
     return 'invalid'
   }

@@ -70,6 +70,11 @@ export class SyncIndex {
     this.#maxEntries = maxEntries
   }
 
+  /** Keeps Vue from wrapping this in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'SyncIndex'
+  }
+
   /** The number of entries. */
   get size(): number {
     return this.#entries.count

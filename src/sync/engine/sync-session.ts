@@ -128,6 +128,11 @@ export class SyncSession {
     }
   }
 
+  /** Keeps Vue from wrapping this in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'SyncSession'
+  }
+
   /**
    * Starts the session as initiator and returns the first payload.
    *

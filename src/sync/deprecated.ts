@@ -1,0 +1,100 @@
+import { ConnectionError, hasErrorCode } from '../errors.ts'
+import { definedOnly } from '../lib/checks.ts'
+import type { StoredMessage } from '../message/message.ts'
+import type { ServicePeers } from '../peers/service-peers.ts'
+import type { LookupOptions } from '../store/options.ts'
+import type { SyncReplyOptions } from './engine/reply.ts'
+import type { SyncArchive, SyncComponents, SyncOptions, SyncPlatform } from './options.ts'
+
+/** @deprecated Use {@link SyncReplyOptions}. */
+export type AnswerTuning = Omit<SyncReplyOptions, 'tellAgain'>
+
+/** @deprecated Use `SyncComponents['store']`. */
+export interface SyncStore {
+  lookup(
+    hashes: readonly Uint8Array[],
+    options: Pick<LookupOptions, 'peerId' | 'signal'>
+  ): AsyncIterable<StoredMessage>
+}
+
+/** @deprecated Sync uses `navigator.locks`. */
+export interface SyncLocks {
+  request(
+    name: string,
+    options: { readonly signal: AbortSignal },
+    callback: () => Promise<void>
+  ): Promise<unknown>
+}
+
+/** @deprecated Sync uses `document`. */
+export interface SyncVisibility {
+  readonly visibilityState: string
+  addEventListener(type: 'visibilitychange', listener: () => void): void
+  removeEventListener(type: 'visibilitychange', listener: () => void): void
+}
+
+/** @deprecated Use {@link SyncOptions}, and pass `archive` with the components. */
+export interface SyncInit extends SyncOptions {
+  readonly archive: SyncArchive | (Omit<SyncArchive, 'onAdd'> & { subscribe: SyncArchive['onAdd'] })
+  readonly now?: (() => number) | undefined
+  readonly random?: (() => number) | undefined
+  readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
+  readonly locks?: SyncLocks | null | undefined
+  readonly visibility?: SyncVisibility | null | undefined
+}
+
+/** The components that go with a {@link SyncInit}. */
+export interface DeprecatedSyncComponents extends Pick<SyncComponents, 'node'> {
+  readonly store?: SyncStore | undefined
+}
+
+/** Translates the arguments of `createSync` if the second one is a {@link SyncInit}. */
+export function upgradeArguments(
+  components: SyncComponents | DeprecatedSyncComponents,
+  init: Partial<SyncInit>
+): [SyncComponents, SyncOptions] {
+  const { archive, now, random, sleep, locks, visibility, ...options } = init
+  if (archive === undefined) {
+    return [components as SyncComponents, init]
+  }
+  const platform = {
+    ...definedOnly({ now, random, sleep }),
+    ...(locks !== undefined && { locks: locks ?? undefined }),
+    ...(visibility !== undefined && { visibility: visibility ?? undefined })
+  } as Partial<SyncPlatform>
+  return [
+    { ...components, archive: upgradeArchive(archive) } as SyncComponents,
+    { platform, ...options }
+  ]
+}
+
+function upgradeArchive(archive: SyncInit['archive']): SyncArchive {
+  return 'onAdd' in archive
+    ? archive
+    : {
+        putMany: (messages) => archive.putMany(messages),
+        get: (hashes) => archive.get(hashes),
+        walkKeys: (criteria, options) => archive.walkKeys(criteria, options),
+        onAdd: (listener) => archive.subscribe(listener)
+      }
+}
+
+/** Makes service peers without `openStream` connect to a node, by a request that stops before it writes. */
+export async function connectByRequest(
+  servicePeers: Partial<Pick<ServicePeers, 'request'>> | undefined,
+  peerId: string,
+  signal: AbortSignal
+): Promise<void> {
+  const encode = (): never => {
+    throw new ConnectionError('nothing to send')
+  }
+  const request = { protocols: ['/ipfs/id/1.0.0'], encode, maxResponseBytes: 0 }
+  try {
+    await servicePeers?.request?.({ peerId }, request, signal)
+  } catch (error) {
+    // The caller looks for the connection.
+    if (!hasErrorCode(error, 'ERR_CONNECTION', 'ERR_UNSUPPORTED')) {
+      throw error
+    }
+  }
+}
