@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { loadKeyPair } from 'waku-light/encryption'
+import { formatKey, loadKeyPair, parseKey, restoreKeyPair } from 'waku-light/encryption'
 
 describe('loadKeyPair', () => {
   it('creates the key on the first visit, and loads the same one afterwards', async () => {
@@ -10,5 +10,17 @@ describe('loadKeyPair', () => {
     expect((await loadKeyPair(`${name}-2`)).privateKey).not.to.deep.equal(first.privateKey)
     indexedDB.deleteDatabase(name)
     indexedDB.deleteDatabase(`${name}-2`)
+  })
+
+  it('loads a restored backup after the browser has deleted the key', async () => {
+    const name = `keys-${crypto.randomUUID()}`
+    const original = await loadKeyPair(name)
+    const backup = formatKey(original.privateKey)
+    indexedDB.deleteDatabase(name)
+    expect(await loadKeyPair(name)).not.to.deep.equal(original)
+    expect(await restoreKeyPair(name, parseKey(backup))).to.deep.equal(original)
+    expect(await restoreKeyPair(name, original.publicKey).catch(String)).to.contain('32 bytes')
+    expect(await loadKeyPair(name)).to.deep.equal(original)
+    indexedDB.deleteDatabase(name)
   })
 })
