@@ -1,3 +1,4 @@
+import { upgradeArguments } from './deprecated.ts'
 import {
   type LightPushClientInit,
   type LightPushComponents,
@@ -32,8 +33,19 @@ export class LightPushClient {
    * @throws {@link InvalidArgumentError} for wrong components or options
    */
   constructor(components: LightPushComponents, options: LightPushClientInit = {}) {
-    this.#settings = toSettings(components, options)
-    this.#components = components
+    const upgraded = upgradeArguments(components, options)
+    this.#settings = toSettings(...upgraded)
+    this.#components = upgraded[0]
+  }
+
+  /** Keeps Vue from wrapping the client in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'LightPushClient'
+  }
+
+  /** The size limit of an encoded message, in bytes: the option of that name, or the network's limit. */
+  get maxMessageBytes(): number {
+    return this.#settings.maxMessageBytes
   }
 
   /**

@@ -5,6 +5,7 @@ import { distinctTimes, type TimeInput } from '../lib/time.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES, type WakuMessage } from '../message/message.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
+import type { DeprecatedPushOptions, DeprecatedPushProgress } from './deprecated.ts'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
 import type { PreparedMessage, PushAttempt } from './result.ts'
 
@@ -73,6 +74,7 @@ export type PushProgress =
   | ProgressEvent<'light-push:attempt', { readonly peerId: string }>
   | ProgressEvent<'light-push:attempted', PushAttempt>
   | ProgressEvent<'light-push:pause', { readonly pauseMs: number }>
+  | DeprecatedPushProgress
 
 /** Options of {@link LightPushClient.push}. */
 export interface PushOptions extends CallOptions<PushProgress> {
@@ -94,7 +96,7 @@ export interface PushOptions extends CallOptions<PushProgress> {
 }
 
 /** Options of {@link LightPushClient}. */
-export interface LightPushClientInit {
+export interface LightPushClientInit extends DeprecatedPushOptions {
   /** Versions of the protocol, preferred one first. @default 3.0.0, then 2.0.0-beta1 */
   readonly protocols?: readonly LightPushProtocol[] | undefined
   /** Maximum size of the encoded message, in bytes. @default the network's limit, or 152576 (149 KiB) */

@@ -7,6 +7,7 @@ import type { WakuMessage } from '../message/message.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
 import { askNode, isPermanent, toStatus, toUnsent } from './attempt.ts'
+import { toDeprecatedProgress } from './deprecated.ts'
 import { findInStore } from './look-up.ts'
 import type { LightPushComponents, PushOptions, PushSettings } from './options.ts'
 import { type EncodedMessage, encodeMessage } from './prepare.ts'
@@ -85,6 +86,7 @@ export class Push {
     this.#ended.signal.throwIfAborted()
     this.#message = message
     report(onProgress, { type: 'light-push:prepared', detail: message.info })
+    report(onProgress, toDeprecatedProgress(message.info))
     const peers = this.#components.servicePeers.candidates(this.#protocols)
     if (peers.length === 0) {
       throw new NoUsablePeerError([])

@@ -1,7 +1,6 @@
 import { hasErrorCode, StorageError } from '../errors.ts'
 import { compareBytes, copyBytes } from '../lib/bytes.ts'
 import { definedOnly } from '../lib/checks.ts'
-import { delay } from '../lib/deadline.ts'
 import { NANOSECONDS_PER_MS } from '../lib/time.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
 import { findInStore } from '../light-push/look-up.ts'
@@ -36,66 +35,8 @@ const MIN_PUSH_TIMEOUT_MS = 1_000
 const PERMANENT_REFUSALS: readonly (number | undefined)[] = [400, 413, 420, 421, undefined]
 const MAX_DETAIL_LENGTH = 500
 
-/** Sends the entries of a session: one after the other within a content topic, and independently in different ones. */
-export class TopicQueues {
-  readonly #session: OutboxSession
-  /** Unfinished deliveries by entry id. */
-  readonly #deliveries = new Map<string, Promise<void>>()
-  /** By content topic: the id of the entry that the next one has to wait for. */
-  readonly #blocking = new Map<string, string>()
-
-  constructor(session: OutboxSession) {
-    this.#session = session
-    for (const { contentTopic } of session.entries.unfinished()) {
-      this.startNext(contentTopic)
-    }
-  }
-
-  /** Starts the next entry of a content topic, if there is one and it does not have to wait. */
-  startNext(topic: string): void {
-    if (this.#blocking.has(topic)) {
-      return
-    }
-    const next = this.#session.entries
-      .list()
-      .find(
-        (entry) =>
-          entry.contentTopic === topic && !isFinished(entry) && !this.#deliveries.has(entry.id)
-      )
-    if (next !== undefined) {
-      this.#start(next)
-    }
-  }
-
-  /** Resolves when the session has ended and the result of every pending request is saved. */
-  async idle(): Promise<void> {
-    await delay(Infinity, this.#session.signal).catch(() => {})
-    await Promise.all(this.#deliveries.values())
-  }
-
-  #start({ id, contentTopic }: OutboxEntry): void {
-    const unblock = (): void => {
-      if (this.#blocking.get(contentTopic) === id) {
-        this.#blocking.delete(contentTopic)
-      }
-      this.startNext(contentTopic)
-    }
-    this.#blocking.set(contentTopic, id)
-    const delivery = Promise.resolve() // `unblock` needs the delivery to be in the map.
-      .then(() => new Delivery(this.#session, id, unblock).run())
-      .then(
-        () => {
-          this.#deliveries.delete(id)
-          unblock()
-        },
-        () => {} // The session has ended.
-      )
-    this.#deliveries.set(id, delivery)
-  }
-}
-
 /** Brings one entry to its final state. Each step starts from the saved entry, so a crash between two steps does no harm. */
-class Delivery {
+export class Delivery {
   readonly #session: OutboxSession
   readonly #id: string
   /** Lets the next entry of the content topic start. */
@@ -114,7 +55,7 @@ class Delivery {
 
   /** Rejects if the session ends first. */
   async run(): Promise<void> {
-    const { entries, pauses, semaphore, settings, signal } = this.#session
+    const { entries, pauses, semaphores, settings, signal } = this.#session
     for (;;) {
       signal.throwIfAborted()
       const entry = entries.get(this.#id)
@@ -127,7 +68,10 @@ class Delivery {
       const { waking } = pauses // Read before the step, so that a call of retryNow() during it counts.
       let pauseMs: number | undefined
       try {
-        pauseMs = await semaphore.run(() => this.#step(entry), signal)
+        pauseMs = await semaphores[entry.ordered === false ? 'unordered' : 'ordered'].run(
+          () => this.#step(entry),
+          signal
+        )
       } catch {
         signal.throwIfAborted()
         pauseMs = this.#backOffMs() // The storage or the archive has failed.

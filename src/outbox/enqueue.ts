@@ -11,6 +11,10 @@ import {
 import { parseContentTopic } from '../message/topics.ts'
 import type { OutboxConfirmation, OutboxEntry, OutboxMessage } from './entry.ts'
 import { assertConfirmation, type OutboxComponents, type OutboxSettings } from './options.ts'
+import type { OutboxKey } from './storage.ts'
+
+/** How long a key is remembered. */
+const KEY_LIFETIME_MS = 30 * 86_400_000
 
 /** Options of {@link Outbox.enqueue}. */
 export interface EnqueueOptions {
@@ -19,6 +23,13 @@ export interface EnqueueOptions {
    * repeat a call after a crash. @default a random id
    */
   readonly id?: string | undefined
+  /**
+   * Sends only the first message with this key on its topic, for 30 days. Later calls return the first entry, whatever their content,
+   * even if the outbox no longer lists it.
+   */
+  readonly key?: string | undefined
+  /** `false` sends the message without waiting for earlier ones, so that many can be under way at a time. @default true */
+  readonly ordered?: boolean | undefined
   /** @default derived from the content topic on sending */
   readonly pubsubTopic?: string | undefined
   /** @default the option of the outbox */
@@ -38,8 +49,8 @@ export function toEntry(
   options: EnqueueOptions,
   settings: OutboxSettings,
   components: OutboxComponents
-): { entry: NewEntry; message: OutboxMessage } {
-  assertKnownKeys(options, ['id', 'pubsubTopic', 'confirm', 'restamp', 'signal'])
+): { entry: NewEntry; message: OutboxMessage; key: OutboxKey | undefined } {
+  assertKnownKeys(options, ['id', 'key', 'ordered', 'pubsubTopic', 'confirm', 'restamp', 'signal'])
   const { id = createRequestId(), pubsubTopic } = options
   const { confirm = settings.confirm, restamp = settings.restamp } = options
   assertText('id', id)
@@ -57,6 +68,18 @@ export function toEntry(
   if (ephemeral && options.confirm === 'stored') {
     throw new InvalidArgumentError('confirm', 'needs a message that is not ephemeral')
   }
+  let key: OutboxKey | undefined
+  if (options.key !== undefined) {
+    assertText('key', options.key)
+    if (!components.storage.keepsKeys) {
+      throw new InvalidArgumentError('key', 'needs a storage with keepsKeys')
+    }
+    const scoped = JSON.stringify([pubsubTopic, message.contentTopic, options.key])
+    key = {
+      name: toHex(messageHash(scoped, { contentTopic: '', payload: new Uint8Array() })),
+      untilMs: enqueuedAtMs + KEY_LIFETIME_MS
+    }
+  }
   const entry: NewEntry = definedOnly({
     id,
     revision: 0,
@@ -66,13 +89,15 @@ export function toEntry(
     ephemeral,
     confirm: ephemeral ? 'published' : confirm,
     restamp: restamp && !ephemeral,
+    ordered: options.ordered,
+    key: key?.name,
     sizeBytes: messageSizeBytes(stamped),
     fingerprint: toHex(messageHash(pubsubTopic ?? '', message)),
     enqueuedAtMs,
     attempts: 0,
     sent: []
   })
-  return { entry, message }
+  return { entry, message, key }
 }
 
 /** Throws {@link LimitExceededError} if there are too many unfinished entries, or if they are too large. */

@@ -22,8 +22,10 @@ export type OutboxReason =
   | 'invalid'
   /** A store node does not have the message, although it should by now. */
   | 'absent'
-  /** No store node could confirm the message. The node that accepted a message does not always store it. */
+  /** No store node could confirm the message. */
   | 'unconfirmed'
+  /** The quota of rate limit proofs is used up. See {@link OutboxEntry.waitingUntilMs}. */
+  | 'no-quota'
   /** The entry is older than `maxAgeMs`. */
   | 'too-old'
   /** The storage has lost the content of the entry. */
@@ -57,6 +59,10 @@ export interface OutboxEntry {
   readonly ephemeral: boolean
   readonly confirm: OutboxConfirmation
   readonly restamp: boolean
+  /** False if it neither waits for other entries nor makes them wait. */
+  readonly ordered?: boolean | undefined
+  /** The {@link OutboxKey.name} of its key, if it has one. */
+  readonly key?: string | undefined
   /** Size of the encoded message in bytes. */
   readonly sizeBytes: number
   /** Hash of the message without its timestamp, in hexadecimal. Detects another message under the same id. */
@@ -75,6 +81,8 @@ export interface OutboxEntry {
   /** Explanation of the service node, or the message of an error. */
   readonly detail?: string | undefined
   readonly nextAttemptAtMs?: number | undefined
+  /** Set while the quota of rate limit proofs is used up: when there is a new one. */
+  readonly waitingUntilMs?: number | undefined
   /** Set when the state is final. */
   readonly finishedAtMs?: number | undefined
 }

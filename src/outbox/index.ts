@@ -4,6 +4,14 @@
  * @packageDocumentation
  */
 
+export type {
+  OutboxChannel,
+  OutboxInit,
+  OutboxLightPush,
+  OutboxLocks,
+  OutboxNode,
+  OutboxStore
+} from './deprecated.ts'
 export type { EnqueueOptions } from './enqueue.ts'
 export {
   isFinished,
@@ -15,7 +23,7 @@ export {
   type OutboxState,
   type SentMessage
 } from './entry.ts'
-export { indexedDbStorage } from './indexed-db-storage.ts'
+export { type IndexedDbStorageOptions, indexedDbStorage } from './indexed-db-storage.ts'
 export { OUTBOX_DEFAULTS, type OutboxComponents, type OutboxOptions } from './options.ts'
 export { createOutbox, type Outbox } from './outbox.ts'
-export { memoryStorage, type OutboxStorage } from './storage.ts'
+export { memoryStorage, type OutboxKey, type OutboxStorage } from './storage.ts'

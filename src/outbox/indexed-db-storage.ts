@@ -1,10 +1,24 @@
+import type { StorageError } from '../errors.ts'
 import { assertText } from '../lib/checks.ts'
-import { change, openDatabase, resultOf, storeOf, toStorageError } from '../lib/indexed-db.ts'
+import { Database } from '../lib/database.ts'
+import { change, resultOf, storeOf } from '../lib/indexed-db.ts'
 import type { OutboxEntry } from './entry.ts'
-import { isReplacedBy, type OutboxStorage } from './storage.ts'
+import { isReplacedBy, type OutboxStorage, type SavedKey } from './storage.ts'
 
 /** Entries must be on disk before their message is sent. */
 const STRICT: IDBTransactionOptions = { durability: 'strict' }
+const VERSION = 2
+
+/** Options of {@link indexedDbStorage}. */
+export interface IndexedDbStorageOptions {
+  /**
+   * Called when a script has `deleted` the database, a newer version of the app has `upgraded` it, or the browser has `cleared` it.
+   * With this listener, a deletion counts as a logout: every later operation rejects, and the database is not created again.
+   */
+  readonly onLost?:
+    | ((error: StorageError, loss: 'deleted' | 'upgraded' | 'cleared') => void)
+    | undefined
+}
 
 /**
  * Keeps entries in IndexedDB, in a page or a worker. All tabs of an origin share them. Opens the database when it is first
@@ -19,47 +33,52 @@ const STRICT: IDBTransactionOptions = { durability: 'strict' }
  * const outbox = await createOutbox({ lightPush, store, storage: indexedDbStorage('my-chat-outbox') })
  * ```
  */
-export function indexedDbStorage(name: string): OutboxStorage {
+export function indexedDbStorage(
+  name: string,
+  options: IndexedDbStorageOptions = {}
+): OutboxStorage {
   assertText('name', name)
-  let opened: Promise<IDBDatabase> | undefined
+  const { onLost } = options
+  const database = new Database(name, {
+    version: VERSION,
+    upgrade,
+    survives: onLost ? ['cleared'] : ['cleared', 'deleted', 'upgraded'],
+    onLost
+  })
 
-  function open(): Promise<IDBDatabase> {
-    const forget = (): void => {
-      if (opened === opening) {
-        opened = undefined
-      }
-    }
-    const opening = openDatabase(name, { version: 1, upgrade: createStores, onLost: forget })
-    opening.catch(forget)
-    return opening
-  }
-
-  async function use<T>(operation: (database: IDBDatabase) => Promise<T>): Promise<T> {
-    opened ??= open()
-    try {
-      return await operation(await opened)
-    } catch (error) {
-      throw toStorageError(error)
-    }
+  function read<T>(store: string, request: (store: IDBObjectStore) => IDBRequest): Promise<T> {
+    return database.use((opened) => resultOf(request(storeOf(opened, store))))
   }
 
   function write<T>(
-    operation: (entries: IDBObjectStore, messages: IDBObjectStore) => Promise<T>
+    operation: (
+      entries: IDBObjectStore,
+      messages: IDBObjectStore,
+      keys: IDBObjectStore
+    ) => Promise<T>
   ): Promise<T> {
-    return use((database) => change(database, ['entries', 'messages'], operation, STRICT))
+    return database.use((opened) =>
+      change(opened, ['entries', 'messages', 'keys'], operation, STRICT)
+    )
   }
 
   return {
-    scope: `indexed-db/${name}`,
-    add: (entry, message) =>
-      write(async (entries, messages) => {
-        const existing = await resultOf<OutboxEntry | undefined>(entries.index('id').get(entry.id))
+    // A tab of an older version cannot open the database any more, but still holds the lock of its scope.
+    scope: `indexed-db-${VERSION}/${name}`,
+    keepsKeys: true,
+    add: (entry, message, key) =>
+      write(async (entries, messages, keys) => {
+        const first = key && (await findByKey(keys, key.name, entry.enqueuedAtMs))
+        const existing = (await findById(entries, (first ?? entry).id)) ?? first
         if (existing !== undefined) {
           return existing
         }
-        const adding = entries.add(entry) // IndexedDB generates its seq.
         messages.put(message, entry.id)
-        return { ...entry, seq: await resultOf<number>(adding) }
+        const added = { ...entry, seq: await resultOf<number>(entries.add(entry)) }
+        if (key !== undefined) {
+          keys.put({ ...key, entry: added })
+        }
+        return added
       }),
     put: (entry, dropContent) =>
       write(async (entries, messages) => {
@@ -71,32 +90,49 @@ export function indexedDbStorage(name: string): OutboxStorage {
           messages.delete(entry.id)
         }
       }),
-    entries: () => use((database) => resultOf(storeOf(database, 'entries').getAll())),
-    entry: (id) => use((database) => resultOf(storeOf(database, 'entries').index('id').get(id))),
-    message: (id) => use((database) => resultOf(storeOf(database, 'messages').get(id))),
+    entries: () => read('entries', (entries) => entries.getAll()),
+    entry: (id) => read('entries', (entries) => entries.index('id').get(id)),
+    message: (id) => read('messages', (messages) => messages.get(id)),
     remove: (ids) =>
-      write(async (entries, messages) => {
+      write(async (entries, messages, keys) => {
         for (const id of ids) {
-          const seq = await resultOf<number | undefined>(entries.index('id').getKey(id))
-          if (seq !== undefined) {
-            entries.delete(seq)
+          const entry = await findById(entries, id)
+          if (entry !== undefined) {
+            entries.delete(entry.seq)
             messages.delete(id)
+            const saved = await resultOf<SavedKey | undefined>(keys.get(entry.key ?? ''))
+            if (saved?.entry.id === id) {
+              keys.put({ ...saved, entry })
+            }
           }
         }
       }),
-    async close() {
-      const closing = opened
-      opened = undefined
-      await closing?.then(
-        (database) => database.close(),
-        () => {}
-      )
-    }
+    close: () => database.close()
   }
 }
 
-function createStores({ result }: IDBOpenDBRequest): void {
-  const entries = result.createObjectStore('entries', { keyPath: 'seq', autoIncrement: true })
-  entries.createIndex('id', 'id', { unique: true })
-  result.createObjectStore('messages')
+function findById(entries: IDBObjectStore, id: string): Promise<OutboxEntry | undefined> {
+  return resultOf(entries.index('id').get(id))
+}
+
+/** Deletes the expired keys first. */
+async function findByKey(
+  keys: IDBObjectStore,
+  name: string,
+  nowMs: number
+): Promise<OutboxEntry | undefined> {
+  const expired = keys.index('untilMs').getAllKeys(IDBKeyRange.upperBound(nowMs, true))
+  for (const other of await resultOf<string[]>(expired)) {
+    keys.delete(other)
+  }
+  return (await resultOf<SavedKey | undefined>(keys.get(name)))?.entry
+}
+
+function upgrade({ result }: IDBOpenDBRequest, oldVersion: number): void {
+  if (oldVersion === 0) {
+    const entries = result.createObjectStore('entries', { keyPath: 'seq', autoIncrement: true })
+    entries.createIndex('id', 'id', { unique: true })
+    result.createObjectStore('messages')
+  }
+  result.createObjectStore('keys', { keyPath: 'name' }).createIndex('untilMs', 'untilMs')
 }

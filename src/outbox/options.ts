@@ -7,12 +7,15 @@ import type { LightPushClient, RateLimitProver } from '../light-push/light-push-
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import type { LightNode } from '../node/light-node.ts'
 import type { StoreClient } from '../store/store-client.ts'
+import type { DeprecatedOutboxOptions } from './deprecated.ts'
 import type { OutboxConfirmation } from './entry.ts'
 import type { OutboxStorage } from './storage.ts'
 
 /** Dependencies of {@link createOutbox}. */
 export interface OutboxComponents {
-  readonly lightPush: Pick<LightPushClient, 'push'>
+  readonly lightPush: Pick<LightPushClient, 'push'> & {
+    readonly maxMessageBytes?: number | undefined
+  }
   /** Where entries are kept: {@link indexedDbStorage}, {@link memoryStorage}, or an adapter of your own. */
   readonly storage: OutboxStorage
   /** Finds out whether a message without an answer was sent. Required for `confirm: 'stored'` and `restamp`. */
@@ -35,8 +38,10 @@ export const OUTBOX_DEFAULTS = {
   maxBackoffMs: 60_000
 } as const
 
+const MAX_UNORDERED = 64
+
 /** Options of {@link createOutbox}. */
-export interface OutboxOptions {
+export interface OutboxOptions extends DeprecatedOutboxOptions {
   /** When an entry counts as delivered. {@link EnqueueOptions} can override it. @default 'published' */
   readonly confirm?: OutboxConfirmation | undefined
   /**
@@ -56,13 +61,13 @@ export interface OutboxOptions {
   readonly maxEntries?: number | undefined
   /** Limit of unfinished messages, in bytes. @default 16777216, 16 MiB */
   readonly maxBytes?: number | undefined
-  /** Limit of one encoded message, in bytes. @default 152576, 149 KiB */
+  /** Limit of one encoded message, in bytes. @default the limit of the light push client, which follows the network */
   readonly maxMessageBytes?: number | undefined
   /** How long an entry is retried, in milliseconds. @default 86400000, one day */
   readonly maxAgeMs?: number | undefined
   /** How many finished entries to remember. Their ids are still recognised by {@link Outbox.enqueue}. @default 1000 */
   readonly maxFinished?: number | undefined
-  /** Limit of concurrent requests. @default 4 */
+  /** Limit of concurrent pushes. @default 4, and 64 more for entries with `ordered: false` */
   readonly maxConcurrent?: number | undefined
   /** First pause after a failure, in milliseconds. Doubles with each further one. @default 1000 */
   readonly minBackoffMs?: number | undefined
@@ -79,11 +84,11 @@ export interface OutboxPlatform {
   /** Lets only one tab send. Undefined if no other tab can share the storage. */
   readonly locks: Locks | undefined
   /** Opens a channel to the other tabs. */
-  readonly createChannel: ((name: string) => OutboxChannel) | undefined
+  readonly createChannel: ((name: string) => TabChannel) | undefined
 }
 
 /** The part of `BroadcastChannel` that the outbox uses. */
-export interface OutboxChannel {
+export interface TabChannel {
   onmessage: ((event: MessageEvent) => void) | null
   postMessage(ids: readonly string[]): void
   close(): void
@@ -96,6 +101,8 @@ export type OutboxSettings = OutboxPlatform & {
   readonly confirm: OutboxConfirmation
   readonly restamp: boolean
   readonly clock: () => number
+  /** A separate limit of concurrent pushes for unordered entries, unless the app has set one for all. */
+  readonly maxUnordered: number | undefined
 } & Pick<OutboxOptions, 'proof'>
 
 /** Checks the arguments of {@link createOutbox}, and fills in defaults. */
@@ -114,6 +121,8 @@ export function toSettings(
     confirm: 'published',
     restamp: false,
     clock: Date.now,
+    maxMessageBytes: components.lightPush.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES,
+    maxUnordered: options.maxConcurrent === undefined ? MAX_UNORDERED : undefined,
     ...definedOnly(options),
     random: Math.random,
     sleep: delay,
@@ -140,7 +149,7 @@ export function assertConfirmation(
   }
 }
 
-function openChannel(name: string): OutboxChannel {
+function openChannel(name: string): TabChannel {
   const channel = new BroadcastChannel(name)
   ;(channel as { unref?: () => void }).unref?.() // Otherwise it would keep a Node process running.
   return channel

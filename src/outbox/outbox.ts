@@ -5,8 +5,13 @@ import { withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
-import { TopicQueues } from './delivery.ts'
-import { assertCapacity, type EnqueueOptions, type NewEntry, toEntry } from './enqueue.ts'
+import {
+  type DeprecatedOutboxComponents,
+  type OutboxInit,
+  upgradeArguments,
+  upgradeEntry
+} from './deprecated.ts'
+import { assertCapacity, type EnqueueOptions, toEntry } from './enqueue.ts'
 import {
   isFinished,
   isRetryable,
@@ -14,17 +19,21 @@ import {
   type OutboxEntry,
   type OutboxMessage
 } from './entry.ts'
+import { EntryList } from './entry-list.ts'
 import {
-  type OutboxChannel,
   type OutboxComponents,
   type OutboxOptions,
   type OutboxSettings,
+  type TabChannel,
   toSettings
 } from './options.ts'
-import { changeEntry, EntryList, loadEntries, type OutboxSession } from './session.ts'
+import { changeEntry, type OutboxSession } from './session.ts'
+import { TopicQueues } from './topic-queues.ts'
 
 /** How long {@link Outbox.close} waits for pending requests. */
 const CLOSE_TIMEOUT_MS = 3_000
+/** In a notification, precedes the id of an entry to retry. No entry has this id. */
+const RETRY = ''
 
 /** Publishes messages reliably: entries survive network failures, reloads and crashes. */
 export interface Outbox {
@@ -66,6 +75,14 @@ export interface Outbox {
   retry(id: string): Promise<void>
   /** Skips the pauses between retries. Happens automatically when the browser goes online or the page becomes visible. */
   retryNow(): void
+  /** @deprecated Use {@link Outbox.retryNow}. */
+  kick(): void
+  /**
+   * Reads all entries from the storage again. Tabs tell each other about changes, so this is needed only if one may have crashed.
+   *
+   * @throws {@link StorageError}, {@link ClosedError}
+   */
+  refresh(): Promise<void>
   /**
    * Stops sending. Another tab, or the next outbox on the same storage, continues. Takes at most three seconds, and can be
    * called more than once.
@@ -73,6 +90,11 @@ export interface Outbox {
   close(): Promise<void>
 }
 
+/** @deprecated Pass the storage with the components. */
+export function createOutbox(
+  components: DeprecatedOutboxComponents,
+  options: OutboxInit
+): Promise<Outbox>
 /**
  * Creates an outbox, and starts to send the entries in its storage unless another tab does so already. Close it when done.
  *
@@ -90,11 +112,13 @@ export interface Outbox {
  * const { id } = await outbox.enqueue({ contentTopic: '/chat/1/lobby/proto', payload })
  * ```
  */
+export function createOutbox(components: OutboxComponents, options?: OutboxOptions): Promise<Outbox>
 export async function createOutbox(
-  components: OutboxComponents,
+  components: DeprecatedOutboxComponents,
   options: OutboxOptions = {}
 ): Promise<Outbox> {
-  const outbox = new DurableOutbox(components, toSettings(components, options))
+  const upgraded = upgradeArguments(components as OutboxComponents, options)
+  const outbox = new DurableOutbox(upgraded[0], toSettings(...upgraded))
   try {
     await outbox.open()
   } catch (error) {
@@ -114,7 +138,7 @@ class DurableOutbox implements Outbox {
   readonly #ended = new AbortController()
   /** Defined while this tab is the one that sends. */
   #queues: TopicQueues | undefined
-  #channel: OutboxChannel | undefined
+  #channel: TabChannel | undefined
   #sending: Promise<void> = Promise.resolve()
   #closed: Promise<void> | undefined
 
@@ -124,15 +148,18 @@ class DurableOutbox implements Outbox {
     this.#pauses = new Pauses(settings)
   }
 
+  /** Keeps Vue from wrapping the outbox in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'Outbox'
+  }
+
   async open(): Promise<void> {
     const { storage, node } = this.#components
     this.#channel = this.#settings.createChannel?.(`waku-light/outbox/${storage.scope}`)
     if (this.#channel !== undefined) {
       this.#channel.onmessage = ({ data }) => this.#onNotified(data)
     }
-    for (const entry of await storage.entries()) {
-      this.#entries.set(entry)
-    }
+    await this.refresh()
     // A tab may have crashed after adding an entry and before notifying the tab that sends.
     const unfinished = this.#entries.unfinished()
     if (unfinished.length > 0) {
@@ -151,9 +178,10 @@ class DurableOutbox implements Outbox {
 
   async enqueue(given: OutboxMessage, options: EnqueueOptions = {}): Promise<OutboxEntry> {
     this.#closing.signal.throwIfAborted()
-    const { entry, message } = toEntry(given, options, this.#settings, this.#components)
-    const added = this.#entries.get(entry.id) ?? (await this.#add(entry, message, options.signal))
-    if (added.fingerprint !== entry.fingerprint) {
+    const checked = toEntry(given, options, this.#settings, this.#components)
+    const { id, key, fingerprint } = checked.entry
+    const added = this.#entries.get(id) ?? (await this.#add(checked, options.signal))
+    if (added.fingerprint !== fingerprint && (key === undefined || added.key !== key)) {
       throw new InvalidArgumentError('id', 'belongs to a different message')
     }
     return added
@@ -181,8 +209,8 @@ class DurableOutbox implements Outbox {
       throw new InvalidArgumentError('id', 'matches no entry')
     }
     if (!isFinished(entry)) {
-      this.#entries.retried.add(id)
-      this.retryNow()
+      this.#onNotified([RETRY, id])
+      this.#notifyTabs([RETRY, id])
     } else if (isRetryable(entry)) {
       await withSignals([this.#closing.signal], async () => {
         await this.#components.storage.put(toRetried(entry, this.#settings.clock()), false)
@@ -195,6 +223,23 @@ class DurableOutbox implements Outbox {
   retryNow(): void {
     this.#pauses.wake()
     this.#notifyTabs([])
+  }
+
+  kick(): void {
+    this.retryNow()
+  }
+
+  async refresh(): Promise<void> {
+    const missing = new Set(this.list().map(({ id }) => id))
+    for (const entry of await withSignals([this.#closing.signal], () =>
+      this.#components.storage.entries()
+    )) {
+      missing.delete(entry.id)
+      this.#update(entry)
+    }
+    for (const id of missing) {
+      this.#forget(id)
+    }
   }
 
   async close(): Promise<void> {
@@ -216,54 +261,67 @@ class DurableOutbox implements Outbox {
   /** Waits for the lock that only one tab can hold, and sends while this tab holds it. */
   async #send(signal: AbortSignal): Promise<void> {
     const name = `waku-light/outbox/${this.#components.storage.scope}`
-    for (let failures = 0; !signal.aborted; failures++) {
+    for (let failures = 0; !signal.aborted; ) {
       const released = new AbortController()
       const lost = AbortSignal.any([released.signal, this.#ended.signal])
       // Rejects if the outbox is closed, the lock is stolen, or the storage fails. Another tab may then succeed.
       await requestLock(this.#settings.locks, name, { signal }, () =>
         this.#runSession(signal, lost)
       ).catch(() => {})
+      const wasSending = this.#queues !== undefined
+      this.#queues = undefined
       released.abort()
-      await this.#pauses
-        .wait(this.#pauses.backoffMs(failures), this.#pauses.waking, signal)
-        .catch(() => {})
+      if (wasSending) {
+        failures = 0
+      } else {
+        await this.#pauses
+          .wait(this.#pauses.backoffMs(failures++), this.#pauses.waking, signal)
+          .catch(() => {})
+      }
     }
   }
 
   async #runSession(closing: AbortSignal, lost: AbortSignal): Promise<void> {
+    const { maxConcurrent, maxUnordered } = this.#settings
+    const ordered = new Semaphore(maxConcurrent, Infinity)
     const session: OutboxSession = {
       components: this.#components,
       settings: this.#settings,
       entries: this.#entries,
       pauses: this.#pauses,
-      semaphore: new Semaphore(this.#settings.maxConcurrent, Infinity),
+      semaphores: {
+        ordered,
+        unordered: maxUnordered ? new Semaphore(maxUnordered, Infinity) : ordered
+      },
       nextTimestamp: distinctTimes(this.#settings.clock),
       notifyTabs: (ids) => this.#notifyTabs(ids),
       signal: AbortSignal.any([closing, lost]),
       lost
     }
-    try {
-      await withSignals([lost], async () => {
-        await loadEntries(session)
-        const queues = new TopicQueues(session)
-        this.#queues = queues
-        await queues.idle()
-      })
-    } finally {
-      this.#queues = undefined
-    }
+    await withSignals([lost], async () => {
+      await this.refresh()
+      lost.throwIfAborted()
+      this.#queues = new TopicQueues(session)
+      await this.#queues.idle()
+    })
   }
 
-  async #add(entry: NewEntry, message: OutboxMessage, signal?: AbortSignal): Promise<OutboxEntry> {
-    assertCapacity([...this.#entries.unfinished(), entry], this.#settings)
+  async #add(
+    { entry, message, key }: ReturnType<typeof toEntry>,
+    signal?: AbortSignal
+  ): Promise<OutboxEntry> {
+    const others = this.#entries.unfinished().filter((other) => !key || other.key !== key.name)
+    assertCapacity([...others, entry], this.#settings)
     this.#entries.adding.add(entry)
     try {
       return await withSignals([this.#closing.signal, signal], async () => {
-        const added = await this.#components.storage.add(entry, message)
+        const added = await this.#components.storage.add(entry, message, key)
         this.#entries.adding.delete(entry) // A listener may enqueue the next one, and would count this one twice.
-        this.#update(added)
-        this.#notifyTabs([added.id])
-        return added
+        if (!isFinished(added)) {
+          this.#update(added)
+          this.#notifyTabs([added.id])
+        }
+        return upgradeEntry(added)
       })
     } finally {
       this.#entries.adding.delete(entry)
@@ -279,8 +337,12 @@ class DurableOutbox implements Outbox {
     if (!Array.isArray(ids) || this.#closing.signal.aborted) {
       return
     }
-    if (ids.length === 0) {
+    if (ids[0] === RETRY && this.#queues !== undefined) {
+      this.#entries.retried.add(String(ids[1]))
+    }
+    if (ids.length === 0 || ids[0] === RETRY) {
       this.#pauses.wake()
+      return
     }
     for (const id of ids) {
       this.#reload(String(id)).catch(() => {}) // The tab that sends does not depend on this.
@@ -291,17 +353,32 @@ class DurableOutbox implements Outbox {
     const entry = await this.#components.storage.entry(id)
     if (entry !== undefined) {
       this.#update(entry)
-    } else if (this.#queues === undefined) {
-      this.#entries.delete(id)
+    } else {
+      this.#forget(id)
     }
+  }
+
+  /** Drops an entry that the storage no longer has. Ends it first, so that nobody waits for it for ever. */
+  #forget(id: string): void {
+    const entry = this.#entries.get(id)
+    if (entry !== undefined && !isFinished(entry)) {
+      if (this.#queues !== undefined) {
+        return // Its delivery finds out what became of it.
+      }
+      const state = entry.state === 'queued' || entry.state === 'sending' ? 'unknown' : entry.state
+      this.#entries.set(
+        changeEntry(entry, { state, reason: 'lost', finishedAtMs: this.#settings.clock() })
+      )
+    }
+    this.#entries.delete(id)
   }
 
   /** The tab that sends has the latest state of its unfinished entries, and only needs to learn about new and retried ones. */
   #update(entry: OutboxEntry): void {
     const known = this.#entries.get(entry.id)
     if (this.#queues === undefined || known === undefined || isFinished(known)) {
-      this.#entries.set(entry)
-      this.#queues?.startNext(entry.contentTopic)
+      this.#entries.set(upgradeEntry(entry))
+      this.#queues?.add(entry.id)
     }
   }
 }

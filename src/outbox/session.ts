@@ -1,48 +1,9 @@
 import type { Pauses } from '../lib/backoff.ts'
 import { definedOnly } from '../lib/checks.ts'
 import type { Semaphore } from '../lib/concurrency.ts'
-import { Listeners } from '../lib/listeners.ts'
-import type { NewEntry } from './enqueue.ts'
-import { isFinished, isRetryable, type OutboxChange, type OutboxEntry } from './entry.ts'
+import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
+import type { EntryList } from './entry-list.ts'
 import type { OutboxComponents, OutboxSettings } from './options.ts'
-
-/** The entries that this tab knows, and the listeners to their changes. */
-export class EntryList {
-  readonly listeners = new Listeners<OutboxChange>()
-  /** Entries that are being added to the storage. */
-  readonly adding = new Set<NewEntry>()
-  /** Ids of unfinished entries that {@link Outbox.retry} was called for. */
-  readonly retried = new Set<string>()
-  readonly #entries = new Map<string, OutboxEntry>()
-
-  get(id: string): OutboxEntry | undefined {
-    return this.#entries.get(id)
-  }
-
-  list(): OutboxEntry[] {
-    return [...this.#entries.values()].sort((a, b) => a.seq - b.seq)
-  }
-
-  unfinished(): NewEntry[] {
-    return [...this.list().filter((entry) => !isFinished(entry)), ...this.adding]
-  }
-
-  /** Ignores an entry that is older than the known one. */
-  set(entry: OutboxEntry): void {
-    const previous = this.#entries.get(entry.id)
-    // The same id with another `seq` is a new entry, whose predecessor was removed.
-    if (previous?.seq === entry.seq && previous.revision >= entry.revision) {
-      return
-    }
-    this.#entries.set(entry.id, entry)
-    this.listeners.emit({ entry, previousState: previous?.state })
-  }
-
-  delete(id: string): void {
-    this.#entries.delete(id)
-    this.retried.delete(id)
-  }
-}
 
 /** A change to an entry. Omitted details of the last attempt are deleted. */
 export type EntryChange = Partial<
@@ -57,6 +18,7 @@ export type EntryChange = Partial<
     | 'statusCode'
     | 'detail'
     | 'nextAttemptAtMs'
+    | 'waitingUntilMs'
     | 'finishedAtMs'
   >
 >
@@ -65,7 +27,8 @@ const NO_DETAILS: EntryChange = {
   reason: undefined,
   statusCode: undefined,
   detail: undefined,
-  nextAttemptAtMs: undefined
+  nextAttemptAtMs: undefined,
+  waitingUntilMs: undefined
 }
 
 /** The time during which this tab is the one that sends. Only a session changes unfinished entries. */
@@ -74,8 +37,8 @@ export interface OutboxSession {
   readonly settings: OutboxSettings
   readonly entries: EntryList
   readonly pauses: Pauses
-  /** Limits concurrent requests. */
-  readonly semaphore: Semaphore
+  /** Limit the concurrent pushes. */
+  readonly semaphores: Readonly<Record<'ordered' | 'unordered', Semaphore>>
   /** Returns a timestamp that no other message has. */
   readonly nextTimestamp: () => bigint
   /** Reports changed entries to other tabs. */
@@ -89,23 +52,6 @@ export interface OutboxSession {
 /** Returns the next revision of an entry. */
 export function changeEntry(entry: OutboxEntry, change: EntryChange): OutboxEntry {
   return definedOnly({ ...entry, ...NO_DETAILS, ...change, revision: entry.revision + 1 })
-}
-
-/** Loads all entries from the storage. */
-export async function loadEntries(session: OutboxSession): Promise<void> {
-  const { components, entries, lost } = session
-  const known = entries.list()
-  const stored = await components.storage.entries()
-  const ids = new Set(stored.map(({ id }) => id))
-  for (const { id } of known) {
-    if (!ids.has(id)) {
-      entries.delete(id)
-    }
-  }
-  for (const entry of stored) {
-    entries.set(entry)
-  }
-  lost.throwIfAborted()
 }
 
 /** Changes an entry in the storage, then in memory, then in other tabs. Rejects if the storage does. Returns the new entry. */
@@ -150,7 +96,7 @@ export async function finishEntry(
   await saveEntry(session, entry, { ...change, finishedAtMs: settings.clock() })
   let [count, bytes] = [0, 0]
   const ids: string[] = []
-  for (const other of entries.list().filter(isFinished).reverse()) {
+  for (const other of entries.finished().reverse()) {
     count++
     bytes += isRetryable(other) ? other.sizeBytes : 0
     if (count > settings.maxFinished || bytes > settings.maxBytes) {

@@ -220,6 +220,7 @@ describe('LightPushClient.push, retries', () => {
     await push([node('a', DOWN, GOOD)], { onProgress: (event) => events.push(event) })
     expect(events.map(({ type }) => type)).to.deep.equal([
       'light-push:prepared',
+      'light-push:sealed',
       'light-push:attempt',
       'light-push:attempted',
       'light-push:pause',

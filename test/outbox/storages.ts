@@ -69,6 +69,29 @@ export function describeStorage(create: () => OutboxStorage): void {
     await storage.close()
   })
 
+  it('returns the first entry of a key, also after its removal, until the key expires', async () => {
+    const storage = create()
+    const add = (id: string, enqueuedAtMs: number, name = 'k'): Promise<OutboxEntry> =>
+      storage.add({ ...draft(id), key: name, enqueuedAtMs }, text(id), {
+        name,
+        untilMs: enqueuedAtMs + 100
+      })
+    const [first, second] = await Promise.all([add('one', 1), add('two', 1)])
+    expect(storage.keepsKeys).to.equal(true)
+    expect(second).to.deep.equal(first)
+    expect(await storage.message('two')).to.equal(undefined)
+    const stored: OutboxEntry = { ...first, revision: 1, state: 'stored', finishedAtMs: 2 }
+    await storage.put(stored, true)
+    expect(await add('two', 2)).to.deep.equal(stored)
+    await storage.remove(['one'])
+    await storage.close()
+    expect(await add('two', 101)).to.deep.equal(stored)
+    expect(await storage.entries()).to.deep.equal([])
+    expect((await add('other', 101, 'l')).id).to.equal('other')
+    expect((await add('two', 102)).id).to.equal('two')
+    await storage.close()
+  })
+
   it('removes entries with their content, and can be used after close', async () => {
     const storage = create()
     for (const id of ['one', 'two', 'three']) {

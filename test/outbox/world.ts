@@ -15,7 +15,7 @@ import {
   type OutboxStorage
 } from 'waku-light/outbox'
 import type { Locks } from '../../src/lib/locks.ts'
-import type { OutboxChannel, OutboxPlatform } from '../../src/outbox/options.ts'
+import type { OutboxPlatform, TabChannel } from '../../src/outbox/options.ts'
 import { NETWORK } from '../helpers/fake-peers.ts'
 
 export type LightPush = OutboxComponents['lightPush']
@@ -291,7 +291,8 @@ export class World {
     }
     return {
       scope: storage.scope,
-      add: (entry, message) => through(() => storage.add(entry, message)),
+      keepsKeys: true,
+      add: (...args) => through(() => storage.add(...args)),
       put: (entry, dropContent) => {
         if (
           dropContent &&
@@ -362,7 +363,7 @@ export class World {
     }
   }
 
-  channelOf(tab: Tab): OutboxChannel {
+  channelOf(tab: Tab): TabChannel {
     const channel: FakeChannel = {
       tab,
       onmessage: null,
@@ -386,7 +387,7 @@ export class World {
   }
 }
 
-interface FakeChannel extends OutboxChannel {
+interface FakeChannel extends TabChannel {
   readonly tab: Tab
 }
 
