@@ -32,7 +32,7 @@ export interface AttemptContext {
 /** Asks a node to publish a message. Never rejects. */
 export async function askNode(
   peer: ServicePeer,
-  { bytes, info }: EncodedMessage,
+  { bytes, info, checkAge }: EncodedMessage,
   { servicePeers, settings, signal, mayBeKnown }: AttemptContext
 ): Promise<PushAttempt> {
   const { now, attemptTimeoutMs } = settings
@@ -49,6 +49,10 @@ export async function askNode(
   const request: PeerRequest = {
     protocols,
     encode: (negotiated) => {
+      const tooOld = checkAge() // The dial may have taken long.
+      if (tooOld !== undefined) {
+        throw tooOld
+      }
       protocol = negotiated
       return versionOf(negotiated).encode(requestId, info.pubsubTopic, bytes)
     },

@@ -13,9 +13,9 @@ export {
   type OutgoingMessage,
   type PresenceStore,
   type PushOptions,
-  type PushProgress,
-  type RateLimitProver
+  type PushProgress
 } from './options.ts'
+export type { ProofContext, RateLimitProver } from './proof.ts'
 export { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
 export type {
   PreparedMessage,

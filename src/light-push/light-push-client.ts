@@ -11,8 +11,6 @@ import { checkMessage } from './prepare.ts'
 import { Push } from './push.ts'
 import type { PushResult } from './result.ts'
 
-export type { OutgoingMessage, PushOptions, RateLimitProver } from './options.ts'
-
 /**
  * Publishes messages through service nodes.
  *
@@ -51,7 +49,8 @@ export class LightPushClient {
   /**
    * Publishes a message through the first service node that accepts it. If a node fails, others are asked, and after a pause the
    * same ones again. All attempts send identical bytes, so the network sees one message. A node that may have the message already
-   * is asked at most once more, and only if no other node is left.
+   * is asked at most once more, and only if no other node is left. Many pushes at once wait for their turn, and get their
+   * timestamps then.
    *
    * @returns the outcome with all attempts. A timeout, and nodes that cannot be reached or break the protocol, are outcomes too, as
    * is an abort after something was sent

@@ -1,4 +1,4 @@
-import { hasErrorCode } from '../errors.ts'
+import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
 import type { PresenceStore } from './options.ts'
 import type { PreparedMessage } from './result.ts'
 
@@ -15,31 +15,33 @@ export interface LookUpOptions {
 }
 
 /**
- * Looks for copies of a message at a store node outside `pushedTo`, because a node might not store messages that were pushed to it.
- * If there is no such node, presence still counts, but absence proves nothing.
+ * Looks for messages of one pubsub topic. Prefers a store node outside `pushedTo`, whose answer also shows that they were relayed. If
+ * none answers, the node that accepted them is believed.
  *
- * @param copies - the same message, sent with different timestamps
- * @returns the last copy that a store node has, `false` if there is none, or undefined if that is not known
+ * @returns the `messageHash` of each message that the node has
  * @throws what the look-up throws
  */
-export async function findInStore<T extends PreparedMessage>(
+export async function findInStore(
   store: PresenceStore,
-  contentTopic: string,
-  copies: readonly T[],
+  contentTopics: readonly string[],
+  messages: readonly PreparedMessage[],
   { pushedTo, ...options }: LookUpOptions
-): Promise<T | false | undefined> {
-  const times = copies.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
+): Promise<ReadonlySet<Uint8Array>> {
+  const times = messages.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
   const [first = 0n] = times
   const within = {
-    contentTopics: [contentTopic],
-    pubsubTopic: copies.at(-1)?.pubsubTopic,
+    contentTopics,
+    pubsubTopic: messages.at(-1)?.pubsubTopic,
     timeStart: first - CLOCK_TOLERANCE,
     timeEnd: (times.at(-1) ?? first) + CLOCK_TOLERANCE
   }
-  const find = async (exceptPeerIds: readonly string[]): Promise<T | false | undefined> => {
-    const hashes = copies.map(({ messageHash }) => messageHash)
+  const find = async (exceptPeerIds: readonly string[]): Promise<Set<Uint8Array>> => {
+    const hashes = messages.map(({ messageHash }) => messageHash)
     const has = await store.has(hashes, { within, exceptPeerIds, ...options })
-    return copies.findLast((_, index) => has[index]) ?? (has.includes(false) ? false : undefined)
+    if (has.length < hashes.length) {
+      throw new InvalidArgumentError('store.has', 'must return an answer for each hash')
+    }
+    return new Set(hashes.filter((_, index) => has[index]))
   }
   try {
     return await find(pushedTo)
@@ -48,6 +50,6 @@ export async function findInStore<T extends PreparedMessage>(
     if (pushedTo.length === 0 || hasErrorCode(error, 'ERR_CLOSED')) {
       throw error
     }
-    return (await find([])) || undefined
+    return await find([])
   }
 }

@@ -1,11 +1,14 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
+import { Semaphore } from '../lib/concurrency.ts'
 import { delay } from '../lib/deadline.ts'
 import { distinctTimes, type TimeInput } from '../lib/time.ts'
-import { DEFAULT_MAX_MESSAGE_BYTES, type WakuMessage } from '../message/message.ts'
+import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
 import type { DeprecatedPushOptions, DeprecatedPushProgress } from './deprecated.ts'
+import { Pacer } from './pacer.ts'
+import type { RateLimitProver } from './proof.ts'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
 import type { PreparedMessage, PushAttempt } from './result.ts'
 
@@ -34,12 +37,6 @@ export interface OutgoingMessage {
   /** True if store nodes must not store the message. @default false */
   readonly ephemeral?: boolean | undefined
 }
-
-/** Creates the rate limit proof for a message. The message already has its timestamp. */
-export type RateLimitProver = (
-  message: WakuMessage,
-  pubsubTopic: string
-) => Uint8Array | Promise<Uint8Array>
 
 /** Checks whether messages are stored. {@link StoreClient} implements this interface. */
 export interface PresenceStore {
@@ -80,7 +77,7 @@ export type PushProgress =
 export interface PushOptions extends CallOptions<PushProgress> {
   /** @default derived from the content topic, or the only one in use */
   readonly pubsubTopic?: string | undefined
-  /** Creates the rate limit proof, once the timestamp is set. Called again, at most once, if a node refuses the proof. */
+  /** Creates the rate limit proof, once a node is connected and the timestamp is set. Called again, at most once, if a node refuses the proof. */
   readonly proof?: RateLimitProver | undefined
   /** Maximum number of attempts across all nodes. @default the client's `maxAttempts` */
   readonly maxAttempts?: number | undefined
@@ -93,6 +90,12 @@ export interface PushOptions extends CallOptions<PushProgress> {
    * {@link PushResult.stored}. Requires a `store`. @default 'published'
    */
   readonly confirm?: 'published' | 'stored' | undefined
+  /**
+   * Set by an outbox, which has its own clock, and waits for a new quota of proofs by itself. Its timestamp replaces the message's.
+   *
+   * @internal
+   */
+  readonly outbox?: Pick<PushSettings, 'now' | 'createTimestamp'> | undefined
 }
 
 /** Options of {@link LightPushClient}. */
@@ -103,7 +106,7 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
   readonly maxMessageBytes?: number | undefined
   /** Time limit of a push, in milliseconds. @default 30000 */
   readonly timeoutMs?: number | undefined
-  /** Maximum number of attempts across all nodes. @default 5 */
+  /** Maximum number of attempts across all nodes. @default 5, not counting those that a node answers with "too many requests" */
   readonly maxAttempts?: number | undefined
   /** Time limit of one attempt, in milliseconds. @default 10000 */
   readonly attemptTimeoutMs?: number | undefined
@@ -125,13 +128,17 @@ export interface LightPushPlatform {
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
 }
 
-/** {@link LightPushClientInit} with defaults. */
+/** {@link LightPushClientInit} with defaults, and what the pushes of a client share. */
 export type PushSettings = LightPushPlatform & {
   readonly [Name in keyof typeof LIGHT_PUSH_DEFAULTS]: number
 } & {
   readonly protocols: readonly LightPushProtocol[]
   /** Returns the current time in nanoseconds, never the same twice. */
   readonly createTimestamp: () => bigint
+  readonly isMaxAttemptsGiven: boolean
+  readonly pacer: Pacer
+  /** Keeps timestamps from ageing in the queue of a prover. */
+  readonly proving: Semaphore
 }
 
 /** Checks the arguments of {@link LightPushClient}, and fills in defaults. */
@@ -151,10 +158,16 @@ export function toSettings(
     random: Math.random,
     sleep: delay,
     createTimestamp: distinctTimes(now),
+    isMaxAttemptsGiven: options.maxAttempts !== undefined,
+    pacer: new Pacer(),
+    proving: new Semaphore(1, Infinity),
     ...platform
   }
   if (settings.protocols.length === 0) {
     throw new InvalidArgumentError('protocols', 'must not be empty')
+  }
+  if (!settings.protocols.every?.((version) => typeof version?.encode === 'function')) {
+    throw new InvalidArgumentError('protocols', 'must be a list such as [LIGHT_PUSH_3]')
   }
   assertPositive(settings, Object.keys(LIGHT_PUSH_DEFAULTS))
   return settings

@@ -1,18 +1,39 @@
-import { InvalidArgumentError } from '../errors.ts'
+import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { assertObject, assertPositive, assertText } from '../lib/checks.ts'
-import { fromMilliseconds, toNanoseconds } from '../lib/time.ts'
+import { fromMilliseconds, toDate, toNanoseconds } from '../lib/time.ts'
 import { assertMessage, messageHash, type WakuMessage } from '../message/message.ts'
 import { type NetworkConfig, parseContentTopic, toPubsubTopic } from '../message/topics.ts'
 import { encodeWakuMessage } from '../wire/message.ts'
 import type { LightPushComponents, OutgoingMessage, PushOptions, PushSettings } from './options.ts'
+import { assertProver } from './proof.ts'
 import type { PreparedMessage } from './result.ts'
+import { warnAboutKeys, warnAboutMessage, warnAboutSwitch } from './slips.ts'
+
+/** Store nodes drop a message that is 20 s old when it arrives. */
+export const MAX_AGE_MS = 18_000
+
+const PUSH_OPTIONS = [
+  'signal',
+  'timeoutMs',
+  'onProgress',
+  'pubsubTopic',
+  'proof',
+  'maxAttempts',
+  'retry',
+  'redundancy',
+  'confirm',
+  'outbox'
+]
 
 /** A message in its final form. */
 export interface EncodedMessage {
   readonly contentTopic: string
   readonly info: PreparedMessage
   readonly bytes: Uint8Array<ArrayBuffer>
+  readonly hasProof: boolean
+  /** Returns an error if it is too late to send the message. */
+  readonly checkAge: () => Error | undefined
   /** Encodes the same message with a new rate limit proof, which is not part of the hash. */
   readonly renewProof: () => Promise<EncodedMessage>
 }
@@ -29,6 +50,7 @@ export function checkMessage(
   settings: PushSettings
 ): WakuMessage {
   assertObject('message', message)
+  assertObject('options', options)
   const { payload, contentTopic, timestamp, meta, version, ephemeral } = message
   const copy = {
     payload: copyBytes(payload),
@@ -55,9 +77,7 @@ export function checkMessage(
   } else {
     assertText('pubsubTopic', pubsubTopic)
   }
-  if (proof !== undefined && typeof proof !== 'function') {
-    throw new InvalidArgumentError('proof', 'must be a function')
-  }
+  assertProver(proof)
   assertPositive({ maxAttempts, redundancy }, ['maxAttempts', 'redundancy'])
   const canConfirm = confirm === 'stored' && store !== undefined && ephemeral !== true
   if (confirm !== 'published' && !canConfirm) {
@@ -66,6 +86,9 @@ export function checkMessage(
       "can only be 'stored' with a store, and for a message that is not ephemeral"
     )
   }
+  warnAboutMessage(message, pubsubTopic)
+  warnAboutKeys(options, PUSH_OPTIONS, 'the push option ')
+  warnAboutSwitch('retry', options.retry)
   return copy
 }
 
@@ -78,21 +101,41 @@ export async function encodeMessage(
   message: WakuMessage,
   network: NetworkConfig,
   options: PushOptions,
-  settings: PushSettings
+  settings: PushSettings,
+  signal: AbortSignal
 ): Promise<EncodedMessage> {
-  const { proof } = options
-  const { contentTopic, timestamp = settings.createTimestamp() } = message
+  const { proof, outbox } = options
+  const { contentTopic } = message
+  const { now, createTimestamp } = outbox ?? settings
+  const chosen = outbox ? undefined : message.timestamp
+  const timestamp = chosen ?? createTimestamp()
   const pubsubTopic =
     options.pubsubTopic ?? toPubsubTopic(contentTopic, network, 'message.contentTopic')
-  let final: WakuMessage = { ...message, timestamp }
-  if (proof !== undefined) {
-    final = { ...final, rateLimitProof: copyBytes(await proof(final, pubsubTopic)) }
-    assertMessage(final, settings.maxMessageBytes)
+  const checkAge = (): Error | undefined =>
+    chosen === undefined && !message.ephemeral && now() - toDate(timestamp).getTime() > MAX_AGE_MS
+      ? new LimitExceededError(
+          'the message became too old to be stored while it waited for a node or a proof',
+          MAX_AGE_MS
+        )
+      : undefined
+  const encode = async (isRenewal: boolean): Promise<EncodedMessage> => {
+    signal.throwIfAborted()
+    let final: WakuMessage = { ...message, timestamp }
+    if (proof !== undefined) {
+      final = {
+        ...final,
+        rateLimitProof: copyBytes(await proof(final, pubsubTopic, { signal, isRenewal }))
+      }
+      assertMessage(final, settings.maxMessageBytes)
+    }
+    return {
+      contentTopic,
+      info: { messageHash: messageHash(pubsubTopic, final), pubsubTopic, timestamp },
+      bytes: encodeWakuMessage(final),
+      hasProof: Boolean(final.rateLimitProof?.length),
+      checkAge,
+      renewProof: () => encode(true)
+    }
   }
-  return {
-    contentTopic,
-    info: { messageHash: messageHash(pubsubTopic, final), pubsubTopic, timestamp },
-    bytes: encodeWakuMessage(final),
-    renewProof: () => encodeMessage({ ...message, timestamp }, network, options, settings)
-  }
+  return await encode(false)
 }

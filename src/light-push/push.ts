@@ -1,17 +1,20 @@
 import { hasErrorCode, NoUsablePeerError, type PeerFailure } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
+import { definedOnly } from '../lib/checks.ts'
 import { hedge } from '../lib/concurrency.ts'
 import { withDeadline, withSignals } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
 import type { WakuMessage } from '../message/message.ts'
 import type { NetworkConfig } from '../message/topics.ts'
-import { hasId, type ServicePeer } from '../peers/service-peers.ts'
+import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import { askNode, isPermanent, toStatus, toUnsent } from './attempt.ts'
+import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
 import { toDeprecatedProgress } from './deprecated.ts'
 import { findInStore } from './look-up.ts'
 import type { LightPushComponents, PushOptions, PushSettings } from './options.ts'
 import { type EncodedMessage, encodeMessage } from './prepare.ts'
-import type { PushAttempt, PushOutcome, PushResult } from './result.ts'
+import { isProofRefused, prepareProver, toProofHint, toWaitUntilMs } from './proof.ts'
+import type { PushAttempt, PushResult } from './result.ts'
 
 /** How often a message must be missing in the store before it counts as not stored. */
 const MAX_LOOKUPS = 4
@@ -30,14 +33,10 @@ export class Push {
   readonly #published = new AbortController()
   /** Nodes that failed before there was a message to send. */
   readonly #failures: PushAttempt[] = []
-  /** Attempts that have ended. */
-  readonly #attempts: PushAttempt[] = []
-  /** Attempts that were refused for a proof that has been replaced. */
-  readonly #outdated = new Set<PushAttempt>()
-  /** Attempts that have not ended, by the node that is asked. */
-  readonly #running = new Map<ServicePeer, Promise<PushAttempt>>()
+  readonly #log: AttemptLog
   #mayAskSecond = true
-  #attemptsLeft: number
+  #isLearningNetwork = false
+  #tooOld: Error | undefined
   #message: EncodedMessage | undefined
   /** The message with a new proof, once the first one was refused. */
   #renewed: Promise<EncodedMessage> | undefined
@@ -50,10 +49,7 @@ export class Push {
     this.#protocols = settings.protocols.map(({ protocol }) => protocol)
     this.#timeoutMs = options.timeoutMs ?? settings.timeoutMs
     this.#startedAtMs = settings.now()
-    this.#attemptsLeft =
-      options.retry === false
-        ? (options.redundancy ?? 1)
-        : (options.maxAttempts ?? settings.maxAttempts)
+    this.#log = new AttemptLog(options, settings)
   }
 
   /** See {@link LightPushClient.push}. */
@@ -66,50 +62,95 @@ export class Push {
       })
     } catch (reason) {
       this.#ended.abort(reason)
-      await Promise.all(this.#running.values())
-      const isSent = this.#attempts.some((attempt) => attempt.reason !== 'not-sent')
+      this.#settings.pacer.leave(this)
+      await Promise.all(this.#log.running.values())
+      const isSent = this.#log.ended.some((attempt) => attempt.reason !== 'not-sent')
       const isOutcome =
-        hasErrorCode(reason, 'ERR_TIMEOUT', 'ERR_NO_USABLE_PEER') && !this.#options.signal?.aborted
+        (hasErrorCode(reason, 'ERR_TIMEOUT', 'ERR_NO_USABLE_PEER') ||
+          toWaitUntilMs(reason) !== undefined) &&
+        !this.#options.signal?.aborted
       if (!isSent && !isOutcome) {
         throw reason
       }
       error = reason
       this.#addFailures(this.#failuresOf(reason))
     }
-    return this.#toResult(error)
+    return this.#toResult(error ?? this.#tooOld)
   }
 
   async #run(draft: WakuMessage): Promise<void> {
     const { confirm, onProgress, redundancy = 1 } = this.#options
-    const network = await this.#learnNetwork()
-    const message = await encodeMessage(draft, network, this.#options, this.#settings)
+    const message = await this.#prepare(draft)
     this.#ended.signal.throwIfAborted()
     this.#message = message
     report(onProgress, { type: 'light-push:prepared', detail: message.info })
     report(onProgress, toDeprecatedProgress(message.info))
-    const peers = this.#components.servicePeers.candidates(this.#protocols)
+    const peers = this.#candidates()
     if (peers.length === 0) {
       throw new NoUsablePeerError([])
     }
     const count = Math.min(peers.length, Math.ceil(redundancy))
-    await Promise.all(Array.from({ length: count }, () => this.#askNodes(message)))
-    await Promise.all(this.#running.values())
-    if (confirm === 'stored' && toStatus(this.#attempts) !== 'failed') {
+    await Promise.all(
+      Array.from({ length: count }, (_, index) => this.#askNodes(message, index === 0))
+    )
+    await Promise.all(this.#log.running.values())
+    this.#settings.pacer.leave(this)
+    if (confirm === 'stored' && toStatus(this.#log.ended) !== 'failed') {
       await this.#confirm(message)
     }
   }
 
-  /** Returns the network in use. Retries after a pause if the network is still unknown and no node can be reached. */
-  async #learnNetwork(): Promise<NetworkConfig> {
+  /** Sets timestamp and proof as late as possible: when a node can take the message, and the prover is ready. */
+  async #prepare(draft: WakuMessage): Promise<EncodedMessage> {
+    const { proof, outbox } = this.#options
+    const { pacer, proving, minBackoffMs, maxBackoffMs } = this.#settings
+    const { now } = outbox ?? this.#settings
+    const { signal } = this.#ended
+    for (;;) {
+      await pacer.wait(this, signal)
+      const network = await this.#connect()
+      const busyMs = Math.min(this.#candidates()[0]?.retryAfterMs ?? 0, maxBackoffMs)
+      if (busyMs > 0) {
+        await this.#pause(busyMs)
+        await pacer.wait(this, signal)
+      }
+      const encode = (): Promise<EncodedMessage> =>
+        encodeMessage(draft, network, this.#options, this.#settings, signal)
+      try {
+        return await (proof?.prepare
+          ? proving.run(() => prepareProver(proof, signal, now()).then(encode), signal)
+          : encode())
+      } catch (error) {
+        const pauseMs = Math.max(minBackoffMs, (toWaitUntilMs(error) ?? Infinity) - now())
+        if (outbox || !this.#hasTimeFor(pauseMs)) {
+          throw error
+        }
+        pacer.leave(this)
+        await this.#pause(pauseMs)
+      }
+    }
+  }
+
+  /** Waits for a node, and returns the network in use. Retries after a pause if no node can be reached. */
+  async #connect(): Promise<NetworkConfig> {
+    const peers: ServicePeers & Partial<ManagedServicePeers> = this.#components.servicePeers
+    const { signal } = this.#ended
     for (let pauses = 0; ; pauses++) {
       try {
-        return await this.#components.servicePeers.network(this.#ended.signal)
+        this.#isLearningNetwork = true
+        const network = await peers.network(signal)
+        this.#isLearningNetwork = false
+        await peers.waitForConnection?.(signal)
+        if (this.#options.proof !== undefined && peers.isConnected === false) {
+          await peers.connect?.(signal) // Each proof uses up quota, sent or not.
+        }
+        return network
       } catch (error) {
         const pauseMs = backoffMs(this.#settings, pauses)
         const canHelp =
           hasErrorCode(error, 'ERR_NO_USABLE_PEER') &&
           error.failures.some((failure) => !isPermanent(failure.error)) &&
-          pauses + 1 < this.#attemptsLeft
+          pauses + 1 < this.#log.left
         if (!canHelp || !this.#hasTimeFor(pauseMs)) {
           throw error
         }
@@ -120,25 +161,28 @@ export class Push {
   }
 
   /** Asks one node after the other until one accepts the message or nothing is left to try. */
-  async #askNodes(first: EncodedMessage): Promise<void> {
+  async #askNodes(first: EncodedMessage, isFirst: boolean): Promise<void> {
     const published = this.#published.signal
-    let hasPaused = false
+    let hasPaused = isFirst // `#prepare` has waited for the best node.
     for (let pauses = 0; ; ) {
+      await this.#settings.pacer.wait(this, this.#ended.signal)
       await this.#components.servicePeers.waitForConnection?.(this.#ended.signal)
-      if (this.#outdated.size > 0) {
+      if (this.#log.outdated.size > 0 && this.#log.left > 0 && !first.checkAge()) {
         this.#renewed ??= first.renewProof()
       }
       const message = (await this.#renewed) ?? first
       this.#ended.signal.throwIfAborted()
-      const peer = this.#nextPeer()
-      if (peer === undefined) {
+      const peer = this.#log.next(this.#candidates())
+      this.#tooOld = peer && message.checkAge()
+      if (peer === undefined || this.#tooOld !== undefined) {
         return
       }
-      const attempts = this.#attemptsAt(peer)
+      const attempts = this.#log.at(peer)
       const { retryAfterMs = 0 } = peer
       if (!hasPaused && (attempts.length > 0 || retryAfterMs > 0)) {
         const waitMs = Math.min(retryAfterMs, this.#settings.maxBackoffMs)
-        const pauseMs = waitMs + backoffMs(this.#settings, pauses++)
+        const isOnlyBusy = waitMs > 0 && attempts.every(isRateLimited)
+        const pauseMs = waitMs + (isOnlyBusy ? 0 : backoffMs(this.#settings, pauses++))
         if (published.aborted || !this.#hasTimeFor(pauseMs)) {
           return
         }
@@ -156,37 +200,14 @@ export class Push {
         { signal: this.#ended.signal }
       )
       // after a success elsewhere, "unknown" often means that the node has the message already
-      if (isPublished || (published.aborted && this.#attemptsAt(peer).some(isUnknown))) {
+      if (isPublished || (published.aborted && this.#log.at(peer).some(isUnknown))) {
         return
       }
     }
   }
 
-  /** Returns the best node that may still accept the message: an untried one, then one that cannot have it already. */
-  #nextPeer(): ServicePeer | undefined {
-    if (this.#attemptsLeft <= 0) {
-      return undefined
-    }
-    const running = Array.from(this.#running.keys(), ({ peerId }) => peerId)
-    const peers = this.#components.servicePeers.candidates(this.#protocols).filter((peer) => {
-      const attempts = this.#attemptsAt(peer)
-      return (
-        !running.includes(peer.peerId) &&
-        attempts.every(({ retryHelps }) => retryHelps) &&
-        attempts.filter(isUnknown).length < 2
-      )
-    })
-    return (
-      peers.find((peer) => this.#attemptsAt(peer).length === 0 && !peer.retryAfterMs) ??
-      peers.find((peer) => !this.#attemptsAt(peer).some(isUnknown)) ??
-      peers[0]
-    )
-  }
-
-  #attemptsAt(peer: ServicePeer): readonly PushAttempt[] {
-    return this.#attempts.filter(
-      (attempt) => hasId(peer, attempt.peerId) && !this.#outdated.has(attempt)
-    )
+  #candidates(): readonly ServicePeer[] {
+    return this.#components.servicePeers.candidates(this.#protocols)
   }
 
   /**
@@ -200,27 +221,27 @@ export class Push {
     message: EncodedMessage,
     signal: AbortSignal
   ): Promise<true | undefined> {
-    const { onProgress, proof } = this.#options
-    this.#attemptsLeft--
+    const { onProgress } = this.#options
     report(onProgress, { type: 'light-push:attempt', detail: { peerId: peer.peerId } })
     const asking = askNode(peer, message, {
       servicePeers: this.#components.servicePeers,
       settings: this.#settings,
       signal,
-      mayBeKnown: () => toStatus(this.#attempts) !== 'failed'
+      mayBeKnown: () => toStatus(this.#log.ended) !== 'failed'
     }).then((ended) => {
-      this.#running.delete(peer)
-      this.#attempts.push(ended)
+      this.#log.running.delete(peer)
+      this.#log.ended.push(ended)
+      this.#settings.pacer.report(ended)
       report(onProgress, { type: 'light-push:attempted', detail: ended })
       return ended
     })
-    this.#running.set(peer, asking)
+    this.#log.running.set(peer, asking)
     const attempt = await asking
     if (hasErrorCode(attempt.error, 'ERR_CLOSED')) {
       throw attempt.error
     }
-    if (message === this.#message && proof !== undefined && isProofRefused(attempt)) {
-      this.#outdated.add(attempt)
+    if (message === this.#message && message.hasProof && isProofRefused(attempt)) {
+      this.#log.outdated.add(attempt)
     }
     if (attempt.status !== 'published') {
       return undefined
@@ -232,7 +253,7 @@ export class Push {
   /** Asks a second node while the first is silent. Later attempts of this push are not hedged. */
   async #askSecond(message: EncodedMessage, signal: AbortSignal): Promise<true | undefined> {
     this.#mayAskSecond = false
-    const peer = this.#nextPeer()
+    const peer = this.#log.next(this.#candidates())
     return peer && !peer.retryAfterMs ? await this.#ask(peer, message, signal) : undefined
   }
 
@@ -273,17 +294,17 @@ export class Push {
     }
     const { signal } = this.#ended
     try {
-      const found = await findInStore(store, message.contentTopic, [message.info], {
-        pushedTo: this.#attempts.flatMap(({ status, peerId }) =>
+      const found = await findInStore(store, [message.contentTopic], [message.info], {
+        pushedTo: this.#log.ended.flatMap(({ status, peerId }) =>
           status === 'failed' ? [] : peerId
         ),
         timeoutMs: this.#settings.attemptTimeoutMs,
         signal
       })
-      if (found) {
+      if (found.size > 0) {
         this.#isStored = true
       }
-      return found && true
+      return found.size > 0
     } catch (error) {
       signal.throwIfAborted()
       if (hasErrorCode(error, 'ERR_CLOSED')) {
@@ -298,8 +319,7 @@ export class Push {
     if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
       return error.failures
     }
-    // Without a message, the network was not known; or the app's `proof` took too long, which no node is to blame for.
-    return this.#message === undefined && this.#options.proof === undefined
+    return this.#isLearningNetwork
       ? this.#components.servicePeers
           .candidates()
           .map(({ peerId }) => ({ peerId, error: error as Error }))
@@ -311,25 +331,20 @@ export class Push {
   }
 
   #toResult(error: unknown): PushResult {
-    const status = this.#isStored === true ? 'published' : toStatus(this.#attempts)
-    const counts = this.#attempts.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
+    const status = this.#isStored === true ? 'published' : toStatus(this.#log.ended)
+    const counts = this.#log.ended.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
+    const hint =
+      status === 'published'
+        ? undefined
+        : toProofHint(this.#log.ended, this.#message?.hasProof === true)
     const isLookedUp = this.#options.confirm === 'stored' && status !== 'failed'
     return {
       status,
       ...this.#message?.info,
       ...(counts.length > 0 && { relayPeerCount: Math.max(...counts) }),
       ...(isLookedUp && { stored: this.#isStored ?? 'unknown' }),
-      attempts: [...this.#failures, ...this.#attempts],
-      ...(error !== undefined && { error })
+      attempts: [...this.#failures, ...this.#log.ended],
+      ...definedOnly({ error, hint, waitingUntilMs: toWaitUntilMs(error) })
     }
   }
-}
-
-function isUnknown({ status }: PushOutcome): boolean {
-  return status === 'unknown'
-}
-
-/** Checks the description too, because light push 2 has no status codes. */
-function isProofRefused({ reason, statusCode, statusDesc = '' }: PushOutcome): boolean {
-  return reason === 'refused' && (statusCode === 420 || /\brln\b/i.test(statusDesc))
 }

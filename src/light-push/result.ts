@@ -61,8 +61,8 @@ export interface PreparedMessage {
 }
 
 /**
- * The result of {@link LightPushClient.push}. The properties of {@link PreparedMessage} are missing if the network could not be
- * determined; in that case nothing was sent.
+ * The result of {@link LightPushClient.push}. The properties of {@link PreparedMessage} are missing if the push ended before it was its
+ * turn at a node; in that case nothing was sent.
  */
 export interface PushResult extends Partial<PreparedMessage> {
   readonly status: PushStatus
@@ -75,6 +75,10 @@ export interface PushResult extends Partial<PreparedMessage> {
   readonly relayPeerCount?: number | undefined
   /** All attempts in the order in which they ended. */
   readonly attempts: readonly PushAttempt[]
-  /** Why the push ended early: it timed out, was aborted, or found no usable node. */
+  /** Why the push ended early: it timed out, was aborted, found no usable node, or its message became too old to be stored. */
   readonly error?: unknown
+  /** The likely cause of a refusal, if the node's own text does not name it. */
+  readonly hint?: string | undefined
+  /** If the quota of rate limit proofs is used up: when there is a new one, in milliseconds since the Unix epoch. */
+  readonly waitingUntilMs?: number | undefined
 }

@@ -1,23 +1,20 @@
-import { hasErrorCode, StorageError } from '../errors.ts'
-import { compareBytes, copyBytes } from '../lib/bytes.ts'
+import { copyBytes } from '../lib/bytes.ts'
 import { definedOnly } from '../lib/checks.ts'
-import { NANOSECONDS_PER_MS } from '../lib/time.ts'
+import { toDate } from '../lib/time.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
-import { findInStore } from '../light-push/look-up.ts'
-import type { PushAttempt, PushResult } from '../light-push/result.ts'
-import { messageHash, type StoredMessage, type WakuMessage } from '../message/message.ts'
+import type { PresenceStore } from '../light-push/options.ts'
+import type { StoredMessage } from '../message/message.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
-import type { OutboxComponents } from './options.ts'
+import type { LookUps } from './look-ups.ts'
 import {
-  type EntryChange,
-  finishEntry,
-  type OutboxSession,
-  saveEntry,
-  writeEntry
-} from './session.ts'
+  isProvedTooLate,
+  isRejected,
+  MAX_RESEND_AGE_MS,
+  pushEntry,
+  toDetails
+} from './push-entry.ts'
+import { type EntryChange, finishEntry, type OutboxSession, saveEntry } from './session.ts'
 
-/** Store nodes drop messages that are more than 20 s off their clock, so identical bytes are not sent later than this. */
-const MAX_RESEND_AGE_MS = 15_000
 /**
  * Store nodes have received a message after this time, or never will. Doubles with each new timestamp, so that a message is sent
  * again with growing pauses.
@@ -29,33 +26,37 @@ const MAX_RESTAMPS = 5
 const MAX_FAILED_LOOKUPS = 5
 /** Pause before the first look-up of a message that was just sent. Doubles with each further one. */
 const CONFIRM_PAUSE_MS = 1_000
-const LOOKUP_TIMEOUT_MS = 15_000
-const MIN_PUSH_TIMEOUT_MS = 1_000
-/** Status codes of a permanent refusal. The older protocol has no codes. */
-const PERMANENT_REFUSALS: readonly (number | undefined)[] = [400, 413, 420, 421, undefined]
-const MAX_DETAIL_LENGTH = 500
+/** The first proof may be slow because the prover warms up. Further ones would only use up the quota. */
+const MAX_LATE_PROOFS = 2
+const ABSENT: EntryChange = {
+  reason: 'absent',
+  detail: 'no store node has the message; check that the clock of this device is less than 20 s off'
+}
 
 /** Brings one entry to its final state. Each step starts from the saved entry, so a crash between two steps does no harm. */
 export class Delivery {
   readonly #session: OutboxSession
+  readonly #batches: LookUps
   readonly #id: string
   /** Lets the next entry of the content topic start. */
   readonly #unblock: () => void
   #failures = 0
+  #lateProofs = 0
   /** Look-ups since the message was last sent. */
   #lookups = 0
   /** Failed look-ups in a row. */
   #failedLookups = 0
 
-  constructor(session: OutboxSession, id: string, unblock: () => void) {
+  constructor(session: OutboxSession, batches: LookUps, id: string, unblock: () => void) {
     this.#session = session
+    this.#batches = batches
     this.#id = id
     this.#unblock = unblock
   }
 
   /** Rejects if the session ends first. */
   async run(): Promise<void> {
-    const { entries, pauses, semaphores, settings, signal } = this.#session
+    const { entries, pauses, settings, signal } = this.#session
     for (;;) {
       signal.throwIfAborted()
       const entry = entries.get(this.#id)
@@ -68,10 +69,7 @@ export class Delivery {
       const { waking } = pauses // Read before the step, so that a call of retryNow() during it counts.
       let pauseMs: number | undefined
       try {
-        pauseMs = await semaphores[entry.ordered === false ? 'unordered' : 'ordered'].run(
-          () => this.#step(entry),
-          signal
-        )
+        pauseMs = await this.#step(entry)
       } catch {
         signal.throwIfAborted()
         pauseMs = this.#backOffMs() // The storage or the archive has failed.
@@ -120,20 +118,16 @@ export class Delivery {
     }
     return found === 'no-answer'
       ? this.#backOffMs()
-      : await this.#giveUp(entry, { reason: found === false ? 'absent' : 'unconfirmed' })
+      : await this.#giveUp(entry, found === false ? ABSENT : { reason: 'unconfirmed' })
   }
 
   async #lookUp(
-    { sent, contentTopic }: OutboxEntry,
-    store: NonNullable<OutboxComponents['store']>
-  ): Promise<SentMessage | false | undefined | 'no-answer'> {
+    entry: OutboxEntry,
+    store: PresenceStore
+  ): Promise<SentMessage | false | 'no-answer'> {
     const { signal } = this.#session
     try {
-      const found = await findInStore(store, contentTopic, sent, {
-        pushedTo: sent.flatMap(({ acceptedBy = [] }) => acceptedBy),
-        signal,
-        timeoutMs: LOOKUP_TIMEOUT_MS
-      })
+      const found = await this.#batches.find(entry, store)
       this.#failedLookups = 0
       return found
     } catch {
@@ -144,17 +138,28 @@ export class Delivery {
   }
 
   /**
-   * Pushes the content of an entry.
+   * Pushes the content of an entry when it is its turn.
    *
    * @param previous - sends the identical message again. Otherwise it gets a new timestamp.
    */
   async #send(entry: OutboxEntry, previous?: SentMessage): Promise<number | undefined> {
+    const { semaphores, settings, signal } = this.#session
+    return await semaphores[entry.ordered === false ? 'unordered' : 'ordered'].run(
+      async () =>
+        previous && !isFresh(entry, settings.clock())
+          ? undefined
+          : await this.#push(entry, previous),
+      signal
+    )
+  }
+
+  async #push(entry: OutboxEntry, previous: SentMessage | undefined): Promise<number | undefined> {
     const session = this.#session
     const message = await session.components.storage.message(entry.id)
     if (message === undefined) {
       return await this.#giveUp(entry, { reason: 'lost' })
     }
-    const result = await this.#push(entry, message, previous)
+    const result = await pushEntry(session, entry, message, previous)
     const saved = session.entries.get(entry.id) ?? entry
     const acceptedBy = result.attempts
       .filter((one) => one.status === 'published' || (previous && isAlreadySeen(one)))
@@ -167,7 +172,11 @@ export class Delivery {
       if (saved.confirm === 'published') {
         return await this.#finish(saved, { state: 'published', sent })
       }
-      await saveEntry(session, saved, { state: 'published', sent })
+      await saveEntry(session, saved, {
+        state: 'published',
+        sent,
+        ...(entry.state === 'published' && !entry.isRetried && ABSENT)
+      })
       this.#unblock()
       return CONFIRM_PAUSE_MS
     }
@@ -176,74 +185,16 @@ export class Delivery {
       ...toDetails(result),
       ...(result.status === 'failed' && { state, sent, isRetried }) // Nothing was sent.
     }
-    if (result.status === 'failed' && previous === undefined && isRejected(result)) {
+    this.#lateProofs = session.settings.proof && isProvedTooLate(result) ? this.#lateProofs + 1 : 0
+    const isHopeless = isRejected(result) || this.#lateProofs >= MAX_LATE_PROOFS
+    if (result.status === 'failed' && previous === undefined && isHopeless) {
       return await this.#giveUp(saved, change)
     }
-    const pauseMs = this.#backOffMs()
+    const quotaMs = (result.waitingUntilMs ?? -Infinity) - session.settings.clock()
+    const pauseMs = quotaMs > 0 ? quotaMs : this.#backOffMs()
     const nextAttemptAtMs = session.settings.clock() + pauseMs
     await saveEntry(session, saved, { ...change, nextAttemptAtMs })
     return pauseMs
-  }
-
-  /**
-   * The light push client calls `proof` after it has fixed the timestamp, and waits for it before it sends anything. This is
-   * where the message is saved as `sending`. It calls `proof` again if a node refuses the first one.
-   */
-  async #push(
-    entry: OutboxEntry,
-    message: OutboxMessage,
-    previous: SentMessage | undefined
-  ): Promise<PushOutcome> {
-    const { components, entries, settings, signal, nextTimestamp } = this.#session
-    const timestamp = previous?.timestamp ?? nextTimestamp()
-    let oldProof = previous?.proof
-    let hasEnded = false
-    let saving: Promise<unknown> | undefined
-
-    const saveBeforeSending = async (
-      prepared: WakuMessage,
-      pubsubTopic: string
-    ): Promise<Uint8Array> => {
-      const proof = oldProof ?? (await settings.proof?.(prepared, pubsubTopic)) ?? new Uint8Array(0)
-      oldProof = undefined
-      const copy = {
-        messageHash: messageHash(pubsubTopic, prepared),
-        timestamp,
-        pubsubTopic,
-        proof
-      }
-      const isChanged = previous && compareBytes(previous.messageHash, copy.messageHash) !== 0
-      if (hasEnded || signal.aborted || isChanged) {
-        throw new StorageError('failed', 'the message must not be sent any more')
-      }
-      saving = writeEntry(this.#session, entries.get(entry.id) ?? entry, {
-        state: entry.state === 'published' ? 'published' : 'sending',
-        attempts: entry.attempts + 1,
-        sent: [...entry.sent.filter((other) => other !== previous), copy],
-        isRetried: undefined
-      })
-      await saving
-      return proof
-    }
-
-    const spentMs = Math.max(0, settings.clock() - toMilliseconds(timestamp))
-    try {
-      return await components.lightPush.push(
-        { ...message, timestamp },
-        {
-          pubsubTopic: previous?.pubsubTopic ?? entry.pubsubTopic,
-          proof: saveBeforeSending,
-          signal,
-          timeoutMs: Math.max(MIN_PUSH_TIMEOUT_MS, MAX_RESEND_AGE_MS - spentMs)
-        }
-      )
-    } catch (error) {
-      signal.throwIfAborted()
-      return { status: 'failed', attempts: [], error } // A push rejects only if nothing was sent.
-    } finally {
-      hasEnded = true
-      await saving?.catch(() => {}) // The next change must be written after this one.
-    }
   }
 
   /** Ends an entry that was not delivered as requested. A message that a node has accepted remains `published`. */
@@ -281,8 +232,6 @@ export class Delivery {
   }
 }
 
-type PushOutcome = Pick<PushResult, 'status' | 'attempts' | 'error'>
-
 /**
  * Whether the next entry of the content topic has to wait: until this one is published, or will not be sent again. A message that
  * has a new timestamp has lost its place in the order, so it no longer blocks other entries.
@@ -300,11 +249,7 @@ function isFresh({ sent }: OutboxEntry, nowMs: number): boolean {
 
 /** How far a message is from the current time. Its timestamp is in the future if the clock was set back. */
 function ageMs({ timestamp }: SentMessage, nowMs: number): number {
-  return Math.abs(nowMs - toMilliseconds(timestamp))
-}
-
-function toMilliseconds(timestamp: bigint): number {
-  return Number(timestamp / NANOSECONDS_PER_MS)
+  return Math.abs(nowMs - toDate(timestamp).getTime())
 }
 
 function findAccepted({ sent }: OutboxEntry): SentMessage | undefined {
@@ -325,27 +270,4 @@ function toStoredMessage(
     pubsubTopic,
     messageHash
   })
-}
-
-/** Whether sending the message again would fail again. */
-function isRejected({ attempts, error }: PushOutcome): boolean {
-  return isInvalid(error) || (attempts.length > 0 && attempts.every(isPermanentRefusal))
-}
-
-function isPermanentRefusal({ reason, statusCode }: PushAttempt): boolean {
-  return reason === 'refused' && PERMANENT_REFUSALS.includes(statusCode)
-}
-
-function isInvalid(error: unknown): boolean {
-  return hasErrorCode(error, 'ERR_INVALID_ARGUMENT', 'ERR_MESSAGE_TOO_LARGE')
-}
-
-function toDetails({ status, attempts, error }: PushOutcome): EntryChange {
-  const last = attempts.findLast((attempt) => attempt.status === status)
-  const detail = last?.statusDesc ?? (error instanceof Error ? error.message : error)
-  return {
-    reason: last?.reason ?? (isInvalid(error) ? 'invalid' : 'not-sent'),
-    statusCode: last?.statusCode,
-    detail: typeof detail === 'string' ? detail.slice(0, MAX_DETAIL_LENGTH) : undefined
-  }
 }

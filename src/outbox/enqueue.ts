@@ -2,6 +2,7 @@ import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
 import { copyBytes, createRequestId, toHex } from '../lib/bytes.ts'
 import { assertKnownKeys, assertObject, assertText, definedOnly } from '../lib/checks.ts'
 import { fromMilliseconds } from '../lib/time.ts'
+import { warnAboutMessage, warnAboutSwitch } from '../light-push/slips.ts'
 import {
   assertMessage,
   messageHash,
@@ -64,6 +65,11 @@ export function toEntry(
     assertText('pubsubTopic', pubsubTopic)
   }
   assertConfirmation({ confirm, restamp }, components)
+  if (typeof (options.ordered ?? true) !== 'boolean') {
+    throw new InvalidArgumentError('ordered', 'must be true or false')
+  }
+  warnAboutMessage(given, pubsubTopic)
+  warnAboutSwitch('restamp', restamp)
   const ephemeral = message.ephemeral === true
   if (ephemeral && options.confirm === 'stored') {
     throw new InvalidArgumentError('confirm', 'needs a message that is not ephemeral')

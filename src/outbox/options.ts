@@ -2,11 +2,14 @@ import type { Archive } from '../archive/archive.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
 import { delay } from '../lib/deadline.ts'
+import { warnOnce } from '../lib/input.ts'
 import type { Locks } from '../lib/locks.ts'
-import type { LightPushClient, RateLimitProver } from '../light-push/light-push-client.ts'
+import type { LightPushClient } from '../light-push/light-push-client.ts'
+import { assertProver, type RateLimitProver } from '../light-push/proof.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import type { LightNode } from '../node/light-node.ts'
 import type { StoreClient } from '../store/store-client.ts'
+import { onClockChange } from './clock-changes.ts'
 import type { DeprecatedOutboxOptions } from './deprecated.ts'
 import type { OutboxConfirmation } from './entry.ts'
 import type { OutboxStorage } from './storage.ts'
@@ -46,7 +49,7 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
   readonly confirm?: OutboxConfirmation | undefined
   /**
    * Sends a message again with a new timestamp if no node accepted it, or if a store node should have it and does not: at most
-   * five times, with growing pauses. Recipients may see it twice, and need an id in `meta` or the payload to notice.
+   * five times, with growing pauses, and when the clock is set. Recipients may see it twice, and need an id in `meta` or the payload to notice.
    * @default false
    */
   readonly restamp?: boolean | undefined
@@ -67,7 +70,7 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
   readonly maxAgeMs?: number | undefined
   /** How many finished entries to remember. Their ids are still recognised by {@link Outbox.enqueue}. @default 1000 */
   readonly maxFinished?: number | undefined
-  /** Limit of concurrent pushes. @default 4, and 64 more for entries with `ordered: false` */
+  /** Limit of concurrent requests. @default 4, and 64 more for entries with `ordered: false` */
   readonly maxConcurrent?: number | undefined
   /** First pause after a failure, in milliseconds. Doubles with each further one. @default 1000 */
   readonly minBackoffMs?: number | undefined
@@ -81,6 +84,7 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
 export interface OutboxPlatform {
   readonly random: () => number
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
+  readonly onClockChange?: typeof onClockChange | undefined
   /** Lets only one tab send. Undefined if no other tab can share the storage. */
   readonly locks: Locks | undefined
   /** Opens a channel to the other tabs. */
@@ -126,6 +130,7 @@ export function toSettings(
     ...definedOnly(options),
     random: Math.random,
     sleep: delay,
+    onClockChange: platform?.sleep ? undefined : onClockChange, // Simulated time jumps all the time.
     locks: globalThis.navigator?.locks,
     createChannel: globalThis.BroadcastChannel && openChannel,
     ...platform
@@ -133,7 +138,20 @@ export function toSettings(
   const maxFinished = settings.maxFinished === 0 ? 1 : settings.maxFinished // 0 is valid here.
   assertPositive({ ...settings, maxFinished }, Object.keys(OUTBOX_DEFAULTS))
   assertConfirmation(settings, components)
+  assertProver(settings.proof)
+  checkClock(settings.clock)
   return settings
+}
+
+function checkClock(clock: () => number): void {
+  const nowMs = typeof clock === 'function' ? clock() : undefined
+  const advice = 'a function that returns milliseconds since 1970, like Date.now'
+  if (typeof nowMs === 'bigint' || !Number.isFinite(Number(nowMs))) {
+    throw new InvalidArgumentError('clock', `must be ${advice}`)
+  }
+  if (typeof nowMs !== 'number' || nowMs < 1e11 || nowMs > 1e14) {
+    warnOnce(`clock should be ${advice}`)
+  }
 }
 
 /** Rejects `confirm: 'stored'` and `restamp` if there is no store client. */

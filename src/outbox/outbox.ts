@@ -5,6 +5,7 @@ import { withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
+import { needsNewTimestamp } from './clock-changes.ts'
 import {
   type DeprecatedOutboxComponents,
   type OutboxInit,
@@ -65,7 +66,6 @@ export interface Outbox {
    * and gets a new timestamp unless a store node turns out to have it.
    *
    * For an unfinished entry, skips the pause between retries and, with `restamp`, the wait for store nodes to receive the message.
-   * Use this after the clock has been corrected.
    *
    * Recipients may see an `unknown` or `published` message twice, as with `restamp`.
    *
@@ -302,8 +302,19 @@ class DurableOutbox implements Outbox {
       await this.refresh()
       lost.throwIfAborted()
       this.#queues = new TopicQueues(session)
+      this.#settings.onClockChange?.(this.#settings.clock, () => this.#restamp(), session.signal)
       await this.#queues.idle()
     })
+  }
+
+  #restamp(): void {
+    const { clock, maxAgeMs } = this.#settings
+    for (const entry of this.list()) {
+      if (needsNewTimestamp(entry, clock() - maxAgeMs)) {
+        this.retry(entry.id).catch(() => {}) // The entry keeps its state, and the app can retry it.
+      }
+    }
+    this.#pauses.wake()
   }
 
   async #add(

@@ -37,7 +37,7 @@ export interface OutboxSession {
   readonly settings: OutboxSettings
   readonly entries: EntryList
   readonly pauses: Pauses
-  /** Limit the concurrent pushes. */
+  /** Limit the concurrent requests. Look-ups count as ordered. */
   readonly semaphores: Readonly<Record<'ordered' | 'unordered', Semaphore>>
   /** Returns a timestamp that no other message has. */
   readonly nextTimestamp: () => bigint

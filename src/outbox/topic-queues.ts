@@ -1,11 +1,13 @@
 import { delay } from '../lib/deadline.ts'
 import { Delivery } from './delivery.ts'
 import { isFinished, type OutboxEntry } from './entry.ts'
+import { LookUps } from './look-ups.ts'
 import type { OutboxSession } from './session.ts'
 
 /** Starts the deliveries of a session: ordered entries of a content topic one after the other, and all others at once. */
 export class TopicQueues {
   readonly #session: OutboxSession
+  readonly #lookUps: LookUps
   /** Unfinished deliveries by entry id. */
   readonly #deliveries = new Map<string, Promise<void>>()
   /** By content topic: the entries that wait for an earlier one. A topic is missing if nothing blocks it. */
@@ -13,6 +15,7 @@ export class TopicQueues {
 
   constructor(session: OutboxSession) {
     this.#session = session
+    this.#lookUps = new LookUps(session)
     for (const { id } of session.entries.list()) {
       this.add(id)
     }
@@ -59,7 +62,7 @@ export class TopicQueues {
       }
     }
     const delivery = Promise.resolve() // Otherwise a long queue of published entries would be one deep recursion.
-      .then(() => new Delivery(this.#session, id, unblock).run())
+      .then(() => new Delivery(this.#session, this.#lookUps, id, unblock).run())
       .then(
         () => {
           this.#deliveries.delete(id)

@@ -79,7 +79,9 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
   it('reports unknown if a lookup fails', async () => {
     const down = new NoUsablePeerError([])
     expect(await push(push3Peer(), storeOf(down))).to.include({ stored: 'unknown' })
-    expect(await push(push3Peer(), storeOf(false, down, false))).to.include({ stored: 'unknown' })
+    expect(await push(push3Peer(), storeOf(false, down, down, false))).to.include({
+      stored: 'unknown'
+    })
     expect(await push(push3Peer(), storeOf(down, true))).to.include({ stored: true })
     const odd = { has: async () => [] } as PresenceStore
     expect(await push(push3Peer(), odd)).to.include({ stored: 'unknown' })
@@ -114,10 +116,10 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
     expect(await pushTo(full, empty)).to.deep.equal(missing)
   })
 
-  it('trusts the only node if it has the message, but not if it does not', async () => {
+  it('believes the only node', async () => {
     const [empty, full] = [new Archive(), new Archive()]
     full.add(message, '/waku/2/rs/1/2')
-    expect(await pushTo(empty)).to.deep.include({ status: 'published', stored: 'unknown' })
+    expect(await pushTo(empty)).to.deep.include({ status: 'published', stored: false })
     expect(await pushTo(full)).to.deep.include({ status: 'published', stored: true })
   })
 

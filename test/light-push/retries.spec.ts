@@ -227,7 +227,7 @@ describe('LightPushClient.push, retries', () => {
       'light-push:attempt',
       'light-push:attempted'
     ])
-    expect(events[3]?.detail).to.deep.equal({ pauseMs: 500 })
+    expect(events[4]?.detail).to.deep.equal({ pauseMs: 500 })
   })
 
   it('ends a pause on abort', async () => {
@@ -269,7 +269,7 @@ describe('LightPushClient.push, rate limits', () => {
   it('waits for the only node, and longer after each 429 [RE-8]', async () => {
     const { tries, waits, status } = await push([node('a', BUSY, BUSY, GOOD)])
     expect({ tries, status }).to.deep.equal({ tries: 'a a a', status: 'published' })
-    expect(waits).to.deep.equal([1000 + 500, 2000 + 1000])
+    expect(waits).to.deep.equal([1000, 2000])
   })
 
   it('remembers a rate limit across pushes until it expires', async () => {
@@ -287,16 +287,16 @@ describe('LightPushClient.push, rate limits', () => {
 
   it('counts the rate limits of concurrent pushes once', async () => {
     const clock = new PushClock()
-    const script = [...Array.from({ length: 20 }, () => BUSY), GOOD]
+    const script = [...Array.from({ length: 16 }, () => BUSY), GOOD]
     const client = new LightPushClient(new FakePeers([node('a', ...script)], NETWORK, clock.now), {
       platform: clock
     })
-    const pushes = Array.from({ length: 20 }, () => client.push(outgoing))
+    const pushes = Array.from({ length: 16 }, () => client.push(outgoing))
     for (const { status, attempts } of await Promise.all(pushes)) {
       expect(status).to.equal('published')
       expect(attempts).to.have.length(2)
     }
-    expect(Math.max(...clock.waits)).to.equal(1000 + 500)
+    expect(Math.max(...clock.waits)).to.equal(1000)
   })
 
   it('does not wait longer if the clock is set back [RE-9]', async () => {
@@ -307,7 +307,7 @@ describe('LightPushClient.push, rate limits', () => {
     await client.push(outgoing, { retry: false })
     clock.advance(-86_400_000)
     expect((await client.push(outgoing)).status).to.equal('published')
-    expect(clock.waits).to.deep.equal([1000 + 500])
+    expect(clock.waits).to.deep.equal([1000])
   })
 })
 

@@ -389,7 +389,7 @@ describe('createOutbox', () => {
       expect(states.get(id)?.lastIndexOf('sending')).to.equal(1)
     })
 
-    it('does not send a message again if only the node that accepted it could have stored it', async () => {
+    it('sends a message again if the only node accepted it and did not store it', async () => {
       world.hasOtherStore = false
       const outbox = await create(new Tab(), {
         confirm: 'stored',
@@ -398,8 +398,9 @@ describe('createOutbox', () => {
       })
       const { id } = await outbox.enqueue(text('one'))
       await world.clock.pass(3_600_000)
-      expect(entryOf(outbox, id)).to.include({ state: 'published', reason: 'unconfirmed' })
-      expect(world.pushCount).to.equal(1)
+      expect(entryOf(outbox, id)).to.include({ state: 'published', reason: 'absent' })
+      expect(entryOf(outbox, id).detail).to.contain('clock')
+      expect(world.pushCount).to.equal(6)
     })
 
     it('ends as stored if the node that accepted a message says so, and there is no other', async () => {

@@ -1,0 +1,61 @@
+import { hasId, type ServicePeer } from '../peers/service-peers.ts'
+import type { PushOptions, PushSettings } from './options.ts'
+import type { PushAttempt, PushOutcome } from './result.ts'
+
+/** The attempts of one push, and the node to ask next. */
+export class AttemptLog {
+  readonly ended: PushAttempt[] = []
+  /** Attempts that were refused for a proof that has been replaced. */
+  readonly outdated = new Set<PushAttempt>()
+  /** Attempts that have not ended, by the node that is asked. */
+  readonly running = new Map<ServicePeer, Promise<PushAttempt>>()
+  readonly #max: number
+  /** "Too many requests" only uses up time, unless the app has limited the attempts. */
+  readonly #countsAll: boolean
+
+  constructor({ retry, redundancy = 1, maxAttempts }: PushOptions, settings: PushSettings) {
+    const max = retry === false ? redundancy : maxAttempts
+    this.#max = max ?? settings.maxAttempts
+    this.#countsAll = max !== undefined || settings.isMaxAttemptsGiven
+  }
+
+  get left(): number {
+    const counted = this.ended.filter((attempt) => this.#countsAll || !isRateLimited(attempt))
+    return this.#max - counted.length - this.running.size
+  }
+
+  at(peer: ServicePeer): readonly PushAttempt[] {
+    return this.ended.filter(
+      (attempt) => hasId(peer, attempt.peerId) && !this.outdated.has(attempt)
+    )
+  }
+
+  /** Returns the best node that may still accept the message: an untried one, then one that cannot have it already. */
+  next(candidates: readonly ServicePeer[]): ServicePeer | undefined {
+    if (this.left <= 0) {
+      return undefined
+    }
+    const running = Array.from(this.running.keys(), ({ peerId }) => peerId)
+    const peers = candidates.filter((peer) => {
+      const attempts = this.at(peer)
+      return (
+        !running.includes(peer.peerId) &&
+        attempts.every(({ retryHelps }) => retryHelps) &&
+        attempts.filter(isUnknown).length < 2
+      )
+    })
+    const untried = peers.filter((peer) => this.at(peer).length === 0 && !peer.retryAfterMs)
+    const busy = peers.find((peer) => !untried.includes(peer) && this.at(peer).every(isRateLimited))
+    // Dead nodes must not use up the attempts while a working one is only busy.
+    const best = this.left <= 1 && !this.#countsAll ? (busy ?? untried[0]) : untried[0]
+    return best ?? peers.find((peer) => !this.at(peer).some(isUnknown)) ?? peers[0]
+  }
+}
+
+export function isUnknown({ status }: PushOutcome): boolean {
+  return status === 'unknown'
+}
+
+export function isRateLimited({ reason }: PushOutcome): boolean {
+  return reason === 'rate-limited'
+}

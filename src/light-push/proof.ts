@@ -1,0 +1,84 @@
+import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
+import type { WakuMessage } from '../message/message.ts'
+import type { PushOutcome } from './result.ts'
+
+/** What a {@link RateLimitProver} is told besides the message. */
+export interface ProofContext {
+  /** Aborted when the proof is no longer needed. */
+  readonly signal: AbortSignal
+  /**
+   * True if a node has refused the last proof of this message. Fetch a new Merkle path and take a new message id: nodes give the same
+   * answer for a root that is too old and for an id that they have seen.
+   */
+  readonly isRenewal: boolean
+}
+
+/**
+ * Creates the rate limit proof for a message. The message already has its timestamp, and must leave within 18 s. If the quota is used
+ * up, throw an error with the property `waitUntilMs`.
+ */
+export interface RateLimitProver {
+  (
+    message: WakuMessage,
+    pubsubTopic: string,
+    context?: ProofContext
+  ): Uint8Array | Promise<Uint8Array>
+  /**
+   * Does the slow work before each message gets its timestamp. A prover with this method gets one new message at a time.
+   *
+   * @returns if the quota is used up, when there is a new one, on the clock of `nowMs`
+   */
+  prepare?:
+    | ((context: {
+        readonly signal: AbortSignal
+        readonly nowMs: number
+      }) => Promise<{ readonly waitUntilMs: number } | undefined>)
+    | undefined
+}
+
+export function assertProver(proof: unknown): void {
+  if (proof !== undefined && typeof proof !== 'function') {
+    throw new InvalidArgumentError('proof', 'must be a function; if it is a promise, await it')
+  }
+}
+
+/** Throws what the prover throws, or an error with `waitUntilMs` if it has no quota. */
+export async function prepareProver(
+  proof: RateLimitProver,
+  signal: AbortSignal,
+  nowMs: number
+): Promise<void> {
+  const waitUntilMs = toWaitUntilMs(await proof.prepare?.({ signal, nowMs }))
+  if (waitUntilMs !== undefined) {
+    const error = new LimitExceededError('the quota of rate limit proofs is used up', 0)
+    throw Object.assign(error, { waitUntilMs })
+  }
+}
+
+/** Reads from the answer or error of a prover when it has a new quota. */
+export function toWaitUntilMs(answer: unknown): number | undefined {
+  const waitUntilMs = (answer as { waitUntilMs?: number } | undefined)?.waitUntilMs
+  return Number.isFinite(waitUntilMs) ? waitUntilMs : undefined
+}
+
+/** Checks the description too, because light push 2 has no status codes. */
+export function isProofRefused(outcome: PushOutcome): boolean {
+  return outcome.reason === 'refused' && (outcome.statusCode === 420 || namesProof(outcome))
+}
+
+/** Names the likely causes of a refusal, because nodes have one text for all that can be wrong with a proof. */
+export function toProofHint(
+  attempts: readonly PushOutcome[],
+  hasProof: boolean
+): string | undefined {
+  if (!attempts.some(namesProof)) {
+    return undefined
+  }
+  return hasProof
+    ? 'check the membership, and that the clock of this device is less than 20 s off'
+    : 'this network wants a rate limit proof: pass the option proof'
+}
+
+function namesProof({ statusDesc = '' }: PushOutcome): boolean {
+  return /\brln\b/i.test(statusDesc)
+}

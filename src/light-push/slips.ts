@@ -1,0 +1,40 @@
+import { warnOnce } from '../lib/input.ts'
+import { warnAboutTopic } from '../message/topics.ts'
+import type { OutgoingMessage } from './options.ts'
+
+const FIELDS = ['contentTopic', 'payload', 'timestamp', 'meta', 'version', 'ephemeral']
+
+/** The options for names that other clients and the wire format use. */
+const OPTIONS: Readonly<Record<string, string>> = {
+  autoRetry: 'retry',
+  numPeersToUse: 'redundancy',
+  pubsubTopic: 'pubsubTopic',
+  rateLimitProof: 'proof',
+  timeout: 'timeoutMs'
+}
+
+/** Warns about odd topics, and about fields that are not sent. A message from a store has more fields, and is no slip. */
+export function warnAboutMessage(message: OutgoingMessage, pubsubTopic: string | undefined): void {
+  warnAboutTopic(message.contentTopic, 'message.contentTopic')
+  warnAboutTopic(pubsubTopic, 'pubsubTopic')
+  if (!('messageHash' in message)) {
+    warnAboutKeys(message, FIELDS, 'message.')
+  }
+}
+
+export function warnAboutKeys(values: object, known: readonly string[], prefix: string): void {
+  for (const [key, value] of Object.entries(values)) {
+    if (value !== undefined && !known.includes(key)) {
+      warnOnce(
+        `${prefix}${key} is ignored; ${OPTIONS[key] ? `use the option ${OPTIONS[key]}` : 'check its spelling'}`
+      )
+    }
+  }
+}
+
+/** The text "false", as it comes from an environment variable or a form, switches nothing off. */
+export function warnAboutSwitch(name: string, value: unknown): void {
+  if (value !== undefined && typeof value !== 'boolean') {
+    warnOnce(`${name} should be true or false, but its type is ${typeof value}`)
+  }
+}

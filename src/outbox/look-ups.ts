@@ -1,0 +1,78 @@
+import { findInStore } from '../light-push/look-up.ts'
+import type { PresenceStore } from '../light-push/options.ts'
+import type { OutboxEntry, SentMessage } from './entry.ts'
+import type { OutboxSession } from './session.ts'
+
+const TIMEOUT_MS = 15_000
+/** With no more unfinished entries than this, each is looked up at once. */
+const FEW_ENTRIES = 8
+/** Otherwise a look-up waits for this many entries, for a limited time. */
+const BATCH_SIZE = 25
+const GATHER_MS = 100
+const MAX_GATHER_MS = 4_000
+
+interface Batch {
+  readonly entries: OutboxEntry[]
+  /** The messages that are stored. */
+  readonly found: Promise<ReadonlySet<Uint8Array>>
+}
+
+/** Asks store nodes for the messages of many entries in one request. */
+export class LookUps {
+  readonly #session: OutboxSession
+  /** The batches that still take entries, by pubsub topic and accepting nodes. */
+  readonly #batches = new Map<string, Batch>()
+
+  constructor(session: OutboxSession) {
+    this.#session = session
+  }
+
+  /** Returns the last message of an entry that a store node has, or false. Rejects if no node answers. */
+  async find(entry: OutboxEntry, store: PresenceStore): Promise<SentMessage | false> {
+    const { sent } = entry
+    const pushedTo = [...new Set(sent.flatMap(({ acceptedBy = [] }) => acceptedBy))]
+    const key = [sent.at(-1)?.pubsubTopic, ...pushedTo].join()
+    let batch = this.#batches.get(key)
+    if (batch === undefined) {
+      const entries: OutboxEntry[] = []
+      batch = { entries, found: this.#ask(key, entries, pushedTo, store) }
+      this.#batches.set(key, batch)
+    }
+    batch.entries.push(entry)
+    const found = await batch.found
+    return sent.findLast(({ messageHash }) => found.has(messageHash)) ?? false
+  }
+
+  async #ask(
+    key: string,
+    batch: readonly OutboxEntry[],
+    pushedTo: readonly string[],
+    store: PresenceStore
+  ): Batch['found'] {
+    const { semaphores, signal } = this.#session
+    await this.#gather(batch)
+    return await semaphores.ordered.run(() => {
+      this.#batches.delete(key)
+      const topics = [...new Set(batch.map(({ contentTopic }) => contentTopic))]
+      return findInStore(
+        store,
+        topics,
+        batch.flatMap(({ sent }) => sent),
+        { pushedTo, signal, timeoutMs: TIMEOUT_MS }
+      )
+    }, signal)
+  }
+
+  async #gather(batch: readonly OutboxEntry[]): Promise<void> {
+    const { entries, settings, signal } = this.#session
+    const count = entries.unfinished().length
+    for (let ms = 0; count > FEW_ENTRIES && ms < MAX_GATHER_MS; ms += GATHER_MS) {
+      await settings.sleep(GATHER_MS, signal)
+      // A message without an answer can only be repeated for a short time.
+      const isUrgent = batch.some(({ state }) => state === 'sending')
+      if (isUrgent || batch.length >= Math.min(BATCH_SIZE, entries.unfinished().length)) {
+        return
+      }
+    }
+  }
+}
