@@ -1,13 +1,13 @@
 // A long conversation: pages in real browsers write to each other while nodes are killed, connections freeze, and pages are
-// reloaded and frozen. At the end, all pages must show the same messages.
+// reloaded, frozen and lose their storage. At the end, all pages must show the same messages, also one that joins last.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core'
+import { type Browser, type BrowserContext, chromium } from 'playwright-core'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { Random } from '../fuzz/random.ts'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 import { findRenderers, signalProcess } from '../helpers/renderers.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -17,21 +17,20 @@ import type { PageInit, ShownMessage } from './channel-page.ts'
 import { type World } from './clients.ts'
 import { injectNodeFaults } from './faults.ts'
 import { Fleet, SHARDS } from './fleet.ts'
+import { checkLiveness } from './liveness.ts'
 import { Results } from './results.ts'
+import { Writer } from './writer.ts'
 
 /** A global variable in the pages. */
 declare const page: typeof channelPage
 
-/** Probability that a page is reloaded after it has written a message. */
-const RELOAD_PROBABILITY = 0.02
+const CHANNELS = 20
 /** How long the first page is frozen. Others follow, for a shorter time. */
 const FREEZE_MS = 30_000
 /** Longest duration of the other faults, and longest pause between them. */
 const SHORT_MS = 3_000
 /** Interval for polling the state of the pages. */
 const POLL_MS = 1_000
-/** A page loads within this time, even if it is frozen meanwhile. */
-const LOAD_MS = 90_000
 /** How far the clock of one page is ahead. Store nodes accept 20 s. */
 const WRONG_CLOCK_MS = 45_000
 
@@ -40,61 +39,6 @@ export interface ConversationReport {
   readonly violations: readonly string[]
   /** How often each fault was injected. */
   readonly events: readonly (readonly [string, number])[]
-}
-
-/** A page that writes messages, with the statuses that it has shown. */
-class Writer {
-  readonly name: string
-  readonly context: BrowserContext
-  readonly url: string
-  readonly init: PageInit
-  /** Texts for which `send` has resolved. */
-  readonly sent = new Set<string>()
-  /** Every status that was shown for each text. */
-  readonly statuses = new Map<string, Set<string>>()
-  #page: Page | undefined
-
-  constructor(name: string, context: BrowserContext, url: string, init: PageInit) {
-    this.name = name
-    this.context = context
-    this.url = url
-    this.init = init
-  }
-
-  get page(): Page {
-    if (this.#page === undefined) {
-      throw new Error('the page is not open')
-    }
-    return this.#page
-  }
-
-  async open(): Promise<void> {
-    this.#page = await this.context.newPage()
-    await this.#page.exposeFunction('report', (shown: readonly ShownMessage[]) => {
-      for (const { data, status } of shown) {
-        const all = this.statuses.get(data) ?? new Set()
-        this.statuses.set(data, all.add(status ?? 'received'))
-      }
-    })
-    await this.load()
-  }
-
-  async load(): Promise<void> {
-    await this.page.goto(this.url, { timeout: LOAD_MS }) // It may be frozen.
-    await this.page.evaluate((init) => page.open(init), this.init)
-  }
-
-  async write(count: number, random: Random): Promise<void> {
-    for (let written = 0; written < count; written++) {
-      const text = `${this.name} ${this.sent.size}`
-      await this.page.evaluate((data) => page.send(data), text)
-      this.sent.add(text)
-      await delay(random.int(100))
-      if (random.chance(RELOAD_PROBABILITY)) {
-        await this.load()
-      }
-    }
-  }
 }
 
 /** Freezes pages, and takes the whole network down, until the conversation is over. */
@@ -122,11 +66,34 @@ async function disturb(
   }
 }
 
+/** Freezes tabs and fills their storage, until the conversation is over. */
+async function disturbTabs(
+  writers: readonly Writer[],
+  { results }: World,
+  random: Random,
+  isOver: () => boolean
+): Promise<void> {
+  while (!isOver()) {
+    const writer = random.pick(writers)
+    if (random.chance(0.5)) {
+      results.counts.add('tabs frozen')
+      await writer.freezeFor(random.int(SHORT_MS))
+    } else {
+      results.counts.add('storages full')
+      const tabs = writers.filter(({ context }) => context === writer.context)
+      await Promise.all(tabs.map((tab) => tab.setFull(true)))
+      await delay(random.int(SHORT_MS))
+      await Promise.all(tabs.map((tab) => tab.setFull(false)))
+    }
+    await delay(random.int(2 * SHORT_MS))
+  }
+}
+
 /** Runs one seed. */
 export async function runConversation(seed: number, messages: number): Promise<ConversationReport> {
   const random = new Random(seed)
   const folder = mkdtempSync(join(tmpdir(), 'waku-light-conversation-'))
-  const browser = await chromium.launch({ executablePath: findChromium() })
+  const browser = await chromium.launch(chromiumOptions())
   const fleet = await Fleet.start(random, folder)
   const testPage = await serveTestPage(new URL('channel-page.ts', import.meta.url))
   const results = new Results()
@@ -139,7 +106,11 @@ export async function runConversation(seed: number, messages: number): Promise<C
     }, WRONG_CLOCK_MS)
     const { url } = testPage
     const init: PageInit = {
-      topic: `/conversation/1/${seed}/text`,
+      topics: Array.from(
+        { length: CHANNELS },
+        (_, index) => `/conversation/${index % 3}/${index}/text`
+      ),
+      comparesOften: true,
       storage: 'conversation',
       serviceNodes: fleet.addresses,
       network: { clusterId: CLUSTER, shards: SHARDS }
@@ -150,7 +121,7 @@ export async function runConversation(seed: number, messages: number): Promise<C
       new Writer('a', first, url, init),
       new Writer('b', first, url, init),
       new Writer('c', second, url, init)
-    ]
+    ] as const
     for (const writer of writers) {
       await writer.open()
     }
@@ -166,6 +137,7 @@ export async function runConversation(seed: number, messages: number): Promise<C
         isOver = true
       }),
       disturb(browser, world, new Random(random.int(2 ** 32)), () => isOver),
+      disturbTabs(writers, world, new Random(random.int(2 ** 32)), () => isOver),
       ...injecting
     ])
     for (const { proxy } of fleet.members) {
@@ -175,6 +147,13 @@ export async function runConversation(seed: number, messages: number): Promise<C
     await sendAll(writers)
     await correctClock(writers)
     violations.push(...(await compare(writers)))
+    if (violations.length === 0) {
+      const [a, b, c] = writers
+      violations.push(...(await checkLiveness([a, b], c, random)))
+      const last = new Writer('last', await browser.newContext(), url, init)
+      await last.open()
+      violations.push(...(await compare([...writers, last])))
+    }
   } catch (error) {
     violations.push(formatError(error))
   } finally {

@@ -1,13 +1,18 @@
 // `npm run chaos -- --seed N --count N` runs clients against real service nodes behind a hostile network. Without a seed, it
 // picks and prints one. A seed repeats the choices, not the exact timing.
+// Each seed also runs channels on a random deployment.
 // `npm run chaos -- --channel --messages 1000` lets pages in real browsers write to each other instead.
 import { parseArgs } from 'node:util'
+import { runDeployment } from './deployment.ts'
 import { Counts } from './results.ts'
 import { chaos } from './run.ts'
 import { countReport, formatSummary } from './summary.ts'
 
 /** A seed that takes longer than this is reported as hanging, in milliseconds. */
 const MAX_SEED_MS = 120_000
+
+/** Deployments mostly wait for rate limits and timers. */
+const PARALLEL_DEPLOYMENTS = 5
 
 const { values } = parseArgs({
   options: {
@@ -45,7 +50,7 @@ if (values.channel === true) {
 const startedAt = performance.now()
 const total = new Counts()
 let violations = 0
-let passing = 0
+const failed = new Set<number>()
 for (let runSeed = seed; runSeed < seed + count; runSeed++) {
   const runStartedAt = performance.now()
   const timer = setTimeout(
@@ -55,22 +60,32 @@ for (let runSeed = seed; runSeed < seed + count; runSeed++) {
   const report = await chaos(runSeed)
   clearTimeout(timer)
   countReport(report, total)
-  violations += report.violations.length
-  passing += report.violations.length === 0 ? 1 : 0
   if (process.env['VERBOSE'] !== undefined) {
     console.error(`seed ${runSeed}: ${Math.round(performance.now() - runStartedAt)} ms`)
   }
-  for (const violation of report.violations) {
-    console.error(`--seed ${runSeed}: ${violation}`)
-  }
+  record(runSeed, report.violations)
+}
+const seeds = Array.from({ length: count }, (_, index) => seed + index)
+while (seeds.length > 0) {
+  await Promise.all(
+    seeds.splice(0, PARALLEL_DEPLOYMENTS).map(async (one) => record(one, await runDeployment(one)))
+  )
 }
 const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
 console.log(`seeds ${seed} to ${seed + count - 1} in ${seconds} s: ${violations} violations`)
 console.log(formatSummary(total))
-console.log(`\n  ${passing} passing\n  ${count - passing} failing`)
+console.log(`\n  ${count - failed.size} passing\n  ${failed.size} failing`)
 process.exitCode = violations === 0 ? 0 : 1
 // If the process does not exit by itself, something was left open.
 setTimeout(() => end('the process does not end'), 5_000).unref()
+
+function record(runSeed: number, found: readonly string[]): void {
+  for (const violation of found) {
+    console.error(`--seed ${runSeed}: ${violation}`)
+    failed.add(runSeed)
+    violations++
+  }
+}
 
 function end(why: string): void {
   console.error(`${why}: ${process.getActiveResourcesInfo().join(', ')}`)

@@ -1,0 +1,173 @@
+// Channels on a network as it is really deployed: one to three models of the reference node, with different services, holes in their
+// stores and their default limits. Two people write while nodes restart, and a reader joins last.
+import { setTimeout as delay } from 'node:timers/promises'
+import { type Channel, openChannel, text } from 'waku-light/channel'
+import { fromMilliseconds } from 'waku-light/message'
+import { createLightNode } from 'waku-light/node'
+import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
+import { RELEASES } from '../../service-node/test/reference-node/releases.ts'
+import { Random } from '../fuzz/random.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+import { formatError } from './call-monitor.ts'
+import { shuffle } from './clients.ts'
+
+const NETWORK = { clusterId: 42, shards: [0] }
+const PUBSUB_TOPIC = '/waku/2/rs/42/0'
+const TOPIC = '/deployment/1/chat/text'
+const SERVICES = ['light-push', 'store', 'filter'] as const
+/** Messages of each writer. Together they exceed the rate limit of a node. */
+const WRITTEN = 8
+
+/** Runs one seed, and returns what was lost, doubled or misreported. */
+export async function runDeployment(seed: number): Promise<string[]> {
+  const random = new Random(seed)
+  const nodes = await startNodes(random)
+  const channels: Channel<string>[] = []
+  const violations: string[] = []
+  const open = async (isWriter: boolean): Promise<Channel<string>> => {
+    const serviceNodes = shuffle(random, nodes).map(({ address }) => address)
+    const channel = await openChannel(TOPIC, {
+      codec: text(),
+      connect: () =>
+        createLightNode({ network: NETWORK, serviceNodes, minRedialMs: 100, maxRedialMs: 2_000 }),
+      // The reader keeps the default intervals, so that no later comparison makes up for its first one.
+      platform: {
+        sessions: new Map(),
+        resume: isWriter ? { intervalMs: 2_000, pollIntervalMs: 1_000 } : {}
+      }
+    })
+    channels.push(channel)
+    return channel
+  }
+  try {
+    addHistory(random, nodes.filter(isStore))
+    await connectAll(nodes)
+    const writers = [await open(true), await open(true)]
+    const fork = (): Random => new Random(random.int(2 ** 32))
+    await Promise.all([
+      restartOne(fork(), nodes),
+      ...writers.map((writer, index) => write(fork(), writer, index))
+    ])
+    await waitFor('all messages to be stored', () =>
+      writers.every(
+        ({ messages }) => messages.filter(({ status }) => status === 'stored').length === WRITTEN
+      )
+    )
+    const stored = textsOf(nodes)
+    for (const { data, status } of writers.flatMap(({ messages }) => messages)) {
+      if (status === 'stored' && !stored.has(data)) {
+        violations.push(`${data} is shown as stored, and is in no store`)
+      }
+    }
+    await waitFor('the writers to show all that is stored', async () => {
+      await delay(200)
+      const faults = await Promise.all(writers.map((writer) => readAll(writer, stored)))
+      return faults.flat().length === 0
+    }).catch(async () => {
+      for (const writer of writers) {
+        violations.push(...(await readAll(writer, stored)).map((fault) => `a writer ${fault}`))
+      }
+    })
+
+    const stores = nodes.filter(isStore)
+    const dead = stores.length > 1 && random.chance(0.3) ? random.pick(stores) : undefined
+    await dead?.stop()
+    const reachable = textsOf(nodes.filter((node) => node !== dead))
+    violations.push(
+      ...(await readAll(await open(false), reachable)).map((fault) => `the last reader ${fault}`)
+    )
+  } catch (error) {
+    violations.push(`${formatError(error)}: ${channels.map(describeChannel).join(' | ')}`)
+  } finally {
+    await Promise.allSettled(channels.map((channel) => channel.close()))
+    await Promise.all(nodes.map((node) => node.stop()))
+  }
+  const deployment = nodes.map(({ options }) => options.services?.join('+')).join(', ')
+  return violations.map((violation) => `with nodes for ${deployment}: ${violation}`)
+}
+
+/** Some node has light push, and some node a store. There may be no filter. */
+async function startNodes(random: Random): Promise<ReferenceNode[]> {
+  const count = random.pick([1, 2, 2, 3, 3])
+  const certainAt = { 'light-push': random.int(count), store: random.int(count), filter: -1 }
+  return await Promise.all(
+    Array.from({ length: count }, (_, index) =>
+      ReferenceNode.start({
+        ...NETWORK,
+        release: random.pick(RELEASES),
+        needsRelayPeer: count > 1,
+        services: SERVICES.filter((service) => random.chance(0.6) || certainAt[service] === index)
+      })
+    )
+  )
+}
+
+/** Fills the stores with up to 40 hours of messages. Each store misses one period, and a few single messages. */
+function addHistory(random: Random, stores: readonly ReferenceNode[]): void {
+  const count = 1 + random.int(240)
+  const stepMs = random.pick([1_000, 65_000, 600_000])
+  const nowMs = Date.now()
+  for (const { archive } of stores) {
+    const holeStart = random.int(count)
+    const holeEnd = holeStart + random.int(count)
+    for (let age = 0; age < count; age++) {
+      if ((age < holeStart || age > holeEnd) && random.chance(0.95)) {
+        const payload = new TextEncoder().encode(`old ${age}`)
+        const timestamp = fromMilliseconds(nowMs - age * stepMs)
+        archive.add({ payload, contentTopic: TOPIC, timestamp }, PUBSUB_TOPIC)
+      }
+    }
+  }
+}
+
+async function connectAll(nodes: readonly ReferenceNode[]): Promise<void> {
+  for (const [index, node] of nodes.entries()) {
+    await Promise.all(nodes.slice(0, index).map(({ address }) => node.connect(address)))
+  }
+}
+
+async function restartOne(random: Random, nodes: ReferenceNode[]): Promise<void> {
+  const node = random.pick(nodes)
+  await delay(random.int(1_500))
+  await node.stop()
+  await delay(random.int(1_500))
+  nodes[nodes.indexOf(node)] = await node.restart()
+  await connectAll(nodes)
+}
+
+async function write(random: Random, channel: Channel<string>, writer: number): Promise<void> {
+  for (let index = 0; index < WRITTEN; index++) {
+    await channel.send(`new ${writer}.${index}`)
+    await delay(random.pick([0, 0, 500]))
+  }
+}
+
+/** Scrolls back until the channel says `end`, and returns what is wrong with its list at that moment. */
+async function readAll(channel: Channel<string>, expected: ReadonlySet<string>): Promise<string[]> {
+  await waitFor('the end of the history', async () => (await channel.loadOlder()) === 'end')
+  const shown = new Set(channel.messages.map(({ data }) => data))
+  const lost = [...expected].filter((data) => !shown.has(data))
+  const doubled = channel.messages.length - shown.size
+  return [
+    ...(lost.length > 0
+      ? [`lacks ${lost.length} of ${expected.size} at the end: ${lost.slice(0, 5).join(', ')}`]
+      : []),
+    ...(doubled > 0 ? [`shows ${doubled} messages twice`] : [])
+  ]
+}
+
+function isStore({ options }: ReferenceNode): boolean {
+  return options.services?.includes('store') === true
+}
+
+function textsOf(nodes: readonly ReferenceNode[]): Set<string> {
+  const rows = nodes.filter(isStore).flatMap(({ archive }) => archive.rows)
+  return new Set(rows.map(({ message }) => new TextDecoder().decode(message.payload)))
+}
+
+function describeChannel({ status, messages }: Channel<string>): string {
+  const own = messages
+    .filter(({ isOwn }) => isOwn)
+    .map((one) => `${one.status} ${one.reason ?? ''}`)
+  return `${status.connection}, ${status.error?.message ?? 'no error'}, ${own.join(', ')}`
+}
