@@ -42,7 +42,7 @@ export function createKeyPair(): KeyPair {
  */
 export function toKeyPair(privateKey: Uint8Array<ArrayBuffer>): KeyPair {
   assertPrivateKey('privateKey', privateKey)
-  const publicKey = secp256k1.getPublicKey(privateKey, false) as Uint8Array<ArrayBuffer>
+  const publicKey = secp256k1.getPublicKey(privateKey, false)
   return { privateKey, publicKey }
 }
 

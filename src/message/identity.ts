@@ -61,6 +61,7 @@ export function createIdentity(
   const meta = new Uint8Array(META_BYTES)
   meta.set(PREFIX)
   new DataView(meta.buffer).setBigInt64(PREFIX_BYTES, fromMilliseconds(writtenAtMs))
+  // eslint-disable-next-line no-restricted-globals -- writing and reading the layout belong in one file
   crypto.getRandomValues(meta.subarray(PREFIX_BYTES + TIME_BYTES, MARK_START))
   const hash = hashContent(content, meta)
   meta.set(createMark(hash, secret), MARK_START)

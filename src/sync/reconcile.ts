@@ -77,8 +77,10 @@ export async function reconcile(
   const known = scopes.get(peerId)
   const fresh = likelyLayouts(agent)
     .filter((layout) => known?.layout !== layout || known.filter !== settings)
-    .map((layout) => ({ layout, filter: settings as SyncFilter }))
-  for (let { layout, filter } of known === undefined ? fresh : [known, ...fresh]) {
+    .map((layout) => ({ layout, filter: settings }))
+  for (const scope of known === undefined ? fresh : [known, ...fresh]) {
+    const { layout } = scope
+    let filter: SyncFilter = scope.filter
     let found = await compare(context, incoming, { layout, filter, isReferenceNode }, signal)
     const common = found?.peerTopics?.filter(topicMatcher(settings.pubsubTopics)) ?? []
     if (common.length > 0 && common.toSorted().join() !== filter.pubsubTopics.toSorted().join()) {
