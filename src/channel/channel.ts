@@ -1,73 +1,29 @@
-import type { ArchiveCriteria, ArchivedMessage } from '../archive/archive.ts'
-import { ClosedError, InvalidArgumentError } from '../errors.ts'
-import { assertInteger, isBytes } from '../lib/checks.ts'
-import { until } from '../lib/deadline.ts'
+import { ClosedError, hasErrorCode } from '../errors.ts'
+import { assertInteger, assertKnownKeys, assertMethod, assertText } from '../lib/checks.ts'
+import { withDeadline, withSignals } from '../lib/deadline.ts'
+import { warnOnce } from '../lib/input.ts'
 import { Listeners } from '../lib/listeners.ts'
-import { toDate } from '../lib/time.ts'
-import type { DecodedContent } from '../message/codec.ts'
-import type { WakuMessage } from '../message/message.ts'
-import type { OutboxEntry } from '../outbox/entry.ts'
-import { createIdentity, identify } from './identity.ts'
-import { type ChannelMessage, MessageList } from './message-list.ts'
-import { type ChannelOptions, type ChannelSettings, toSettings } from './options.ts'
+import { toNanoseconds } from '../lib/time.ts'
+import { consume } from './consumer.ts'
+import type { ChannelContext } from './context.ts'
+import { Decoder } from './decoder.ts'
+import { Feed } from './feed.ts'
+import { History } from './history.ts'
+import { iterateNews, receiveEphemeral } from './live.ts'
+import type { ChannelMessage } from './message-list.ts'
+import {
+  type ChannelOptions,
+  type ChannelSettings,
+  toSendOptions,
+  toSettings,
+  toWaitSettings
+} from './options.ts'
+import { Sender } from './sender.ts'
 import { joinSession, type Session } from './session.ts'
-import type { Topic } from './topics.ts'
-
-/** Later than every timestamp. */
-const MAX_TIME = 2n ** 63n - 1n
-/** Limit of requests per `loadOlder` call, in case the messages that arrive cannot be decoded. */
-const MAX_REQUESTS = 5
-/** Undecodable messages are counted up to this number. */
-const MAX_UNDECODABLE = 10_000
-
-/** The state of a channel. Immutable: each change creates a new object. */
-export interface ChannelStatus {
-  /**
-   * - `live`: messages arrive as they are published.
-   * - `polling`: no node pushes messages, so they are fetched every few seconds.
-   * - `offline`: there is no connection, or not yet.
-   */
-  readonly connection: 'live' | 'polling' | 'offline'
-  /** The channel has received every message before this time that a store node had, except in `gaps`. */
-  readonly checkedUntil: Date | undefined
-  /** Periods that may lack messages. They are filled in the background. */
-  readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
-  /** How far the clock of this computer is ahead (negative: behind), if it is off by seconds. The times of your messages are corrected. */
-  readonly clockSkewMs: number | undefined
-  /** How many messages the codec could not decode. They are not in the list. */
-  readonly undecodable: number
-  /** Why there is no connection, or why none of the messages from other users could be decoded. */
-  readonly error: Error | undefined
-}
-
-/** A conversation on a content topic: stored, missed and new messages in one list, and reliable sending. */
-export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
-  /** The newest messages, oldest first. Stays the same array until a message is added or changes. */
-  readonly messages: readonly ChannelMessage<T>[]
-  /** Stays the same object until something changes. */
-  readonly status: ChannelStatus
-  /** Calls a listener when `messages` or `status` have changed. Returns a function that removes it. Works without `this`. */
-  readonly onChange: (listener: () => void) => () => void
-  /**
-   * Sends a message, as soon as there is a connection.
-   *
-   * @returns the id of the message, once it is stored in this browser and in `messages`
-   * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError}, {@link StorageFullError},
-   * {@link StorageError} or {@link ClosedError}. In all these cases, nothing is sent
-   */
-  send(data: T): Promise<string>
-  /** Resends a message whose status is `unknown` or `failed`. Recipients do not see it twice. */
-  retry(id: string): Promise<void>
-  /**
-   * Adds older messages to `messages`, from this browser or from the nodes.
-   *
-   * @param count - at most this many. @default the `pageSize` of the channel
-   * @returns `end` if no node that was asked has older ones; `offline` if none could be asked
-   */
-  loadOlder(count?: number): Promise<'more' | 'end' | 'offline'>
-  /** Ends this channel. Messages that were not sent stay stored, and are sent by another tab or on the next start. */
-  close(): Promise<void>
-}
+import { isSameStatus, toStatus } from './status.ts'
+import { toKey } from './topics.ts'
+import type { Channel, ChannelStatus, ConsumeOptions, SendOptions, WaitOptions } from './types.ts'
+import { View } from './view.ts'
 
 /**
  * Opens a channel. Resolves when the messages in this browser are loaded, without waiting for the network.
@@ -102,43 +58,54 @@ export async function openChannel<T>(
   }
 }
 
+/** The public face of a channel: checks arguments, passes each call to the part that does the work, and ends them all. */
 class OpenChannel<T> implements Channel<T> {
-  readonly #topic: Topic
-  readonly #settings: ChannelSettings<T>
+  readonly onEphemeral: Channel<T>['onEphemeral']
   readonly #session: Session
-  readonly #list = new MessageList<T>()
+  readonly #context: ChannelContext<T>
+  readonly #view: View<T>
+  readonly #feed: Feed<T>
+  readonly #history: History<T>
+  readonly #sender: Sender<T>
   readonly #listeners = new Listeners<void>()
-  /** Called with the id of each message that arrives. */
-  readonly #arrivals = new Listeners<string>()
   readonly #closing = new AbortController()
   #closed: Promise<void> | undefined
-  /** The last queued change of the list. Changes run one after the other, because decoding takes time. */
-  #changes: Promise<void> = Promise.resolve()
-  #sends: Promise<unknown> = Promise.resolve()
-  #loads: Promise<unknown> = Promise.resolve()
-  /** The list has every message of the archive since this time, in nanoseconds. */
-  #since = MAX_TIME
-  /** How many messages the list should have, if that many exist. */
-  #wanted: number
-  /** See {@link TabGroup.leader}. */
-  #leader: string | undefined
-  /** Ids of undecodable messages. A set, because a message can arrive several times. */
-  readonly #undecodable = new Set<string>()
-  /** The most recent decoding error. */
-  #decodeError: Error | undefined
-  #error: Error | undefined
+  #messages: readonly ChannelMessage<T>[] = []
   #status: ChannelStatus
 
   constructor(contentTopic: string, settings: ChannelSettings<T>, session: Session) {
-    this.#topic = { contentTopic, pubsubTopic: settings.pubsubTopic }
-    this.#settings = settings
+    const topic = { contentTopic, pubsubTopic: settings.pubsubTopic }
+    const context: ChannelContext<T> = {
+      ...session,
+      topic,
+      key: toKey(topic),
+      settings,
+      decoder: new Decoder(settings.codec),
+      signal: this.#closing.signal,
+      notify: () =>
+        this.#show(
+          this.#view.list.messages,
+          toStatus(context, this.#view, this.#feed, this.#history.error)
+        )
+    }
     this.#session = session
-    this.#wanted = settings.pageSize
-    this.#status = this.#createStatus()
+    this.#context = context
+    this.#view = new View(context)
+    this.#feed = new Feed(context, this.#view)
+    this.#history = new History(context, this.#view, this.#feed)
+    this.#sender = new Sender(context, this.#view)
+    this.#status = toStatus(context, this.#view, this.#feed, undefined)
+    const ephemeral = receiveEphemeral(context)
+    this.onEphemeral = (listener) => ephemeral.add(listener)
+  }
+
+  /** Keeps Vue from wrapping the channel in a proxy, through which private fields cannot be read. */
+  get [Symbol.toStringTag](): string {
+    return 'Channel'
   }
 
   get messages(): readonly ChannelMessage<T>[] {
-    return this.#list.messages
+    return this.#messages
   }
 
   get status(): ChannelStatus {
@@ -149,285 +116,121 @@ class OpenChannel<T> implements Channel<T> {
 
   /** Loads the messages of this browser, and starts to receive. */
   async load(): Promise<void> {
-    const { archive, outbox, tabs } = this.#session
-    const removers = [
-      archive.onAdd((messages) => this.#changeSoon(() => this.#addChanged(messages, true))),
-      archive.onConfirm((messages) => this.#changeSoon(() => this.#addChanged(messages, false))),
-      outbox.onChange(({ entry }) => this.#changeSoon(() => this.#addEntry(entry))),
-      tabs.onChange(() => {
-        this.#checkLeader()
-        this.#updateStatus()
-      })
-    ]
-    this.#closing.signal.addEventListener('abort', () => {
-      for (const remove of removers) {
-        remove()
-      }
-    })
-    await this.#change(async () => {
-      await this.#readArchive()
-      for (const entry of outbox.list()) {
-        await this.#addEntry(entry)
-      }
-    })
-    removers.push(tabs.follow(this.#topic))
-    this.#updateStatus()
+    const { ended, signal } = this.#context
+    ended.throwIfAborted()
+    const onLost = (): void => {
+      this.#end([], ended.reason as Error)
+      this.close().catch(() => {})
+    }
+    ended.addEventListener('abort', onLost)
+    signal.addEventListener('abort', () => ended.removeEventListener('abort', onLost))
+    await this.#feed.open()
+    this.#history.start()
   }
 
-  async send(data: T): Promise<string> {
-    const sending = this.#sends.then(() => this.#send(data))
-    this.#sends = sending.catch(() => {})
-    return await sending
+  async send(data: T, options?: SendOptions): Promise<string> {
+    const { ephemeral, key } = toSendOptions(options)
+    if (this.#closed !== undefined) {
+      throw new ClosedError('the channel')
+    }
+    return await (ephemeral ? this.#sender.sendEphemeral(data) : this.#sender.send(data, key))
   }
 
   async retry(id: string): Promise<void> {
+    this.#closing.signal.throwIfAborted()
     await this.#session.outbox.retry(id)
-    await this.#changes
+    await this.#sender.shown()
   }
 
-  async loadOlder(count = this.#settings.pageSize): Promise<'more' | 'end' | 'offline'> {
-    assertInteger('count', count, 1)
-    const loading = this.#loads.then(() => this.#loadOlder(count))
-    this.#loads = loading.catch(() => {})
-    return await loading
+  async flush(options: WaitOptions = {}): Promise<void> {
+    const { timeoutMs, patienceMs } = toWaitSettings(options)
+    await withSignals([options.signal, this.#closing.signal], (signal) =>
+      this.#sender.flush(signal, timeoutMs, patienceMs)
+    )
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<ChannelMessage<T>> {
-    const { signal } = this.#closing
-    const ids: string[] = []
-    const remove = this.#arrivals.add((id) => {
-      ids.push(id)
-      ids.splice(0, ids.length - this.#settings.maxMessages)
-    })
-    const arrivals = { onChange: (listener: () => void) => this.#arrivals.add(listener) }
-    try {
-      while (!signal.aborted) {
-        const message = this.#list.get(ids.shift() ?? '')
-        if (message !== undefined) {
-          yield message
-        }
-        await until(arrivals, () => ids.length > 0, signal).catch(() => {}) // The channel is closed.
-      }
-    } finally {
-      remove()
+  async synced(options: WaitOptions = {}): Promise<void> {
+    const { timeoutMs, patienceMs } = toWaitSettings(options)
+    await withDeadline('synced', options, timeoutMs, (deadline) =>
+      withSignals([deadline, this.#closing.signal], (signal) =>
+        this.#history.sync(signal, patienceMs)
+      )
+    )
+  }
+
+  async loadOlder(count = this.#context.settings.pageSize): Promise<'more' | 'end' | 'offline'> {
+    if (count !== Infinity) {
+      assertInteger('count', count, 1)
     }
+    return await this.#history.loadOlder(count)
+  }
+
+  async markRead(): Promise<void> {
+    this.#closing.signal.throwIfAborted()
+    await this.#feed.unread.markRead()
+    await this.#feed.update()
+  }
+
+  async consume(
+    name: string,
+    handler: (message: ChannelMessage<T>) => unknown,
+    options: ConsumeOptions = {}
+  ): Promise<void> {
+    assertText('name', name)
+    assertMethod('consume', { handler }, 'handler')
+    assertKnownKeys(options, ['signal', 'since'])
+    const since = toNanoseconds(options.since ?? new Date(0), 'since')
+    const { signal: closing, ended } = this.#context
+    closing.throwIfAborted()
+    const signal = AbortSignal.any([closing, options.signal ?? closing])
+    try {
+      await consume(this.#context, this.#feed, { name, handler, since, signal })
+    } catch (error) {
+      if (hasErrorCode(ended.reason, 'ERR_STORAGE')) {
+        throw ended.reason
+      }
+      if (this.#closed === undefined || !hasErrorCode(error, 'ERR_CLOSED')) {
+        throw error
+      }
+    }
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<ChannelMessage<T>> {
+    return iterateNews(this.#context, this.#feed.news)
   }
 
   async close(): Promise<void> {
-    this.#closing.abort(new ClosedError('the channel'))
-    this.#closed ??= this.#session.leave()
+    this.#closed ??= this.#close()
     await this.#closed
   }
 
-  async #send(data: T): Promise<string> {
-    const { signal } = this.#closing
-    signal.throwIfAborted()
-    const { codec } = this.#settings
-    const { outbox, tabs, secret } = this.#session
-    const content = await codec.encode(data)
-    const { payload, version } = content
-    if (!isBytes(payload)) {
-      throw new InvalidArgumentError('codec.encode', 'must return { payload }')
+  async #close(): Promise<void> {
+    // Always awaits, so that `#closed` is set before a listener can call `close` again.
+    const error = await (this.#context.settings.storage === undefined
+      ? this.#sender.drain()
+      : undefined)
+    if (error !== undefined) {
+      warnOnce(error.message)
     }
-    const { contentTopic, pubsubTopic } = this.#topic
-    const { id, meta } = createIdentity(content, secret, tabs.now())
-    await outbox.enqueue({ contentTopic, payload, version, meta }, { id, pubsubTopic, signal })
-    await this.#changes
-    return id
+    this.#end(this.#view.list.messages, error)
+    await this.#session.leave()
   }
 
-  async #loadOlder(count: number): Promise<'more' | 'end' | 'offline'> {
-    this.#closing.signal.throwIfAborted()
-    const { tabs } = this.#session
-    this.#wanted = this.#list.size + count
-    for (let requests = 0; requests < MAX_REQUESTS; requests++) {
-      // Messages may be missing before the end of a gap, and are fetched first.
-      const gap = tabs.stateOf(this.#topic)?.gaps.findLast(({ from }) => from < this.#since)
-      await this.#change(() => this.#readArchive(gap?.to))
-      const missing = this.#wanted - this.#list.size
-      if (missing <= 0) {
-        break
-      }
-      const hasMore = await tabs.loadOlder(this.#topic, missing)
-      if (hasMore !== true) {
-        await this.#change(() => this.#readArchive())
-        if (this.#since === 0n) {
-          return hasMore === false ? 'end' : 'offline'
-        }
-        break // The archive has more than was asked for.
-      }
+  #end(messages: readonly ChannelMessage<T>[], error: Error | undefined): void {
+    if (error === undefined) {
+      this.#listeners.clear() // The app has closed the channel, and may show another one by now.
     }
-    return 'more'
+    this.#show(messages, { ...this.#status, connection: 'offline', error })
+    this.#closing.abort(new ClosedError('the channel'))
   }
 
-  /** Runs a change of the list after the earlier ones, and notifies the listeners. */
-  async #change(change: () => Promise<void>): Promise<void> {
-    const before = this.#changes
-    const changing = (async () => {
-      await before
-      if (!this.#closing.signal.aborted) {
-        const { messages } = this
-        await change()
-        const limit = Math.max(this.#settings.maxMessages, this.#wanted)
-        if (this.#list.size > limit) {
-          const oldest = this.#list.keepNewest(limit) // May be an unsent message from before `#since`.
-          this.#since = oldest > this.#since ? oldest : this.#since
-        }
-        this.#updateStatus(this.messages !== messages)
-      }
-    })()
-    this.#changes = changing.catch(() => {})
-    await changing
-  }
-
-  #changeSoon(change: () => Promise<void>): void {
-    this.#change(change).catch((error: unknown) => this.#setError(error))
-  }
-
-  /** Adds older messages from the archive until the list has `#wanted` messages, but none before `timeStart`. */
-  async #readArchive(timeStart = 0n): Promise<void> {
-    if (timeStart >= this.#since) {
-      return
-    }
-    const range = { timeStart, timeEnd: this.#since }
-    for await (const message of this.#walk({ ...range, direction: 'backward' })) {
-      const { timestamp = 0n } = message
-      if (this.#list.size >= this.#wanted && timestamp < this.#since) {
-        return
-      }
-      await this.#add(message)
-      this.#since = timestamp
-    }
-    this.#since = timeStart
-  }
-
-  #walk(criteria: ArchiveCriteria): AsyncGenerator<ArchivedMessage> {
-    const { contentTopic, pubsubTopic } = this.#topic
-    return this.#session.archive.walk({ contentTopics: [contentTopic], pubsubTopic, ...criteria })
-  }
-
-  /** Reads the archive again if the leader has changed: the previous leader may have crashed before reporting the messages it stored. */
-  #checkLeader(): void {
-    const { leader } = this.#session.tabs
-    if (leader !== this.#leader && this.#leader !== undefined) {
-      this.#changeSoon(async () => {
-        for await (const message of this.#walk({ timeStart: this.#since })) {
-          await this.#add(message, true)
-        }
-      })
-    }
-    this.#leader = leader
-  }
-
-  /** Adds new or changed messages from the archive. Skips messages before `#since`, unless they are in the list already. */
-  async #addChanged(messages: readonly ArchivedMessage[], isArrival: boolean): Promise<void> {
-    const { contentTopic, pubsubTopic } = this.#topic
-    for (const message of messages) {
-      if (
-        message.contentTopic === contentTopic &&
-        (pubsubTopic ?? message.pubsubTopic) === message.pubsubTopic &&
-        ((message.timestamp ?? 0n) >= this.#since || this.#has(message))
-      ) {
-        await this.#add(message, isArrival)
-      }
-    }
-    if (this.#since === 0n && this.#list.size >= this.#wanted) {
-      this.#since = this.#list.keepNewest(Infinity)
-    }
-  }
-
-  /** Whether the list has any copy of the message. */
-  #has(message: ArchivedMessage): boolean {
-    return this.#list.get(identify(message, this.#session.secret).id) !== undefined
-  }
-
-  /** Adds a message, or another copy of it. */
-  async #add(message: ArchivedMessage, isArrival = false): Promise<void> {
-    const identity = identify(message, this.#session.secret)
-    const isKnown = this.#list.get(identity.id) !== undefined
-    const content = isKnown ? undefined : await this.#decode(message, identity.id)
-    const { timestamp = 0n, isConfirmed = false, isLate } = message
-    this.#list.addCopy({ ...identity, timestamp, isStored: isConfirmed, isLate }, content)
-    const entry = this.#session.outbox.get(identity.id)
-    if (entry !== undefined) {
-      this.#list.setEntry(entry)
-    }
-    if (isArrival && content !== undefined) {
-      this.#arrivals.emit(identity.id)
-    }
-  }
-
-  /** Adds a message of the outbox, or updates its status. */
-  async #addEntry({ id, contentTopic, pubsubTopic }: OutboxEntry): Promise<void> {
-    const { outbox } = this.#session
-    if (contentTopic !== this.#topic.contentTopic || pubsubTopic !== this.#topic.pubsubTopic) {
-      return
-    }
-    const isKnown = this.#list.get(id) !== undefined
-    const message = isKnown ? undefined : await outbox.message(id)
-    const content = message && (await this.#decode(message as WakuMessage, id))
-    const entry = outbox.get(id)
-    if (entry !== undefined) {
-      this.#list.setEntry(entry, content)
-    }
-    if (!isKnown && content !== undefined) {
-      this.#arrivals.emit(id)
-    }
-  }
-
-  async #decode(message: WakuMessage, id: string): Promise<DecodedContent<T> | undefined> {
-    try {
-      const content = await this.#settings.codec.decode(message)
-      if (!('data' in content)) {
-        throw new InvalidArgumentError('codec.decode', 'must return { data }')
-      }
-      return content
-    } catch (error) {
-      if (this.#undecodable.size < MAX_UNDECODABLE) {
-        this.#undecodable.add(id)
-      }
-      this.#decodeError = toError(error)
-      return undefined
-    }
-  }
-
-  #setError(error: unknown): void {
-    this.#error = toError(error)
-    this.#updateStatus()
-  }
-
-  /** Notifies the listeners if the status or the messages have changed. */
-  #updateStatus(areMessagesChanged = false): void {
-    const status = this.#createStatus()
-    const isChanged = toText(status) !== toText(this.#status)
-    if (isChanged) {
-      this.#status = status
-    }
-    if (isChanged || areMessagesChanged) {
+  /** Notifies the listeners if the messages or the status have changed. */
+  #show(messages: readonly ChannelMessage<T>[], status: ChannelStatus): void {
+    const isSame = isSameStatus(status, this.#status)
+    if (!this.#closing.signal.aborted && (!isSame || messages !== this.#messages)) {
+      this.#messages = messages
+      this.#status = isSame ? this.#status : status
       this.#listeners.emit()
     }
   }
-
-  #createStatus(): ChannelStatus {
-    const { tabs } = this.#session
-    const { status = 'offline', checkedUntil, gaps = [], error } = tabs.stateOf(this.#topic) ?? {}
-    const canDecode = this.messages.some(({ isOwn }) => !isOwn)
-    return {
-      connection: status,
-      checkedUntil: checkedUntil === undefined ? undefined : toDate(checkedUntil),
-      gaps: gaps.map(({ from, to }) => ({ from: toDate(from), to: toDate(to) })),
-      clockSkewMs: tabs.clockSkewMs,
-      undecodable: this.#undecodable.size,
-      error: error ?? tabs.error ?? this.#error ?? (canDecode ? undefined : this.#decodeError)
-    }
-  }
-}
-
-function toError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error))
-}
-
-/** Returns the same text for two statuses with the same content. */
-function toText(status: ChannelStatus): string {
-  return JSON.stringify({ ...status, error: status.error?.message })
 }

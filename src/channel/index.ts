@@ -7,10 +7,21 @@ export {
   bytes,
   type Codec,
   type DecodedContent,
+  type EncodeContext,
   type EncodedContent,
   json,
   text
 } from '../message/codec.ts'
-export { type Channel, type ChannelStatus, openChannel } from './channel.ts'
+export { openChannel } from './channel.ts'
+export { deleteStorage } from './delete-storage.ts'
 export type { ChannelMessage, MessageStatus } from './message-list.ts'
 export { CHANNEL_DEFAULTS, type ChannelOptions } from './options.ts'
+export type { ChannelStorage } from './stores.ts'
+export type {
+  Channel,
+  ChannelStatus,
+  ConsumeOptions,
+  EphemeralMessage,
+  SendOptions,
+  WaitOptions
+} from './types.ts'

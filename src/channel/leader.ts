@@ -1,25 +1,14 @@
-import { delay } from '../lib/deadline.ts'
-import { onOnline } from '../lib/listeners.ts'
-import { type Locks, requestLock } from '../lib/locks.ts'
+import { delay, withSignals } from '../lib/deadline.ts'
+import { isHidden, onOnline } from '../lib/listeners.ts'
+import { requestLock, type TabLocks } from '../lib/locks.ts'
 
-/** A visible tab takes over if the leading tab does not answer in this time, because it may be frozen. */
 const ANSWER_TIMEOUT_MS = 1_000
-const ASK_INTERVAL_MS = 5_000
+/** Pause after an answer. */
+const PING_INTERVAL_MS = 3_000
+/** A tab takes over after this many pings in a row without an answer. It counts pings, not time, so a throttled tab waits longer. */
+const MAX_MISSED = 3
+const MAX_MISSED_WHILE_HIDDEN = 8
 const RETRY_MS = 1_000
-
-/** The part of the Web Locks API that tabs use. */
-export interface TabLocks {
-  request<T>(
-    name: string,
-    options: {
-      readonly mode?: 'shared'
-      readonly steal?: boolean
-      readonly signal?: AbortSignal
-    },
-    callback: (lock: unknown) => Promise<T>
-  ): Promise<T>
-  query(): Promise<{ readonly held?: readonly { readonly name?: string }[] }>
-}
 
 export interface ElectionInit {
   /** Name of the lock that the leading tab holds. */
@@ -27,15 +16,17 @@ export interface ElectionInit {
   readonly locks: TabLocks | undefined
   /** Does the leader's work until the signal is aborted. */
   readonly lead: (signal: AbortSignal) => Promise<void>
-  /** Pings the leading tab. */
-  readonly ask: () => void
-  /** When the leading tab last sent its state, by {@link performance.now}. */
-  readonly heardAtMs: () => number
+  /** Asks the leading tab to show that its timers and its storage work. */
+  readonly ping: () => void
+  /** How often a leading tab has shown that so far. */
+  readonly answers: () => number
+  /** Whether the storage works in this tab. Otherwise it would not be a better leader. */
+  readonly canLead: () => boolean
   /** Stops both waiting and leading. */
   readonly signal: AbortSignal
 }
 
-/** Makes this tab the leader whenever no other tab leads, or when the leading tab seems to be frozen. */
+/** Makes this tab the leader whenever no other tab leads, or when the leading tab does not work. */
 export async function runElection(init: ElectionInit): Promise<void> {
   const { name, locks, lead, signal } = init
   while (!signal.aborted) {
@@ -44,7 +35,7 @@ export async function runElection(init: ElectionInit): Promise<void> {
     const hold = async (options: Parameters<TabLocks['request']>[1]): Promise<void> => {
       const ended = new AbortController()
       try {
-        await requestLock(locks as Locks | undefined, name, options, async () => {
+        await requestLock(locks, name, options, async () => {
           waiting.abort()
           await lead(AbortSignal.any([signal, ended.signal]))
         })
@@ -70,22 +61,23 @@ export async function runElection(init: ElectionInit): Promise<void> {
   }
 }
 
-/** Resolves when this tab is visible and the leading one does not answer. */
+/** Resolves when this tab should take over. */
 async function detectFrozenLeader(
-  { ask, heardAtMs }: ElectionInit,
+  { ping, answers, canLead }: ElectionInit,
   signal: AbortSignal
 ): Promise<void> {
   let visible = new AbortController()
   onOnline(() => visible.abort(), signal)
-  for (;;) {
-    const askedAtMs = performance.now()
-    ask()
+  for (let missed = 0; missed < (isHidden() ? MAX_MISSED_WHILE_HIDDEN : MAX_MISSED); ) {
+    const before = answers()
+    ping()
     await delay(ANSWER_TIMEOUT_MS, signal)
-    if (heardAtMs() < askedAtMs && globalThis.document?.visibilityState !== 'hidden') {
-      return
+    missed = answers() === before && canLead() ? missed + 1 : 0
+    if (missed === 0) {
+      visible = new AbortController()
+      await withSignals([signal, visible.signal], (ended) => delay(PING_INTERVAL_MS, ended)).catch(
+        () => signal.throwIfAborted()
+      )
     }
-    visible = new AbortController()
-    await delay(ASK_INTERVAL_MS, AbortSignal.any([signal, visible.signal])).catch(() => {})
-    signal.throwIfAborted()
   }
 }

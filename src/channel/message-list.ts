@@ -1,8 +1,9 @@
 import { definedOnly } from '../lib/checks.ts'
+import { partitionPoint } from '../lib/partition-point.ts'
 import { fromMilliseconds, toDate } from '../lib/time.ts'
 import type { DecodedContent } from '../message/codec.ts'
+import type { Identity } from '../message/identity.ts'
 import type { OutboxEntry } from '../outbox/entry.ts'
-import type { Identity } from './identity.ts'
 
 /**
  * The delivery status of a message that was written in this browser.
@@ -20,7 +21,7 @@ export interface ChannelMessage<T> {
   /** Identifies the message, also in other browsers. */
   readonly id: string
   readonly data: T
-  /** When the message was sent, by its author's clock. */
+  /** When the message was sent, by its author's clock; if it is encrypted, when it was written. If that clock is wrong, when it arrived. */
   readonly sentAt: Date
   /** True if the message was written in this browser. */
   readonly isOwn: boolean
@@ -32,6 +33,8 @@ export interface ChannelMessage<T> {
   readonly status?: MessageStatus | undefined
   /** Why the status is `unknown` or `failed`, or why a `published` message is not stored. */
   readonly reason?: string | undefined
+  /** Set while the message waits because the quota of rate limit proofs is used up. */
+  readonly waitingUntil?: Date | undefined
 }
 
 /** A message as it was received. The same message can have several copies with different timestamps. */
@@ -43,105 +46,159 @@ export interface Copy extends Identity {
   readonly isLate?: boolean | undefined
 }
 
-interface Item<T> {
+/** The decoded content of a message. */
+export interface Content<T> extends DecodedContent<T> {
+  /** Size of the payload. */
+  readonly sizeBytes: number
+}
+
+/** What is known about a message. */
+interface Facts<T> {
   readonly id: string
+  readonly replayId: string
   readonly isOwn: boolean
   /** All copies so far were late. */
-  readonly isLate?: boolean
-  readonly content: DecodedContent<T>
+  readonly isLate?: boolean | undefined
+  readonly content: Content<T>
   /** The preferred copy; see {@link isBetter}. */
   readonly copy?: Copy | undefined
   readonly entry?: OutboxEntry | undefined
+}
+
+interface Item<T> extends Facts<T> {
   /** The sort key, in nanoseconds. */
   readonly order: bigint
+  /** The timestamp under which the archive has the message; {@link END} if only the outbox has it. */
+  readonly archivedAt: bigint
   readonly message: ChannelMessage<T>
 }
 
 /** Later than every timestamp. */
 const END = 2n ** 63n
+/** A message that was sent this long after it was written counts as late, in nanoseconds. */
+const MAX_DELAY = 20_000_000_000n
 
 /** Merges the copies of each message, and sorts messages by time. */
 export class MessageList<T> {
+  /** Size of all payloads. */
+  sizeBytes = 0
+  /** By id, and by replay id. */
   readonly #items = new Map<string, Item<T>>()
-  #sorted: readonly Item<T>[] = []
-  #messages: readonly ChannelMessage<T>[] = []
-  #isChanged = false
+  /** Messages are shown in one order and paged in another, because the archive does not know the time of writing. */
+  readonly #sorted: Record<'order' | 'archivedAt', Item<T>[]> = { order: [], archivedAt: [] }
+  readonly #messages: ChannelMessage<T>[] = []
+  #snapshot: readonly ChannelMessage<T>[] | undefined
 
   /** All messages, oldest first; unsent messages come last. Stays the same array until a message changes. */
   get messages(): readonly ChannelMessage<T>[] {
-    if (this.#isChanged) {
-      this.#isChanged = false
-      this.#sorted = [...this.#items.values()].sort(compareItems)
-      this.#messages = this.#sorted.map(({ message }) => message)
-    }
-    return this.#messages
+    this.#snapshot ??= [...this.#messages]
+    return this.#snapshot
   }
 
   get size(): number {
-    return this.#items.size
+    return this.#messages.length
   }
 
+  /** Returns the content of a message, by its id or its replay id. */
+  contentOf(id: string): Content<T> | undefined {
+    return this.#items.get(id)?.content
+  }
+
+  /** Returns a message, by its id or its replay id. */
   get(id: string): ChannelMessage<T> | undefined {
     return this.#items.get(id)?.message
   }
 
-  /**
-   * Adds a copy of a message.
-   *
-   * @param content - needed for a message that is not in the list
-   */
-  addCopy(copy: Copy, content?: DecodedContent<T>): void {
-    const { id } = copy
-    const item = this.#items.get(id)
-    const known = item?.content ?? content
-    if (known !== undefined) {
-      const isOwn = copy.isOwn || item?.isOwn === true
-      const isLate = copy.isLate === true && item?.isLate !== false
-      const best = item?.copy === undefined || isBetter(copy, item.copy) ? copy : item.copy
-      this.#set({ ...item, id, isOwn, isLate, content: known, copy: best })
+  /** Counts the messages whose timestamp is before a time. */
+  countBefore(time: bigint): number {
+    return this.#indexOf('archivedAt', time, '')
+  }
+
+  /** Adds a copy of a message. */
+  addCopy(copy: Copy, content: Content<T>): void {
+    const { replayId } = copy
+    const item = this.#items.get(replayId)
+    const isOwn = copy.isOwn || item?.isOwn === true
+    const isLate = copy.isLate === true && item?.isLate !== false
+    const best = item?.copy === undefined || isBetter(copy, item.copy) ? copy : item.copy
+    if (best !== item?.copy || isOwn !== item.isOwn || isLate !== item.isLate) {
+      this.#set({
+        content,
+        ...item,
+        id: item?.entry?.id ?? best.id,
+        replayId,
+        isOwn,
+        isLate,
+        copy: best
+      })
     }
   }
 
   /**
    * Sets the outbox entry of a message.
    *
-   * @param content - needed for a message that is not in the list
+   * @param unsent - needed for a message that is not in the list
    */
-  setEntry(entry: OutboxEntry, content?: DecodedContent<T>): void {
-    const item = this.#items.get(entry.id)
-    const known = item?.content ?? content
-    if (known !== undefined) {
-      this.#set({ ...item, id: entry.id, isOwn: true, content: known, entry })
+  setEntry(entry: OutboxEntry, unsent?: Pick<Facts<T>, 'replayId' | 'content'>): void {
+    const item = this.#items.get(unsent?.replayId ?? entry.id)
+    const known = item ?? unsent
+    if (known !== undefined && entry !== item?.entry) {
+      this.#set({ ...known, id: entry.id, isOwn: true, entry })
     }
   }
 
   /**
-   * Removes the oldest messages. Messages with the same timestamp are kept or removed together.
+   * Removes the oldest message that can be read from the archive again.
    *
-   * @param count - how many to keep
-   * @returns the time of the oldest remaining message, in nanoseconds; 0 if none has been sent
+   * @returns its timestamp; undefined if there is none
    */
-  keepNewest(count: number): bigint {
-    let excess = Math.max(0, this.messages.length - count)
-    while (excess > 0 && this.#sorted[excess - 1]?.order === this.#sorted[excess]?.order) {
-      excess--
+  removeOldest(): bigint | undefined {
+    const [item] = this.#sorted.archivedAt
+    if (item?.copy !== undefined) {
+      this.#remove(item)
     }
-    for (const { id } of this.#sorted.slice(0, excess)) {
-      this.#items.delete(id)
-      this.#isChanged = true
-    }
-    const { order = END } = this.#sorted[excess] ?? {}
-    return order < END ? order : 0n
+    return item?.copy?.timestamp
   }
 
-  #set(item: Omit<Item<T>, 'order' | 'message'>): void {
-    this.#items.set(item.id, { ...item, order: toOrder(item), message: toMessage(item) })
-    this.#isChanged = true
+  #set(facts: Facts<T>): void {
+    const previous = this.#items.get(facts.replayId)
+    if (previous !== undefined) {
+      this.#remove(previous)
+    }
+    const archivedAt = facts.copy?.timestamp ?? END
+    const item = { ...facts, order: toOrder(facts), archivedAt, message: toMessage(facts) }
+    const index = this.#indexOf('order', item.order, item.id)
+    this.#messages.splice(index, 0, item.message)
+    this.#sorted.order.splice(index, 0, item)
+    this.#sorted.archivedAt.splice(this.#indexOf('archivedAt', archivedAt, item.id), 0, item)
+    this.#items.set(item.id, item).set(item.replayId, item)
+    this.sizeBytes += item.content.sizeBytes
+    this.#snapshot = undefined
+  }
+
+  #remove({ id, replayId, order, archivedAt, content }: Item<T>): void {
+    const index = this.#indexOf('order', order, id)
+    this.#messages.splice(index, 1)
+    this.#sorted.order.splice(index, 1)
+    this.#sorted.archivedAt.splice(this.#indexOf('archivedAt', archivedAt, id), 1)
+    this.#items.delete(id)
+    this.#items.delete(replayId)
+    this.sizeBytes -= content.sizeBytes
+    this.#snapshot = undefined
+  }
+
+  #indexOf(key: 'order' | 'archivedAt', time: bigint, id: string): number {
+    const items = this.#sorted[key]
+    return partitionPoint(0, items.length, (index) => {
+      const item = items[index] as Item<T>
+      return item[key] === time ? item.id < id : item[key] < time
+    })
   }
 }
 
-function compareItems(a: Item<unknown>, b: Item<unknown>): number {
-  return a.order === b.order ? (a.id < b.id ? -1 : 1) : a.order < b.order ? -1 : 1
+/** Returns the message of a single copy, outside of any list. */
+export function fromCopy<T>(copy: Copy, content: Content<T>): ChannelMessage<T> {
+  return toMessage({ ...copy, copy, content })
 }
 
 /**
@@ -159,30 +216,38 @@ function isBetter(a: Copy, b: Copy): boolean {
   return a.isTimely ? a.timestamp > b.timestamp : a.timestamp < b.timestamp
 }
 
-function toOrder({ copy, entry }: Pick<Item<unknown>, 'copy' | 'entry'>): bigint {
+/** Anybody can publish a payload again with a new timestamp, but only its author can set the time of writing. */
+function toTime({ copy, entry, content: { writtenAt = END } }: Facts<unknown>): bigint | undefined {
   const timestamp = copy?.timestamp ?? entry?.sent.at(-1)?.timestamp
-  if (timestamp !== undefined) {
-    return timestamp
-  }
-  return entry === undefined || entry.finishedAtMs !== undefined
-    ? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
-    : END + BigInt(entry.seq)
+  return timestamp !== undefined && writtenAt < timestamp ? writtenAt : timestamp
 }
 
-function toMessage<T>(item: Omit<Item<T>, 'order' | 'message'>): ChannelMessage<T> {
-  const { id, isOwn, isLate, content, copy, entry } = item
-  const timestamp = copy?.timestamp ?? entry?.sent.at(-1)?.timestamp
+function toOrder(facts: Facts<unknown>): bigint {
+  const { entry } = facts
+  return (
+    toTime(facts) ??
+    (entry === undefined || entry.finishedAtMs !== undefined
+      ? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
+      : END + BigInt(entry.seq))
+  )
+}
+
+function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
+  const { id, isOwn, content, copy, entry } = facts
+  const time = toTime(facts) ?? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
+  const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_DELAY
   const status = isOwn ? toStatus(entry, copy) : undefined
   const isFine = status === 'sending' || status === 'stored'
   return definedOnly({
     id,
     data: content.data,
-    sentAt: timestamp === undefined ? new Date(entry?.enqueuedAtMs ?? 0) : toDate(timestamp),
+    sentAt: toDate(time),
     isOwn,
     isLate: (isLate && !isOwn) || undefined,
     signer: content.signer,
     status,
-    reason: isFine ? undefined : (entry?.detail ?? entry?.reason)
+    reason: isFine ? undefined : (entry?.detail ?? entry?.reason),
+    waitingUntil: entry?.waitingUntilMs === undefined ? undefined : new Date(entry.waitingUntilMs)
   })
 }
 

@@ -1,21 +1,33 @@
+import { InvalidArgumentError } from '../errors.ts'
+import { createRequestId } from '../lib/bytes.ts'
 import {
   assertKnownKeys,
   assertMethod,
+  assertObject,
   assertPositive,
   assertText,
   definedOnly
 } from '../lib/checks.ts'
+import { assertTimeoutMs } from '../lib/deadline.ts'
+import { unwrap, warnOnce } from '../lib/input.ts'
+import type { TabLocks } from '../lib/locks.ts'
 import type { Codec } from '../message/codec.ts'
-import { parseContentTopic } from '../message/topics.ts'
+import { parseContentTopic, warnAboutTopic } from '../message/topics.ts'
 import type { LightNode } from '../node/light-node.ts'
+import type { OutboxOptions } from '../outbox/options.ts'
 import type { ResumeOptions } from '../resume/options.ts'
-import type { TabLocks } from './leader.ts'
-import { openStorage, type SessionInit, type Sessions } from './session.ts'
+import { type SessionInit, type Sessions, tabSessions } from './session.ts'
+import { type ChannelStorage, openStorage } from './stores.ts'
+import type { SendOptions, WaitOptions } from './types.ts'
+
+const PATIENCE_MS = 60_000
 
 /** Default options of {@link openChannel}. */
 export const CHANNEL_DEFAULTS = {
   pageSize: 50,
+  maxListBytes: 32 * 1024 * 1024,
   maxMessages: 10_000,
+  maxBytes: Infinity,
   maxAgeMs: 90 * 24 * 60 * 60 * 1_000
 } as const
 
@@ -29,13 +41,25 @@ export interface ChannelOptions<T> {
   readonly connect: () => Promise<LightNode>
   /**
    * Names the database in this browser. Channels with the same name share messages, connection and settings. Use a different one for
-   * each network and account. @default messages are kept in memory until the channel is closed
+   * each network and account. In Node, pass `sqliteStorage(file)`. @default messages are kept in memory until the channel is closed
    */
-  readonly storage?: string | undefined
+  readonly storage?: string | ChannelStorage | undefined
   /** @default derived from the content topic */
   readonly pubsubTopic?: string | undefined
   /** How many messages {@link Channel.messages} has at first. @default 50 */
   readonly pageSize?: number | undefined
+  /** `'all'` loads and keeps the whole history, up to 100,000 messages and `maxListBytes`. @default one page */
+  readonly history?: 'all' | undefined
+  /** False sends many messages at a time, so they may arrive in another order. @default true */
+  readonly ordered?: boolean | undefined
+  /** Creates the rate limit proof of each message, for networks that require one. */
+  readonly proof?: OutboxOptions['proof']
+  /** The oldest messages leave {@link Channel.messages} when its payloads exceed this size. @default 33554432, 32 MiB */
+  readonly maxListBytes?: number | undefined
+  /** Limit of one message. @default that of the network once `connect` has returned, and 149 KiB before */
+  readonly maxMessageBytes?: number | undefined
+  /** How many bytes of messages of all channels to keep in the storage. @default no limit */
+  readonly maxBytes?: number | undefined
   /** How many messages of all channels to keep in the storage. @default 10000 */
   readonly maxMessages?: number | undefined
   /** How long to keep messages, in milliseconds. @default 7776000000, 90 days */
@@ -56,44 +80,119 @@ export interface ChannelPlatform {
 }
 
 /** {@link ChannelOptions} with defaults. */
-export type ChannelSettings<T> = ChannelPlatform & {
-  readonly [Name in keyof typeof CHANNEL_DEFAULTS]: number
-} & Pick<ChannelOptions<T>, 'codec' | 'connect' | 'storage' | 'pubsubTopic' | 'clock'>
-
-const sessions: Sessions = new Map()
+export type ChannelSettings<T> = ChannelPlatform &
+  Omit<ChannelOptions<T>, 'platform'> & {
+    readonly [Name in keyof typeof CHANNEL_DEFAULTS]: number
+  } & Pick<SessionInit, 'name'>
 
 /** Checks the arguments of {@link openChannel}, and fills in defaults. */
-export function toSettings<T>(
-  contentTopic: string,
-  { platform, ...options }: ChannelOptions<T>
-): ChannelSettings<T> {
-  const { codec, connect, storage, pubsubTopic, clock } = options
+export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): ChannelSettings<T> {
+  assertObject('options', given)
+  const { platform, ...options } = given
+  const {
+    codec,
+    connect,
+    storage,
+    pubsubTopic,
+    clock,
+    history,
+    ordered,
+    maxMessageBytes = Infinity
+  } = options
+  if (typeof codec === 'function' && !('decode' in codec)) {
+    throw new InvalidArgumentError('options.codec', 'is a function; call it, as in json()')
+  }
   assertMethod('options.codec', codec, 'decode')
   assertMethod('options', { connect }, 'connect')
   if (clock !== undefined) {
     assertMethod('options', { clock }, 'clock')
   }
-  for (const [name, text] of Object.entries(definedOnly({ storage, pubsubTopic }))) {
-    assertText(name, text)
-  }
-  if (pubsubTopic === undefined) {
-    parseContentTopic(contentTopic, 'contentTopic')
-  } else {
-    assertText('contentTopic', contentTopic)
-  }
-  const names = Object.keys(CHANNEL_DEFAULTS)
-  assertKnownKeys(options, [...names, 'codec', 'connect', 'storage', 'pubsubTopic', 'clock'])
-  const settings: ChannelSettings<T> = {
+  assertTopic(contentTopic, pubsubTopic)
+  assertOneOf('history', history, ['all'])
+  assertOneOf('ordered', ordered, [true, false])
+  const names = [...Object.keys(CHANNEL_DEFAULTS), 'maxMessageBytes']
+  assertKnownKeys(options, [
+    ...names,
+    ...['codec', 'connect', 'storage', 'pubsubTopic', 'clock', 'history', 'ordered', 'proof']
+  ])
+  const settings = {
     ...CHANNEL_DEFAULTS,
     ...definedOnly(options),
-    codec,
-    connect,
-    sessions,
-    locks: globalThis.navigator?.locks,
+    name: toName(storage),
+    sessions: tabSessions,
+    locks: typeof storage === 'string' ? globalThis.navigator?.locks : undefined,
     resume: {},
     openStorage,
     ...platform
+  } as ChannelSettings<T>
+  assertPositive({ ...settings, maxMessageBytes }, names)
+  return { ...settings, pageSize: Math.ceil(settings.pageSize) }
+}
+
+/** Checks the options of `send`. Ignores a number, which `texts.map(send)` passes. */
+export function toSendOptions(given: SendOptions | undefined): SendOptions {
+  const options = (typeof given === 'object' && given) || {}
+  assertKnownKeys(options, ['ephemeral', 'key'])
+  assertOneOf('ephemeral', options.ephemeral, [true, false])
+  if (options.key !== undefined) {
+    assertText('key', options.key)
+    if (options.ephemeral) {
+      throw new InvalidArgumentError('key', 'needs a message that is not ephemeral')
+    }
   }
-  assertPositive(settings, names)
-  return settings
+  return options
+}
+
+/** Checks the options of `synced` and `flush`. `patienceMs` is how long they wait without progress. */
+export function toWaitSettings(options: WaitOptions): {
+  readonly timeoutMs: number
+  readonly patienceMs: number
+} {
+  assertObject('options', options)
+  assertKnownKeys(options, ['signal', 'timeoutMs'])
+  const { timeoutMs = Infinity } = options
+  assertTimeoutMs(timeoutMs)
+  return { timeoutMs, patienceMs: options.timeoutMs ?? PATIENCE_MS }
+}
+
+function assertOneOf(parameter: string, value: unknown, allowed: readonly unknown[]): void {
+  if (value !== undefined && !allowed.includes(value)) {
+    throw new InvalidArgumentError(
+      parameter,
+      `must be ${allowed.map((one) => JSON.stringify(one)).join(', ')} or omitted`
+    )
+  }
+}
+
+function assertTopic(contentTopic: string, pubsubTopic: string | undefined): void {
+  if (pubsubTopic === undefined) {
+    parseContentTopic(contentTopic, 'contentTopic')
+  } else {
+    assertText('pubsubTopic', pubsubTopic)
+    assertText('contentTopic', contentTopic)
+    warnAboutTopic(pubsubTopic, 'pubsubTopic')
+  }
+  warnAboutTopic(contentTopic)
+}
+
+function toName(storage: ChannelOptions<unknown>['storage']): string {
+  if (storage === undefined) {
+    return createRequestId()
+  }
+  if (typeof (storage as Partial<ChannelStorage> | null)?.open === 'function') {
+    return (storage as ChannelStorage).name
+  }
+  if (typeof storage !== 'string' || storage === '') {
+    throw new InvalidArgumentError('storage', 'must be a name, or sqliteStorage(file) in Node')
+  }
+  if (storage !== unwrap(storage).normalize()) {
+    warnOnce(
+      `storage ${JSON.stringify(storage)} has spaces, quotes or hidden characters, and so is another storage than without them`
+    )
+  } else if (/\b(undefined|null|object Object)\b/.test(storage)) {
+    warnOnce(
+      `storage "${storage}" seems to be made from a missing value; accounts with the same storage share their messages`
+    )
+  }
+  return storage
 }

@@ -1,49 +1,47 @@
-import type { Archive } from '../archive/archive.ts'
-import { createIndexedDbArchive } from '../archive/indexed-db-archive.ts'
-import { createMemoryArchive } from '../archive/memory-archive.ts'
-import { createRequestId } from '../lib/bytes.ts'
-import { isBytes } from '../lib/checks.ts'
-import { type Locks, requestLock } from '../lib/locks.ts'
-import { indexedDbStorage } from '../outbox/indexed-db-storage.ts'
+import { ClosedError, StorageError } from '../errors.ts'
+import type { Semaphore } from '../lib/concurrency.ts'
+import { warnOnce } from '../lib/input.ts'
 import { createOutbox, type Outbox } from '../outbox/outbox.ts'
-import { memoryStorage, type OutboxStorage } from '../outbox/storage.ts'
-import { type GroupInit, TabGroup } from './tab-group.ts'
+import { Connection, type ConnectionSettings } from './connection.ts'
+import { openStores, type Stores, type StoresInit } from './stores.ts'
+import { TabGroup } from './tab-group.ts'
+import { type TabEvent, toScope } from './tab-messages.ts'
+import { OpenTopics } from './topics.ts'
 
-const SECRET = 'waku-light/channel/secret'
-const SECRET_BYTES = 32
 /** How long a message waits for a connection. */
 const MAX_WAITING_MS = 30 * 24 * 60 * 60 * 1_000
-/** Store nodes drop messages whose timestamp is further off their own clock than this. */
-const MAX_SKEW_MS = 20_000
 
 /** The state shared by the channels of a tab that use the same `storage`. */
 export interface Session {
-  readonly archive: Archive
+  readonly stores: Stores
   readonly outbox: Outbox
   readonly tabs: TabGroup
-  /** Marks the messages of this browser. */
-  readonly secret: Uint8Array
+  readonly topics: OpenTopics
+  /** Lets the calls of a consumer take turns in this tab, by the name of its mark. */
+  readonly consumers: Map<string, Semaphore>
+  /** Aborted with a {@link StorageError} if the storage is deleted or upgraded. The channels then have to leave. */
+  readonly ended: AbortSignal
+  /** The current time in milliseconds, corrected for the estimated clock skew. */
+  readonly now: () => number
   /** Leaves the session. The last channel closes it. */
   leave(): Promise<void>
 }
 
-export interface ChannelStorage {
-  readonly archive: Archive
-  readonly outbox: OutboxStorage
-}
-
 /** Settings of a session, taken from the channel that was opened first. */
-export interface SessionInit extends GroupInit {
-  readonly openStorage: typeof openStorage
-}
+export type SessionInit = ConnectionSettings & StoresInit
 
 interface OpenSession {
+  readonly init: SessionInit
   readonly opening: Promise<Omit<Session, 'leave'>>
+  readonly ending: AbortController
   channels: number
 }
 
-/** The open sessions of this tab, by the name of their storage. */
+/** Open sessions, by the name of their storage. */
 export type Sessions = Map<string, OpenSession>
+
+/** The open sessions of this tab. */
+export const tabSessions: Sessions = /* @__PURE__ */ new Map()
 
 /**
  * Joins the session of a storage, or opens one.
@@ -51,99 +49,125 @@ export type Sessions = Map<string, OpenSession>
  * @throws {@link StorageError}
  */
 export async function joinSession(sessions: Sessions, init: SessionInit): Promise<Session> {
-  const { storage = createRequestId() } = init
-  const session = sessions.get(storage) ?? { opening: openSession(init), channels: 0 }
+  const session = sessions.get(init.name) ?? startSession(sessions, init)
+  warnOfIgnored(session.init, init)
   session.channels++
-  sessions.set(storage, session)
-  try {
-    const opened = await session.opening
-    return {
-      ...opened,
-      async leave() {
-        session.channels--
-        if (session.channels === 0) {
-          sessions.delete(storage)
-          await opened.outbox.close() // Needs the connection, to finish its requests.
-          await opened.tabs.close()
-          await opened.archive.close()
-        }
+  const opened = await session.opening.catch((error: unknown) => {
+    session.ending.abort(error)
+    throw error
+  })
+  return {
+    ...opened,
+    async leave() {
+      if (--session.channels === 0) {
+        session.ending.abort(new ClosedError('the channel'))
+        await opened.outbox.close() // Needs the connection, to finish its requests.
+        await opened.tabs.close()
+        await opened.stores.archive.close()
       }
     }
-  } catch (error) {
-    if (sessions.get(storage) === session) {
-      sessions.delete(storage)
+  }
+}
+
+/** Returns the error with which `deleteStorage` ends a session. */
+export function createDeletedError(): StorageError {
+  return new StorageError('lost', 'the database was deleted')
+}
+
+function startSession(sessions: Sessions, init: SessionInit): OpenSession {
+  const ending = new AbortController()
+  ending.signal.addEventListener('abort', () => sessions.delete(init.name))
+  const session = { init, ending, opening: openSession(init, ending), channels: 0 }
+  sessions.set(init.name, session)
+  return session
+}
+
+function warnOfIgnored(first: SessionInit, next: SessionInit): void {
+  for (const name of ['maxMessages', 'maxAgeMs', 'maxBytes', 'proof', 'clock'] as const) {
+    if (typeof first[name] !== 'function' && first[name] !== next[name]) {
+      warnOnce(
+        `a storage takes ${name} from the channel that is opened first; give all its channels the same`
+      )
     }
+  }
+}
+
+async function openSession(
+  init: SessionInit,
+  ending: AbortController
+): Promise<Omit<Session, 'leave'>> {
+  const stores = await openStores(init, ending)
+  try {
+    await stores.check()
+    ending.signal.throwIfAborted()
+    return await connectParts(init, stores, ending)
+  } catch (error) {
+    await stores.archive.close()
     throw error
   }
 }
 
-/** Opens the named databases. Without a name, messages are kept in memory. */
-export async function openStorage(name: string | undefined): Promise<ChannelStorage> {
-  return name === undefined
-    ? { archive: createMemoryArchive(), outbox: memoryStorage() }
-    : { archive: await createIndexedDbArchive(name), outbox: indexedDbStorage(`${name}/outbox`) }
-}
-
-async function openSession(init: SessionInit): Promise<Omit<Session, 'leave'>> {
-  const { archive, outbox: storage } = await init.openStorage(init.storage)
-  const tabs = new TabGroup(init, archive)
-  const { connection } = tabs
-  try {
-    const secret = await loadSecret(archive, init)
-    const outbox = await createOutbox(
-      {
-        lightPush: { push: async (...args) => await connection.clients.lightPush.push(...args) },
-        store: { has: async (...args) => await connection.clients.store.has(...args) },
-        node: connection,
-        archive,
-        storage
-      },
-      {
-        confirm: 'stored',
-        restamp: true,
-        maxAgeMs: MAX_WAITING_MS,
-        clock: () => tabs.now(),
-        platform: { locks: { request: tabs.whileLeading } }
-      }
-    )
-    resendWhenClockChanges(tabs, outbox)
-    return { archive, outbox, tabs, secret }
-  } catch (error) {
-    await tabs.close()
-    await archive.close()
-    throw error
-  }
-}
-
-/** Resends pending messages when the clock is corrected, because store nodes will have dropped them for their timestamps. */
-function resendWhenClockChanges(tabs: TabGroup, outbox: Outbox): void {
-  let skewMs = 0
-  tabs.onChange(() => {
-    const { clockSkewMs = 0 } = tabs
-    if (Math.abs(clockSkewMs - skewMs) > MAX_SKEW_MS) {
-      skewMs = clockSkewMs
-      for (const { id, state } of outbox.list()) {
-        if (state === 'sending' || state === 'published') {
-          outbox.retry(id).catch(() => {})
-        }
-      }
+async function connectParts(
+  init: SessionInit,
+  stores: Stores,
+  ending: AbortController
+): Promise<Omit<Session, 'leave'>> {
+  const { locks } = init
+  const scope = toScope(init.name)
+  const emit = (event: TabEvent): void => tabs.emit(event)
+  const now = (): number => init.clock?.() ?? Date.now() - (tabs.state.clockSkewMs ?? 0)
+  const topics = new OpenTopics(scope, locks, () => emit({ type: 'needs' }))
+  const connection = new Connection({ stores, topics, emit, now }, init)
+  const isShared = typeof init.storage === 'string'
+  const tabs = new TabGroup({ scope, locks, isShared, stores, work: connection })
+  tabs.messages.add(({ type }) => {
+    if (type === 'needs') {
+      connection.wake()
+    } else if (type === 'delete') {
+      ending.abort(createDeletedError())
     }
   })
+  const outbox = await createOutbox(
+    {
+      lightPush: { push: async (...args) => await connection.clients.lightPush.push(...args) },
+      store: { has: async (...args) => await connection.clients.store.has(...args) },
+      node: connection,
+      archive: stores.archive,
+      storage: stores.outbox
+    },
+    {
+      confirm: 'stored',
+      restamp: true,
+      maxAgeMs: MAX_WAITING_MS,
+      maxMessageBytes: Infinity, // Channels check the limit of the network.
+      clock: now,
+      proof: init.proof,
+      platform: { locks: { request: tabs.whileLeading } }
+    }
+  ).catch(async (error: unknown) => {
+    await tabs.close()
+    throw error
+  })
+  keepOutboxCurrent(outbox, tabs, stores)
+  return { stores, outbox, tabs, topics, consumers: new Map(), ended: ending.signal, now }
 }
 
-/** Loads the secret, or creates it on the first start. Creates it under a lock, because two tabs may start at the same time. */
-async function loadSecret(archive: Archive, { storage, locks }: GroupInit): Promise<Uint8Array> {
-  const load = async (): Promise<Uint8Array | undefined> => {
-    const saved = await archive.getMark(SECRET)
-    return isBytes(saved) ? saved : undefined
-  }
-  const shared = storage === undefined ? undefined : (locks as Locks | undefined)
-  return (
-    (await load()) ??
-    (await requestLock(shared, `${SECRET}/${storage}`, {}, async () => {
-      const secret = (await load()) ?? crypto.getRandomValues(new Uint8Array(SECRET_BYTES))
-      await archive.setMark(SECRET, secret)
-      return secret
-    }))
-  )
+/** Tells the outbox when the clock is corrected, when the storage works again, and when a tab may have crashed before it reported a change. */
+function keepOutboxCurrent(outbox: Outbox, tabs: TabGroup, stores: Stores): void {
+  let { leader, state } = tabs
+  tabs.onChange(() => {
+    if (tabs.state.clockSkewMs !== state.clockSkewMs) {
+      outbox.retryNow()
+    }
+    if (tabs.leader !== leader) {
+      outbox.refresh().catch(stores.report)
+    }
+    leader = tabs.leader
+    state = tabs.state
+  })
+  stores.changes.add(() => {
+    if (stores.error === undefined) {
+      outbox.refresh().then(() => outbox.retryNow(), stores.report)
+    }
+  })
 }

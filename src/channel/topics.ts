@@ -1,5 +1,10 @@
 import { delay } from '../lib/deadline.ts'
-import type { TabLocks } from './leader.ts'
+import type { TabLocks } from '../lib/locks.ts'
+
+/** Prefix of the marks that hold a {@link Need} which outlasts its channel. */
+export const NEEDS = 'waku-light/channel/needs/'
+/** Prefix of the marks that name a content topic of which needed messages had to be removed. */
+export const OVERFLOW = 'waku-light/channel/overflow/'
 
 /** A content topic, and the pubsub topic if the app has chosen one. */
 export interface Topic {
@@ -7,56 +12,64 @@ export interface Topic {
   readonly pubsubTopic?: string | undefined
 }
 
+/** The messages of a topic that retention has to spare. */
+export interface Need extends Topic {
+  /** This many of the newest. */
+  readonly newest?: number
+  /** Those that arrived after the one with this number. */
+  readonly afterArrival?: number
+}
+
 /** Returns a string that identifies a topic. */
 export function toKey({ contentTopic, pubsubTopic }: Topic): string {
   return JSON.stringify(pubsubTopic === undefined ? [contentTopic] : [contentTopic, pubsubTopic])
 }
 
-function fromKey(key: string): Topic {
-  const [contentTopic = '', pubsubTopic] = JSON.parse(key) as readonly string[]
-  return { contentTopic, pubsubTopic }
+/** Whether a message belongs to the channel of a topic. */
+export function isOnTopic({ contentTopic, pubsubTopic }: Topic, message: Topic): boolean {
+  return (
+    message.contentTopic === contentTopic &&
+    (pubsubTopic ?? message.pubsubTopic) === message.pubsubTopic
+  )
 }
 
 /** The topics of the channels that are open in any tab. Each channel holds a lock, which the browser releases when the tab closes. */
 export class OpenTopics {
   readonly #prefix: string
   readonly #locks: TabLocks | undefined
-  /** Topic keys of this tab. Has one entry per channel, because two channels can have the same topic. */
-  readonly #own = new Map<AbortController, string>()
+  readonly #onChange: () => void
+  readonly #own = new Set<Need>()
 
-  /** Lists only the topics of this tab if there are no locks. */
-  constructor(scope: string, locks: TabLocks | undefined) {
-    this.#prefix = `${scope}/topic/`
+  /** Lists only the topics of this tab if there are no locks. Calls `onChange` once other tabs can see a change by this one. */
+  constructor(scope: string, locks: TabLocks | undefined, onChange: () => void) {
+    this.#prefix = `${scope}/open/`
     this.#locks = locks
+    this.#onChange = onChange
   }
 
-  /**
-   * Adds a topic until the returned function is called.
-   *
-   * @param onListed - called once other tabs can see the topic
-   */
-  add(topic: Topic, onListed: () => void): () => void {
-    const key = toKey(topic)
-    const closed = new AbortController()
-    this.#own.set(closed, key)
+  /** Adds a topic until the signal is aborted. */
+  add(need: Need, signal: AbortSignal): void {
+    const ended = delay(Infinity, signal).catch(() => {
+      this.#own.delete(need)
+      this.#onChange()
+    })
+    this.#own.add(need)
+    this.#onChange()
     this.#locks
-      ?.request(this.#prefix + key, { mode: 'shared' }, async () => {
-        onListed()
-        await delay(Infinity, closed.signal)
+      ?.request(this.#prefix + JSON.stringify(need), { mode: 'shared' }, async () => {
+        this.#onChange()
+        await ended
       })
-      .catch(() => {})
-    return () => {
-      this.#own.delete(closed)
-      closed.abort()
-    }
+      .then(this.#onChange, () => {})
   }
 
-  async list(): Promise<Topic[]> {
+  /** May list a topic several times. */
+  async list(): Promise<Need[]> {
     const { held = [] } = (await this.#locks?.query().catch(() => undefined)) ?? {}
     const others = held
       .map(({ name = '' }) => name)
-      .filter((name) => name.startsWith(this.#prefix))
-      .map((name) => name.slice(this.#prefix.length))
-    return [...new Set([...this.#own.values(), ...others])].map(fromKey)
+      .filter((name) => name.startsWith(`${this.#prefix}{`))
+      .map((name) => JSON.parse(name.slice(this.#prefix.length)) as Need)
+    return [...this.#own, ...others]
   }
 }

@@ -78,3 +78,8 @@ export function onOnline(listener: () => void, signal: AbortSignal): void {
 export function isOffline(): boolean {
   return globalThis.navigator?.onLine === false
 }
+
+/** True in a page that the user cannot see. Its timers may be throttled. */
+export function isHidden(): boolean {
+  return globalThis.document?.visibilityState === 'hidden'
+}

@@ -8,6 +8,20 @@ export interface Locks {
   ): Promise<T>
 }
 
+/** The part of the Web Locks API that tabs use. */
+export interface TabLocks {
+  request<T>(
+    name: string,
+    options: {
+      readonly mode?: 'shared'
+      readonly steal?: boolean
+      readonly signal?: AbortSignal
+    },
+    callback: (lock: unknown) => Promise<T>
+  ): Promise<T>
+  query(): Promise<{ readonly held?: readonly { readonly name?: string }[] }>
+}
+
 /**
  * Calls {@link Locks.request}, or the callback alone where there are no locks: outside of browsers, and in sandboxed iframes,
  * whose storage is not shared.

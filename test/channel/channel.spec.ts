@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import { createMemoryArchive } from 'waku-light/archive'
 import {
   type Channel,
   type ChannelMessage,
@@ -11,7 +10,9 @@ import {
 import { StorageError, StorageFullError } from 'waku-light/errors'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { memoryStorage } from 'waku-light/outbox'
+import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
 import type { Sessions } from '../../src/channel/session.ts'
+import { replayId } from '../../src/message/identity.ts'
 import { serviceNodes } from '../browser/service-nodes.ts'
 import type { ServiceNodes } from '../browser/start-service-nodes.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -177,7 +178,10 @@ describe('openChannel', () => {
       storage: topic,
       platform: {
         locks: undefined,
-        openStorage: async () => ({ archive: createMemoryArchive(), outbox })
+        openStorage: async () => ({
+          archive: createMemoryChannelArchive({ identify: replayId }),
+          outbox
+        })
       }
     }
     const first = await open(topic, options)
@@ -224,7 +228,7 @@ describe('openChannel', () => {
 
   it('shows an error of the storage until it works again', async () => {
     const topic = newTopic()
-    const archive = createMemoryArchive()
+    const archive = createMemoryChannelArchive({ identify: replayId })
     let isBroken = true
     const getCoverage: typeof archive.getCoverage = async (...args) => {
       if (isBroken) {
@@ -246,9 +250,8 @@ describe('openChannel', () => {
     const channel = await open(topic, options)
     await waitFor('the error is shown', () => channel.status.error?.message === 'broken')
     isBroken = false
-    await open(newTopic(), options) // makes the connection look for topics at once
     await waitFor('it is live', () => channel.status.connection === 'live')
-    expect(channel.status.error).to.equal(undefined)
+    await waitFor('the error is gone', () => channel.status.error === undefined)
   })
 
   it('sends nothing that it cannot store', async () => {
@@ -259,7 +262,12 @@ describe('openChannel', () => {
       }
     }
     const channel = await open(newTopic(), {
-      platform: { openStorage: async () => ({ archive: createMemoryArchive(), outbox }) }
+      platform: {
+        openStorage: async () => ({
+          archive: createMemoryChannelArchive({ identify: replayId }),
+          outbox
+        })
+      }
     })
     const error = await channel.send('hello').catch(({ code }) => code)
     expect(error).to.equal('ERR_STORAGE_FULL')
@@ -269,7 +277,15 @@ describe('openChannel', () => {
   it('rejects every call once it is closed', async () => {
     const channel = await open(newTopic())
     await channel.close()
-    for (const call of [() => channel.send('hello'), () => channel.loadOlder()]) {
+    for (const call of [
+      () => channel.send('hello'),
+      () => channel.loadOlder(),
+      () => channel.retry('id'),
+      () => channel.flush(),
+      () => channel.synced(),
+      () => channel.markRead(),
+      () => channel.consume('bot', () => {})
+    ]) {
       expect(await call().catch(({ code }) => code)).to.equal('ERR_CLOSED')
     }
   })
@@ -284,6 +300,11 @@ describe('openChannel', () => {
     expect(await rejected({ codec: {} })).to.equal('options.codec')
     expect(await rejected({ storrage: 'x' })).to.equal('storrage')
     expect(await rejected({ pageSize: 0 })).to.equal('pageSize')
+    expect(await rejected({ codec: text })).to.equal('options.codec')
+    expect(await rejected({ history: true })).to.equal('history')
+    expect(await rejected({ ordered: 'false' })).to.equal('ordered')
+    expect(await rejected({ storage: memoryStorage() })).to.equal('storage')
+    expect(await rejected({ maxMessageBytes: '1000' })).to.equal('maxMessageBytes')
   })
 
   if (!hasIndexedDb) {
@@ -325,12 +346,11 @@ describe('openChannel', () => {
     it('loads older messages although the leading tab crashes meanwhile', async () => {
       const storage = newTopic()
       const lock = `waku-light/channel/${storage}`
-      const topics = new Map([[`["${storage}"]`, { gaps: [] }]])
-      const state = { leader: 'crashing', topics }
+      const answer = { type: 'leader', leader: 'crashing', state: { topics: {} }, isWorking: true }
       const tabs = new BroadcastChannel(lock)
       const asked = Promise.withResolvers<void>()
       tabs.onmessage = ({ data: { type } }) =>
-        type === 'load' ? asked.resolve() : tabs.postMessage({ type: 'state', state })
+        type === 'call' ? asked.resolve() : tabs.postMessage(answer)
       const crash = navigator.locks.request(lock, () => asked.promise)
       const channel = await open(storage, { storage })
       expect(await channel.loadOlder()).to.equal('end')

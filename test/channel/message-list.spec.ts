@@ -1,14 +1,14 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { createIdentity, identify } from '../../src/channel/identity.ts'
 import { type Copy, MessageList } from '../../src/channel/message-list.ts'
+import { createIdentity, identify } from '../../src/message/identity.ts'
 import type { OutboxEntry } from '../../src/outbox/entry.ts'
 import { check, seed } from '../helpers/property.ts'
 
 const DAY_MS = 86_400_000
 const NOW_MS = 1_800_000_000_000
 
-const content = { data: 'hello' }
+const content = { data: 'hello', sizeBytes: 5 }
 const payload = new Uint8Array([1, 2, 3])
 const secret = new Uint8Array(32).fill(7)
 const messageHash = new Uint8Array(32).fill(9)
@@ -16,7 +16,7 @@ const messageHash = new Uint8Array(32).fill(9)
 const toTimestamp = (ms: number): bigint => BigInt(ms) * 1_000_000n
 
 function copy(id: string, timestamp: bigint, other: Partial<Copy> = {}): Copy {
-  return { id, timestamp, isOwn: false, isTimely: true, isStored: false, ...other }
+  return { id, replayId: id, timestamp, isOwn: false, isTimely: true, isStored: false, ...other }
 }
 
 function entry(id: string, change: Partial<OutboxEntry> = {}): OutboxEntry {
@@ -135,8 +135,8 @@ describe('the message list', () => {
 
   it('puts messages that wait to be sent last, in their order', () => {
     const list = new MessageList<string>()
-    list.setEntry(entry('z', { seq: 2 }), { data: '' })
-    list.setEntry(entry('a', { seq: 10 }), { data: '' })
+    list.setEntry(entry('z', { seq: 2 }), { replayId: 'z', content })
+    list.setEntry(entry('a', { seq: 10 }), { replayId: 'a', content })
     list.addCopy(copy('later', toTimestamp(NOW_MS + DAY_MS)), content)
     expect(list.messages.map(({ id }) => id)).to.deep.equal(['later', 'z', 'a'])
   })
@@ -145,7 +145,7 @@ describe('the message list', () => {
     const list = new MessageList<string>()
     const sent = [{ messageHash, timestamp: 5n, pubsubTopic: '', proof: new Uint8Array() }]
     const show = () => list.messages.map(({ data, isOwn, status }) => ({ data, isOwn, status }))
-    list.setEntry(entry('a'), { data: 'hello' })
+    list.setEntry(entry('a'), { replayId: 'a', content })
     expect(show()).to.deep.equal([{ data: 'hello', isOwn: true, status: 'sending' }])
     list.setEntry(entry('a', { state: 'sending', sent }))
     expect(show()).to.deep.equal([{ data: 'hello', isOwn: true, status: 'sending' }])
@@ -160,10 +160,22 @@ describe('the message list', () => {
     for (const [index, id] of ['a', 'b', 'c'].entries()) {
       list.addCopy(copy(id, BigInt(index + 1)), content)
     }
-    expect(list.keepNewest(2)).to.equal(2n)
+    expect(list.removeOldest()).to.equal(1n)
     expect(list.messages.map(({ id }) => id)).to.deep.equal(['b', 'c'])
-    list.addCopy(copy('d', 2n), content)
-    expect(list.keepNewest(2)).to.equal(2n)
-    expect(list.messages).to.have.length(3)
+    expect(list.sizeBytes).to.equal(10)
+  })
+
+  it('keeps a message that only the outbox has', () => {
+    const list = new MessageList<string>()
+    list.setEntry(entry('a', { state: 'failed', finishedAtMs: NOW_MS }), { replayId: 'a', content })
+    expect(list.removeOldest()).to.equal(undefined)
+    expect(list.size).to.equal(1)
+  })
+
+  it('keeps the id of the original if an altered replay is read first', () => {
+    const list = new MessageList<string>()
+    list.addCopy(copy('altered', 2n, { replayId: 'same', isTimely: false }), content)
+    list.addCopy(copy('original', 1n, { replayId: 'same', isTimely: false }), content)
+    expect(list.messages.map(({ id }) => id)).to.deep.equal(['original'])
   })
 })

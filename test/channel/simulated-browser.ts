@@ -1,9 +1,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { type Archive, createMemoryArchive } from 'waku-light/archive'
-import { ClosedError } from 'waku-light/errors'
+import { ClosedError, StorageFullError } from 'waku-light/errors'
 import { memoryStorage, type OutboxStorage } from 'waku-light/outbox'
-import type { TabLocks } from '../../src/channel/leader.ts'
-import type { ChannelStorage, Sessions } from '../../src/channel/session.ts'
+import type { ChannelArchive } from '../../src/archive/channel-archive.ts'
+import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
+import type { Sessions } from '../../src/channel/session.ts'
+import type { ChannelStorage } from '../../src/channel/stores.ts'
+import type { TabLocks } from '../../src/lib/locks.ts'
+import { replayId } from '../../src/message/identity.ts'
 import type { Random } from '../fuzz/random.ts'
 import type { SimulatedTime } from '../helpers/simulated-time.ts'
 
@@ -20,7 +23,9 @@ export class Browser {
   /** How far its clock is ahead. */
   clockMs = 0
   isOffline = false
-  readonly archive = createMemoryArchive()
+  /** The archive takes no more messages. */
+  isFull = false
+  readonly archive = createMemoryChannelArchive({ identify: replayId })
   readonly outbox = memoryStorage()
   readonly locks = new LockManager()
   readonly channels = new Set<FakeBroadcastChannel>()
@@ -48,6 +53,8 @@ export class Tab {
   readonly browser: Browser
   readonly sessions: Sessions = new Map()
   isDead = false
+  /** Makes the tab hidden, and lets its timers fire only at multiples of this time. */
+  throttleMs = 0
   /** The number of tasks that have run. */
   tasks = 0
   /** The tab crashes after this many tasks. */
@@ -110,10 +117,10 @@ export class Tab {
     })
   }
 
-  readonly openStorage = async (): Promise<ChannelStorage> =>
+  readonly openStorage = async (): ReturnType<ChannelStorage['open']> =>
     await this.wait(async () => ({ archive: this.#openArchive(), outbox: this.#openOutbox() }))
 
-  #openArchive(): Archive {
+  #openArchive(): ChannelArchive {
     const { archive } = this.browser
     const removers: (() => void)[] = []
     let isClosed = false
@@ -129,13 +136,13 @@ export class Tab {
         yield* batch
       }
     }
-    const listen = <Event>(
-      add: (listener: (event: Event) => void) => () => void,
-      listener: (event: Event) => void
+    const listen = <Event extends unknown[]>(
+      add: (listener: (...event: Event) => void) => () => void,
+      listener: (...event: Event) => void
     ): (() => void) => {
-      const remove = add((event) => {
+      const remove = add((...event) => {
         const { writer = this } = this.browser
-        const tell = (): void => this.queue(() => !isClosed && listener(event))
+        const tell = (): void => this.queue(() => !isClosed && listener(...event))
         if (writer === this) {
           tell()
         } else {
@@ -148,6 +155,9 @@ export class Tab {
     return {
       putMany: (...args) =>
         wait(() => {
+          if (this.browser.isFull) {
+            return Promise.reject(new StorageFullError())
+          }
           this.browser.writer = this
           const putting = archive.putMany(...args)
           this.browser.writer = undefined
@@ -162,6 +172,13 @@ export class Tab {
       getCoverage: (...args) => wait(() => archive.getCoverage(...args)),
       getMark: (...args) => wait(() => archive.getMark(...args)),
       setMark: (...args) => wait(() => archive.setMark(...args)),
+      identify: archive.identify,
+      receipts: (...args) => wait(() => archive.receipts(...args)),
+      findReceipts: (...args) => wait(() => archive.findReceipts(...args)),
+      updateReceipts: (...args) => wait(() => archive.updateReceipts(...args)),
+      lastSeq: (...args) => wait(() => archive.lastSeq(...args)),
+      getMarks: (...args) => wait(() => archive.getMarks(...args)),
+      onArrival: (listener) => listen(archive.onArrival, listener),
       onAdd: (listener) => listen(archive.onAdd, listener),
       onConfirm: (listener) => listen(archive.onConfirm, listener),
       close: async () => {
@@ -174,7 +191,7 @@ export class Tab {
   #openOutbox(): OutboxStorage {
     const { outbox } = this.browser
     return {
-      scope: outbox.scope,
+      ...outbox,
       add: (...args) => this.wait(() => outbox.add(...args)),
       put: (...args) => this.wait(() => outbox.put(...args)),
       entries: () => this.wait(() => outbox.entries()),
@@ -330,7 +347,11 @@ export function simulateGlobals(time: SimulatedTime, random: Random): () => void
         callback()
       }
     }
-    const cancel = time.after(ms, tab === undefined ? fire : () => tab.runTask(fire))
+    const step = tab?.throttleMs || 1
+    const cancel = time.after(
+      Math.ceil((time.nowMs + ms) / step) * step - time.nowMs,
+      tab === undefined ? fire : () => tab.runTask(fire)
+    )
     timer.clear = () => {
       timer.isCleared = true
       cancel()
@@ -341,6 +362,12 @@ export function simulateGlobals(time: SimulatedTime, random: Random): () => void
     replace(globalThis, 'setTimeout', setTimer),
     replace(globalThis, 'clearTimeout', (timer?: { clear?: () => void }) => timer?.clear?.()),
     replace(globalThis, 'BroadcastChannel', FakeBroadcastChannel),
+    replace(globalThis, 'document', {
+      addEventListener: () => {},
+      get visibilityState() {
+        return running.getStore()?.throttleMs ? 'hidden' : 'visible'
+      }
+    }),
     replace(Error, 'stackTraceLimit', 0), // Most of the time would be spent on stacks that nobody reads.
     replace(Date, 'now', () => time.nowMs + (running.getStore()?.browser.clockMs ?? 0)),
     replace(performance, 'now', () => time.nowMs - startMs),

@@ -25,13 +25,20 @@ import type { Tab } from './simulated-browser.ts'
 /** Store nodes keep a message if its time differs from their clock by at most this. */
 const MAX_SKEW_MS = 20_000
 
+const SERVICES = [LIGHT_PUSH_3_PROTOCOL, FILTER_SUBSCRIBE_PROTOCOL, STORE_QUERY_3_PROTOCOL]
+
 const decoder = new TextDecoder()
 
 /** A service node that stores, relays, and pushes messages. */
 export class ServiceNode {
   readonly peerId: string
   readonly archive = new Archive({ maxPage: 7 })
+  protocols: readonly string[] = SERVICES
   downUntilMs = 0
+  /** How many pushes it takes in a second. */
+  maxPushes = Infinity
+  /** When it took the pushes of the last second. */
+  pushedAtMs: number[] = []
   /** The connections that have subscribed. */
   readonly subscribers = new Set<Link>()
 
@@ -61,15 +68,25 @@ export class Network {
   readonly #known = new Set<string>()
 
   /** @param healingMs - after this time, a message has reached all store nodes that ever get it */
-  constructor(time: SimulatedTime, random: Random, healingMs: number) {
+  constructor(time: SimulatedTime, random: Random, healingMs: number, size = 1 + random.int(3)) {
     this.time = time
     this.#random = random
     this.#healingMs = healingMs
     this.faultRate = random.pick([0, 0.05, 0.2])
-    this.nodes = Array.from(
-      { length: 1 + random.int(3) },
-      (_, index) => new ServiceNode(`node-${index}`)
-    )
+    this.nodes = Array.from({ length: size }, (_, index) => new ServiceNode(`node-${index}`))
+  }
+
+  /** Gives the nodes different services, each of which exists at least once, and some the usual rate limit. */
+  drawDeployment(): void {
+    const random = this.#random
+    const providers = SERVICES.map(() => random.pick(this.nodes))
+    const rate = random.pick([1, 0.5])
+    for (const node of this.nodes) {
+      node.protocols = SERVICES.filter(
+        (_, index) => providers[index] === node || random.chance(rate)
+      )
+      node.maxPushes = random.pick([5, Infinity])
+    }
   }
 
   isUp({ downUntilMs }: ServiceNode): boolean {
@@ -100,7 +117,9 @@ export class Network {
     for (const node of this.nodes) {
       const delayMs = random.int(1_500)
       const isMissed = random.chance(this.faultRate) || !this.isUp(node)
-      if (isTimely && !(isMissed && random.chance(0.3))) {
+      const isKept =
+        isTimely && !message.ephemeral && node.protocols.includes(STORE_QUERY_3_PROTOCOL)
+      if (isKept && !(isMissed && random.chance(0.3))) {
         this.time.after(isMissed ? random.int(this.#healingMs) : delayMs, () => {
           node.archive.add(message, pubsubTopic)
           fate.isStored = true
@@ -156,6 +175,11 @@ export class Network {
   ): Uint8Array {
     if (protocol === LIGHT_PUSH_3_PROTOCOL) {
       const { requestId, pubsubTopic, message } = decodeLightPushRequest(bytes)
+      node.pushedAtMs = node.pushedAtMs.filter((ms) => ms > this.time.nowMs - 1_000)
+      if (node.pushedAtMs.length >= node.maxPushes) {
+        return encodeLightPushResponse({ requestId, statusCode: 429 })
+      }
+      node.pushedAtMs.push(this.time.nowMs)
       const statusCode = isRefused ? this.#random.pick([400, 429, 500, 503]) : 200
       if (!isRefused) {
         this.publish(decodeWakuMessage(message), pubsubTopic)
@@ -200,7 +224,7 @@ export class Link {
       network.nodes.map(
         (node): FakePeer => ({
           peerId: node.peerId,
-          protocols: [LIGHT_PUSH_3_PROTOCOL, FILTER_SUBSCRIBE_PROTOCOL, STORE_QUERY_3_PROTOCOL],
+          protocols: node.protocols,
           dial: () => {
             if (link.isOffline || !network.isUp(node)) {
               throw new ConnectionError('the node cannot be reached')

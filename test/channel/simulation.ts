@@ -55,7 +55,7 @@ class Conversation {
   readonly #time: SimulatedTime
   readonly #random: Random
   readonly #network: Network
-  readonly #browsers: readonly Browser[]
+  readonly #browsers: Browser[]
   readonly #views = new Set<View>()
   /** Texts for which `send` has resolved, by browser. */
   readonly #kept = new Map<Browser, string[]>()
@@ -79,6 +79,7 @@ class Conversation {
     this.#random = random
     this.#maxMessages = random.pick([10_000, 10_000, 15])
     this.#network = new Network(time, random, LATE_ARRIVAL_MS - MINUTE)
+    this.#network.drawDeployment()
     this.#browsers = ['ann', 'ben', 'cat']
       .slice(0, 2 + random.int(2))
       .map((name) => new Browser(name, time))
@@ -99,6 +100,7 @@ class Conversation {
       }
     }
     await this.#calmDown()
+    await this.#joinLast()
     await this.#check()
     await this.#close()
     return { problems: this.#problems, log: this.#log, sent: this.#count }
@@ -282,6 +284,20 @@ class Conversation {
       this.#note(`${view?.tab.browser.name} is frozen for ${ms / SECOND} s`)
       view?.tab.freeze(ms)
     },
+    burst: (): void => {
+      for (let count = 0; count < 12; count++) {
+        this.#events.send()
+      }
+    },
+    fillDisk: (): void => {
+      const browser = this.#random.pick(this.#browsers)
+      const ms = this.#random.pick([5 * SECOND, MINUTE])
+      this.#note(`the disk of ${browser.name} is full for ${ms / SECOND} s`)
+      browser.isFull = true
+      this.#time.after(ms, () => {
+        browser.isFull = false
+      })
+    },
     goOffline: (): void => {
       const browser = this.#random.pick(this.#browsers)
       const ms = this.#random.pick([5 * SECOND, MINUTE, 3 * MINUTE])
@@ -322,6 +338,8 @@ class Conversation {
       'crashSoon',
       'close',
       'freeze',
+      'burst',
+      'fillDisk',
       'goOffline',
       'setClock',
       'restartNode'
@@ -375,6 +393,14 @@ class Conversation {
     await this.#time.runUntil(this.#time.nowMs + CALM_MS)
   }
 
+  /** Adds a reader who has only the store nodes, with their holes, and no time for a later comparison. */
+  async #joinLast(): Promise<void> {
+    const browser = new Browser('dan', this.#time)
+    this.#browsers.unshift(browser)
+    this.#open(browser)
+    await this.#time.runUntil(this.#time.nowMs + SECOND)
+  }
+
   async #check(): Promise<void> {
     const lists: string[][] = []
     for (const browser of this.#browsers) {
@@ -406,6 +432,9 @@ class Conversation {
         if (isStored && !texts.includes(text)) {
           this.#problem(`${browser.name} lacks ${text} of ${this.#holders(text)}`)
         }
+      }
+      if (channel.status.error !== undefined) {
+        this.#problem(`${browser.name} still shows ${String(channel.status.error)}`)
       }
       lists.push(stored)
     }

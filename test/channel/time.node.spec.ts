@@ -108,33 +108,6 @@ describe('openChannel, as time passes', () => {
     expect(await ann.archive.count()).to.equal(10_000)
   })
 
-  it('marks a message that is inserted above others as late, even after a reload', async () => {
-    const ann = new Browser('ann', time)
-    const ben = new Browser('ben', time)
-    ben.clockMs = -10 * MINUTE
-    const [before, cat] = [await open(ann), await open(new Browser('cat', time))]
-    for (const data of ['one', 'two']) {
-      const sending = cat.send(data)
-      await pass(6 * MINUTE)
-      await sending
-    }
-    const channel = await open(ben)
-    const [tab] = ben.tabs
-    const sending = tab?.run(() => channel.send('from a slow clock'))
-    await pass(MINUTE)
-    await sending
-    const show = ({ messages }: Channel<string>) =>
-      messages.map(({ data, isLate }) => [data, isLate])
-    const expected = [
-      ['one', undefined],
-      ['from a slow clock', true],
-      ['two', undefined]
-    ]
-    expect(show(before)).to.deep.equal(expected)
-    await leave(ann, 0)
-    expect(show(await open(ann))).to.deep.equal(expected)
-  })
-
   it('corrects the times of messages if the clock is wrong', async () => {
     const ann = new Browser('ann', time)
     ann.clockMs = 45_000 // Store nodes refuse messages that are more than 20 s off.

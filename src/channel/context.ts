@@ -1,0 +1,17 @@
+import type { Decoder } from './decoder.ts'
+import type { ChannelSettings } from './options.ts'
+import type { Session } from './session.ts'
+import type { Topic } from './topics.ts'
+
+/** What the parts of one channel share. */
+export interface ChannelContext<T> extends Omit<Session, 'leave'> {
+  readonly topic: Topic
+  /** Identifies the topic. */
+  readonly key: string
+  readonly settings: ChannelSettings<T>
+  readonly decoder: Decoder<T>
+  /** Aborted when the channel is closed. */
+  readonly signal: AbortSignal
+  /** Tells the app's listeners if the messages or the status have changed. */
+  readonly notify: () => void
+}

@@ -1,0 +1,30 @@
+import { assertText } from '../lib/checks.ts'
+import { deleteDatabase } from '../lib/database.ts'
+import { createDeletedError, tabSessions } from './session.ts'
+import { type TabEvent, toScope } from './tab-messages.ts'
+
+/**
+ * Logs out: closes the channels of a storage in all tabs, and deletes its messages, unsent ones too, and the key pair `{name}/keys`.
+ *
+ * @param name - the `storage` of {@link openChannel}
+ * @throws {@link StorageError} with the reason `blocked` if a frozen tab keeps a database open. The browser deletes it when that tab
+ * wakes up or is closed
+ *
+ * @example
+ * ```ts
+ * await deleteStorage('team-chat')
+ * ```
+ */
+export async function deleteStorage(name: string): Promise<void> {
+  assertText('name', name)
+  // A tab notices the deletion itself only while its connection to the database is open.
+  const tabs = new BroadcastChannel(toScope(name))
+  tabs.postMessage({ type: 'delete' } satisfies TabEvent)
+  tabs.close()
+  const session = tabSessions.get(name)
+  session?.ending.abort(createDeletedError())
+  await session?.opening.catch(() => {}) // It could still create a database.
+  await Promise.all(
+    [name, `${name}/outbox`, `${name}/keys`].map((database) => deleteDatabase(database))
+  )
+}

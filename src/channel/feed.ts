@@ -1,0 +1,213 @@
+import type { ArchivedMessage } from '../archive/archive.ts'
+import { type Arrival, readArrivals } from '../archive/arrivals.ts'
+import { reportDecoding } from '../archive/retention.ts'
+import { Semaphore } from '../lib/concurrency.ts'
+import { Listeners } from '../lib/listeners.ts'
+import type { OutboxEntry } from '../outbox/entry.ts'
+import type { ChannelContext } from './context.ts'
+import { toCopy } from './decoder.ts'
+import { type ChannelMessage, type Copy, fromCopy } from './message-list.ts'
+import type { TabMessage, TopicState } from './tab-messages.ts'
+import { isOnTopic, OVERFLOW, toKey } from './topics.ts'
+import { Unread } from './unread.ts'
+import type { View } from './view.ts'
+
+/** A message that this storage has not had before. */
+export interface News<T> {
+  readonly message: ChannelMessage<T>
+  readonly sizeBytes: number
+  /** The timestamp, if the message came from a store node and so may be history. */
+  readonly storedAt?: bigint | undefined
+}
+
+/**
+ * Brings the changes of the storage into a view. It reads arrivals by their number, so a slow codec keeps no messages in memory, and a
+ * lost notification only delays them.
+ */
+export class Feed<T> {
+  readonly news = new Listeners<News<T>>()
+  /** The view has had all arrivals up to this one. */
+  arrival = 0
+  unread: Unread
+  /** The newest state of the topic whose messages have all reached the view. */
+  checked: TopicState | undefined
+  /** Whether retention had to remove a part of a history that should be kept whole. */
+  hasOverflowed = false
+  readonly #context: ChannelContext<T>
+  readonly #view: View<T>
+  readonly #turns = new Semaphore(1, Infinity)
+  /** The update that has not started yet. */
+  #next: Promise<void> | undefined
+  readonly #updates = new Listeners<void>()
+  #cleared: AbortSignal
+  /** The parts of the leader's state that caused the last update. */
+  #seen = ''
+
+  constructor(context: ChannelContext<T>, view: View<T>) {
+    this.#context = context
+    this.#view = view
+    this.#cleared = context.stores.cleared
+    this.unread = new Unread(context)
+  }
+
+  /** Loads the messages of this browser, and listens until the channel is closed. */
+  async open(): Promise<void> {
+    const { stores, outbox, tabs, topic, signal, notify } = this.#context
+    const removers = [
+      stores.archive.onArrival((name) => name === topic.contentTopic && this.#updateSoon()),
+      stores.archive.onConfirm((messages) => this.#confirm(messages)),
+      stores.changes.add(() => (stores.error === undefined ? this.#updateSoon() : notify())),
+      outbox.onChange(({ entry }) => this.#addEntries([entry], true)),
+      tabs.messages.add((message) => this.#onTabMessage(message))
+    ]
+    signal.addEventListener('abort', () => removers.forEach((remove) => remove()))
+    await this.#turns.run(async () => {
+      this.arrival = await stores.archive.lastSeq(topic.contentTopic)
+      await this.#view.open()
+      this.#addEntries(outbox.list(), false)
+      await this.#update()
+    }, signal)
+  }
+
+  /** Resolves when the view has everything that the archive has now. */
+  async update(): Promise<void> {
+    this.#next ??= this.#turns.run(async () => {
+      this.#next = undefined
+      await this.#update()
+    }, this.#context.signal)
+    await this.#next
+  }
+
+  /** Calls a listener when {@link Feed.arrival} has grown. Returns a function that removes it. */
+  onChange(listener: () => void): () => void {
+    return this.#updates.add(listener)
+  }
+
+  #updateSoon(): void {
+    this.update().catch(this.#context.stores.report)
+  }
+
+  async #update(): Promise<void> {
+    const { stores, tabs, topic, key, settings } = this.#context
+    const { archive } = stores
+    if (this.#cleared.aborted) {
+      this.#cleared = stores.cleared
+      this.arrival = 0
+      this.unread = new Unread(this.#context)
+    }
+    const { unread } = this
+    const state = tabs.state.topics[key]
+    const [last, overflow] = await Promise.all([
+      archive.lastSeq(topic.contentTopic),
+      settings.history && archive.getMark(OVERFLOW + topic.contentTopic),
+      unread.load(this.arrival)
+    ])
+    for (let after = Math.min(this.arrival, unread.tally.until); after < last; ) {
+      const arrivals = await readArrivals(archive, topic.contentTopic, after)
+      await this.#view.change(() => this.#addArrivals(arrivals))
+      after = arrivals.at(-1)?.arrival ?? last
+      this.arrival = Math.max(this.arrival, after)
+      unread.add(after)
+      unread.save()
+      this.#updates.emit()
+    }
+    await this.#view.change(async () => {
+      if (state?.checkedAtMs !== undefined) {
+        this.#view.endPage()
+      }
+      this.checked = state
+      this.hasOverflowed = overflow === true
+    })
+  }
+
+  async #addArrivals(arrivals: readonly Arrival[]): Promise<void> {
+    const { stores, topic } = this.#context
+    const decoded: Arrival[] = []
+    const undecodable: Arrival[] = []
+    for (const message of arrivals.filter((one) => isOnTopic(topic, one))) {
+      const { arrival, isCopy } = message
+      const copy = await this.#add(message, !isCopy && arrival > this.arrival)
+      this.unread.add(arrival, isCopy || copy?.isOwn ? undefined : copy?.timestamp)
+      const result = copy === undefined ? undecodable : decoded
+      result.push(message)
+    }
+    reportDecoding(stores.archive, decoded, undecodable).catch(stores.report)
+  }
+
+  /** Returns undefined if the message is undecodable. */
+  async #add(message: ArchivedMessage, mayBeNew: boolean): Promise<Copy | undefined> {
+    const view = this.#view
+    const copy = toCopy(message, this.#context.stores.secret)
+    const isNew = mayBeNew && view.list.get(copy.replayId) === undefined
+    const content = await view.decode(message, copy)
+    if (content === undefined) {
+      return undefined
+    }
+    await view.add(message, copy, content)
+    if (isNew) {
+      const storedAt = copy.isStored ? copy.timestamp : undefined
+      this.news.emit({ message: fromCopy(copy, content), sizeBytes: content.sizeBytes, storedAt })
+    }
+    return copy
+  }
+
+  /** Takes its turn with the updates, because one of them may have read a message just before it was confirmed. */
+  #confirm(messages: readonly ArchivedMessage[]): void {
+    const { stores, topic, signal } = this.#context
+    const copies = messages
+      .filter((one) => isOnTopic(topic, one))
+      .map((one) => toCopy(one, stores.secret))
+    if (copies.length > 0) {
+      const confirm = async (): Promise<void> => copies.forEach((copy) => this.#view.confirm(copy))
+      this.#turns.run(() => this.#view.change(confirm), signal).catch(stores.report)
+    }
+  }
+
+  #addEntries(entries: readonly OutboxEntry[], mayBeNew: boolean): void {
+    const view = this.#view
+    this.#changeEach(
+      entries.filter((entry) => toKey(entry) === this.#context.key),
+      async (entry) => {
+        const content = await view.addEntry(entry)
+        const message = view.list.get(entry.id)
+        if (mayBeNew && content !== undefined && message !== undefined) {
+          this.news.emit({ message, sizeBytes: content.sizeBytes })
+        }
+      }
+    )
+  }
+
+  #onTabMessage(message: TabMessage): void {
+    const { tabs, topic, key, notify } = this.#context
+    if (message.type === 'leader') {
+      // A new leader counts too: the previous one may have crashed before it reported what it had stored.
+      const state = tabs.state.topics[key]
+      const seen = `${tabs.leader} ${state?.completeSince} ${state?.checkedUntil} ${state?.gaps.map(({ from, to }) => to - from).join()}`
+      if (seen !== this.#seen) {
+        this.#seen = seen
+        this.#updateSoon()
+      }
+      notify()
+    } else if (message.type === 'marked' && message.contentTopic === topic.contentTopic) {
+      this.#updateSoon()
+    } else if (message.type === 'unsaved') {
+      // Only the list can tell whether such a message is new.
+      const messages = message.messages.filter(
+        (one) => isOnTopic(topic, one) && (one.timestamp ?? 0n) >= this.#view.since
+      )
+      this.#changeEach(messages, (one) => this.#add(one, true))
+    }
+  }
+
+  #changeEach<Item>(items: readonly Item[], change: (item: Item) => Promise<unknown>): void {
+    if (items.length > 0) {
+      this.#view
+        .change(async () => {
+          for (const item of items) {
+            await change(item)
+          }
+        })
+        .catch(this.#context.stores.report)
+    }
+  }
+}

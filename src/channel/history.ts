@@ -1,0 +1,168 @@
+import { MAX_NEEDED_MESSAGES } from '../archive/retention.ts'
+import { LimitExceededError } from '../errors.ts'
+import { backoffMs } from '../lib/backoff.ts'
+import { Semaphore } from '../lib/concurrency.ts'
+import { delay, until, withDeadline } from '../lib/deadline.ts'
+import type { ChannelContext } from './context.ts'
+import type { Feed } from './feed.ts'
+import type { TopicState } from './tab-messages.ts'
+import { NEEDS } from './topics.ts'
+import type { View } from './view.ts'
+
+/** Limit of requests per `loadOlder` call that add nothing, in case the messages that arrive cannot be decoded. */
+const MAX_EMPTY_REQUESTS = 5
+const MAX_REQUEST_MESSAGES = 1_000
+const LOAD_TIMEOUT_MS = 30_000
+const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: 10_000, random: (): number => Math.random() }
+
+type Loaded = 'more' | 'end' | 'offline'
+
+/** Gets the past of a channel from the nodes: a page of it, or all. */
+export class History<T> {
+  readonly #context: ChannelContext<T>
+  readonly #view: View<T>
+  readonly #feed: Feed<T>
+  readonly #loads = new Semaphore(1, Infinity)
+  /** How many of the newest messages retention spares for this channel. */
+  #spared = 0
+
+  constructor(context: ChannelContext<T>, view: View<T>, feed: Feed<T>) {
+    this.#context = context
+    this.#view = view
+    this.#feed = feed
+  }
+
+  /** Set if the channel should have the whole history, and that is too large. */
+  get error(): Error | undefined {
+    const { history, maxMessages, maxListBytes } = this.#context.settings
+    if (history === undefined || (this.#view.since === 0n && !this.#feed.hasOverflowed)) {
+      return undefined
+    }
+    const limit = Math.max(maxMessages, MAX_NEEDED_MESSAGES)
+    return new LimitExceededError(
+      `the oldest messages are missing: the history exceeds ${limit} messages (maxMessages) or ${maxListBytes} bytes (maxListBytes)`,
+      this.#feed.hasOverflowed || this.#view.list.size >= limit ? limit : maxListBytes
+    )
+  }
+
+  /** Lets the leading tab follow the topic. */
+  start(): void {
+    const { history, pageSize } = this.#context.settings
+    this.#spare(history === 'all' ? Infinity : pageSize)
+    if (history === 'all') {
+      this.#keepWhole().catch(() => {}) // The channel is closed.
+    }
+  }
+
+  async loadOlder(count: number): Promise<Loaded> {
+    const { settings, signal } = this.#context
+    return await this.#loads.run(async () => {
+      const view = this.#view
+      const load = (): Promise<Loaded> => this.#load(view.list.size + count)
+      const result = await (settings.history && view.since === 0n
+        ? load()
+        : view.extend(count, load))
+      view.endPage(result === 'end')
+      return result
+    }, signal)
+  }
+
+  /**
+   * Resolves when the view has what the nodes have now.
+   *
+   * @param patienceMs - how long requests may fail in a row
+   */
+  async sync(signal: AbortSignal, patienceMs: number): Promise<void> {
+    const { tabs, topic, settings } = this.#context
+    await this.#repeat(() => tabs.call({ name: 'sync', topic }, signal), signal, patienceMs)
+    if (settings.history === 'all') {
+      await this.#loadAll(signal, patienceMs)
+    }
+    const { error } = this
+    if (error !== undefined) {
+      throw error
+    }
+  }
+
+  get #state(): TopicState | undefined {
+    return this.#context.tabs.state.topics[this.#context.key]
+  }
+
+  #spare(count: number): void {
+    const { topics, topic, signal } = this.#context
+    this.#spared = count
+    topics.add({ ...topic, newest: Math.min(count, Number.MAX_SAFE_INTEGER) }, signal)
+  }
+
+  async #load(wanted: number): Promise<Loaded> {
+    const { tabs, topic, signal } = this.#context
+    const view = this.#view
+    if (wanted > this.#spared) {
+      this.#spare(2 * wanted) // Leaves room for copies, and for the next pages.
+    }
+    // Messages may be missing before `completeSince`, and are fetched first.
+    await view.read(this.#state?.completeSince)
+    for (let empty = 0; view.list.size < wanted && empty < MAX_EMPTY_REQUESTS; ) {
+      const { size } = view.list
+      const count = Math.min((wanted - size) * 4 ** empty, MAX_REQUEST_MESSAGES)
+      const hasMore = await withDeadline('loadOlder', { signal }, LOAD_TIMEOUT_MS, (ended) =>
+        tabs.call({ name: 'loadOlder', topic, count }, ended)
+      ).catch(() => signal.throwIfAborted())
+      await this.#feed.update()
+      await view.read(hasMore === true ? this.#state?.completeSince : 0n)
+      if (hasMore !== true) {
+        const result = hasMore === false ? 'end' : 'offline'
+        return view.since === 0n ? result : 'more'
+      }
+      empty += Number(view.list.size <= size)
+    }
+    return 'more'
+  }
+
+  /** Loads the whole history, and again whenever a part of it is missing. */
+  async #keepWhole(): Promise<never> {
+    const { stores, tabs, topic, key, signal } = this.#context
+    for (;;) {
+      // Saved, because retention may run before the channel is opened the next time.
+      await stores.archive.setMark(NEEDS + key, { ...topic, newest: Infinity }).catch(stores.report)
+      tabs.emit({ type: 'needs' })
+      await this.#loadAll(signal, Infinity)
+      await delay(BACKOFF.maxBackoffMs, signal)
+      await until(tabs, () => this.error === undefined && this.#state?.completeSince !== 0n, signal)
+    }
+  }
+
+  async #loadAll(signal: AbortSignal, patienceMs: number): Promise<void> {
+    const { tabs, topic } = this.#context
+    const call = { name: 'loadOlder', topic, count: MAX_REQUEST_MESSAGES } as const
+    const load = (): Promise<unknown> =>
+      this.#loads.run(
+        async () => this.#state?.completeSince !== 0n && (await tabs.call(call, signal)),
+        signal
+      )
+    for (let hasMore: unknown = true; hasMore === true && this.error === undefined; ) {
+      hasMore = await this.#repeat(load, signal, patienceMs)
+    }
+  }
+
+  /** Repeats a request until it succeeds, and waits until the view has its messages. */
+  async #repeat(
+    request: () => Promise<unknown>,
+    signal: AbortSignal,
+    patienceMs: number
+  ): Promise<unknown> {
+    const endMs = performance.now() + patienceMs
+    for (let failures = 0; ; failures++) {
+      try {
+        const result = await request()
+        await this.#feed.update()
+        return result
+      } catch (error) {
+        if (performance.now() >= endMs) {
+          throw error
+        }
+        await delay(backoffMs(BACKOFF, failures), signal)
+      }
+    }
+  }
+}

@@ -1,0 +1,170 @@
+import { InvalidArgumentError, MessageTooLargeError, NotStoredError } from '../errors.ts'
+import { isBytes } from '../lib/checks.ts'
+import { Semaphore } from '../lib/concurrency.ts'
+import { until, withDeadline } from '../lib/deadline.ts'
+import { distinctTimes } from '../lib/time.ts'
+import { createIdentity } from '../message/identity.ts'
+import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES, type WakuMessage } from '../message/message.ts'
+import { isFinished, type OutboxEntry, type OutboxMessage } from '../outbox/entry.ts'
+import type { ChannelContext } from './context.ts'
+import { toKey } from './topics.ts'
+import type { View } from './view.ts'
+
+const EPHEMERAL_TIMEOUT_MS = 5_000
+/** How long a channel without a storage waits for unsent messages when it is closed. */
+const CLOSE_TIMEOUT_MS = 5_000
+
+/** Encodes the messages of a channel, hands them over for sending, and waits for the outcome. */
+export class Sender<T> {
+  readonly #context: ChannelContext<T>
+  readonly #view: View<T>
+  /** Keeps messages in the order of the calls, however long each takes to encode. */
+  readonly #sends = new Semaphore(1, Infinity)
+  readonly #nextTime: () => bigint
+
+  constructor(context: ChannelContext<T>, view: View<T>) {
+    this.#context = context
+    this.#view = view
+    this.#nextTime = distinctTimes(context.now)
+  }
+
+  async send(data: T, key: string | undefined): Promise<string> {
+    const {
+      outbox,
+      topic: { pubsubTopic },
+      settings: { ordered },
+      signal
+    } = this.#context
+    const entry = await this.#sends.run(async () => {
+      const { id, message } = await this.#encode(data)
+      return await outbox.enqueue(message, { id, key, pubsubTopic, ordered, signal })
+    }, signal)
+    await this.shown()
+    return entry.id
+  }
+
+  async sendEphemeral(data: T): Promise<string> {
+    const { tabs, topic, signal } = this.#context
+    const untilMs = Date.now() + EPHEMERAL_TIMEOUT_MS
+    return await withDeadline('send', { signal }, EPHEMERAL_TIMEOUT_MS, async (ended) => {
+      const { id, message } = await this.#encode(data)
+      await tabs.call(
+        { name: 'push', topic, message: { ...message, ephemeral: true }, untilMs },
+        ended
+      )
+      return id
+    })
+  }
+
+  /** Resolves when the view has the changes of the outbox so far, or the channel is closed. */
+  async shown(): Promise<void> {
+    await this.#view.change(async () => {}).catch(() => {})
+  }
+
+  /**
+   * Waits until the messages so far are stored.
+   *
+   * @param patienceMs - how long to wait for the next one
+   */
+  async flush(signal: AbortSignal, timeoutMs: number, patienceMs: number): Promise<void> {
+    const { outbox, tabs, key } = this.#context
+    const endMs = performance.now() + timeoutMs
+    await this.#sends.run(() => outbox.refresh(), signal)
+    // The outbox forgets finished entries.
+    const entries = new Map(this.#entries().map((entry) => [entry.id, entry]))
+    const remove = outbox.onChange(
+      ({ entry }) => entries.has(entry.id) && entries.set(entry.id, entry)
+    )
+    const missing = (): OutboxEntry[] =>
+      [...entries.values()].filter(
+        ({ id, state }) => state !== 'stored' && this.#view.list.get(id)?.status !== 'stored'
+      )
+    const countPending = (): number => missing().filter((entry) => !isFinished(entry)).length
+    try {
+      for (let pending = countPending(); pending > 0; pending = countPending()) {
+        const ms = Math.max(1, Math.min(patienceMs, endMs - performance.now()))
+        await withDeadline('flush', { signal }, ms, (ended) =>
+          until(outbox, () => countPending() < pending, ended)
+        )
+      }
+    } catch {
+      signal.throwIfAborted()
+    } finally {
+      remove()
+    }
+    await this.shown()
+    const [first] = missing()
+    if (first !== undefined) {
+      const error = isFinished(first)
+        ? undefined
+        : (tabs.state.error ?? tabs.state.topics[key]?.error)
+      throw new NotStoredError(
+        missing().map(({ id }) => id),
+        error?.message ?? first.detail ?? first.reason ?? 'the time is up'
+      )
+    }
+  }
+
+  /** Gives unsent messages a last chance before their outbox is dropped. Returns an error that lists those that are lost. */
+  async drain(): Promise<NotStoredError | undefined> {
+    const { outbox } = this.#context
+    const unsent = (): OutboxEntry[] =>
+      this.#entries().filter(({ state }) => state !== 'published' && state !== 'stored')
+    await withDeadline('close', {}, CLOSE_TIMEOUT_MS, (signal) =>
+      this.#sends.run(async () => {
+        outbox.retryNow()
+        await until(outbox, () => unsent().every(isFinished), signal)
+        await this.shown()
+      }, signal)
+    ).catch(() => {})
+    const lost = unsent()
+    const detail = 'the channel was closed, and has no storage to send them from later'
+    for (const entry of lost.filter((one) => !isFinished(one))) {
+      this.#view.list.setEntry({
+        ...entry,
+        state: entry.state === 'queued' ? 'failed' : 'unknown',
+        detail
+      })
+    }
+    return lost.length === 0
+      ? undefined
+      : new NotStoredError(
+          lost.map(({ id }) => id),
+          detail
+        )
+  }
+
+  #entries(): OutboxEntry[] {
+    const { outbox, key } = this.#context
+    return outbox.list().filter((entry) => toKey(entry) === key)
+  }
+
+  async #encode(data: T): Promise<{ readonly id: string; readonly message: OutboxMessage }> {
+    const {
+      settings,
+      stores,
+      tabs,
+      topic: { contentTopic },
+      now
+    } = this.#context
+    const limit =
+      settings.maxMessageBytes ?? tabs.state.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES
+    const writtenAt = this.#nextTime()
+    const content = await settings.codec.encode(data, {
+      contentTopic,
+      writtenAt,
+      maxPayloadBytes: limit
+    })
+    if (!isBytes(content?.payload)) {
+      throw new InvalidArgumentError('codec.encode', 'must return { payload }')
+    }
+    const { payload, version } = content
+    if (payload.length > limit) {
+      throw new MessageTooLargeError(payload.length, limit) // Hashing it could take seconds.
+    }
+    const { id, meta } = createIdentity(content, stores.secret, now())
+    const message = { contentTopic, payload, version, meta }
+    assertMessage({ ...message, timestamp: writtenAt } as WakuMessage, limit)
+    return { id, message }
+  }
+}

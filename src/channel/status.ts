@@ -1,0 +1,47 @@
+import { toDate } from '../lib/time.ts'
+import type { ChannelContext } from './context.ts'
+import type { Feed } from './feed.ts'
+import type { ChannelStatus } from './types.ts'
+import type { View } from './view.ts'
+
+/**
+ * Describes an open channel.
+ *
+ * @param ownError - a problem of this channel, as opposed to one of its storage or connection
+ */
+export function toStatus<T>(
+  { tabs: { state }, stores, key, decoder }: ChannelContext<T>,
+  { list, since }: View<T>,
+  { checked, unread }: Feed<T>,
+  ownError: Error | undefined
+): ChannelStatus {
+  const { status = 'offline', error } = state.topics[key] ?? {}
+  const { completeSince, checkedUntil, gaps = [] } = checked ?? {}
+  const decodeError =
+    decoder.error && list.messages.every(({ isOwn }) => isOwn) ? decoder.error : undefined
+  return {
+    connection: status,
+    completeSince:
+      completeSince === undefined
+        ? undefined
+        : toDate(roundUp(completeSince > since ? completeSince : since)),
+    checkedUntil: checkedUntil === undefined ? undefined : toDate(checkedUntil),
+    gaps: gaps.map(({ from, to }) => ({ from: toDate(from), to: toDate(to) })),
+    clockSkewMs: state.clockSkewMs,
+    unread: unread.tally.count,
+    undecodable: decoder.undecodable.size,
+    error: stores.error ?? state.error ?? ownError ?? error ?? decodeError
+  }
+}
+
+/** Whether two statuses have the same content. */
+export function isSameStatus(a: ChannelStatus, b: ChannelStatus): boolean {
+  const toText = (status: ChannelStatus): string =>
+    JSON.stringify({ ...status, error: status.error?.message })
+  return toText(a) === toText(b)
+}
+
+/** A date has only milliseconds, and must not claim a message from earlier in the same one. */
+function roundUp(time: bigint): bigint {
+  return time + 999_999n
+}

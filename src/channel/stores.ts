@@ -1,0 +1,189 @@
+import type { ChannelArchive, ChannelArchiveInit } from '../archive/channel-archive.ts'
+import { openChannelArchive } from '../archive/indexed-db-channel-archive.ts'
+import { createMemoryChannelArchive } from '../archive/memory-channel-archive.ts'
+import { hasErrorCode, StorageError } from '../errors.ts'
+import { isSame } from '../lib/bytes.ts'
+import { isBytes } from '../lib/checks.ts'
+import { delay } from '../lib/deadline.ts'
+import { Listeners } from '../lib/listeners.ts'
+import { requestLock, type TabLocks } from '../lib/locks.ts'
+import { replayId } from '../message/identity.ts'
+import type { StoredMessage } from '../message/message.ts'
+import { indexedDbStorage } from '../outbox/indexed-db-storage.ts'
+import { memoryStorage, type OutboxStorage } from '../outbox/storage.ts'
+
+const SECRET = 'waku-light/channel/secret'
+const SECRET_BYTES = 32
+const PROBE = 'waku-light/channel/probe'
+/** A full disk may still take a few bytes. */
+const PROBE_BYTES = 65_536
+const RETRY_MS = 2_000
+/** How many messages wait in memory for a failed storage. Earlier ones are fetched from a store node again. */
+const MAX_UNSAVED = 100
+
+/** A place for the data of channels other than IndexedDB, as `sqliteStorage` returns it. */
+export interface ChannelStorage {
+  /** Channels whose storages have the same name share one. */
+  readonly name: string
+  /** Called by `openChannel`. */
+  open(
+    init: ChannelArchiveInit
+  ): Promise<{ readonly archive: ChannelArchive; readonly outbox: OutboxStorage }>
+}
+
+/** Opens a storage: IndexedDB for a name, and memory if there is none. */
+export async function openStorage(
+  storage: string | ChannelStorage | undefined,
+  init: ChannelArchiveInit
+): ReturnType<ChannelStorage['open']> {
+  if (typeof storage === 'string') {
+    return {
+      archive: await openChannelArchive(storage, init),
+      outbox: indexedDbStorage(`${storage}/outbox`, { onLost: init.onLost })
+    }
+  }
+  return (
+    (await storage?.open(init)) ?? {
+      archive: createMemoryChannelArchive(init),
+      outbox: memoryStorage()
+    }
+  )
+}
+
+export interface StoresInit {
+  readonly storage?: string | ChannelStorage | undefined
+  /** Identifies the storage. */
+  readonly name: string
+  readonly locks: TabLocks | undefined
+  readonly openStorage: typeof openStorage
+}
+
+/** The archive and the outbox storage of this tab. Notices when they fail, work again, or were emptied by the browser. */
+export class Stores {
+  readonly archive: ChannelArchive
+  readonly outbox: OutboxStorage
+  /** Called when {@link Stores.error} or {@link Stores.cleared} has changed. */
+  readonly changes = new Listeners<void>()
+  /** Marks the messages of this browser. A new one also shows that the storage was emptied. */
+  secret: Uint8Array = new Uint8Array()
+  /** Set from a failed call until the storage can be written again. */
+  error: Error | undefined
+  readonly #init: StoresInit
+  readonly #ended: AbortSignal
+  #cleared = new AbortController()
+  #unsaved: readonly StoredMessage[] = []
+
+  constructor(
+    opened: Awaited<ReturnType<typeof openStorage>>,
+    init: StoresInit,
+    ended: AbortSignal
+  ) {
+    this.archive = watch(opened.archive, this.report)
+    this.outbox = watch(opened.outbox, this.report)
+    this.#init = init
+    this.#ended = ended
+  }
+
+  /** Aborted when the data that is stored now turns out to be gone. */
+  get cleared(): AbortSignal {
+    return this.#cleared.signal
+  }
+
+  /** Notes an error if it is one of the storage, and starts to recover. */
+  readonly report = (error: unknown): void => {
+    if (this.error === undefined && hasErrorCode(error, 'ERR_STORAGE', 'ERR_STORAGE_FULL')) {
+      this.error = error
+      this.changes.emit()
+      this.#recover().catch(() => {}) // The session has ended.
+    }
+  }
+
+  /** Saves messages as soon as the storage works again. */
+  saveLater(messages: readonly StoredMessage[]): void {
+    if (messages.length > 0) {
+      this.#unsaved = [...this.#unsaved, ...messages].slice(-MAX_UNSAVED)
+    }
+  }
+
+  /** Reads the secret, which shows that the storage works. Creates it under a lock, because two tabs may start at the same time. */
+  async check(): Promise<void> {
+    const { name, locks } = this.#init
+    const load = async (): Promise<Uint8Array | undefined> => {
+      const saved = await this.archive.getMark(SECRET)
+      return isBytes(saved) ? saved : undefined
+    }
+    const secret =
+      (await load()) ??
+      (await requestLock(locks, `${SECRET}/${name}`, {}, async () => {
+        const created = (await load()) ?? randomBytes(SECRET_BYTES)
+        await this.archive.setMark(SECRET, created)
+        return created
+      }))
+    if (!isSame(secret, this.secret)) {
+      const cleared = this.#cleared
+      this.secret = secret
+      this.#cleared = new AbortController()
+      cleared.abort(new StorageError('lost', 'the browser has cleared the database'))
+      this.changes.emit()
+    }
+  }
+
+  async #recover(): Promise<void> {
+    while (this.error !== undefined) {
+      await delay(RETRY_MS, this.#ended)
+      try {
+        await this.check()
+        await this.outbox.entry(PROBE)
+        const saving = this.#unsaved
+        await this.archive.putMany(saving, { marks: { [PROBE]: randomBytes(PROBE_BYTES) } })
+        await this.archive.setMark(PROBE, undefined)
+        if (saving === this.#unsaved) {
+          this.#unsaved = []
+          this.error = undefined
+        }
+      } catch {
+        // It still fails.
+      }
+    }
+    this.changes.emit()
+  }
+}
+
+/**
+ * Opens the storage of a session.
+ *
+ * @param ending - aborted here if a script deletes the storage, or a newer version of the app upgrades it
+ */
+export async function openStores(init: StoresInit, ending: AbortController): Promise<Stores> {
+  const clearings = new Listeners<Error>()
+  const opened = await init.openStorage(init.storage, {
+    identify: replayId,
+    onLost: (error, loss) => (loss === 'cleared' ? clearings.emit(error) : ending.abort(error))
+  })
+  const stores = new Stores(opened, init, ending.signal)
+  clearings.add((error) => {
+    stores.report(error)
+    stores.check().catch(() => {}) // Recovery tries again.
+  })
+  return stores
+}
+
+function randomBytes(length: number): Uint8Array {
+  return crypto.getRandomValues(new Uint8Array(length))
+}
+
+/** Reports the rejections of all methods of an object, whoever calls them. */
+function watch<T extends object>(target: T, onError: (error: unknown) => void): T {
+  return new Proxy(target, {
+    get(_, name) {
+      const member: unknown = Reflect.get(target, name)
+      return typeof member !== 'function'
+        ? member
+        : (...args: unknown[]): unknown => {
+            const result: unknown = member.apply(target, args)
+            Promise.resolve(result).catch(onError)
+            return result
+          }
+    }
+  })
+}

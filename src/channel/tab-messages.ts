@@ -1,0 +1,69 @@
+import type { ArchivedMessage } from '../archive/archive.ts'
+import type { StoredMessage } from '../message/message.ts'
+import type { OutboxMessage } from '../outbox/entry.ts'
+import type { Follower } from './follower.ts'
+import type { Topic } from './topics.ts'
+
+/** How complete the archive is for a topic. */
+export type TopicState = NonNullable<ReturnType<Follower['stateOf']>>
+
+/** What the leading tab knows. */
+export interface LeaderState {
+  /** By the key of the topic. */
+  readonly topics: Readonly<Record<string, TopicState | undefined>>
+  /** Why the storage fails, or why there is no node. */
+  readonly error?: Error | undefined
+  /** How far the clock of this computer is ahead, if it is off by seconds. */
+  readonly clockSkewMs?: number | undefined
+  /** The limit of the network. */
+  readonly maxMessageBytes?: number | undefined
+}
+
+/** Work that needs the connection, and so is done by the leading tab. */
+export type Call = {
+  readonly topic: Topic
+} /** Results in false if there are no older messages. */ & (
+  | { readonly name: 'loadOlder'; readonly count: number }
+  | { readonly name: 'sync' }
+  | { readonly name: 'push'; readonly message: OutboxMessage; readonly untilMs: number }
+)
+
+/** News for all tabs. */
+export type TabEvent =
+  /** A channel was opened or closed, or needs other messages. */
+  | { readonly type: 'needs' }
+  /** A mark that the channels of this topic read has changed. */
+  | { readonly type: 'marked'; readonly contentTopic: string }
+  | { readonly type: 'ephemeral'; readonly message: StoredMessage }
+  /** Messages that could not be saved in the archive. */
+  | { readonly type: 'unsaved'; readonly messages: readonly ArchivedMessage[] }
+  /** `deleteStorage` was called. */
+  | { readonly type: 'delete' }
+
+/** A message between tabs. */
+export type TabMessage =
+  | TabEvent
+  | { readonly type: 'ping' }
+  | {
+      readonly type: 'leader'
+      readonly leader: string
+      readonly state: LeaderState
+      readonly isWorking: boolean
+    }
+  | {
+      readonly type: 'call'
+      readonly leader: string | undefined
+      readonly id: string
+      readonly call: Call
+    }
+  | {
+      readonly type: 'result'
+      readonly id: string
+      readonly value?: unknown
+      readonly error?: Error
+    }
+
+/** Returns the name of the BroadcastChannel of a storage, and of the lock that its leading tab holds. */
+export function toScope(name: string): string {
+  return `waku-light/channel/${name}`
+}

@@ -1,0 +1,124 @@
+import type { ChannelMessage } from './message-list.ts'
+
+/** The state of a channel. Immutable: each change creates a new object. */
+export interface ChannelStatus {
+  /**
+   * - `live`: messages arrive as they are published.
+   * - `polling`: no node pushes messages, so they are fetched every few seconds.
+   * - `offline`: there is no connection, or not yet.
+   */
+  readonly connection: 'live' | 'polling' | 'offline'
+  /**
+   * From this time until `checkedUntil`, `messages` has everything that the store nodes had. `new Date(0)` means the whole history.
+   * Undefined until a store node has been asked.
+   */
+  readonly completeSince: Date | undefined
+  /** The channel has received every message before this time that a store node had, except in `gaps`. */
+  readonly checkedUntil: Date | undefined
+  /** Periods that may lack messages. They are filled in the background, or by `loadOlder` if they have more than can be kept. */
+  readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
+  /** How far the clock of this computer is ahead (negative: behind), if it is off by seconds. The times of your messages are corrected. */
+  readonly clockSkewMs: number | undefined
+  /** How many messages of others have arrived since {@link Channel.markRead} was called in any tab. */
+  readonly unread: number
+  /** How many messages the codec could not decode. They are not in the list. */
+  readonly undecodable: number
+  /** What is wrong with the storage or the connection, or why none of the messages from other users could be decoded. */
+  readonly error: Error | undefined
+}
+
+/** A message that was sent with `ephemeral: true`. */
+export type EphemeralMessage<T> = Pick<
+  ChannelMessage<T>,
+  'id' | 'data' | 'sentAt' | 'isOwn' | 'signer'
+>
+
+/** Options of {@link Channel.send}. */
+export interface SendOptions {
+  /** Sends the message now or never. It is not queued or stored, and only reaches {@link Channel.onEphemeral}. @default false */
+  readonly ephemeral?: boolean | undefined
+  /** Makes the call safe to repeat: another call with this key sends nothing, and returns the id of the first message. */
+  readonly key?: string | undefined
+}
+
+/** Options of {@link Channel.synced} and {@link Channel.flush}. */
+export interface WaitOptions {
+  /** Ends the wait, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined
+  /** How long to wait, in milliseconds. @default until there has been no progress for a minute */
+  readonly timeoutMs?: number | undefined
+}
+
+/** Options of {@link Channel.consume}. */
+export interface ConsumeOptions {
+  /** Ends the call after the current message. It then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined
+  /** Skips messages from before this time. Only the value of the very first call counts. @default none are skipped */
+  readonly since?: Date | undefined
+}
+
+/**
+ * A conversation on a content topic: stored, missed and new messages in one list, and reliable sending. `for await` delivers the
+ * messages that are sent from now on.
+ */
+export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
+  /** The newest messages, oldest first. Stays the same array until a message is added or changes. */
+  readonly messages: readonly ChannelMessage<T>[]
+  /** Stays the same object until something changes. */
+  readonly status: ChannelStatus
+  /** Calls a listener when `messages` or `status` have changed. Returns a function that removes it. Works without `this`. */
+  readonly onChange: (listener: () => void) => () => void
+  /** Calls a listener with each ephemeral message, your own too. Returns a function that removes it. Works without `this`. */
+  readonly onEphemeral: (listener: (message: EphemeralMessage<T>) => void) => () => void
+  /**
+   * Sends a message, as soon as there is a connection.
+   *
+   * @returns the id of the message, once it is stored in this browser and in `messages`; if it is ephemeral, once it is published
+   * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError}, {@link StorageFullError},
+   * {@link StorageError} or {@link ClosedError}. In all these cases, nothing is sent
+   * @throws {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral message within five seconds
+   */
+  send(data: T, options?: SendOptions): Promise<string>
+  /** Resends a message whose status is `unknown` or `failed`. Recipients do not see it twice. */
+  retry(id: string): Promise<void>
+  /**
+   * Waits until a store node has every message that was sent so far.
+   *
+   * @throws {@link NotStoredError} with the ids of the messages that were given up, or are not stored in time
+   */
+  flush(options?: WaitOptions): Promise<void>
+  /**
+   * Waits until the channel has the newest messages that the store nodes have now. With `history: 'all'`, waits for all of them.
+   *
+   * @throws {@link TimeoutError}, or the reason why no node answers
+   * @throws {@link LimitExceededError} if the whole history is too large
+   */
+  synced(options?: WaitOptions): Promise<void>
+  /**
+   * Adds older messages to `messages`, from this browser or from the nodes.
+   *
+   * @param count - at most this many. @default the `pageSize` of the channel
+   * @returns `end` if no node that was asked has older ones; `offline` if none could be asked
+   */
+  loadOlder(count?: number): Promise<'more' | 'end' | 'offline'>
+  /** Marks the messages that have arrived so far as read, in all tabs. See {@link ChannelStatus.unread}. */
+  markRead(): Promise<void>
+  /**
+   * Passes each message to a handler at least once, in the order of arrival, and continues where the last call with this name stopped.
+   * One call with a name runs at a time, and others wait, also in other tabs. Resolves when the channel is closed.
+   *
+   * @throws what the handler throws; the next call starts with that message
+   * @throws {@link LimitExceededError} if messages were removed before they were handled; the next call continues after them
+   * @throws {@link StorageError} or {@link StorageFullError} if the position cannot be saved, or was deleted
+   */
+  consume(
+    name: string,
+    handler: (message: ChannelMessage<T>) => unknown,
+    options?: ConsumeOptions
+  ): Promise<void>
+  /**
+   * Ends this channel. Messages that were not sent stay stored, and are sent by another tab or on the next start. Without `storage`,
+   * waits up to five seconds for them. If some have to be given up, `status.error` is a {@link NotStoredError} with their ids.
+   */
+  close(): Promise<void>
+}

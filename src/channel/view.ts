@@ -1,0 +1,219 @@
+import type { ArchivedMessage } from '../archive/archive.ts'
+import { firstSeen } from '../archive/arrivals.ts'
+import { MAX_NEEDED_MESSAGES, reportDecoding } from '../archive/retention.ts'
+import { Semaphore } from '../lib/concurrency.ts'
+import { fromMilliseconds } from '../lib/time.ts'
+import { replayId } from '../message/identity.ts'
+import type { WakuMessage } from '../message/message.ts'
+import { isFinished, isRetryable, type OutboxEntry } from '../outbox/entry.ts'
+import type { ChannelContext } from './context.ts'
+import { toCopy } from './decoder.ts'
+import { type Content, type Copy, MessageList } from './message-list.ts'
+
+/** Later than every timestamp. */
+const MAX_TIME = 2n ** 63n - 1n
+
+/** The decoded messages of a channel: a window on the newest part of the archive, and the messages of the outbox. */
+export class View<T> {
+  readonly list = new MessageList<T>()
+  /** The list has every message of the archive since this time, in nanoseconds. */
+  since = MAX_TIME
+  readonly #context: ChannelContext<T>
+  /** Changes run one after the other, because decoding takes time. */
+  readonly #changes = new Semaphore(1, Infinity)
+  /** The page that is being loaded. The list takes only `count` messages from before `end`, however many the nodes send. */
+  #page: { readonly end: bigint; readonly count: number }
+  #isExtending = false
+  #maxCount: number
+  #maxBytes: number
+  /** Hashes of copies whose original is from before {@link View.since}, with its time. */
+  readonly #replays = new Map<Uint8Array, bigint>()
+
+  constructor(context: ChannelContext<T>) {
+    const { history, pageSize, maxMessages, maxListBytes } = context.settings
+    this.#context = context
+    this.#page = { end: MAX_TIME, count: history === 'all' ? Infinity : pageSize }
+    this.#maxCount = Math.max(maxMessages, history === 'all' ? MAX_NEEDED_MESSAGES : pageSize)
+    this.#maxBytes = maxListBytes
+  }
+
+  /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
+  async open(): Promise<void> {
+    const oldest = await this.read()
+    const end = oldest ?? fromMilliseconds(this.#context.now())
+    this.#page = { end, count: Math.max(0, this.#page.count - this.list.size) }
+    this.endPage()
+  }
+
+  /** Makes room for older messages, also beyond the limits, because the app has asked for them. */
+  async extend<Result>(count: number, load: () => Promise<Result>): Promise<Result> {
+    const { list } = this
+    const end = this.since > this.#page.end ? this.since : this.#page.end
+    this.#page = { end, count: list.countBefore(end) + count }
+    this.#maxCount = Math.max(this.#maxCount, list.size + count)
+    this.#isExtending = true
+    try {
+      return await load()
+    } finally {
+      this.#isExtending = false
+      this.#maxBytes = Math.max(this.#maxBytes, list.sizeBytes)
+    }
+  }
+
+  /** Ends the page if it is full, or the last one. Messages that arrive late then make the list longer, and push none out. */
+  endPage(isLast = false): void {
+    const { end, count } = this.#page
+    if (isLast || (this.since > 0n && this.list.countBefore(end) >= count && !this.#isExtending)) {
+      this.#page = { end: 0n, count: Infinity }
+    }
+  }
+
+  /** Runs a change of the list after the earlier ones, applies the limits, and notifies the app. */
+  async change<Result>(change: () => Promise<Result>): Promise<Result> {
+    const { signal, notify } = this.#context
+    return await this.#changes.run(async () => {
+      try {
+        return await change()
+      } finally {
+        this.#trim()
+        notify()
+      }
+    }, signal)
+  }
+
+  /**
+   * Adds older messages from the archive until the page is full, but none before `timeStart`.
+   *
+   * @returns the timestamp of the oldest one
+   */
+  async read(timeStart = 0n): Promise<bigint | undefined> {
+    return await this.change(async () => {
+      const oldest = timeStart < this.since ? await this.#readPage(timeStart) : undefined
+      for (const [hash, time] of this.#replays) {
+        if (time >= this.since) {
+          // The original may be gone, here and at the nodes.
+          const [message] = await this.#context.stores.archive.get([hash])
+          this.#replays.delete(hash)
+          await (message && this.#decodeAndAdd(message))
+        }
+      }
+      return oldest
+    })
+  }
+
+  /** Returns the content of a message, from the list if possible. Undefined if it is undecodable. */
+  async decode(message: ArchivedMessage, { replayId }: Copy): Promise<Content<T> | undefined> {
+    return this.list.contentOf(replayId) ?? (await this.#context.decoder.decode(message, replayId))
+  }
+
+  /** Adds a message if it belongs into the window. Call it within {@link View.change}. */
+  async add(message: ArchivedMessage, copy: Copy, content: Content<T>): Promise<void> {
+    const isKnown = this.list.get(copy.replayId) !== undefined
+    if (isKnown || copy.timestamp >= this.since || message.originalHash !== undefined) {
+      await this.#insert(message, copy, content)
+    }
+  }
+
+  /** Notes that a store node has a message. Call it within {@link View.change}. */
+  confirm(copy: Copy): void {
+    const content = this.list.contentOf(copy.replayId)
+    if (content !== undefined) {
+      this.list.addCopy(copy, content)
+    }
+  }
+
+  /**
+   * Adds a message of the outbox, or updates its status. Call it within {@link View.change}.
+   *
+   * @returns the content of a message that was not in the list
+   */
+  async addEntry(given: OutboxEntry): Promise<Content<T> | undefined> {
+    const { outbox, decoder } = this.#context
+    const { id } = given
+    const isNew = this.list.get(id) === undefined && (!isFinished(given) || isRetryable(given))
+    const message = (isNew ? await outbox.message(id) : undefined) as WakuMessage | undefined
+    const content = message && (await decoder.decode(message, id))
+    // The message has no hash before it is sent, and needs none, because its `meta` identifies it.
+    const unsent = message &&
+      content && { content, replayId: replayId({ ...message, messageHash: new Uint8Array() }) }
+    this.list.setEntry(outbox.get(id) ?? given, unsent)
+    return content
+  }
+
+  async #readPage(timeStart: bigint): Promise<bigint | undefined> {
+    const { stores, topic, signal } = this.#context
+    const criteria = {
+      contentTopics: [topic.contentTopic],
+      pubsubTopic: topic.pubsubTopic,
+      timeStart,
+      timeEnd: this.since
+    }
+    const decoded: ArchivedMessage[] = []
+    let since = timeStart
+    for await (const message of stores.archive.walk(
+      { ...criteria, direction: 'backward' },
+      { signal }
+    )) {
+      this.since = (message.timestamp ?? 0n) + 1n
+      if (this.#isOverLimit(1)) {
+        since = this.since
+        break
+      }
+      if (await this.#decodeAndAdd(message)) {
+        decoded.push(message)
+      }
+    }
+    this.since = since
+    reportDecoding(stores.archive, decoded, []).catch(stores.report)
+    return decoded.at(-1)?.timestamp
+  }
+
+  async #decodeAndAdd(message: ArchivedMessage): Promise<boolean> {
+    const copy = toCopy(message, this.#context.stores.secret)
+    const content = await this.decode(message, copy)
+    await (content && this.#insert(message, copy, content))
+    return content !== undefined
+  }
+
+  async #insert(message: ArchivedMessage, copy: Copy, content: Content<T>): Promise<void> {
+    const { stores, outbox } = this.#context
+    let { writtenAt } = content
+    if (!copy.isTimely && this.list.get(copy.replayId) === undefined) {
+      const [first] = await firstSeen(stores.archive, message.contentTopic, [copy.replayId]).catch(
+        () => []
+      )
+      const time = first?.timestamp ?? copy.timestamp
+      if (time < copy.timestamp && time < this.since) {
+        this.#replays.set(message.messageHash, time)
+        return
+      }
+      // Anybody can write a message that is not encrypted, so there it matters more that all readers agree on its time.
+      writtenAt ??= message.version ? first?.timestamp : undefined
+    }
+    this.list.addCopy(copy, { ...content, writtenAt })
+    const entry = outbox.get(copy.id)
+    if (entry !== undefined) {
+      this.list.setEntry(entry)
+    }
+  }
+
+  /** Whether the list is too large, or would be with some more messages. */
+  #isOverLimit(more: number): boolean {
+    const { list } = this
+    return (
+      list.countBefore(this.#page.end) + more > this.#page.count ||
+      list.countBefore(MAX_TIME) + more > this.#maxCount ||
+      (list.sizeBytes > this.#maxBytes && list.size > 1 && !this.#isExtending)
+    )
+  }
+
+  #trim(): void {
+    while (this.#isOverLimit(0)) {
+      const removed = this.list.removeOldest()
+      if (removed === undefined) {
+        return
+      }
+      this.since = removed < this.since ? this.since : removed + 1n
+    }
+  }
+}

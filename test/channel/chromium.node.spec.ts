@@ -1,0 +1,184 @@
+import { randomBytes } from 'node:crypto'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { type BrowserContext, chromium, type Page } from 'playwright-core'
+import { type Channel, openChannel, text } from 'waku-light/channel'
+import { createLightNode } from 'waku-light/node'
+import { type ServiceNodes, startServiceNodes } from '../browser/start-service-nodes.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
+import { isLong } from '../helpers/property.ts'
+import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+import type * as TabPage from './tab-page.ts'
+
+declare const page: typeof TabPage
+
+type Look = ReturnType<typeof TabPage.look>
+
+describe('channels in the tabs of a Chromium that misbehaves', () => {
+  let nodes: ServiceNodes
+  let served: TestPage
+  let profile: string
+  let context: BrowserContext
+  let origin: string
+  let topic: string
+  /** Somebody else in the same conversation. */
+  let friend: Channel<string>
+  let count = 0
+
+  before(async () => {
+    nodes = await startServiceNodes()
+    served = await serveTestPage(new URL('tab-page.ts', import.meta.url))
+    profile = await mkdtemp(join(tmpdir(), 'waku-light-'))
+    context = await chromium.launchPersistentContext(profile, chromiumOptions())
+  })
+  after(async () => {
+    await context.close()
+    served.close()
+    await nodes.close()
+    await rm(profile, { recursive: true, maxRetries: 5 })
+  })
+  beforeEach(async () => {
+    topic = `/tabs/1/${++count}/text`
+    origin = `http://site${count}.localhost:${new URL(served.url).port}`
+    const connect = () => createLightNode({ serviceNodes: nodes.addresses.flat() })
+    friend = await openChannel(topic, { codec: text(), connect })
+  })
+  afterEach(async () => {
+    await Promise.all([
+      friend.close(),
+      ...context
+        .pages()
+        .slice(1)
+        .map((tab) => tab.close())
+    ])
+  })
+
+  const open = (tab: Page, name = topic): Promise<void> =>
+    tab.evaluate(([one, addresses]) => page.open(one, addresses), [
+      name,
+      nodes.addresses.flat()
+    ] as const)
+  const look = (tab: Page): Promise<Look> => tab.evaluate(() => page.look())
+  const send = (tab: Page, data: string): Promise<string> =>
+    tab.evaluate((one) => page.channels[0]!.send(one).catch(({ code }) => code), data)
+
+  async function until(tabs: readonly Page[], condition: (seen: Look) => unknown): Promise<void> {
+    for (const tab of tabs) {
+      await waitFor(String(condition), async () => condition(await look(tab)))
+    }
+  }
+
+  async function newTab(): Promise<Page> {
+    const tab = await context.newPage()
+    await tab.goto(origin)
+    return tab
+  }
+
+  /** The first tab leads. */
+  async function openTabs(): Promise<[Page, Page]> {
+    const tabs: [Page, Page] = [await newTab(), await newTab()]
+    for (const tab of tabs) {
+      await open(tab)
+      await until([tab], ({ connection }) => connection === 'live')
+    }
+    await friend.send('before')
+    await until(tabs, ({ texts }) => texts.length === 1)
+    return tabs
+  }
+
+  /** Sends a message in each direction. */
+  async function talk(tab: Page): Promise<void> {
+    await Promise.all([friend.send('in'), send(tab, 'out')])
+    await until([tab], ({ texts }) => texts.includes('in'))
+    await waitFor('the message is sent', () => friend.messages.some(({ data }) => data === 'out'))
+  }
+
+  it('go on after the data of the site was cleared', async () => {
+    const tabs = await openTabs()
+    const [first, second] = tabs
+    await send(second, 'own')
+    await second.evaluate(() => page.channels[0]!.flush({ timeoutMs: Infinity }))
+    const tools = await context.newCDPSession(first)
+    await tools.send('Storage.clearDataForOrigin', { origin, storageTypes: 'indexeddb' })
+    await second.evaluate(() => page.channels[0]!.synced({ timeoutMs: Infinity }))
+    await open(second, '/tabs/1/another/text')
+    await talk(second)
+    const third = await newTab()
+    await open(third)
+    await until([...tabs, third], ({ texts, error }) => texts.length === 4 && error === undefined)
+  })
+
+  for (const [way, logOut] of Object.entries({
+    deleteStorage: () => page.deleteStorage('chat'),
+    'a script': () => ['chat', 'chat/outbox'].forEach((name) => indexedDB.deleteDatabase(name))
+  })) {
+    it(`end in all tabs when ${way} deletes the databases, and nothing comes back`, async () => {
+      const tabs = await openTabs()
+      const [first, second] = tabs
+      await send(second, 'on its way')
+      await second.evaluate(logOut)
+      await until(tabs, ({ error }) => error === 'StorageError')
+      for (const tab of tabs) {
+        await until(
+          [tab],
+          ({ texts, connection }) => texts.length === 0 && connection === 'offline'
+        )
+        expect(await send(tab, 'too late')).to.equal('ERR_CLOSED')
+      }
+      await waitFor('no lock and no database is left', () =>
+        first.evaluate(
+          async () =>
+            (await navigator.locks.query()).held?.length === 0 &&
+            (await indexedDB.databases()).length === 0
+        )
+      )
+      await open(first) // The next login.
+    })
+  }
+
+  it('answer a tab of an earlier release, which would otherwise take the lead', async () => {
+    const tab = await newTab()
+    await open(tab)
+    const answer = await tab.evaluate(async () => {
+      const tabs = new BroadcastChannel('waku-light/channel/chat')
+      tabs.postMessage({ type: 'ask' })
+      return await new Promise((resolve) => {
+        tabs.onmessage = ({ data: { type, state } }) =>
+          type === 'state' && resolve([state.topics.size, state.error.message])
+      })
+    })
+    expect(answer).to.deep.equal([
+      0,
+      'another tab runs a newer version of the app; reload this page'
+    ])
+  })
+
+  if (isLong) {
+    it('take over from a frozen tab, which catches up when it wakes', async () => {
+      const [first, second] = await openTabs()
+      const tools = await context.newCDPSession(first)
+      await tools.send('Page.setWebLifecycleState', { state: 'frozen' })
+      await talk(second)
+      expect((await look(second)).connects).to.be.above(0)
+      await tools.send('Page.setWebLifecycleState', { state: 'active' })
+      await until([first], ({ texts, connection }) => texts.length === 3 && connection === 'live')
+    })
+
+    it('show every message and an error while the quota is full', async () => {
+      // Chromium remembers the free space, so the quota is set before the first write.
+      const tools = await context.newCDPSession(await newTab())
+      await tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 500_000 })
+      const tabs = await openTabs()
+      for (let index = 0; index < 12; index++) {
+        await friend.send(`${index}:${randomBytes(75_000).toString('base64')}`)
+      }
+      await until(tabs, ({ texts, error }) => texts.length === 13 && error === 'StorageFullError')
+      await tools.send('Storage.overrideQuotaForOrigin', { origin })
+      await until(tabs, ({ error }) => error === undefined)
+      await talk(tabs[1])
+    })
+  }
+})

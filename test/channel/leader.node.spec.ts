@@ -1,0 +1,59 @@
+import { expect } from 'chai'
+import { warningsOf } from '../helpers/warnings.ts'
+import { HOUR, MINUTE, SECOND, textsOf, World } from './simulated-world.ts'
+
+describe('the tabs of a storage', () => {
+  let world: World
+  beforeEach(() => {
+    world = new World()
+  })
+  afterEach(() => world.end())
+
+  it('replace a leader within ten seconds if it handles messages, but runs no timers', async () => {
+    const frozen = world.browser.openTab()
+    await world.open({}, frozen)
+    const chat = await world.open()
+    frozen.throttleMs = HOUR
+    await world.finish(chat.send('hello'))
+    await world.pass(9 * SECOND)
+    expect(world.connects).to.deep.equal([...world.browser.tabs])
+    expect(chat.messages[0]?.status).to.be.oneOf(['published', 'stored'])
+  })
+
+  for (const throttles of [
+    [SECOND, 0],
+    [SECOND, SECOND, MINUTE],
+    [MINUTE, MINUTE, MINUTE]
+  ]) {
+    it(`keep their leader if their timers are throttled to ${throttles.join(', ')} ms`, async () => {
+      for (const throttleMs of throttles) {
+        const tab = world.browser.openTab()
+        await world.open({}, tab)
+        tab.throttleMs = throttleMs
+      }
+      await world.pass(20 * MINUTE)
+      expect(world.connects).to.have.length(1)
+    })
+  }
+
+  it('show in a tab that wakes up what it has missed', async () => {
+    const frozen = world.browser.openTab()
+    const chat = await world.open({}, frozen)
+    await world.open()
+    frozen.freeze(MINUTE)
+    await world.publish('hello')
+    await world.pass(2 * MINUTE)
+    expect(textsOf(chat)).to.deep.equal(['hello'])
+    expect(world.connects).to.have.length(2)
+  })
+
+  it('warn about names and settings that are probably slips', async () => {
+    for (const storage of ['chat\n', '"chat"', 'chat-undefined']) {
+      expect(await warningsOf(() => world.open({ storage }))).to.have.length(1)
+    }
+    const tab = world.browser.openTab()
+    expect(await warningsOf(() => world.open({}, tab))).to.deep.equal([])
+    expect(await warningsOf(() => world.open({ maxMessages: 5 }, tab))).to.match(/maxMessages/)
+    expect(await warningsOf(() => world.open({}, tab, '/app/1/chat/text\r'))).to.have.length(1)
+  })
+})

@@ -1,0 +1,23 @@
+import { type Channel, openChannel, text } from 'waku-light/channel'
+import { createLightNode } from 'waku-light/node'
+
+export { deleteStorage } from 'waku-light/channel'
+
+/** The channels of this tab, in the order of opening. */
+export const channels: Channel<string>[] = []
+let connects = 0
+
+export async function open(topic: string, serviceNodes: readonly string[]): Promise<void> {
+  const connect = async () => {
+    connects++
+    return await createLightNode({ serviceNodes })
+  }
+  channels.push(await openChannel(topic, { codec: text(), storage: 'chat', connect }))
+}
+
+/** Describes the first channel. */
+export function look() {
+  const { messages, status } = channels[0] as Channel<string>
+  const texts = messages.map(({ data }) => data.split(':')[0])
+  return { texts, connects, connection: status.connection, error: status.error?.name }
+}
