@@ -51,14 +51,16 @@ export function warnAboutTopic(topic: unknown, parameter = 'contentTopic'): void
   if (typeof topic !== 'string') {
     return
   }
+  // One call passes a topic on under several names, and should warn once.
+  const subject = parameter.includes('pubsub') ? 'a pubsubTopic' : 'a contentTopic'
   if (unwrap(topic) !== topic || /\s\/|\/\s|\p{Cc}/u.test(topic)) {
     warnOnce(
-      `${parameter} has stray white space, a line end, quotes or invisible characters; without them it is another topic`
+      `${subject} has stray white space, a line end, quotes or invisible characters; without them it is another topic`
     )
   } else if (topic.normalize() !== topic) {
-    warnOnce(`${parameter} is not in Unicode form NFC, as typed text is; call normalize() on it`)
+    warnOnce(`${subject} is not in Unicode form NFC, as typed text is; call normalize() on it`)
   } else if (/\/(undefined|\[object \w+\])(\/|$)/.test(topic)) {
-    warnOnce(`${parameter} was built from a value that is undefined or not a string`)
+    warnOnce(`${subject} was built from a value that is undefined or not a string`)
   }
 }
 
