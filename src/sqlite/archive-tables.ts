@@ -1,0 +1,147 @@
+import type { ArchivedMessage, Coverage } from '../archive/archive.ts'
+import type {
+  ChannelArchive,
+  ChannelArchiveInit,
+  Receipt,
+  ReceiptQuery
+} from '../archive/channel-archive.ts'
+import { toKey, toTimeKey } from '../archive/chunk.ts'
+import type { PutInput, Selection } from '../archive/input.ts'
+import { byTopic, isKept, toReceipts } from '../archive/receipts.ts'
+import { toHex } from '../lib/bytes.ts'
+import { compareMessages } from '../message/order.ts'
+import { encode, type SqliteFile } from './sqlite-file.ts'
+
+const READ_MESSAGES = 50
+
+/** What a transaction has changed, in order. */
+export interface Changes {
+  readonly added: readonly ArchivedMessage[]
+  readonly confirmed: readonly ArchivedMessage[]
+  readonly receipts: readonly Receipt[]
+}
+
+/** Stores the input of {@link Archive.putMany}. Runs in a transaction. */
+export function addMessages(
+  file: SqliteFile,
+  input: Omit<PutInput, 'messages'>,
+  identify: ChannelArchiveInit['identify']
+): Changes {
+  for (const [name, update] of input.coverage) {
+    file.set('coverage', name, update(file.get('coverage', name)))
+  }
+  for (const [key, value] of input.marks) {
+    file.set('marks', key, value)
+  }
+  const hashes = new Map(input.confirmed.map((hash) => [toHex(hash), hash]))
+  const confirmed = [...hashes.values()].flatMap((hash) => {
+    const message = readMessage(file, hash)
+    return message === undefined || message.isConfirmed ? [] : { ...message, isConfirmed: true }
+  })
+  const added = input.entries
+    .filter(({ messageHash }) => !isStored(file, messageHash))
+    .map((entry) =>
+      hashes.has(toHex(entry.messageHash)) ? { ...entry, isConfirmed: true } : entry
+    )
+  for (const message of [...confirmed, ...added]) {
+    const row = [message.messageHash, toKey(message), message.contentTopic, encode(message)]
+    file.run('REPLACE INTO messages VALUES (?, ?, ?, ?)', ...row)
+  }
+  const receipts = [...byTopic(added)].flatMap(([topic, messages]) => {
+    const lastSeq = file.get<number>('last_seqs', topic) ?? 0
+    file.set('last_seqs', topic, lastSeq + messages.length)
+    return toReceipts(messages, lastSeq, identify)
+  })
+  for (const receipt of receipts) {
+    writeReceipt(file, receipt)
+  }
+  return {
+    added: added.sort(compareMessages),
+    confirmed: confirmed.sort(compareMessages),
+    receipts
+  }
+}
+
+export function isStored(file: SqliteFile, hash: Uint8Array): boolean {
+  return file.run('SELECT 1 FROM messages WHERE hash = ?', hash).length > 0
+}
+
+export function isDropped(file: SqliteFile, hash: Uint8Array): boolean {
+  return file.run('SELECT 1 FROM receipts WHERE dropped_hash = ?', hash).length > 0
+}
+
+export function readMessage(file: SqliteFile, hash: Uint8Array): ArchivedMessage | undefined {
+  return file.values<ArchivedMessage>('SELECT value FROM messages WHERE hash = ?', hash)[0]
+}
+
+export function countMessages(file: SqliteFile): number {
+  return file.run<{ count: number }>('SELECT count(*) AS count FROM messages')[0]?.count ?? 0
+}
+
+/** Iterates over the matching messages in order. No statement stays open in between. */
+export function* walkMessages(
+  file: SqliteFile,
+  { forward, topic, from, to, matches }: Selection
+): Generator<ArchivedMessage> {
+  const topics = topic === undefined ? [] : [topic]
+  const sql = `SELECT value FROM messages WHERE position BETWEEN ? AND ? ${topic === undefined ? '' : 'AND topic = ?'}
+    ORDER BY position ${forward ? 'ASC' : 'DESC'} LIMIT ${READ_MESSAGES + 1}`
+  const bounds = [toTimeKey(from), toTimeKey(to)]
+  for (;;) {
+    const messages = file.values<ArchivedMessage>(sql, ...bounds, ...topics)
+    const [next] = messages.splice(READ_MESSAGES)
+    yield* messages.filter(matches)
+    if (next === undefined) {
+      return
+    }
+    bounds[forward ? 0 : 1] = toKey(next)
+  }
+}
+
+/** See {@link ChannelArchive.receipts}. */
+export function readReceipts(file: SqliteFile, query: ReceiptQuery | undefined): Receipt[] {
+  if (query === undefined) {
+    return file.values('SELECT value FROM receipts ORDER BY topic, seq')
+  }
+  const { contentTopic, afterSeq = 0, limit = Infinity } = query
+  const sql = 'SELECT value FROM receipts WHERE topic = ? AND seq > ? ORDER BY seq LIMIT ?'
+  return file.values(sql, contentTopic, afterSeq, limit === Infinity ? -1 : limit)
+}
+
+/** See {@link ChannelArchive.findReceipts}. */
+export function findReceipts(file: SqliteFile, topic: string, ids: readonly string[]): Receipt[] {
+  const sql = 'SELECT value FROM receipts WHERE topic = ? AND id = ?'
+  return [...new Set(ids)]
+    .flatMap((id) => file.values<Receipt>(sql, topic, id))
+    .sort((a, b) => a.seq - b.seq)
+}
+
+/** See {@link ChannelArchive.updateReceipts}. Runs in a transaction. */
+export function updateReceipts(
+  file: SqliteFile,
+  ...[receipts, update, updateCoverage]: Parameters<ChannelArchive['updateReceipts']>
+): void {
+  const sql = 'DELETE FROM receipts WHERE topic = ? AND seq = ? RETURNING value'
+  for (const old of receipts.flatMap(({ contentTopic, seq }) =>
+    file.values<Receipt>(sql, contentTopic, seq)
+  )) {
+    const receipt = update(old)
+    if (receipt !== undefined) {
+      writeReceipt(file, receipt)
+    }
+    if (isKept(old) && !isKept(receipt)) {
+      file.run('DELETE FROM messages WHERE hash = ?', old.messageHash)
+    }
+  }
+  if (updateCoverage !== undefined) {
+    for (const name of file.keys('coverage')) {
+      file.set('coverage', name, updateCoverage(file.get('coverage', name) as Coverage, name))
+    }
+  }
+}
+
+function writeReceipt(file: SqliteFile, receipt: Receipt): void {
+  const { contentTopic, seq, id, messageHash } = receipt
+  const row = [contentTopic, seq, id, receipt.isDropped ? messageHash : null, encode(receipt)]
+  file.run('INSERT INTO receipts VALUES (?, ?, ?, ?, ?)', ...row)
+}

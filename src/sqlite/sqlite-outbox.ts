@@ -1,0 +1,52 @@
+import type { OutboxEntry } from '../outbox/entry.ts'
+import { isReplacedBy, type OutboxStorage } from '../outbox/storage.ts'
+import { encode, type SqliteFile } from './sqlite-file.ts'
+
+/** Keeps the entries of an outbox in the file of an archive, which closes it. */
+export function createSqliteOutbox(file: SqliteFile, scope: string): OutboxStorage {
+  function read(id: string): OutboxEntry | undefined {
+    return file.values<OutboxEntry>('SELECT value FROM outbox_entries WHERE id = ?', id)[0]
+  }
+
+  function write(entry: OutboxEntry): void {
+    file.run('REPLACE INTO outbox_entries VALUES (?, ?, ?)', entry.seq, entry.id, encode(entry))
+  }
+
+  return {
+    scope,
+    add: async (entry, message) =>
+      file.change(() => {
+        const existing = read(entry.id)
+        if (existing !== undefined) {
+          return existing
+        }
+        const [last] = file.run<{ seq: number }>(
+          "SELECT seq FROM sqlite_sequence WHERE name = 'outbox_entries'"
+        )
+        const added = { ...entry, seq: (last?.seq ?? 0) + 1 }
+        write(added)
+        file.set('outbox_messages', entry.id, message)
+        return added
+      }),
+    put: async (entry, dropContent) =>
+      file.change(() => {
+        if (isReplacedBy(read(entry.id), entry)) {
+          write(entry)
+          if (dropContent) {
+            file.set('outbox_messages', entry.id, undefined)
+          }
+        }
+      }),
+    entries: async () => file.values('SELECT value FROM outbox_entries ORDER BY seq'),
+    entry: async (id) => read(id),
+    message: async (id) => file.get('outbox_messages', id),
+    remove: async (ids) =>
+      file.change(() => {
+        for (const id of ids) {
+          file.run('DELETE FROM outbox_entries WHERE id = ?', id)
+          file.set('outbox_messages', id, undefined)
+        }
+      }),
+    async close() {}
+  }
+}
