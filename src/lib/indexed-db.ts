@@ -6,53 +6,6 @@ import {
   type WakuLightError
 } from '../errors.ts'
 
-/** Options of {@link openDatabase}. */
-export interface DatabaseInit {
-  readonly version: number
-  /** Creates the object stores, or migrates them from `oldVersion`; 0 if the database is new. */
-  readonly upgrade: (open: IDBOpenDBRequest, oldVersion: number) => void
-  /** Called while another connection blocks the upgrade. */
-  readonly onBlocked?: () => void
-  /**
-   * Called when the connection was closed: because of an upgrade to `newVersion`, because of a deletion (null), or by the browser
-   * (undefined).
-   */
-  readonly onLost: (newVersion?: number | null) => void
-}
-
-/**
- * Opens a database. The connection closes itself when another one wants to delete or upgrade the database; running transactions
- * complete.
- *
- * @throws {@link StorageError} if IndexedDB does not exist or is not allowed here, and any other error of the platform
- */
-export async function openDatabase(
-  name: string,
-  { version, upgrade, onBlocked, onLost }: DatabaseInit
-): Promise<IDBDatabase> {
-  if (globalThis.indexedDB === undefined) {
-    throw new StorageError('unavailable', 'IndexedDB is not available here')
-  }
-  let database: IDBDatabase
-  try {
-    const request = indexedDB.open(name, version)
-    request.onupgradeneeded = ({ oldVersion }) => upgrade(request, oldVersion)
-    request.onblocked = onBlocked ?? null
-    database = await resultOf<IDBDatabase>(request)
-  } catch (error) {
-    // private windows and sandboxed iframes
-    throw error instanceof Error && ['SecurityError', 'InvalidStateError'].includes(error.name)
-      ? new StorageError('unavailable', 'IndexedDB is not allowed here', { cause: error })
-      : error
-  }
-  database.onversionchange = ({ newVersion }) => {
-    database.close()
-    onLost(newVersion)
-  }
-  database.onclose = () => onLost()
-  return database
-}
-
 /** Turns a request into a promise. */
 export async function resultOf<T>(request: IDBRequest): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>()

@@ -28,6 +28,8 @@ const SCHEMA = `
   CREATE TABLE coverage (key TEXT PRIMARY KEY, value BLOB NOT NULL);
   CREATE TABLE outbox_entries (seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, value BLOB NOT NULL);
   CREATE TABLE outbox_messages (key TEXT PRIMARY KEY, value BLOB NOT NULL);
+  CREATE TABLE outbox_keys (name TEXT PRIMARY KEY, until_ms REAL NOT NULL, id TEXT NOT NULL, value BLOB NOT NULL);
+  CREATE INDEX outbox_keys_by_time ON outbox_keys (until_ms);
   PRAGMA application_id = ${APPLICATION_ID};
   PRAGMA user_version = ${SCHEMA_VERSION};`
 

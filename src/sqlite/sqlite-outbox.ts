@@ -14,9 +14,14 @@ export function createSqliteOutbox(file: SqliteFile, scope: string): OutboxStora
 
   return {
     scope,
-    add: async (entry, message) =>
+    keepsKeys: true,
+    add: async (entry, message, key) =>
       file.change(() => {
-        const existing = read(entry.id)
+        file.run('DELETE FROM outbox_keys WHERE until_ms < ?', entry.enqueuedAtMs)
+        const first =
+          key &&
+          file.values<OutboxEntry>('SELECT value FROM outbox_keys WHERE name = ?', key.name)[0]
+        const existing = read((first ?? entry).id) ?? first
         if (existing !== undefined) {
           return existing
         }
@@ -26,6 +31,15 @@ export function createSqliteOutbox(file: SqliteFile, scope: string): OutboxStora
         const added = { ...entry, seq: (last?.seq ?? 0) + 1 }
         write(added)
         file.set('outbox_messages', entry.id, message)
+        if (key !== undefined) {
+          file.run(
+            'INSERT INTO outbox_keys VALUES (?, ?, ?, ?)',
+            key.name,
+            key.untilMs,
+            added.id,
+            encode(added)
+          )
+        }
         return added
       }),
     put: async (entry, dropContent) =>
@@ -43,6 +57,15 @@ export function createSqliteOutbox(file: SqliteFile, scope: string): OutboxStora
     remove: async (ids) =>
       file.change(() => {
         for (const id of ids) {
+          const entry = read(id)
+          if (entry?.key !== undefined) {
+            file.run(
+              'UPDATE outbox_keys SET value = ? WHERE name = ? AND id = ?',
+              encode(entry),
+              entry.key,
+              id
+            )
+          }
           file.run('DELETE FROM outbox_entries WHERE id = ?', id)
           file.set('outbox_messages', id, undefined)
         }

@@ -1,17 +1,11 @@
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { ChannelArchive, ChannelArchiveInit } from '../archive/channel-archive.ts'
+import type { ChannelStorage } from '../channel/index.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { unwrap } from '../lib/input.ts'
-import type { OutboxStorage } from '../outbox/storage.ts'
 import { createSqliteArchive } from './sqlite-archive.ts'
 import { openFile } from './sqlite-file.ts'
 import { createSqliteOutbox } from './sqlite-outbox.ts'
-
-interface ChannelStorage {
-  readonly name: string
-  open(init: ChannelArchiveInit): Promise<{ archive: ChannelArchive; outbox: OutboxStorage }>
-}
 
 /**
  * Keeps the messages of channels in an SQLite file, with those that wait to be sent and the positions of consumers. The channels of
