@@ -82,7 +82,7 @@ async function startNode(options: readonly string[]): Promise<FleetNode> {
 }
 
 /** Finds a port below those that systems use for outgoing connections. One of these could take it while the node is down. */
-async function findPort(): Promise<number> {
+export async function findPort(): Promise<number> {
   const port = 10_000 + Math.floor(Math.random() * 20_000)
   const server = createServer().listen(port, '127.0.0.1')
   try {
