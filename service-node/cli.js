@@ -53,6 +53,12 @@ if (isRecent(process.versions.node)) {
     .catch(function (error) {
       const isUnbuilt =
         error !== null && typeof error === 'object' && error.code === 'ERR_MODULE_NOT_FOUND'
+      if (isUnbuilt && error.message.indexOf("package 'waku-light'") !== -1) {
+        console.error(
+          'waku-light-service-node needs waku-light: install its tarball, from the same clone, in this project too'
+        )
+        process.exit(1)
+      }
       console.error(
         isUnbuilt
           ? error.message + '\nIf this is a checkout of the repository, run `npm run build` first.'

@@ -19,5 +19,22 @@ export class ServiceNodeError extends Error {
 
 /** The message of a thrown value. libp2p sometimes rejects with values that are not an `Error`. */
 export function errorMessage(error: unknown): string {
+  if (error instanceof AggregateError && error.message === '') {
+    return error.errors.map(errorMessage).join(', ') // one for each address of a host
+  }
   return error instanceof Error && error.message !== '' ? error.message : String(error)
+}
+
+const LISTEN_ADVICE: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'Stop the program that uses the port, or choose another port',
+  EACCES: 'Ports below 1024 need root or CAP_NET_BIND_SERVICE',
+  EADDRNOTAVAIL: 'Use an address of this machine, or 0.0.0.0 for all of them'
+}
+
+/** libp2p reports a paragraph of advice and a stack trace for each address that fails. This keeps the cause. */
+export function describeListenError(error: unknown): string {
+  const text = errorMessage(error)
+  const [cause = text] = /(?<=^\s+)\/\S+: .*/m.exec(text) ?? []
+  const advice = LISTEN_ADVICE[/\bE[A-Z]+\b/.exec(cause)?.[0] ?? '']
+  return advice === undefined ? cause : `${cause}. ${advice}`
 }

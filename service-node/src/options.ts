@@ -1,15 +1,18 @@
 import type { PrivateKey } from '@libp2p/interface'
-import { InvalidArgumentError } from 'waku-light/errors'
-import { assertNetworkConfig, formatPubsubTopic } from 'waku-light/message'
 import { FILTER_LIMITS } from 'waku-light/wire'
 import type { Retention } from './archive/archive.ts'
-import { type Clock, systemClock } from './clock.ts'
+import type { Clock } from './clock.ts'
+import {
+  type DeprecatedOptions,
+  type DeprecatedResumeOptions,
+  withDeprecatedDefaults
+} from './deprecated.ts'
 import type { FilterLimits, FilterOptions } from './filter/subscriptions.ts'
 import type { RateLimits } from './limits/rate-limiter.ts'
-import { type Logger, SILENT_LOGGER } from './logger.ts'
+import type { Logger } from './logger.ts'
 
 /** Options of {@link createServiceNode}. All are optional. */
-export interface ServiceNodeOptions {
+export interface ServiceNodeOptions extends DeprecatedOptions {
   /**
    * Multiaddrs to listen on.
    *
@@ -117,7 +120,7 @@ export interface SyncOptions {
 }
 
 /** Options of resume. */
-export interface ResumeOptions {
+export interface ResumeOptions extends DeprecatedResumeOptions {
   /**
    * How much of the newest history to keep complete, in milliseconds; never more than `retention` keeps.
    *
@@ -133,7 +136,7 @@ export interface ResumeOptions {
 }
 
 /** Defaults of {@link ServiceNodeOptions}. */
-export const DEFAULT_OPTIONS = {
+export const DEFAULT_OPTIONS = withDeprecatedDefaults({
   clusterId: 0,
   database: ':memory:',
   maxMessageBytes: 150 * 1024,
@@ -168,117 +171,27 @@ export const DEFAULT_OPTIONS = {
   requestTimeoutMs: 30_000,
   handshakeTimeoutMs: 30_000,
   idleTimeoutMs: 80_000
-} as const satisfies ServiceNodeOptions
-
-const MAX_SHARDS = 1024
+} as const satisfies ServiceNodeOptions)
 
 /** Options with their defaults applied. */
 export interface ResolvedOptions
   extends Omit<
       Required<ServiceNodeOptions>,
-      'shardCount' | 'privateKey' | 'keyFile' | 'tls' | 'admin' | 'retention' | 'resume' | 'filter'
+      | 'shardCount'
+      | 'privateKey'
+      | 'keyFile'
+      | 'tls'
+      | 'admin'
+      | 'retention'
+      | 'resume'
+      | 'filter'
+      | 'databaseFile'
     >,
     Pick<ServiceNodeOptions, 'shardCount' | 'privateKey' | 'keyFile' | 'tls' | 'admin'> {
   readonly retention: Retention
   readonly filter: FilterLimits
-  readonly resume: Required<ResumeOptions> | undefined
+  readonly resume: Required<Omit<ResumeOptions, 'markIntervalMs'>> | undefined
   readonly pubsubTopics: readonly string[]
   /** All shards of the network. Undefined with static sharding. */
   readonly networkShards: readonly number[] | undefined
-}
-
-/** @throws {@link InvalidArgumentError} naming the invalid option */
-export function resolveOptions(options: ServiceNodeOptions): ResolvedOptions {
-  const resolved = {
-    peers: [],
-    trustedProxies: [],
-    standalone: false,
-    sync: false,
-    now: systemClock,
-    logger: SILENT_LOGGER,
-    ...DEFAULT_OPTIONS,
-    ...withoutUndefined(options),
-    retention: { ...DEFAULT_OPTIONS.retention, ...options.retention },
-    resume: toResume(options),
-    rateLimits: { ...DEFAULT_OPTIONS.rateLimits, ...options.rateLimits },
-    filter: { ...DEFAULT_OPTIONS.filter, ...withoutUndefined(options.filter) }
-  }
-  const { clusterId, shardCount } = resolved
-  const networkShards = toNetworkShards(shardCount)
-  const shards = resolved.shards ?? networkShards ?? [0]
-  assertNetworkConfig({ clusterId, shards })
-  if (networkShards !== undefined && !shards.every((shard) => networkShards.includes(shard))) {
-    throw new InvalidArgumentError(
-      'shards',
-      `must be integers from 0 to ${networkShards.length - 1}`
-    )
-  }
-  for (const name of [
-    'maxMessageBytes',
-    'maxPageLimit',
-    'defaultPageLimit',
-    'maxPageBytes',
-    'maxConnections',
-    'maxConnectionsPerAddress',
-    'maxStreams',
-    'maxUnreadBytes',
-    'requestTimeoutMs',
-    'handshakeTimeoutMs',
-    'idleTimeoutMs'
-  ] as const) {
-    if (!Number.isInteger(resolved[name]) || resolved[name] < 1) {
-      throw new InvalidArgumentError(name, 'must be a positive integer')
-    }
-  }
-  for (const option of ['sync', 'resume', 'filter'] as const) {
-    for (const [name, value] of Object.entries(resolved[option] ?? {})) {
-      if (!(Number(value) > 0 || (name === 'jitterMs' && value === 0))) {
-        throw new InvalidArgumentError(`${option}.${name}`, 'must be a positive number')
-      }
-    }
-  }
-  const pubsubTopics = shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
-  return {
-    ...resolved,
-    shards,
-    networkShards,
-    pubsubTopics,
-    listen: resolved.listen ?? defaultListen(options.tls !== undefined)
-  }
-}
-
-function withoutUndefined<T extends object>(
-  options: T | undefined
-): {
-  readonly [Name in keyof T]: Exclude<T[Name], undefined>
-} {
-  const given = Object.entries(options ?? {}).filter(([, value]) => value !== undefined)
-  return Object.fromEntries(given) as never
-}
-
-function toResume({
-  resume: given,
-  database
-}: ServiceNodeOptions): Required<ResumeOptions> | undefined {
-  return (given ?? database !== undefined) === false
-    ? undefined
-    : { ...DEFAULT_OPTIONS.resume, ...(typeof given === 'object' ? given : undefined) }
-}
-
-function toNetworkShards(shardCount: number | undefined): readonly number[] | undefined {
-  if (shardCount === undefined) {
-    return undefined
-  }
-  if (!Number.isInteger(shardCount) || shardCount < 1 || shardCount > MAX_SHARDS) {
-    throw new InvalidArgumentError('shardCount', `must be an integer from 1 to ${MAX_SHARDS}`)
-  }
-  return Array.from({ length: shardCount }, (_, shard) => shard)
-}
-
-function defaultListen(hasCertificate: boolean): readonly string[] {
-  return [
-    '/ip4/127.0.0.1/tcp/0/ws',
-    '/ip4/127.0.0.1/tcp/0',
-    ...(hasCertificate ? ['/ip4/127.0.0.1/tcp/0/tls/ws'] : [])
-  ]
 }

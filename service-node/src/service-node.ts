@@ -6,12 +6,15 @@ import { AdminServer, type Health } from './admin/admin-server.ts'
 import { Metrics } from './admin/metrics.ts'
 import { type Archive, PROBE } from './archive/archive.ts'
 import { openArchive } from './archive/open-archive.ts'
-import { errorMessage, ServiceNodeError } from './errors.ts'
+import { describeListenError, errorMessage, ServiceNodeError } from './errors.ts'
 import { FilterSubscriptions } from './filter/subscriptions.ts'
+import { toMultiaddr } from './input/addresses.ts'
+import { toCertificate } from './input/certificate.ts'
 import { generateKey, loadKey } from './input/key-file.ts'
+import { resolveOptions } from './input/resolve-options.ts'
 import { ConnectionLimits } from './limits/connection-limits.ts'
 import { setCertificate } from './limits/transports.ts'
-import { type ResolvedOptions, resolveOptions, type ServiceNodeOptions } from './options.ts'
+import type { ResolvedOptions, ServiceNodeOptions } from './options.ts'
 import { MetadataGuard } from './protocols/metadata.ts'
 import { ServiceHost } from './protocols/service-host.ts'
 import { createServices } from './protocols/services.ts'
@@ -94,7 +97,7 @@ export async function createServiceNode(options: ServiceNodeOptions = {}): Promi
     await archive.close()
     throw cause instanceof ServiceNodeError
       ? cause
-      : new ServiceNodeError('ERR_LISTEN', `cannot start the node: ${errorMessage(cause)}`, {
+      : new ServiceNodeError('ERR_LISTEN', `cannot start the node: ${describeListenError(cause)}`, {
           cause
         })
   }
@@ -124,7 +127,7 @@ class RunningNode implements ServiceNode {
     node: RelayNode,
     limits: ConnectionLimits
   ) {
-    const { clusterId, shards, logger, handshakeTimeoutMs: deadlineMs } = options
+    const { clusterId, shards, logger, metadataTimeoutMs: deadlineMs } = options
     this.#options = options
     this.#archive = archive
     this.#node = node
@@ -135,10 +138,12 @@ class RunningNode implements ServiceNode {
       messageCount: () => archive.count,
       filterSubscriberCount: () => this.#subscriptions.subscriberCount,
       filterCriteriaCount: () => this.#subscriptions.criteriaCount,
-      relayPeerCounts: () => this.#relayPeerCounts()
+      relayPeerCounts: () => this.#relay.peerCounts(),
+      meshPeerCounts: () => this.#relay.meshPeerCounts()
     })
     this.#subscriptions = new FilterSubscriptions({
       limits: options.filter,
+      idleTimeoutMs: options.idleTimeoutMs,
       nowMs: this.#nowMs,
       connectionTo: (peer) => node.getConnections(peer).findLast(({ status }) => status === 'open'),
       onPushed: () => this.#metrics.filterPushes.inc(),
@@ -153,6 +158,7 @@ class RunningNode implements ServiceNode {
     this.#storePeers = new StorePeers({
       node,
       network: { clusterId, pubsubTopics: options.pubsubTopics },
+      maxMessageBytes: options.maxMessageBytes,
       hasConfiguredPeers: options.peers.length > 0,
       check: (connection) => this.#guard.check(connection)
     })
@@ -177,6 +183,11 @@ class RunningNode implements ServiceNode {
         return { disconnected: this.#waitForDisconnect(remotePeer) }
       }
     })
+  }
+
+  /** Keeps Vue from wrapping the node in a proxy, which private fields do not allow. */
+  get [Symbol.toStringTag](): string {
+    return 'ServiceNode'
   }
 
   get peerId(): string {
@@ -211,7 +222,7 @@ class RunningNode implements ServiceNode {
     const { components } = this.#node as unknown as {
       components: { transportManager: { getListeners(): Listener[] } }
     }
-    setCertificate(components.transportManager.getListeners(), tls)
+    setCertificate(components.transportManager.getListeners(), toCertificate(tls))
   }
 
   limitArchivePages(maxPages: number): void {
@@ -219,7 +230,7 @@ class RunningNode implements ServiceNode {
   }
 
   async connect(address: string): Promise<void> {
-    await this.#dial(address)
+    await this.#dial(toMultiaddr('address', address))
   }
 
   close(): Promise<void> {
@@ -375,19 +386,21 @@ class RunningNode implements ServiceNode {
 
   #health(): Health {
     const reason = this.#archive.lastError?.message
+    const meshPeers = this.#relay.meshPeerCounts()
+    const isolated = this.pubsubTopics.filter((pubsubTopic) => meshPeers[pubsubTopic] === 0)
+    const expectsPeers = !this.#options.standalone || this.#options.peers.length > 0
     return {
       status: reason === undefined ? 'ready' : 'not-ready',
       peerId: this.peerId,
       multiaddrs: this.multiaddrs,
       connections: this.#node.getConnections().length,
       messages: this.#archive.count,
-      relayPeers: Object.fromEntries(this.#relayPeerCounts()),
+      relayPeers: this.#relay.peerCounts(),
+      meshPeers,
+      ...(expectsPeers &&
+        isolated.length > 0 && { warning: `the relay mesh is empty for ${isolated.join(', ')}` }),
       ...(reason === undefined ? undefined : { reason })
     }
-  }
-
-  #relayPeerCounts(): [string, number][] {
-    return this.pubsubTopics.map((pubsubTopic) => [pubsubTopic, this.relayPeerCount(pubsubTopic)])
   }
 
   async #close(): Promise<void> {

@@ -25,7 +25,8 @@ describe('admin port', () => {
       multiaddrs: node.multiaddrs,
       connections: 1,
       messages: 1,
-      relayPeers: { [TOPIC]: 0 }
+      relayPeers: { [TOPIC]: 0 },
+      meshPeers: { [TOPIC]: 0 }
     })
   })
 

@@ -13,8 +13,8 @@ import { isArchivable, toArchivedMessage } from '../src/archive/archived-message
 import { openArchive } from '../src/archive/open-archive.ts'
 import { type KeyQuery, keyStatement } from '../src/archive/page-query.ts'
 import type { PageQuery } from '../src/archive/page-reader.ts'
-import { openDatabase } from '../src/archive/schema.ts'
 import { SqliteArchive } from '../src/archive/sqlite-archive.ts'
+import { openDatabase } from '../src/archive/sqlite-schema.ts'
 import { CONTENT_TOPIC, encodeMessage, makeMessage, NOW, TOPIC } from './helpers/messages.ts'
 import { Resources } from './helpers/resources.ts'
 

@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { createInterface, type Interface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { expect } from 'chai'
-import { parseCommand, UsageError } from '../src/cli/cli-options.ts'
+import { parseCommand } from '../src/cli/cli-options.ts'
+import { UsageError } from '../src/cli/flags.ts'
 import { CLI, ROOT, runCli } from './helpers/cli.ts'
 import { encodeMessage } from './helpers/messages.ts'
 import { push } from './helpers/push.ts'
@@ -118,10 +119,14 @@ describe('waku-light-service-node', () => {
       runCli(['--shard', '9', '--shard-count', '8'])
     ])
     expect(runs).to.deep.equal([
-      { stdout: '', stderr: "waku-light-service-node: Unknown option '--bogus'\n", code: 2 },
       {
         stdout: '',
-        stderr: 'waku-light-service-node: shards must be integers from 0 to 7\n',
+        stderr: "waku-light-service-node: Unknown option '--bogus'. See --help\n",
+        code: 2
+      },
+      {
+        stdout: '',
+        stderr: 'waku-light-service-node: --shard must be integers from 0 to 7\n',
         code: 2
       }
     ])

@@ -22,9 +22,11 @@ describe('FilterSubscriptions', () => {
 
   it('pushes each message to many subscribers without blocking the event loop [FI-5]', async () => {
     let pushed = 0
+    let streams = 0
     const connections = new Map<string, Connection>()
     const subscriptions = new FilterSubscriptions({
       limits: { ...DEFAULT_OPTIONS.filter, maxSubscribers: SUBSCRIBERS },
+      idleTimeoutMs: DEFAULT_OPTIONS.idleTimeoutMs,
       nowMs: () => 0,
       connectionTo: (peer) => connections.get(peer.toString()),
       onPushed: () => pushed++,
@@ -34,6 +36,7 @@ describe('FilterSubscriptions', () => {
     for (const [index, texts] of received.entries()) {
       const peer = { toString: () => `peer-${index}` } as PeerId
       const read = async (stream: Stream): Promise<void> => {
+        streams++
         for (const frames = lpStream(stream); ; ) {
           const { message } = decodeMessagePush((await frames.read()).subarray())
           texts.push(new TextDecoder().decode(decodeWakuMessage(message).payload))
@@ -43,6 +46,8 @@ describe('FilterSubscriptions', () => {
       connections.set(peer.toString(), connection)
       expect(subscriptions.subscribe(peer, TOPIC, [CONTENT_TOPIC])).to.equal('subscribed')
     }
+    await waitFor('the streams', () => streams === SUBSCRIBERS)
+    await setImmediate()
     const sent = Array.from({ length: MESSAGES }, (_, index) => `message ${index}`)
     for (const [index, text] of sent.entries()) {
       const encoded = encodeMessage({ payload: new TextEncoder().encode(text) })
@@ -53,6 +58,40 @@ describe('FilterSubscriptions', () => {
       await waitFor('the message at every subscriber', isComplete)
     }
     expect(new Set(received.map((texts) => texts.join()))).to.deep.equal(new Set([sent.join()]))
+    subscriptions.close()
+  })
+
+  it('opens the stream ahead, and repeats a push if the connection is found dead 80 s later', async () => {
+    let [nowMs, streams, frames] = [0, 0, 0]
+    const connect = (): Connection =>
+      connectInMemory(
+        async (stream) => {
+          streams++
+          await lpStream(stream).read()
+          frames++
+        },
+        [FILTER_PUSH_PROTOCOL]
+      ).connection
+    let connection = connect()
+    const subscriptions = new FilterSubscriptions({
+      limits: DEFAULT_OPTIONS.filter,
+      idleTimeoutMs: 80_000,
+      nowMs: () => nowMs,
+      connectionTo: () => connection,
+      onPushed() {},
+      onDropped: (reason) => expect.fail(reason)
+    })
+    const peer = { toString: () => 'peer' } as PeerId
+    subscriptions.subscribe(peer, TOPIC, [CONTENT_TOPIC])
+    await waitFor('the stream', () => streams === 1)
+    const encoded = encodeMessage()
+    subscriptions.push(toArchivedMessage(TOPIC, decodeWakuMessage(encoded), encoded, 0n))
+    await waitFor('the push', () => frames === 1)
+    nowMs += 80_000
+    connection = connect()
+    subscriptions.refresh(peer)
+    await waitFor('the repetition', () => frames === 2)
+    expect(streams).to.equal(2)
     subscriptions.close()
   })
 })

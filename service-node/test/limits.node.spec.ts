@@ -88,6 +88,22 @@ describe('limits', () => {
     return addressOf(node, 'websocket').replace(/\/tcp\/\d+/, `/tcp/${port}`)
   }
 
+  it('ignores the port in X-Forwarded-For', async () => {
+    const node = await resources.node({
+      trustedProxies: ['127.0.0.1'],
+      maxConnectionsPerAddress: 1
+    })
+    for (const [header, status] of Object.entries({
+      '203.0.113.7:51234': 101,
+      '203.0.113.8:51234, 127.0.0.1:80': 101,
+      '[2001:db8::7]:51234': 101,
+      '203.0.113.7:4': 429,
+      '2001:db8::7': 429
+    })) {
+      expect(await upgrade(node, header), header).to.equal(status)
+    }
+  })
+
   it('refuses connections beyond the total', async () => {
     const node = await start({ maxConnections: 10 })
     const sockets = flood(node, 100)

@@ -18,7 +18,7 @@ import {
 import { RELAY_PROTOCOL, type ServiceNode } from 'waku-light-service-node'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { generateKey } from '../src/input/key-file.ts'
-import { resolveOptions } from '../src/options.ts'
+import { resolveOptions } from '../src/input/resolve-options.ts'
 import { createRelayNode } from '../src/relay/relay-node.ts'
 import { CLUSTER, encodeMessage, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'

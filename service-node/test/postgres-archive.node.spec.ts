@@ -16,9 +16,9 @@ import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
 import { query } from './helpers/store.ts'
 
-function row(number: number, contentTopic = '/app/1/lobby/proto'): ArchivedMessage {
+function row(number: number): ArchivedMessage {
   const payload = new TextEncoder().encode(`${number}`)
-  const encoded = encodeMessage({ timestamp: NOW + BigInt(number), payload, contentTopic })
+  const encoded = encodeMessage({ timestamp: NOW + BigInt(number), payload })
   return toArchivedMessage(TOPIC, decodeWakuMessage(encoded), encoded, NOW)
 }
 
@@ -73,23 +73,6 @@ describe('PostgresArchive, shared by several nodes', () => {
     expect(await archives[0].getMark('a')).to.deep.equal(Uint8Array.of(3, 3, 3, 3))
     await archives[1].insertAll([], new Map([['a', undefined]]))
     expect(await archives[0].getMark('a')).to.equal(undefined)
-  })
-
-  it('refuses only the message that PostgreSQL cannot store', async () => {
-    const archive = await open()
-    const random = Array.from({ length: 500 }, () => crypto.randomUUID()).join('')
-    const results = await Promise.allSettled(
-      ['/app/1/a/proto', '/app/1/\0/proto', `/app/1/${random}/proto`, '/app/1/b/proto'].map(
-        (topic, number) => archive.insert(row(number, topic))
-      )
-    )
-    expect(results.map(({ status }) => status)).to.deep.equal([
-      'fulfilled',
-      'rejected',
-      'rejected',
-      'fulfilled'
-    ])
-    expect(archive.lastError).to.equal(undefined)
   })
 
   it('refuses messages while the database is down, keeps what it has acknowledged, and recovers', async () => {

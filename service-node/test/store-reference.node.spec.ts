@@ -4,6 +4,7 @@ import { createLightNode, type LightNode } from 'waku-light/node'
 import { StoreClient, type StoreProgress } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { collect, messageAt } from '../../test/helpers/collect.ts'
+import { failureOf } from './helpers/failure.ts'
 import { NO_LIMITS } from './reference-node/limits.ts'
 import { ReferenceNode, type ReferenceNodeOptions } from './reference-node/reference-node.ts'
 import { RELEASES } from './reference-node/releases.ts'
@@ -80,8 +81,10 @@ describe('StoreClient with reference nodes', () => {
     node.archive.rows.length = 0
     const client = await connect()
     const criteria = { contentTopics: [CONTENT_TOPIC] }
-    const [empty] = await collect(client.queryPages(criteria))
-    expect(empty).to.include({ completeness: 'unverifiable' })
+    const { message } = await failureOf(collect(client.queryPages(criteria)))
+    expect(message)
+      .to.include(PUBSUB_TOPIC)
+      .and.include(`shards ${shards.join(', ')}`)
     await start()
     await light?.close()
     const [page] = await collect((await connect()).queryPages(criteria))

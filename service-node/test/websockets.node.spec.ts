@@ -1,8 +1,21 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { noise } from '@chainsafe/libp2p-noise'
+import { mplex } from '@libp2p/mplex'
+import { lpStream } from '@libp2p/utils'
+import { webSockets } from '@libp2p/websockets'
+import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
+import { createLibp2p } from 'libp2p'
+import { batchWrites } from 'waku-light'
+import {
+  decodeLightPushResponse,
+  encodeLightPushRequest,
+  LIGHT_PUSH_3_PROTOCOL,
+  METADATA_PROTOCOL
+} from 'waku-light/wire'
 import type { ServiceNode } from 'waku-light-service-node'
-import { CLUSTER, encodeMessage } from './helpers/messages.ts'
+import { CLUSTER, encodeMessage, TOPIC } from './helpers/messages.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
 
@@ -31,6 +44,37 @@ describe('the websocket listener', () => {
     const client = await resources.client({ clusterId: CLUSTER })
     const { statusCode } = await push(client, node.multiaddrs[0], encodeMessage())
     expect(statusCode).to.equal(200)
+  })
+
+  it('refuses a large message before the handshake, as soon as it has read the length', async () => {
+    const socket = await open(await resources.node({ listen: ['/ip4/127.0.0.1/tcp/0/ws'] }))
+    socket.write(UPGRADE)
+    await once(socket, 'data')
+    socket.write(Uint8Array.of(0x82, 0xff, 0, 0, 0, 0, 0, 0x10, 0, 0, 0, 0, 0, 0)) // 1 MiB
+    const [frame] = (await once(socket, 'data')) as [Buffer]
+    expect(frame.readUInt16BE(2)).to.equal(1009) // message too big
+  })
+
+  it('takes a large message after the handshake', async () => {
+    const node = await resources.node({
+      standalone: true,
+      maxMessageBytes: 2 ** 20,
+      listen: ['/ip4/127.0.0.1/tcp/0/ws']
+    })
+    // With mplex and batched writes, the whole request is one websocket message.
+    const client = await createLibp2p({
+      transports: [webSockets()],
+      connectionEncrypters: [batchWrites(noise())],
+      streamMuxers: [mplex()]
+    })
+    resources.add(() => client.stop())
+    await client.handle(METADATA_PROTOCOL, () => {})
+    const frames = lpStream(
+      await client.dialProtocol(multiaddr(node.multiaddrs[0]), LIGHT_PUSH_3_PROTOCOL)
+    )
+    const message = encodeMessage({ payload: new Uint8Array(900_000) })
+    await frames.write(encodeLightPushRequest({ requestId: 'id', pubsubTopic: TOPIC, message }))
+    expect(decodeLightPushResponse((await frames.read()).subarray()).statusCode).to.equal(200)
   })
 
   it('closes while a client is connected that has sent nothing', async () => {

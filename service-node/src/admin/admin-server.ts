@@ -1,6 +1,6 @@
 import { createServer, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { errorMessage, ServiceNodeError } from '../errors.ts'
+import { describeListenError, ServiceNodeError } from '../errors.ts'
 import type { Metrics } from './metrics.ts'
 
 /** The response of `GET /health`. A node that answers is alive. */
@@ -12,6 +12,10 @@ export interface Health {
   readonly connections: number
   readonly messages: number
   readonly relayPeers: Readonly<Record<string, number>>
+  /** The relay peers that forward every message to this node. */
+  readonly meshPeers: Readonly<Record<string, number>>
+  /** Present if messages may not travel between this node and the network. */
+  readonly warning?: string
   /** Why the node is not ready. */
   readonly reason?: string
 }
@@ -45,7 +49,7 @@ export class AdminServer {
         reject(
           new ServiceNodeError(
             'ERR_LISTEN',
-            `cannot listen on admin port ${init.port}: ${errorMessage(cause)}`,
+            `cannot listen on admin port ${init.port}: ${describeListenError(cause)}`,
             {
               cause
             }

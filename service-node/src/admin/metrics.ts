@@ -7,7 +7,8 @@ export interface MetricsSources {
   messageCount(): number
   filterSubscriberCount(): number
   filterCriteriaCount(): number
-  relayPeerCounts(): Iterable<[pubsubTopic: string, count: number]>
+  relayPeerCounts(): Record<string, number>
+  meshPeerCounts(): Record<string, number>
 }
 
 /** The node's Prometheus metrics. They have their own registry, so that one process can run several nodes. */
@@ -123,17 +124,22 @@ export class Metrics {
         this.set(sources.filterCriteriaCount())
       }
     })
-    new Gauge({
-      name: 'waku_relay_peers',
-      help: 'Relay peers by pubsub topic',
-      labelNames: ['pubsub_topic'] as const,
-      registers,
-      collect() {
-        for (const [pubsubTopic, count] of sources.relayPeerCounts()) {
-          this.set({ pubsub_topic: pubsubTopic }, count)
+    for (const [name, help, source] of [
+      ['waku_relay_peers', 'Relay peers by pubsub topic', 'relayPeerCounts'],
+      ['waku_relay_mesh_peers', 'Peers in the relay mesh by pubsub topic', 'meshPeerCounts']
+    ] as const) {
+      new Gauge({
+        name,
+        help,
+        labelNames: ['pubsub_topic'] as const,
+        registers,
+        collect() {
+          for (const [pubsubTopic, count] of Object.entries(sources[source]())) {
+            this.set({ pubsub_topic: pubsubTopic }, count)
+          }
         }
-      }
-    })
+      })
+    }
   }
 
   /** Returns all metrics in Prometheus text format. */

@@ -6,9 +6,9 @@ import type { Page, PageQuery } from './page-reader.ts'
 
 /** How long messages are kept. */
 export interface Retention {
-  /** Messages with an older timestamp are deleted. In milliseconds. */
+  /** Messages with an older timestamp are deleted. In milliseconds; `Infinity` for no limit. */
   readonly maxAgeMs: number
-  /** If there are more messages than this, the oldest are deleted. */
+  /** If there are more messages than this, the oldest are deleted. `Infinity` for no limit. */
   readonly maxCount: number
 }
 

@@ -1,4 +1,5 @@
 import type { Archive, ArchiveInit } from './archive.ts'
+import { assertKeepsMessages } from './retention.ts'
 import { SqliteArchive } from './sqlite-archive.ts'
 
 /**
@@ -12,5 +13,14 @@ export async function openArchive(init: ArchiveInit): Promise<Archive> {
     const { openPostgresArchive } = await import('./postgres-archive.ts')
     return await openPostgresArchive(init)
   }
-  return new SqliteArchive(init)
+  const archive = new SqliteArchive(init)
+  try {
+    if (archive.count > 0) {
+      assertKeepsMessages(init.retention)
+    }
+    return archive
+  } catch (error) {
+    archive.close()
+    throw error
+  }
 }

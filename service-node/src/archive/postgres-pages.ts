@@ -1,8 +1,10 @@
-import type { Queryable } from 'pg'
 import type { Pages } from './archive.ts'
+import { isBadValue } from './database-errors.ts'
 import { type ArchiveKey, compareKeys } from './order.ts'
 import { keyStatement } from './page-query.ts'
 import { type Page, type PageQuery, type PageRow, sortKeys } from './page-reader.ts'
+import { type Queryable, query } from './postgres-database.ts'
+import { toColumns } from './postgres-topics.ts'
 
 interface KeyRow extends ArchiveKey {
   readonly hash: Uint8Array
@@ -12,20 +14,6 @@ interface KeyRow extends ArchiveKey {
 }
 
 const DETAILS = 'pubsub_topic, octet_length(message) AS size'
-
-/** Runs a statement whose parameters are question marks, as in SQLite. */
-export async function query<Row>(
-  database: Queryable,
-  sql: string,
-  values: readonly unknown[] = []
-): Promise<Row[]> {
-  let count = 0
-  const { rows } = await database.query<Row>(
-    sql.replace(/\?/g, () => `$${++count}`),
-    values.map((value) => (value instanceof Uint8Array ? Buffer.from(value) : value))
-  )
-  return rows
-}
 
 /** Reads pages: first the keys, then the messages that fit into the page. */
 export class PostgresPages implements Pages {
@@ -72,7 +60,7 @@ export class PostgresPages implements Pages {
   async #filter(criteria: PageQuery): Promise<KeyRow[]> {
     const { contentTopics, forward } = criteria
     const topics = new Set<string | undefined>(
-      contentTopics.length === 0 ? [undefined] : contentTopics
+      contentTopics.length === 0 ? [undefined] : contentTopics.flatMap(toColumns)
     )
     const limit = criteria.limit + 1
     const lists = await Promise.all(
@@ -107,7 +95,12 @@ export class PostgresPages implements Pages {
       readonly pubsub_topic: string
       readonly size: number
     }
-    const rows = await query<Columns>(this.#database, sql, values)
+    const rows = await query<Columns>(this.#database, sql, values).catch((error: unknown) => {
+      if (isBadValue(error)) {
+        return [] // No row has a value that the database cannot hold.
+      }
+      throw error
+    })
     return rows.map(({ timestamp, received_time, pubsub_topic, ...row }) => ({
       ...row,
       time: timestamp ?? received_time ?? 0,

@@ -1,13 +1,15 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
-import { errorMessage, ServiceNodeError } from '../errors.ts'
 import type { Archive, ArchiveInit, Marks } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
-import { KEYS_SQL, KeyReader, type MessageKey } from './key-reader.ts'
+import { toDatabaseError } from './database-errors.ts'
+import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
 import { PageReader } from './page-reader.ts'
-import { openDatabase } from './schema.ts'
+import { findRetentionStart } from './retention.ts'
+import { openDatabase } from './sqlite-schema.ts'
 
-const NANOSECONDS_PER_MS = 1_000_000
+/** Some versions of Node.js read a text only up to its first NUL. */
+const KEYS_SQL = toKeysSql("instr(CAST(content_topic AS BLOB), x'00') > 0")
 
 /**
  * An archive on SQLite, which only one node can use. Messages that arrive in one turn of the event loop share a transaction, and every insertion
@@ -32,7 +34,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     this.pages = new PageReader(this.#database)
     const keys = this.#database.prepare(KEYS_SQL)
     keys.setReadBigInts(true)
-    this.keys = new KeyReader((...values) => keys.all(...values) as unknown as MessageKey[])
+    this.keys = new KeyReader((...values) => keys.all(...values) as unknown as KeyRow[])
     this.#insert = this.#database.prepare(
       `INSERT INTO messages (hash, timestamp, received_time, digest, pubsub_topic, content_topic, message)
        VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (hash) DO NOTHING`
@@ -69,11 +71,9 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   }
 
   prune(): void {
-    const oldest =
-      this.#init.now() - BigInt(Math.round(this.#init.retention.maxAgeMs * NANOSECONDS_PER_MS))
     const { changes } = this.#database
       .prepare('DELETE FROM messages WHERE timestamp < ?')
-      .run(oldest)
+      .run(findRetentionStart(this.#init))
     this.#count -= Number(changes)
   }
 
@@ -101,11 +101,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       this.#lastError = undefined
       this.settle(batch, areNew)
     } catch (cause) {
-      this.#lastError = new ServiceNodeError(
-        'ERR_DATABASE',
-        `cannot write to the archive: ${errorMessage(cause)}`,
-        { cause }
-      )
+      this.#lastError = toDatabaseError('cannot write to the archive', cause)
       for (const { reject } of batch) {
         reject(this.#lastError)
       }
@@ -130,9 +126,10 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       this.#count += addedCount - removed
       return areNew
     } catch (error) {
-      // SQLite rolls back by itself for some errors, a full disk among them.
-      if (this.#database.isTransaction) {
+      try {
         this.#database.exec('ROLLBACK')
+      } catch {
+        // SQLite rolls back by itself for some errors, a full disk among them. Node 22.13 cannot tell whether it has.
       }
       throw error
     }

@@ -30,8 +30,8 @@ Network
 
 Archive
   --database <file|url>           SQLite file of one node, or postgres://… to share (default: in memory)
-  --retention-hours <n>           delete messages older than this (default: ${retention.maxAgeMs / 3_600_000})
-  --retention-count <n>           maximum number of messages to keep (default: ${retention.maxCount})
+  --retention-hours <n>           delete messages older than this, or 'unlimited' (default: ${retention.maxAgeMs / 3_600_000})
+  --retention-count <n>           maximum number of messages to keep, or 'unlimited' (default: ${retention.maxCount})
 
 Sync and resume
   --sync                          sync the archive with those of other nodes
@@ -41,7 +41,7 @@ Sync and resume
                                   (default: ${resume.windowMs / 3_600_000} with --database, otherwise 0)
 
 Limits
-  --max-message-bytes <n>         maximum size of an encoded message (default: ${maxMessageBytes})
+  --max-message-bytes <n>         maximum size of an encoded message, in bytes or as 1MiB (default: ${maxMessageBytes})
   --max-page-limit <n>            maximum number of messages in a page of a store query (default: ${maxPageLimit})
   --max-connections <n>           maximum number of connected clients (default: ${maxConnections})
   --max-connections-per-address <n>

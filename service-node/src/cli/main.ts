@@ -1,9 +1,11 @@
 import { readFileSync, watchFile } from 'node:fs'
 import { type Logger, pino } from 'pino'
-import { isWakuLightError } from 'waku-light/errors'
+import { InvalidArgumentError } from 'waku-light/errors'
 import { errorMessage } from '../errors.ts'
+import { hideSecrets } from '../input/text.ts'
 import type { ServiceNode } from '../service-node.ts'
-import { parseCommand, type RunCommand, readTls, UsageError } from './cli-options.ts'
+import { parseCommand, type RunCommand, readTls } from './cli-options.ts'
+import { toFlagMessage, UsageError } from './flags.ts'
 import { HELP } from './help.ts'
 
 const EXIT_FAILURE = 1
@@ -24,8 +26,10 @@ export async function main(args: string[]): Promise<void> {
       process.stdout.write(command.kind === 'help' ? HELP : `${readVersion()}\n`)
     }
   } catch (error) {
-    process.stderr.write(`waku-light-service-node: ${errorMessage(error)}\n`)
-    process.exitCode = isUsageError(error) ? EXIT_USAGE : EXIT_FAILURE
+    const isOption = error instanceof InvalidArgumentError
+    const text = isOption ? toFlagMessage(error) : errorMessage(error)
+    process.stderr.write(`waku-light-service-node: ${hideSecrets(text)}\n`)
+    process.exitCode = isOption || error instanceof UsageError ? EXIT_USAGE : EXIT_FAILURE
   }
 }
 
@@ -66,14 +70,6 @@ function watchCertificate(
   for (const file of [certFile, keyFile]) {
     watchFile(file, { persistent: false, interval: WATCH_INTERVAL_MS }, renew)
   }
-}
-
-/** Includes invalid options that only `createServiceNode()` detects. */
-function isUsageError(error: unknown): boolean {
-  return (
-    error instanceof UsageError ||
-    (isWakuLightError(error) && error.code === 'ERR_INVALID_ARGUMENT')
-  )
 }
 
 function readVersion(): string {

@@ -14,6 +14,7 @@ export type DropReason =
 
 export interface PushQueueInit {
   readonly maxBytes: number
+  readonly idleTimeoutMs: number
   nowMs(): number
   /** The latest connection to the subscriber, if one is open. */
   connection(): Connection | undefined
@@ -37,8 +38,8 @@ interface PushStream {
 /** The reference node's timeout for a subscriber that reads nothing. */
 const STALL_TIMEOUT_MS = 20_000
 
-/** A frame counts as delivered this long after it was written, unless its stream has ended by then. */
-const IN_FLIGHT_MS = 45_000
+/** A frame counts as delivered once its stream has outlived it by the idle timeout, and this margin for late timers. */
+const IN_FLIGHT_MARGIN_MS = 10_000
 
 /** How long a client that closed an earlier stream may take to close the next one. */
 const CLOSE_TIMEOUT_MS = 1000
@@ -67,6 +68,9 @@ export class PushQueue {
   #current: PushStream | undefined
   /** The connection on which the subscriber closed a stream. */
   #singleFrameConnection: Connection | undefined
+  /** The connection on which a stream was opened ahead of the first frame. */
+  #preparedConnection: Connection | undefined
+  #isClosed = false
   #pauseMs = 0
   #isWriting = false
 
@@ -93,7 +97,7 @@ export class PushQueue {
 
   /** Forgets frames that have arrived. */
   prune(): void {
-    const sinceMs = this.#init.nowMs() - IN_FLIGHT_MS
+    const sinceMs = this.#init.nowMs() - this.#init.idleTimeoutMs - IN_FLIGHT_MARGIN_MS
     while (this.#inFlight > 0 && (this.#pushes[0]?.writtenAtMs ?? 0) < sinceMs) {
       this.#removeOldest()
     }
@@ -101,6 +105,7 @@ export class PushQueue {
 
   /** Drops the queued frames and closes the stream. */
   close(): void {
+    this.#isClosed = true
     while (this.#pushes.length > 0) {
       this.#removeOldest('unsubscribed')
     }
@@ -113,6 +118,13 @@ export class PushQueue {
       if (this.#current && connection && this.#current.connection !== connection) {
         this.#onEnd(this.#current, false) // the client reconnected: the earlier connection may be dead
       }
+      if (connection !== this.#preparedConnection) {
+        // Opening costs several times as much as a frame. Otherwise, one message would pay that for all subscribers at once.
+        this.#preparedConnection = connection
+        if (this.#current === undefined) {
+          await this.#open()
+        }
+      }
       while (this.#inFlight < this.#pushes.length) {
         const current = this.#current ?? (await this.#open())
         if (current === undefined) {
@@ -120,13 +132,15 @@ export class PushQueue {
         }
         const push = this.#pushes[this.#inFlight]
         if (push === undefined) {
-          this.#closeStream() // the queue was closed meanwhile
-          return
+          return // the queue was closed meanwhile
         }
         await this.#write(push, current)
       }
     } finally {
       this.#isWriting = false
+      if (this.#isClosed) {
+        this.#closeStream()
+      }
     }
   }
 
@@ -188,7 +202,7 @@ export class PushQueue {
     }
     this.#closeStream()
     this.prune()
-    if (isClosedByClient && this.#pushes[0] === current.first) {
+    if (isClosedByClient && current.first && this.#pushes[0] === current.first) {
       this.#singleFrameConnection = current.connection
       this.#removeOldest() // the client has read it
     }

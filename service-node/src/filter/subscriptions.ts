@@ -44,6 +44,8 @@ export type FilterLimits = { readonly [Name in keyof FilterOptions]-?: number }
 
 export interface FilterSubscriptionsInit {
   readonly limits: FilterLimits
+  /** How long a dead connection can go unnoticed. */
+  readonly idleTimeoutMs: number
   nowMs(): number
   /** The latest connection to a peer, if one is open. */
   connectionTo(peer: PeerId): Connection | undefined
@@ -232,6 +234,7 @@ export class FilterSubscriptions {
     })
     const subscriber: Subscriber = { peer, criteria: new Set(), queue, seenAtMs: nowMs() }
     this.#subscribers.set(peer.toString(), subscriber)
+    queue.resume()
     return subscriber
   }
 

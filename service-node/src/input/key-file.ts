@@ -1,7 +1,13 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
+import {
+  generateKeyPair,
+  privateKeyFromProtobuf,
+  privateKeyFromRaw,
+  privateKeyToProtobuf
+} from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
 import { errorMessage, ServiceNodeError } from '../errors.ts'
+import { decodeText, unwrap } from './text.ts'
 
 /** Generates a secp256k1 key, the type that Waku's node records (ENR) need. */
 export function generateKey(): Promise<PrivateKey> {
@@ -9,14 +15,14 @@ export function generateKey(): Promise<PrivateKey> {
 }
 
 /**
- * Reads a private key from a file that contains libp2p's protobuf encoding in base64. If there is no file, generates a key and writes it to
+ * Reads a private key from a file. If there is no file, generates a key and writes it to
  * a file that only its owner can read.
  *
  * @throws {@link ServiceNodeError} `ERR_KEY_FILE` if the file cannot be read or written
  */
 export async function loadKey(file: string): Promise<PrivateKey> {
   try {
-    return privateKeyFromProtobuf(Buffer.from(await readFile(file, 'utf8'), 'base64'))
+    return parseKey(decodeText(await readFile(file)))
   } catch (cause) {
     if ((cause as { code?: string }).code !== 'ENOENT') {
       throw new ServiceNodeError(
@@ -40,4 +46,22 @@ export async function loadKey(file: string): Promise<PrivateKey> {
     )
   }
   return key
+}
+
+/** Accepts hex or base64 of libp2p's protobuf encoding, or of the 32 bytes that logos-delivery takes as its `--nodekey`. */
+function parseKey(content: string): PrivateKey {
+  const text = unwrap(content.replace(/^[ \t]*#.*$/gm, '')).replace(/\s/g, '')
+  const hex = /^(?:0x)?([0-9a-f]+)$/i.exec(text)?.[1]
+  const bytes = hex === undefined ? Buffer.from(text, 'base64') : Buffer.from(hex, 'hex')
+  // A protobuf that was cut off after 32 bytes would give the node another identity.
+  const isRaw = bytes.length === 32 && !/^080[12]12[24]0/.test(bytes.toString('hex'))
+  try {
+    return isRaw ? privateKeyFromRaw(bytes) : privateKeyFromProtobuf(bytes)
+  } catch {
+    throw new Error(
+      text.includes('-----BEGIN')
+        ? 'it is a PEM file. The key of a certificate belongs to --tls-key'
+        : `it ${text === '' ? 'is empty' : 'has no complete key in base64 or hex'}. Restore it, or delete it to get a new key and address`
+    )
+  }
 }

@@ -17,8 +17,15 @@ export interface ConnectionLimitsInit {
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
   readonly handshakeTimeoutMs: number
+  readonly maxStreams: number
   readonly trustedProxies: readonly string[]
 }
+
+/** What a client may send on a new stream before the node has read any of it. */
+const STREAM_WINDOW_BYTES = 256 * 1024
+
+/** Leaves room for relay and sync, whose windows grow. */
+const MIN_WEBSOCKET_BYTES = 16 * 1024 * 1024
 
 /** Counts sockets, in total and by the address of the client, as soon as they are accepted. */
 export class ConnectionLimits {
@@ -28,17 +35,24 @@ export class ConnectionLimits {
   /** How many connections were refused or closed, by limit. */
   readonly counts = new Map<ConnectionLimit, number>()
   readonly handshakeTimeoutMs: number
+  /** The largest websocket message after the handshake. On a slow link, a client sends all its waiting requests as one. */
+  readonly maxWebSocketBytes: number
   #total = 0
 
   /** @throws {@link InvalidArgumentError} if a proxy is not an IP address or a subnet */
   constructor(init: ConnectionLimitsInit) {
     this.#init = init
     this.handshakeTimeoutMs = init.handshakeTimeoutMs
+    this.maxWebSocketBytes = Math.max(MIN_WEBSOCKET_BYTES, init.maxStreams * STREAM_WINDOW_BYTES)
     for (const proxy of init.trustedProxies) {
       const [address = '', prefix] = proxy.split('/')
       const family = familyOf(address)
       try {
-        this.#proxies.addSubnet(address, Number(prefix ?? (family === 'ipv4' ? 32 : 128)), family)
+        this.#proxies.addSubnet(
+          address,
+          Number.parseInt(prefix ?? (family === 'ipv4' ? '32' : '128'), 10),
+          family
+        )
       } catch {
         throw new InvalidArgumentError(
           'trustedProxies',
@@ -80,7 +94,8 @@ export class ConnectionLimits {
     // Each proxy adds the address that connected to it. Entries that the client sent itself come first, and cannot be trusted.
     const forwarded = String(headers['x-forwarded-for'] ?? '').split(',')
     const client = forwarded
-      .map((address) => address.trim())
+      .map(withoutPort)
+      .filter((address) => address !== '')
       .findLast((address) => !this.#isProxy(address))
     const address = client !== undefined && isIP(client) > 0 ? client : remoteAddress
     return this.#countAddress(socket, address) ? address : undefined
@@ -108,6 +123,14 @@ export class ConnectionLimits {
     })
     return true
   }
+}
+
+/** Some proxies write `203.0.113.7:51234` or `[2001:db8::7]:51234`. */
+function withoutPort(entry: string): string {
+  return entry
+    .replaceAll('"', '')
+    .trim()
+    .replace(/^(?:\[([^\]]*)\]|([\d.]+))(?::\d+)?$/, '$1$2')
 }
 
 function familyOf(address: string): 'ipv4' | 'ipv6' {

@@ -7,6 +7,14 @@ import { tcp } from '@libp2p/tcp'
 import { webSockets } from '@libp2p/websockets'
 import type { ConnectionLimits } from './connection-limits.ts'
 
+/** The largest websocket message before the handshake is done. A message of Noise has at most 64 KiB. */
+const MAX_HANDSHAKE_BYTES = 256 * 1024
+
+/** The internals of a connection of @libp2p/websockets, and of its socket of `ws`. */
+interface WebSocketConnection {
+  readonly websocket?: { readonly _receiver: { _maxPayload: number } }
+}
+
 /** Creates a transport from the components of a libp2p node. */
 type TransportFactory = (components: Parameters<ReturnType<typeof webSockets>>[0]) => Transport
 
@@ -18,6 +26,7 @@ interface SocketListener extends Listener {
 interface WebSocketListener extends SocketListener {
   /** Undefined without a certificate, and before the listener starts. */
   readonly https?: TlsServer
+  readonly wsServer: { readonly options: { maxPayload: number } }
   onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void
   onWsServerConnection(websocket: EventEmitter, request: IncomingMessage): void
 }
@@ -55,11 +64,16 @@ function applyLimits(
     const createListener = transport.createListener.bind(transport)
     transport.createListener = (options) => {
       const { upgrader } = options
-      const upgradeInbound: typeof upgrader.upgradeInbound = (connection, init) =>
-        upgrader.upgradeInbound(connection, init).catch((error: unknown) => {
+      const upgradeInbound: typeof upgrader.upgradeInbound = async (connection, init) => {
+        await upgrader.upgradeInbound(connection, init).catch((error: unknown) => {
           limits.recordHit('handshake')
           throw error
         })
+        const { websocket } = connection as WebSocketConnection
+        if (websocket !== undefined) {
+          websocket._receiver._maxPayload = limits.maxWebSocketBytes
+        }
+      }
       const counting = Object.assign(Object.create(upgrader) as Upgrader, { upgradeInbound })
       const listener = createListener({ ...options, upgrader: counting }) as SocketListener
       listener.server.prependListener('connection', (socket) => limits.accept(socket))
@@ -74,6 +88,7 @@ function applyLimits(
  * process. And it ignores a connection before its first byte, so a silent one would stay open forever and block closing.
  */
 function patchListener(listener: WebSocketListener, limits: ConnectionLimits): Listener {
+  listener.wsServer.options.maxPayload = MAX_HANDSHAKE_BYTES
   /** Connections that are not websockets yet, by {@link toKey}, because TLS wraps the socket. */
   const sockets = new Map<string, Socket>()
   listener.server.on('connection', (socket: Socket) => {

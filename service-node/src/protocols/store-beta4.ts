@@ -94,15 +94,17 @@ function toCursor({ last, next }: Page): Uint8Array<ArrayBuffer> | undefined {
 }
 
 async function findCursor(bytes: Uint8Array, pages: Pages): Promise<ArchiveKey | 'unknown'> {
+  let index: ReturnType<typeof decodeHistoryIndex>
   try {
-    const { digest: cursor, receiverTime: time } = decodeHistoryIndex(bytes)
-    const key = readCursorDigest(cursor)
-    return key !== undefined && (await pages.hasTimestampDigest(time, key.digest))
-      ? { time, ...key }
-      : 'unknown'
+    index = decodeHistoryIndex(bytes)
   } catch {
     return 'unknown'
   }
+  const { digest, receiverTime: time } = index
+  const key = readCursorDigest(digest)
+  return key !== undefined && (await pages.hasTimestampDigest(time, key.digest))
+    ? { time, ...key }
+    : 'unknown'
 }
 
 function refuse(requestId: string, error: number): HistoryResponse {

@@ -21,6 +21,7 @@ import { adaptWindows, batchWrites } from 'waku-light'
 import { ConnectionLimits } from '../limits/connection-limits.ts'
 import { createTransports } from '../limits/transports.ts'
 import type { ResolvedOptions } from '../options.ts'
+import { delayRejoining, USER_AGENT } from './rejoin-delay.ts'
 import { wakuGossipsub } from './relay.ts'
 
 /** A libp2p node with gossipsub. */
@@ -65,7 +66,7 @@ export async function createRelayNode(
     start: false,
     privateKey,
     addresses: { listen: [...listen] },
-    nodeInfo: { userAgent: 'waku-light-service-node' },
+    nodeInfo: { userAgent: USER_AGENT },
     logger: createSharedLogger(),
     transports: createTransports(limits, tls),
     connectionEncrypters: [createNoise()],
@@ -99,6 +100,7 @@ export async function createRelayNode(
     }
   })
   prepareForManyClients(node)
+  delayRejoining(node, options)
   node.addEventListener('connection:open', ({ detail }: CustomEvent<Connection>) => {
     closeWhenIdle(detail, options.idleTimeoutMs, () => limits.recordHit('idle'))
   })

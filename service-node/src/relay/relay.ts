@@ -86,6 +86,21 @@ export class Relay {
     return this.#gossipsub.getSubscribers(pubsubTopic).length
   }
 
+  /** {@link Relay.peerCount} of each pubsub topic. */
+  peerCounts(): Record<string, number> {
+    return Object.fromEntries(
+      [...this.#pubsubTopics].map((topic) => [topic, this.peerCount(topic)])
+    )
+  }
+
+  /** For each pubsub topic, the number of peers that forward every message to this node. */
+  meshPeerCounts(): Record<string, number> {
+    const { mesh } = this.#gossipsub as unknown as { mesh: Map<string, Set<string>> }
+    return Object.fromEntries(
+      [...this.#pubsubTopics].map((topic) => [topic, mesh.get(topic)?.size ?? 0])
+    )
+  }
+
   /** Sends a message to the relay peers of a pubsub topic. */
   async publish(pubsubTopic: string, encoded: Uint8Array): Promise<RelayResult> {
     try {

@@ -9,8 +9,9 @@ import { createResume, type Resume, type ResumeState } from 'waku-light/resume'
 import type { StoreClient } from 'waku-light/store'
 import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
+import { type DeprecatedResumed, ResumeObserver } from '../deprecated.ts'
 import { errorMessage } from '../errors.ts'
-import type { ResolvedOptions, ResumeOptions } from '../options.ts'
+import type { ResolvedOptions } from '../options.ts'
 import { toResumeArchive } from './resume-archive.ts'
 import type { StorePeers } from './store-peers.ts'
 
@@ -23,7 +24,7 @@ const RETRY_MS = 5_000
 /** The result of the first resume after a start. */
 export type Resumed =
   /** The archive has everything that a peer had. */
-  | { readonly status: 'done'; readonly added: number }
+  | ({ readonly status: 'done'; readonly added: number } & DeprecatedResumed)
   /** Resume is turned off. */
   | { readonly status: 'off' }
   /** The node was closed first. */
@@ -46,6 +47,7 @@ export class NodeResume {
   readonly #init: NodeResumeInit
   readonly #stop = new AbortController()
   readonly #first = Promise.withResolvers<Resumed>()
+  readonly #observer: ResumeObserver
   #work: Promise<void> | undefined
   #isFirst = true
   /** Messages that peers have sent since the last report. */
@@ -53,6 +55,7 @@ export class NodeResume {
 
   constructor(init: NodeResumeInit) {
     this.#init = init
+    this.#observer = new ResumeObserver(init.options.now)
   }
 
   /** The result of the first resume. Never rejects. */
@@ -95,15 +98,17 @@ export class NodeResume {
     this.#first.resolve({ status: 'ended', reason: signal.reason })
   }
 
-  #create({ windowMs: maxWindowMs, intervalMs }: Required<ResumeOptions>): Resume {
-    const { options, archive, metrics, peers, store } = this.#init
+  #create({ windowMs: maxWindowMs, intervalMs }: NonNullable<ResolvedOptions['resume']>): Resume {
+    const { options, archive, metrics, peers } = this.#init
+    const store = this.#observer.watch(this.#init.store)
+    const onLoad = this.#observer.onLoad.bind(this.#observer)
     const { now, pubsubTopics, requestTimeoutMs, retention } = options
     // Older messages would be deleted at once.
     const windowMs = Math.min(maxWindowMs, retention.maxAgeMs)
     const limitMs = requestTimeoutMs * PEER_TIMEOUT_FACTOR
     return createResume(
       {
-        archive: toResumeArchive(archive, { ...options, windowMs }, (count) => {
+        archive: toResumeArchive(archive, { ...options, windowMs, onLoad }, (count) => {
           this.#added += count
           metrics.resumed.inc(count)
         }),
@@ -112,9 +117,8 @@ export class NodeResume {
           onConnectionChange: (listener) => peers.onChange(listener)
         },
         store: {
-          queryPages: limitQueryPages(store, limitMs, retention.maxCount),
-          lookup: store.lookup.bind(store),
-          queryHashes: store.queryHashes.bind(store)
+          ...store,
+          queryPages: limitQueryPages(store, limitMs, retention.maxCount)
         }
       },
       {
@@ -136,7 +140,7 @@ export class NodeResume {
     } else if (status !== 'offline' && gaps.length === 0 && (this.#isFirst || added > 0)) {
       metrics.resumes.inc({ outcome: 'done' })
       options.logger.info({ added }, 'resumed')
-      this.#first.resolve({ status: 'done', added })
+      this.#first.resolve(this.#observer.finish({ status: 'done' as const, added }))
       this.#isFirst = false
       this.#added = 0
     }

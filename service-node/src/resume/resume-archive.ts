@@ -1,15 +1,16 @@
-import { deserialize, serialize } from 'node:v8'
+import { serialize } from 'node:v8'
 import type { Coverage } from 'waku-light/archive'
 import { StorageError, StorageFullError } from 'waku-light/errors'
 import { messageSizeBytes, toNanoseconds } from 'waku-light/message'
 import type { ResumeComponents } from 'waku-light/resume'
-import type { Archive } from '../archive/archive.ts'
+import type { Archive, Mark } from '../archive/archive.ts'
 import { fromStoredMessage, isStorable, toStoredMessage } from '../archive/archived-message.ts'
+import { isDiskFull } from '../archive/database-errors.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import { errorMessage } from '../errors.ts'
 import type { ResolvedOptions } from '../options.ts'
+import { decodeMark, fromFirstReleaseMark, toFirstReleaseKey } from './marks.ts'
 
-const SQLITE_FULL = 13
 const KEYS_PER_PAGE = 100
 
 /**
@@ -23,6 +24,8 @@ export function toResumeArchive(
   init: Pick<ResolvedOptions, 'now' | 'maxMessageBytes' | 'pubsubTopics' | 'retention'> & {
     /** How much history the archive should have. */
     readonly windowMs: number
+    /** Called with the start of that history, and the time until which the archive is complete. */
+    onLoad(start: bigint, until: bigint | undefined): void
   },
   onAdd: (count: number) => void
 ): ResumeComponents['archive'] {
@@ -36,13 +39,10 @@ export function toResumeArchive(
       archive.count < init.retention.maxCount ? 0n : (await archive.findOldestTimestamp()) + 1n
     return oldest > start ? oldest : start
   }
-  const decode = (value: Uint8Array | undefined, start: bigint): Coverage | undefined => {
-    try {
-      return value && cutCoverage(deserialize(value) as Coverage, start)
-    } catch {
-      return undefined // A newer version of Node.js has written it. Resume fetches more than necessary, but loses nothing.
-    }
-  }
+  /** The progress of the first release. It counts until today's mark is written. */
+  let inherited: Coverage | undefined
+  const decode = (value: Mark): Coverage | undefined =>
+    value === undefined ? inherited : (decodeMark(value) as Coverage | undefined)
   return {
     async putMany(messages, { coverage = {}, signal } = {}) {
       signal?.throwIfAborted()
@@ -60,7 +60,8 @@ export function toResumeArchive(
           [
             toKey(name),
             (value: Uint8Array | undefined) => {
-              const changed = change(decode(value, start))
+              const stored = decode(value)
+              const changed = change(stored && cutCoverage(stored, start))
               return changed && serialize(changed)
             }
           ] as const
@@ -80,7 +81,15 @@ export function toResumeArchive(
         hashes.map(async (hash) => (await archive.pages.findHash(hash)) !== undefined)
       ),
 
-    getCoverage: async (name) => decode(await archive.getMark(toKey(name)), await findStart()),
+    async getCoverage(name) {
+      inherited = fromFirstReleaseMark(
+        await archive.getMark(toFirstReleaseKey(pubsubTopics)),
+        now()
+      )
+      const [stored, start] = [decode(await archive.getMark(toKey(name))), await findStart()]
+      init.onLoad(start, stored?.compared.at(-1)?.to)
+      return stored && cutCoverage(stored, start)
+    },
 
     async *walkKeys({ timeStart, timeEnd, direction } = {}, { signal } = {}) {
       const forward = direction !== 'backward'
@@ -120,8 +129,7 @@ function cutCoverage({ since, compared, settled }: Coverage, start: bigint): Cov
 
 /** Distinguishes a full disk, after which resume tries again, from all other errors. */
 function toStorageError(error: unknown): StorageError | StorageFullError {
-  const cause = (error as { cause?: { errcode?: number } }).cause
-  return ((cause?.errcode ?? 0) & 0xff) === SQLITE_FULL
+  return isDiskFull((error as Error).cause)
     ? new StorageFullError({ cause: error })
     : new StorageError('failed', errorMessage(error), { cause: error })
 }

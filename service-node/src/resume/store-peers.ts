@@ -11,6 +11,7 @@ import type { RelayNode } from '../relay/relay-node.ts'
 export interface StorePeersInit {
   readonly node: RelayNode
   readonly network: StaticSharding
+  readonly maxMessageBytes: number
   /** True if the options name peers to connect to. */
   readonly hasConfiguredPeers: boolean
   /** Resolves for a connection to a peer of the same cluster. */
@@ -57,6 +58,10 @@ export class StorePeers implements ServicePeers {
       this.#stores.delete(detail.toString())
       this.#update(detail)
     })
+  }
+
+  get maxMessageBytes(): number {
+    return this.#init.maxMessageBytes
   }
 
   candidates(): readonly ServicePeer[] {

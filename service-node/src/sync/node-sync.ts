@@ -5,12 +5,15 @@ import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
 import { errorMessage } from '../errors.ts'
-import type { ResolvedOptions } from '../options.ts'
+import { DEFAULT_OPTIONS, type ResolvedOptions } from '../options.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
 import { toSyncArchive } from './sync-archive.ts'
 
 /** An index of this size takes 64 MB. */
 const MAX_ENTRIES = 1_000_000
+
+/** Room for the pubsub topic in a transfer. With the usual message size there is none, because older nodes refuse larger transfers. */
+const TOPIC_BYTES = 1024
 
 export interface NodeSyncInit {
   readonly options: ResolvedOptions
@@ -36,6 +39,10 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
     {
       ...(given === true ? undefined : given),
       pubsubTopics: options.pubsubTopics,
+      maxTransferBytes:
+        options.maxMessageBytes > DEFAULT_OPTIONS.maxMessageBytes
+          ? options.maxMessageBytes + TOPIC_BYTES
+          : undefined,
       serve: true,
       serveLookups: false,
       maxEntries: Math.min(retention.maxCount, MAX_ENTRIES),

@@ -14,7 +14,7 @@ import {
 } from 'waku-light/wire'
 import type { ServiceNode } from 'waku-light-service-node'
 import { generateKey } from '../../src/input/key-file.ts'
-import { resolveOptions } from '../../src/options.ts'
+import { resolveOptions } from '../../src/input/resolve-options.ts'
 import { createRelayNode } from '../../src/relay/relay-node.ts'
 import { CLUSTER, TOPIC } from './messages.ts'
 import type { Resources } from './resources.ts'

@@ -24,6 +24,7 @@ import { Relay } from '../../src/relay/relay.ts'
 import { ReferenceFilter } from './filter.ts'
 import { createReferenceLibp2p, MAX_MESSAGE_BYTES, type ReferenceLibp2p } from './libp2p.ts'
 import { DEFAULT_LIMITS, type Limits } from './limits.ts'
+import { penaliseRejoining } from './mesh-penalty.ts'
 import { type Nested, omitDefaults } from './proto3.ts'
 import { type Habits, habitsOf, type Release } from './releases.ts'
 
@@ -81,7 +82,7 @@ export class ReferenceNode {
   readonly limits: Limits
   readonly maxMessageBytes: number
   readonly filter: ReferenceFilter
-  readonly counts = { connections: 0, evictions: 0, pushes: 0, rateLimited: 0 }
+  readonly counts = { connections: 0, evictions: 0, pushes: 0, rateLimited: 0, penalties: 0 }
   readonly #pushLimiter: RateLimiter
   #address = ''
   readonly #relay: Relay
@@ -119,6 +120,7 @@ export class ReferenceNode {
     })
     const node = new ReferenceNode({ ...options, privateKey }, pubsubTopics, libp2p)
     await node.#addServices()
+    penaliseRejoining(node)
     libp2p.addEventListener('connection:open', ({ detail }) => {
       node.#limitConnections(detail)
       node.#checkCluster(detail).catch(() => detail.close())

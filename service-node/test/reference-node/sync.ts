@@ -50,7 +50,10 @@ export async function serveSync(node: ReferenceNode): Promise<void> {
     const frames = lpStream(stream)
     try {
       for (let unrequested = 0; unrequested < MAX_UNREQUESTED; ) {
-        const { message, pubsubTopic } = decodeTransfer((await frames.read()).subarray())
+        const { message, pubsubTopic } = decodeTransfer(
+          (await frames.read()).subarray(),
+          transferLimit(node)
+        )
         if (habits.checksTransfers && messageSizeBytes(message) > node.maxMessageBytes) {
           break
         }
@@ -112,12 +115,17 @@ function answer(
   }
 }
 
+function transferLimit({ habits, maxMessageBytes }: ReferenceNode): { maxBytes?: number } {
+  return habits.checksTransfers ? { maxBytes: maxMessageBytes + 1024 } : {}
+}
+
 /** Sends the messages that a peer lacks, each in a frame. */
 async function transfer(
-  { archive, habits }: ReferenceNode,
+  node: ReferenceNode,
   connection: Connection,
   ids: readonly SyncId[]
 ): Promise<void> {
+  const { archive, habits } = node
   if (ids.length === 0) {
     return
   }
@@ -125,19 +133,19 @@ async function transfer(
   const wanted = new Set(ids.map(({ hash }) => toHex(hash)))
   for (const { hash, message, pubsubTopic } of archive.rows) {
     if (wanted.has(hash)) {
-      const frame = encodeTransfer({ pubsubTopic, message })
+      const frame = encodeTransfer({ pubsubTopic, message }, false, transferLimit(node))
       // field 1, its length, and the topic
       const topicEnd = 2 + pubsubTopic.length
       const [first = 0, second = 0] = [frame[0], frame[topicEnd]]
       await frames.write(
         habits.syncLayout === 'topics'
           ? frame
-          : Uint8Array.of(
+          : Uint8Array.from([
               first,
               ...frame.subarray(topicEnd + 1),
               second,
               ...frame.subarray(1, topicEnd)
-            )
+            ])
       )
     }
   }

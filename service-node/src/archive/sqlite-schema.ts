@@ -32,6 +32,7 @@ const MARKS = `
 
 const SQLITE_BUSY = 5
 const SQLITE_LOCKED = 6
+const SQLITE_CANTOPEN = 14
 
 /**
  * Opens the database of an archive and locks it. No other process can read or write the file until it is closed.
@@ -69,8 +70,16 @@ export function openDatabase(file: string): DatabaseSync {
         { cause }
       )
     }
-    throw new ServiceNodeError('ERR_DATABASE', `${file} cannot be opened: ${errorMessage(cause)}`, {
-      cause
-    })
+    const advice =
+      (errcode & 0xff) === SQLITE_CANTOPEN
+        ? '. Name a file in a directory that exists, and that the node may write to'
+        : ''
+    throw new ServiceNodeError(
+      'ERR_DATABASE',
+      `${file} cannot be opened: ${errorMessage(cause)}${advice}`,
+      {
+        cause
+      }
+    )
   }
 }

@@ -1,0 +1,58 @@
+import { multiaddr } from '@multiformats/multiaddr'
+import { InvalidArgumentError } from 'waku-light/errors'
+import { errorMessage } from '../errors.ts'
+import { hideSecrets, IS_EMPTY, toList, unwrap, warnOnce } from './text.ts'
+
+/** The peer ids of secp256k1, Ed25519 and RSA keys, and those in the form of a CID. */
+const PEER_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44}|[bk]\w{50,})$/
+
+/** @throws {@link InvalidArgumentError} if the text is not a multiaddr */
+export function toMultiaddr(parameter: string, given: string): string {
+  const text = unwrap(String(given))
+  if (text === '') {
+    throw new InvalidArgumentError(parameter, IS_EMPTY)
+  }
+  const peerId = /\/p2p\/([^/]*)/.exec(text)?.[1]
+  if (peerId !== undefined && !PEER_ID.test(peerId)) {
+    throw new InvalidArgumentError(
+      parameter,
+      `has a peer id that is cut off or damaged: '${peerId}'. Copy the whole address that the node prints`
+    )
+  }
+  try {
+    return multiaddr(text).toString()
+  } catch {
+    throw new InvalidArgumentError(
+      parameter,
+      `must be a multiaddr, not '${hideSecrets(text)}'. An example is /ip4/127.0.0.1/tcp/8000/ws`
+    )
+  }
+}
+
+/** @throws {@link InvalidArgumentError} if the node could not serve one of the addresses */
+export function toListenAddresses(given: readonly string[], hasCertificate: boolean): string[] {
+  const addresses = toList(given).map((text) => toMultiaddr('listen', text))
+  const secure = addresses.find((address) => /\/tcp\/\d+\/(wss|tls)\b/.test(address))
+  if (secure !== undefined && !hasCertificate) {
+    throw new InvalidArgumentError(
+      'listen',
+      `${secure} needs a certificate: add --tls-cert and --tls-key (tls in a program). Behind a proxy that encrypts, use /ws`
+    )
+  }
+  if (secure === undefined && hasCertificate) {
+    warnOnce('the certificate is not used, because no listen address ends in /wss')
+  }
+  return addresses
+}
+
+/** Only warns about a bad address, because the node works with its other peers. */
+export function toPeerAddresses(given: readonly string[]): string[] {
+  return toList(given).map((text) => {
+    try {
+      return toMultiaddr('peers', text)
+    } catch (error) {
+      warnOnce(errorMessage(error))
+      return hideSecrets(text)
+    }
+  })
+}

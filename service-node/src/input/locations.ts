@@ -1,0 +1,67 @@
+// The errors in this file never quote the value, because it may contain a password or a key.
+import { existsSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { InvalidArgumentError } from 'waku-light/errors'
+import { IS_EMPTY, unwrap, warnOnce } from './text.ts'
+
+const URL_FORM = 'postgres://user:…@host:5432/name'
+
+/** The settings of psql or .NET, a URL of another kind, or one that has lost its start. */
+const CONNECTION_STRING =
+  /(^|[\s;?&])(host|hostaddr|server|dbname|database|user|password|service)\s*=|\w\w:\/\/|^[^/\\]{2,}:.*@|^postgres(ql)?\/\//i
+
+/**
+ * Returns a clean PostgreSQL URL, or the path of an SQLite file.
+ *
+ * @throws {@link InvalidArgumentError} if it is neither
+ */
+export function toDatabase(given: string): string {
+  const text = unwrap(String(given))
+  if (/^postgres(ql)?:/i.test(text)) {
+    if (/^[^/]*\/\/[^/?#]*:[^/?#]*([/#][^?]*|\?[^=]*)@/.test(text)) {
+      throw new InvalidArgumentError(
+        'database',
+        'seems to have /, ? or # in its password. Write them as %2F, %3F and %23'
+      )
+    }
+    return text.replace(/^\w+/, (scheme) => scheme.toLowerCase())
+  }
+  if (text.startsWith('sqlite://')) {
+    return toPath('database', text.slice('sqlite://'.length)) // as logos-delivery writes it
+  }
+  if (CONNECTION_STRING.test(text) && !/^(\.?\/|file:)/.test(text)) {
+    throw new InvalidArgumentError(
+      'database',
+      `must be a URL such as ${URL_FORM}, or the path of an SQLite file. If this is a file, put ./ before it`
+    )
+  }
+  return toPath('database', given)
+}
+
+/**
+ * Returns a path without quotes or a line end, and with the home directory for `~`. If a file has the odd name, it stays in use.
+ *
+ * @throws {@link InvalidArgumentError} if it is empty, or the content of a file
+ */
+export function toPath(parameter: string, given: string): string {
+  if (typeof given !== 'string') {
+    return given // Node.js also takes a URL
+  }
+  const path = unwrap(given).replace(/^~(?=[/\\])/, homedir)
+  if (path === '') {
+    throw new InvalidArgumentError(parameter, IS_EMPTY)
+  }
+  if (path.includes('-----BEGIN')) {
+    throw new InvalidArgumentError(parameter, 'must be the path of a file, not its content')
+  }
+  if (/^(\$\{?\w+\}?|%\w+%|undefined|null|(0x)?[0-9a-f]{64})$/i.test(path)) {
+    warnOnce(`${parameter} looks like a variable or a key, but is used as the name of a file`)
+  }
+  if (path !== given && existsSync(given)) {
+    warnOnce(
+      `${parameter} names a file with quotes, spaces or invisible characters in its name. Consider renaming it`
+    )
+    return given
+  }
+  return path
+}

@@ -1,0 +1,173 @@
+import { InvalidArgumentError } from 'waku-light/errors'
+import { assertNetworkConfig, formatPubsubTopic } from 'waku-light/message'
+import { systemClock } from '../clock.ts'
+import { fromDeprecatedOptions } from '../deprecated.ts'
+import { SILENT_LOGGER } from '../logger.ts'
+import { DEFAULT_OPTIONS, type ResolvedOptions, type ServiceNodeOptions } from '../options.ts'
+import { toListenAddresses, toPeerAddresses } from './addresses.ts'
+import { toCertificate } from './certificate.ts'
+import { toDatabase, toPath } from './locations.ts'
+import { warnAboutUnknownOptions } from './option-names.ts'
+import { toList, unwrap, warnOnce } from './text.ts'
+
+const MAX_SHARDS = 1024
+
+/** A timer with a longer time fires at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+const LIMITS = [
+  'maxMessageBytes',
+  'maxPageLimit',
+  'defaultPageLimit',
+  'maxPageBytes',
+  'maxConnections',
+  'maxConnectionsPerAddress',
+  'maxStreams',
+  'maxUnreadBytes',
+  'requestTimeoutMs',
+  'handshakeTimeoutMs',
+  'metadataTimeoutMs',
+  'idleTimeoutMs'
+] as const
+
+/**
+ * Cleans and checks the options, and applies the defaults.
+ *
+ * @throws {@link InvalidArgumentError} naming the invalid option
+ */
+export function resolveOptions(given: ServiceNodeOptions): ResolvedOptions {
+  const options = withoutUndefined(fromDeprecatedOptions(given, DEFAULT_OPTIONS))
+  warnAboutUnknownOptions(options)
+  warnAboutSwitches(given)
+  const { database, keyFile, admin, listen } = options
+  const tls = options.tls && toCertificate(options.tls)
+  const resolved: ResolvedOptions = {
+    standalone: false,
+    now: systemClock,
+    logger: SILENT_LOGGER,
+    ...DEFAULT_OPTIONS,
+    ...options,
+    metadataTimeoutMs:
+      options.metadataTimeoutMs ?? options.handshakeTimeoutMs ?? DEFAULT_OPTIONS.handshakeTimeoutMs,
+    ...toSharding(options),
+    tls,
+    listen: toListenAddresses(listen ?? defaultListen(tls !== undefined), tls !== undefined),
+    peers: toPeerAddresses(options.peers ?? []),
+    trustedProxies: toList(options.trustedProxies ?? []),
+    database: toDatabase(database ?? DEFAULT_OPTIONS.database),
+    keyFile: keyFile === undefined ? undefined : toPath('keyFile', keyFile),
+    admin: admin && { ...admin, host: admin.host === undefined ? undefined : toHost(admin.host) },
+    sync:
+      typeof options.sync === 'object' ? withoutUndefined(options.sync) : (options.sync ?? false),
+    resume: toResume(options),
+    retention: { ...DEFAULT_OPTIONS.retention, ...withoutUndefined(options.retention) },
+    rateLimits: { ...DEFAULT_OPTIONS.rateLimits, ...options.rateLimits },
+    filter: { ...DEFAULT_OPTIONS.filter, ...withoutUndefined(options.filter) }
+  }
+  checkLimits(resolved)
+  checkRetention(resolved)
+  return resolved
+}
+
+function toSharding({
+  clusterId = DEFAULT_OPTIONS.clusterId,
+  ...options
+}: ServiceNodeOptions): Pick<ResolvedOptions, 'shards' | 'networkShards' | 'pubsubTopics'> {
+  const networkShards = toNetworkShards(options.shardCount)
+  const shards = options.shards ?? networkShards ?? [0]
+  assertNetworkConfig({ clusterId, shards })
+  if (networkShards !== undefined && !shards.every((shard) => networkShards.includes(shard))) {
+    throw new InvalidArgumentError(
+      'shards',
+      `must be integers from 0 to ${networkShards.length - 1}`
+    )
+  }
+  const pubsubTopics = shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
+  return { shards, networkShards, pubsubTopics }
+}
+
+function checkLimits(options: ResolvedOptions): void {
+  for (const name of LIMITS) {
+    if (!Number.isInteger(options[name]) || options[name] < 1) {
+      throw new InvalidArgumentError(name, 'must be a positive integer')
+    }
+    if (name.endsWith('Ms') && options[name] > MAX_TIMER_MS) {
+      throw new InvalidArgumentError(name, `must be at most ${MAX_TIMER_MS} (24 days)`)
+    }
+  }
+  for (const option of ['sync', 'resume', 'filter'] as const) {
+    for (const [name, value] of Object.entries(options[option] ?? {})) {
+      if (!(Number(value) > 0 || (name === 'jitterMs' && value === 0))) {
+        throw new InvalidArgumentError(`${option}.${name}`, 'must be a positive number')
+      }
+    }
+  }
+}
+
+function checkRetention({ retention }: ResolvedOptions): void {
+  for (const name of ['maxAgeMs', 'maxCount'] as const) {
+    if (!(retention[name] >= 0)) {
+      throw new InvalidArgumentError(
+        `retention.${name}`,
+        'must be a positive number, or Infinity to keep everything'
+      )
+    }
+  }
+  if (retention.maxAgeMs <= 0 || retention.maxCount <= 0) {
+    warnOnce(
+      "a retention of 0 keeps no history. For no limit, use 'unlimited' (Infinity in a program)"
+    )
+  }
+}
+
+/** An environment variable is text, and even 'false' turns a switch on. */
+function warnAboutSwitches(options: ServiceNodeOptions): void {
+  for (const name of ['standalone', 'sync', 'resume'] as const) {
+    if (typeof options[name] === 'string') {
+      warnOnce(`${name} is text, and even 'false' turns it on. Pass true or false`)
+    }
+  }
+}
+
+function toHost(given: string): string {
+  const host = unwrap(given).replace(/^\[(.*)\]$/, '$1')
+  if (host === '') {
+    warnOnce(
+      'admin.host is empty, so health and metrics are served on every interface. Leave it out for 127.0.0.1'
+    )
+  }
+  return host
+}
+
+function withoutUndefined<T extends object>(
+  options: T | undefined
+): {
+  readonly [Name in keyof T]: Exclude<T[Name], undefined>
+} {
+  const given = Object.entries(options ?? {}).filter(([, value]) => value !== undefined)
+  return Object.fromEntries(given) as never
+}
+
+function toResume({ resume: given, database }: ServiceNodeOptions): ResolvedOptions['resume'] {
+  return (given ?? database !== undefined) === false
+    ? undefined
+    : { ...DEFAULT_OPTIONS.resume, ...(typeof given === 'object' && withoutUndefined(given)) }
+}
+
+function toNetworkShards(shardCount: number | undefined): readonly number[] | undefined {
+  if (shardCount === undefined) {
+    return undefined
+  }
+  if (!Number.isInteger(shardCount) || shardCount < 1 || shardCount > MAX_SHARDS) {
+    throw new InvalidArgumentError('shardCount', `must be an integer from 1 to ${MAX_SHARDS}`)
+  }
+  return Array.from({ length: shardCount }, (_, shard) => shard)
+}
+
+function defaultListen(hasCertificate: boolean): readonly string[] {
+  return [
+    '/ip4/127.0.0.1/tcp/0/ws',
+    '/ip4/127.0.0.1/tcp/0',
+    ...(hasCertificate ? ['/ip4/127.0.0.1/tcp/0/tls/ws'] : [])
+  ]
+}

@@ -1,0 +1,60 @@
+import type { GossipSub } from '@libp2p/gossipsub'
+import type { Libp2p } from '@libp2p/interface'
+import type { ResolvedOptions } from '../options.ts'
+
+/** How this node introduces itself in identify. */
+export const USER_AGENT = 'waku-light-service-node'
+
+/** logos-delivery shuts a peer out for minutes if it asks to join the mesh within 60 s of leaving it. */
+const DELAY_MS = 65_000
+
+/** Internals of gossipsub: for each pubsub topic and peer, the end of its backoff. */
+interface Backoffs {
+  readonly backoff: Map<string, Map<string, number>>
+}
+
+/**
+ * Keeps the node from asking to join a peer's mesh soon after a disconnect, or after a start with a key that the peer may know.
+ * Meanwhile, the node accepts an invitation, still publishes to the peer, and fetches the messages that the peer announces.
+ * Nodes of this package have no such penalty, so they are joined at once.
+ */
+export function delayRejoining(
+  node: Libp2p<{ pubsub: GossipSub }>,
+  { now, pubsubTopics, privateKey, keyFile }: ResolvedOptions
+): void {
+  const nowMs = (): number => Number(now() / 1_000_000n)
+  const isRecent = (timeMs: number): boolean => Math.abs(nowMs() - timeMs) < DELAY_MS
+  const startedAtMs = (privateKey ?? keyFile) === undefined ? -Infinity : nowMs()
+  /** Oldest first. */
+  const leftAtMs = new Map<string, number>()
+  const ownPeers = new Set<string>()
+
+  node.addEventListener('peer:identify', ({ detail }) => {
+    if (detail.agentVersion === USER_AGENT) {
+      ownPeers.add(detail.peerId.toString())
+    }
+  })
+  node.addEventListener('peer:disconnect', ({ detail }) => {
+    const peerId = detail.toString()
+    ownPeers.delete(peerId)
+    leftAtMs.delete(peerId)
+    leftAtMs.set(peerId, nowMs())
+    for (const [oldest, timeMs] of leftAtMs) {
+      if (isRecent(timeMs)) {
+        break
+      }
+      leftAtMs.delete(oldest)
+    }
+  })
+
+  // gossipsub calls `has` before it asks to join, and `get` when it is invited. A real entry would make it penalise the invitation.
+  const { backoff } = node.services.pubsub as unknown as Backoffs
+  for (const pubsubTopic of pubsubTopics) {
+    const peers = new Map<string, number>()
+    peers.has = (peerId) =>
+      peers.get(peerId) !== undefined ||
+      (!ownPeers.has(peerId) && isRecent(leftAtMs.get(peerId) ?? startedAtMs))
+    backoff.set(pubsubTopic, peers)
+  }
+  backoff.delete = () => false // It would drop these maps while they are empty.
+}

@@ -1,0 +1,172 @@
+import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { inspect } from 'node:util'
+import { expect } from 'chai'
+import { DEFAULT_OPTIONS, type ServiceNodeOptions } from 'waku-light-service-node'
+import { warningsOf } from '../../test/helpers/warnings.ts'
+import { parseCommand } from '../src/cli/cli-options.ts'
+import { loadKey } from '../src/input/key-file.ts'
+import { resolveOptions } from '../src/input/resolve-options.ts'
+import { runCli } from './helpers/cli.ts'
+import { failureOf } from './helpers/failure.ts'
+import { readFixture } from './helpers/fixtures.ts'
+import { encodeMessage } from './helpers/messages.ts'
+import { push } from './helpers/push.ts'
+import { Resources } from './helpers/resources.ts'
+
+const [cert, key] = [readFixture('cert.pem'), readFixture('key.pem')]
+const PEM = { type: 'pkcs8', format: 'pem' } as const
+const DATABASE = 'postgres://waku:hunter2@127.0.0.1:1/waku'
+const [A, B] = ['/ip4/127.0.0.1/tcp/1/ws', '/ip4/127.0.0.1/tcp/2/ws']
+
+describe('input as people type it', () => {
+  const resources = new Resources()
+  afterEach(() => resources.release())
+
+  const locked = String(
+    createPrivateKey(key).export({ ...PEM, cipher: 'aes-128-cbc', passphrase: 'hunter2' })
+  )
+  const otherType = String(generateKeyPairSync('ed25519').privateKey.export(PEM))
+  const refused: Record<string, [ServiceNodeOptions, string]> = {
+    'an empty database': [{ database: '' }, 'database is empty'],
+    'a database of two quotes': [{ database: '""\r' }, 'database is empty'],
+    'the settings of psql': [{ database: 'host=db password=hunter2' }, 'postgres://user'],
+    'a line of an environment file': [{ database: `URL=${DATABASE}` }, 'postgres://user'],
+    'a URL without its scheme': [{ database: DATABASE.slice(11) }, 'postgres://user'],
+    'a slash in the password': [{ database: DATABASE.replace('hun', '1/hun') }, '%2F'],
+    'an empty key file name': [{ keyFile: ' ' }, 'keyFile is empty'],
+    'a retention of NaN': [{ retention: { maxCount: Number.NaN } }, 'Infinity to keep'],
+    'a timeout that would fire at once': [{ requestTimeoutMs: 2 ** 31 }, '24 days'],
+    'a subnet without its length': [{ trustedProxies: ['10.0.0.0/'] }, 'subnets'],
+    'an empty address': [{ listen: [''] }, 'listen is empty'],
+    'wss without a certificate': [{ listen: [`${A}s`] }, 'needs a certificate'],
+    'the key of another certificate': [
+      { tls: { cert, key: readFixture('renewed-key.pem') } },
+      'does not match'
+    ],
+    'a key of another type': [{ tls: { cert, key: otherType } }, 'does not match'],
+    'a key with a passphrase': [{ tls: { cert, key: locked } }, 'has a passphrase'],
+    'key and certificate swapped': [{ tls: { cert: key, key: cert } }, 'swapped'],
+    'a path in place of a certificate': [{ tls: { cert: 'cert.pem', key } }, 'PEM text']
+  }
+  for (const [name, [options, text]] of Object.entries(refused)) {
+    it(`refuses ${name}`, async () => {
+      const error = await failureOf(resources.node(options))
+      expect(error).to.have.property('code', 'ERR_INVALID_ARGUMENT')
+      expect(error.message).to.include(text).and.not.include('\n')
+      expect(inspect(error)).to.not.include('hunter2')
+    })
+  }
+
+  it('gives odd options the result of the clean ones', () => {
+    const pairs: [ServiceNodeOptions, ServiceNodeOptions][] = [
+      [{ database: `"${DATABASE}"\r\n` }, { database: DATABASE }],
+      [{ database: DATABASE.replace('p', 'P') }, { database: DATABASE }],
+      [{ database: 'sqlite://a.db' }, { database: 'a.db' }],
+      [{ keyFile: "'a.key'\r" }, { keyFile: 'a.key' }],
+      [{ peers: [`"${A}", "${B}"\n`] }, { peers: [A, B] }],
+      [{ trustedProxies: ['10.0.0.1, ::1'] }, { trustedProxies: ['10.0.0.1', '::1'] }],
+      [{ retention: { maxAgeMs: undefined } }, {}],
+      [
+        { tls: { cert: JSON.stringify(cert), key: key.replaceAll('\n', ' ') } },
+        { tls: { cert, key } }
+      ],
+      [{ tls: { cert: key + cert, key: key + cert } }, { tls: { cert, key } }]
+    ]
+    for (const [odd, clean] of pairs) {
+      expect(resolveOptions(odd)).to.deep.equal(resolveOptions(clean))
+    }
+  })
+
+  it('gives odd arguments the result of the clean ones', () => {
+    for (const [odd, clean] of Object.entries({
+      '--standalone\r': '--standalone',
+      '--sync=true --standalone=false': '--sync',
+      '–cluster-id "7"\r': '--cluster-id 7',
+      '--shard 1,2': '--shard 1 --shard 2',
+      '--log-level=DEBUG': '--log-level debug',
+      '--max-message-bytes 1MiB': '--max-message-bytes 1048576',
+      '--store-rate-limit 5/s': '--store-rate-limit 5/1s',
+      [`--peer ${A},${B}\r`]: `--peer ${A} --peer ${B}`
+    })) {
+      expect(parseCommand(odd.split(' '))).to.deep.equal(parseCommand(clean.split(' ')))
+    }
+  })
+
+  it('names the right flag, and a peer id that is cut off', () => {
+    expect(() => parseCommand([`--staticnode=${A}`])).to.throw('Did you mean --peer?')
+    expect(() => parseCommand(['--databse', 'a'])).to.throw('Did you mean --database?')
+    expect(() => parseCommand(['--peer', `${A}/p2p/16Uiu2HA…`])).to.throw('cut off')
+  })
+
+  it('prints no password that is in the wrong place', async () => {
+    for (const args of [[DATABASE], ['--shard', DATABASE]]) {
+      const { code, stderr } = await runCli(args)
+      expect(code).to.equal(2)
+      expect(stderr).to.not.include('hunter2')
+    }
+  })
+
+  it('warns once about an unknown option, with the right name', async () => {
+    const options = { networkConfig: {}, databaseUrl: DATABASE, retention: { maxAge: 1 } } as object
+    const warnings = await warningsOf(() => [options, options, DEFAULT_OPTIONS].map(resolveOptions))
+    expect(warnings.map((text) => text.split('Did you mean ')[1])).to.deep.equal([
+      'clusterId, with shards or shardCount?',
+      'database?',
+      'retention.maxAgeMs?'
+    ])
+  })
+
+  it('goes on using a file that has a line end in its name', async function () {
+    if (process.platform === 'win32') {
+      this.skip()
+    }
+    const database = `${resources.directory()}/a.db\r`
+    writeFileSync(database, '')
+    expect(
+      await warningsOf(() => expect(resolveOptions({ database })).to.include({ database }))
+    ).to.have.length(1)
+  })
+
+  it('refuses a retention of 0 if there are messages, and keeps them with an unlimited one', async () => {
+    const database = `${resources.directory()}/a.db`
+    const first = await resources.node({ database, standalone: true, now: () => 1n })
+    await push(await resources.client(), first.multiaddrs[0], encodeMessage({ timestamp: 1n }))
+    await first.close()
+    for (const flag of ['--retention-hours', '--retention-count']) {
+      const { code, stderr } = await runCli(['--database', database, flag, '0'])
+      expect(code).to.equal(2)
+      expect(stderr).to.include(`${flag} of 0 would delete`).and.include(`${flag} unlimited`)
+    }
+    const command = parseCommand(['--retention-hours=unlimited', '--retention-count=unlimited'])
+    const { retention } = command.kind === 'run' ? command.options : {}
+    expect((await resources.node({ database, retention, sync: true })).messageCount()).to.equal(1)
+  })
+
+  it('says in one line that a port is in use', async () => {
+    for (const address of (await resources.node()).multiaddrs) {
+      const { message } = await failureOf(
+        resources.node({ listen: [address.replace(/\/p2p.*/, '')] })
+      )
+      expect(message).to.match(/^.*EADDRINUSE.*choose another port$/)
+    }
+  })
+
+  it('reads a key file in hex, in base64 and in UTF-16, but not one that is cut off', async () => {
+    const file = `${resources.directory()}/node.key`
+    const made = await loadKey(file)
+    const [text, raw] = [readFileSync(file, 'utf8'), Buffer.from(made.raw)]
+    for (const content of [
+      `0x${raw.toString('hex')}\r\n`,
+      `"${raw.toString('base64')}"`,
+      Buffer.from(`\ufeff${text}`, 'utf16le')
+    ]) {
+      writeFileSync(file, content)
+      expect((await loadKey(file)).equals(made)).to.equal(true)
+    }
+    for (let length = 0; length < text.trim().length; length++) {
+      writeFileSync(file, text.slice(0, length))
+      expect((await failureOf(loadKey(file))).message).to.include('Restore it')
+    }
+  })
+})
