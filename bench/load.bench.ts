@@ -52,11 +52,18 @@ async function measureCrowd(): Promise<Row> {
   })
   const lightPush = new LightPushClient(writer)
   const memoryKiB = ((memoryMiB() - idleMiB) * 1024) / CLIENTS
+  // On another topic, so that the first message does not pay for the writer's connection.
+  await lightPush.push({ contentTopic: '/bench/1/warm/bytes', payload: new Uint8Array(1) })
+  await sleep(PAUSE_MS)
+  const costsMs: number[] = []
   for (let count = 0; count < MESSAGES; count++) {
+    const beforeMs = cpuMs()
     const payload = new Uint8Array(300)
     new DataView(payload.buffer).setFloat64(0, performance.timeOrigin + performance.now())
     await Promise.all([lightPush.push({ contentTopic: TOPIC, payload }), sleep(PAUSE_MS)])
+    costsMs.push(cpuMs() - beforeMs)
   }
+  const [firstMessageCpuMs, ...laterMs] = costsMs
   const delays: number[] = []
   for (const { child } of processes) {
     const answer = new Promise<number[]>((resolve) => child.once('message', resolve))
@@ -70,9 +77,22 @@ async function measureCrowd(): Promise<Row> {
     connectedPerSecond: CLIENTS / seconds,
     nodeMemoryPerClientKiB: memoryKiB,
     delivered: delays.length / (SUBSCRIBERS * MESSAGES),
+    firstMessageCpuMs,
+    laterMessageCpuMs: laterMs.sort((a, b) => a - b)[laterMs.length >> 1],
     delayMedianMs: delays[Math.floor(delays.length * 0.5)],
     delayP99Ms: delays[Math.floor(delays.length * 0.99)]
   }
+}
+
+/** The CPU time that the main threads of all nodes have used. Linux only. */
+function cpuMs(): number {
+  const times = nodes.map(({ pid }) => {
+    const [user, system] = readFileSync(`/proc/${pid}/task/${pid}/stat`, 'utf8')
+      .split(' ')
+      .slice(13)
+    return (Number(user) + Number(system)) * 10
+  })
+  return times.reduce((sum, time) => sum + time)
 }
 
 /** Memory of all nodes. Linux only. */
