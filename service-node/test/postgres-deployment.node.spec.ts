@@ -234,7 +234,7 @@ describe('PostgreSQL as it is deployed', () => {
 
     const url = `postgres://waku:hunter2@127.0.0.1:${port}/postgres?sslmode=`
     for (const [wrong, cure] of [
-      [`${url}verify-full`, /sslrootcert.*sslmode=no-verify/],
+      [`${url}require`, /sslrootcert.*sslmode=no-verify/],
       [`${url}verify-full&sslrootcert=${data}/missing.pem`, /missing.pem/],
       [`${url.replace('hunter2', 'hunter22')}no-verify`, /right password/],
       [`${url.replace(':hunter2', '')}no-verify`, /right password/],

@@ -128,11 +128,10 @@ export class ReferenceNode {
     await libp2p.start()
     node.#address = String(libp2p.getMultiaddrs()[0])
     node.#relay.start((pubsubTopic, message, encoded) => {
-      void node.#isValid(message, pubsubTopic).then((isValid) => {
-        if (isValid) {
-          node.#accept(pubsubTopic, message, encoded)
-        }
-      })
+      node.#isValid(message, pubsubTopic).then(
+        (isValid) => isValid && node.#accept(pubsubTopic, message, encoded),
+        () => {}
+      )
     })
     return node
   }
