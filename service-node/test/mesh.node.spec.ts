@@ -50,7 +50,10 @@ describe('a gateway to the reference node', () => {
       )
       await gateway.connect(peer.address)
       await waitFor('the relay peer', () => gateway.relayPeerCount(TOPIC) === 1)
-      await once(peer.libp2p.services.pubsub as unknown as EventTarget, 'gossipsub:heartbeat')
+      // The gateway would ask at its own heartbeat, which lies between two of the peer.
+      for (let beats = 0; beats < 2; beats++) {
+        await once(peer.libp2p.services.pubsub as unknown as EventTarget, 'gossipsub:heartbeat')
+      }
       await push(
         await resources.client(),
         gateway.multiaddrs[0],
