@@ -1,4 +1,4 @@
-// `npm start`: pushes messages to one service node, reads them from another, then serves the example page.
+// `npm start`: pushes messages to one service node, reads them from another, then serves the example pages.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs, styleText } from 'node:util'
 import { build, preview } from 'vite'
@@ -7,6 +7,7 @@ import { toHex } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
 import { createServiceNode } from 'waku-light-service-node'
+import { readNodes } from '../examples/chat/address.ts'
 
 const USAGE = `npm start [-- OPTIONS]
 
@@ -50,12 +51,21 @@ try {
   console.log(styleText('green', `\nAll ${MESSAGE_COUNT} messages arrived.`))
   if (once) process.exit()
 
-  const pageUrl = await step('build and serve the example page', servePage)
+  const [chatUrl, textUrl] = await step('build and serve the example pages', () =>
+    Promise.all(['chat', 'shared-text'].map(servePage))
+  )
   console.log(
     '\nOpen both links to chat with yourself, through different nodes. Press Ctrl-C to stop. The nodes forget all messages then.\n'
   )
-  console.log(`  ${pageUrl}?${query('Ada', pushAddress)}\n`)
-  console.log(`  ${pageUrl}?${query('Grace', readAddress)}\n`)
+  const name = `demo-${id}`
+  printLink(chatUrl, { room: name, nick: 'Ada', node: pushAddress })
+  printLink(chatUrl, { room: name, nick: 'Grace', node: readAddress })
+  console.log('Or write one text in two windows:\n')
+  printLink(textUrl, { name, node: pushAddress })
+  printLink(textUrl, { name, node: readAddress })
+  console.log(
+    `Or start a bot that answers in the room "bots":\n\n  npx node examples/bot.ts ${readAddress}\n`
+  )
 } catch (error) {
   console.error(styleText('red', `\n${error.message}`))
   process.exit(1)
@@ -69,11 +79,24 @@ function parseOptions() {
       fleet: { type: 'string' },
       help: { type: 'boolean', short: 'h' }
     }
-    const { values } = parseArgs({ options })
-    if (values.fleet !== undefined && !(Number(values.fleet) >= 2)) {
-      throw new Error('--fleet needs a number of nodes, at least 2')
+    for (const name of ['once', 'node', 'fleet']) {
+      if (process.env[`npm_config_${name}`] !== undefined) {
+        throw new Error(`npm has kept --${name} for itself; write: npm start -- --${name}`)
+      }
     }
-    return { ...values, fleet: values.fleet && Number(values.fleet) }
+    const { values } = parseArgs({ options })
+    const fleet = values.fleet === undefined ? undefined : Number(values.fleet)
+    if (fleet !== undefined && !(Number.isInteger(fleet) && fleet >= 2)) {
+      throw new Error('--fleet needs a whole number of nodes, at least 2')
+    }
+    const lists = values.node.map((node) => readNodes(new URLSearchParams({ node })))
+    if (lists.some(({ length }) => length === 0)) {
+      throw new Error('--node is empty; give it an address, or leave it out to start local nodes')
+    }
+    if (fleet !== undefined && lists.length > 0) {
+      console.warn('--node is ignored, because --fleet starts nodes of its own')
+    }
+    return { ...values, fleet, node: lists.flat() }
   } catch (error) {
     console.error(`${error.message}\n\n${USAGE}`)
     process.exit(2)
@@ -164,12 +187,12 @@ async function readMessages(address, sent, log) {
   await node.close()
 }
 
-async function servePage() {
+async function servePage(name) {
   const config = {
-    root: 'examples/chat',
+    root: `examples/${name}`,
     configFile: false,
     logLevel: 'error',
-    build: { outDir: '../../.cache/page', emptyOutDir: true },
+    build: { outDir: `../../.cache/pages/${name}`, emptyOutDir: true },
     preview: { host: '127.0.0.1', port: 0 }
   }
   await build(config)
@@ -177,8 +200,8 @@ async function servePage() {
   return `http://127.0.0.1:${server.httpServer.address().port}/`
 }
 
-function query(nick, node) {
-  return new URLSearchParams({ room: `demo-${id}`, nick, node }).toString().replaceAll('%2F', '/')
+function printLink(page, parameters) {
+  console.log(`  ${page}?${String(new URLSearchParams(parameters)).replaceAll('%2F', '/')}\n`)
 }
 
 /** npm passes SIGTERM only to its shell, so exit when the parent process changes. */

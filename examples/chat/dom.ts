@@ -10,3 +10,11 @@ export function find<T extends Element>(
   }
   return element
 }
+
+/** Changes nothing if the text is the same, so that screen readers do not repeat it. */
+export function setText(selector: string, text: string): void {
+  const element = find(selector, HTMLElement)
+  if (element.textContent !== text) {
+    element.textContent = text
+  }
+}

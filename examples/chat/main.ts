@@ -1,13 +1,20 @@
 // The address says who is in which room: ?nick=Ada&room=lobby&node=MULTIADDR, and #KEY for a private room. The page asks for what is missing.
-import { find } from './dom.ts'
+import { cleanName, readNodes } from './address.ts'
+import { find, setText } from './dom.ts'
 import { MessagesView } from './messages.ts'
+import { enableOfflineSwitch } from './offline-switch.ts'
+import { showPresence } from './presence.ts'
 import { createRoomKey, openRoom, type Room, type RoomOptions } from './room.ts'
+import { showRooms } from './room-list.ts'
 import { recall, remember } from './storage.ts'
 
 const parameters = new URLSearchParams(location.search)
 const nick = parameters.get('nick')?.trim() ?? ''
 const roomName = parameters.get('room')?.trim().replace(/^#/, '') ?? ''
-const nodes = parameters.getAll('node').flatMap((node) => node.split(/\s+/).filter(Boolean))
+const nodes = readNodes(parameters)
+// Two people can use one browser, and other nodes may belong to another network.
+const storage = ['waku-light-chat', nick, ...nodes].join(' ')
+const offlineSwitch = enableOfflineSwitch(storage)
 
 if (nick !== '' && roomName !== '' && nodes.length > 0) {
   await enterRoom()
@@ -36,6 +43,10 @@ function showForm(): void {
     // The form keeps the key in the address.
     setText('#privacy', 'This room is private: only people with the link can read it.')
   }
+  find('#join', HTMLElement).addEventListener('submit', () => {
+    const field = find('[name=room]', HTMLInputElement)
+    field.value = roomName || cleanName(field.value)
+  })
   welcome.hidden = false
 }
 
@@ -51,7 +62,15 @@ async function enterRoom(): Promise<void> {
     history.replaceState(null, '', `#${await createRoomKey()}`)
   }
   find('#private', HTMLElement).hidden = location.hash === ''
-  const room = await open({ name: roomName, key: location.hash.slice(1), serviceNodes: nodes })
+  if (roomName !== cleanName(roomName)) {
+    console.warn(
+      'The room in this link is spelled unusually. Those who type its name get to another room.'
+    )
+  }
+  // A link that was copied from a sentence may end with its punctuation.
+  const key = location.hash.slice(1).replace(/^([\w-]{43})[^\w-].*/, '$1')
+  const room = await open({ name: roomName, key, serviceNodes: nodes })
+  showPresence(room, nick)
   new MessagesView(room, `#${roomName}`)
   showStatus(room)
   room.onChange(() => showStatus(room))
@@ -66,12 +85,14 @@ async function enterRoom(): Promise<void> {
 
 async function open(options: RoomOptions): Promise<Room> {
   try {
-    // Two people can use one browser, and other nodes may belong to another network.
-    return await openRoom({ ...options, storage: ['waku-light-chat', nick, ...nodes].join(' ') })
+    const room = await openRoom({ ...options, storage })
+    showRooms({ ...options, storage })
+    return room
   } catch {
     try {
       const room = await openRoom(options)
       find('#not-stored', HTMLElement).hidden = false
+      find('nav', HTMLElement).hidden = true
       return room
     } catch (error) {
       find('#not-opened', HTMLElement).hidden = false
@@ -87,7 +108,8 @@ async function open(options: RoomOptions): Promise<Room> {
 function showStatus({ status }: Room): void {
   const { connection, error, gaps } = status
   const isOffline = connection === 'offline'
-  const problem = !navigator.onLine
+  const isCutOff = !navigator.onLine || (offlineSwitch.checked && isOffline)
+  const problem = isCutOff
     ? 'You are offline. What you write is kept, and sent when you are back.'
     : isOffline && error !== undefined
       ? 'No service node can be reached. What you write is kept, and sent as soon as one answers.'
@@ -95,18 +117,14 @@ function showStatus({ status }: Room): void {
   const state = problem !== '' ? 'Offline' : isOffline ? 'Connecting' : 'Connected'
   find('#connection', HTMLElement).dataset['state'] = state
   setText('#connection', state === 'Connected' && gaps.length > 0 ? 'Catching up' : state)
-  setText('#problem', problem)
-  setText('#reason', error?.message ?? '')
-  find('#trouble', HTMLElement).hidden = problem === ''
-  find('#advice', HTMLElement).hidden = !navigator.onLine
-}
-
-/** Changes nothing if the text is the same, so that screen readers do not repeat it. */
-function setText(selector: string, text: string): void {
-  const element = find(selector, HTMLElement)
-  if (element.textContent !== text) {
-    element.textContent = text
-  }
+  const isStorageBroken = error?.name.startsWith('Storage') === true
+  setText(
+    '#problem',
+    isStorageBroken ? 'This browser cannot store messages at the moment.' : problem
+  )
+  setText('#reason', isCutOff ? '' : (error?.message ?? ''))
+  find('#trouble', HTMLElement).hidden = problem === '' && !isStorageBroken
+  find('#advice', HTMLElement).hidden = isCutOff || isStorageBroken
 }
 
 function enableComposer(room: Room): void {

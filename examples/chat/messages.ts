@@ -21,7 +21,6 @@ export class MessagesView {
   #isAtEnd = true
   /** The position when `#isAtEnd` was set. */
   #seenPx = 0
-  #unread = 0
   #isLoading = false
   /** What the last attempt to load older messages came to. */
   #older: 'more' | 'end' | 'offline' = 'more'
@@ -51,6 +50,7 @@ export class MessagesView {
       this.#older = 'more'
     }
     this.#showHistory()
+    this.#showUnread()
     this.#loadOlder().catch(reportError)
   }
 
@@ -64,7 +64,6 @@ export class MessagesView {
     this.#keepPosition(() => this.#arrange(messages))
     this.#messages = messages
     if (arrived.length > 0) {
-      this.#setUnread(this.#isAtEnd && !document.hidden ? 0 : this.#unread + arrived.length)
       const [{ data } = { data: undefined }] = arrived
       find('#announcer', HTMLElement).textContent =
         data && arrived.length === 1
@@ -121,9 +120,7 @@ export class MessagesView {
     const { scrollHeight, scrollTop, clientHeight } = this.#scroller
     this.#isAtEnd = scrollHeight - scrollTop - clientHeight < NEAR_END_PX
     this.#seenPx = scrollTop
-    if (this.#isAtEnd && !document.hidden) {
-      this.#setUnread(0)
-    }
+    this.#showUnread()
     this.#loadOlder().catch(reportError)
   }
 
@@ -152,8 +149,13 @@ export class MessagesView {
     find('#empty', HTMLElement).hidden = !isEmpty
   }
 
-  #setUnread(count: number): void {
-    this.#unread = count
+  #showUnread(): void {
+    const { unread } = this.#room.status
+    const isReading = this.#isAtEnd && !document.hidden
+    if (isReading && unread > 0) {
+      this.#room.markRead().catch(() => {}) // The status reports a storage that fails.
+    }
+    const count = isReading ? 0 : unread
     this.#jump.hidden = count === 0
     this.#jump.textContent = count === 1 ? '1 new message' : `${count} new messages`
     document.title = count === 0 ? this.#title : `(${count}) ${this.#title}`

@@ -1,4 +1,4 @@
-// Everything in this page that deals with Waku.
+// How this page connects to Waku, and opens a room.
 import {
   type Channel,
   type ChannelMessage,
@@ -6,6 +6,7 @@ import {
   json,
   openChannel
 } from 'waku-light/channel'
+import type { LightNode } from 'waku-light/node'
 
 /** What a message carries, as JSON. */
 export interface Chat {
@@ -31,11 +32,31 @@ export async function openRoom({ name, key, serviceNodes, storage }: RoomOptions
   return await openChannel(`/waku-light-chat/1/${encodeURIComponent(name)}/${encoding}`, {
     codec: key === '' ? codec : await encrypt(codec, key, storage),
     storage,
-    connect: async () => {
-      const { createLightNode } = await import('waku-light/node') // the largest part of the page
-      return createLightNode({ serviceNodes })
-    }
+    connect: () => connect(serviceNodes)
   })
+}
+
+let node: LightNode | undefined
+let isOffline = false
+
+async function connect(serviceNodes: readonly string[]): Promise<LightNode> {
+  const { createLightNode } = await import('waku-light/node') // the largest part of the page
+  node = isOffline ? undefined : await createLightNode({ serviceNodes })
+  if (node === undefined || isOffline) {
+    await node?.close()
+    throw new Error('the page is switched offline')
+  }
+  return node
+}
+
+/** Cuts the connection, or allows it again. The rooms stay open, as they do when a train enters a tunnel. */
+export function setOffline(value: boolean): void {
+  isOffline = value
+  if (isOffline) {
+    node?.close().catch(reportError)
+  } else {
+    dispatchEvent(new Event('online')) // Channels then call `connect` at once, and not after their pause.
+  }
 }
 
 /** Only those who have the key can read. Signatures show who has written what. */

@@ -1,11 +1,13 @@
 import { expect } from 'chai'
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core'
-import { build, type PreviewServer, preview } from 'vite'
+import type { PreviewServer } from 'vite'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 import { isLong } from '../helpers/property.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+import { serveExample } from './serve-example.ts'
 
 const ROOM = 'tea room'
 const NETWORK = { clusterId: 66, shardCount: 8 }
@@ -20,18 +22,9 @@ describe('the example page', () => {
   const requests: string[] = []
 
   before(async () => {
-    const config = {
-      root: 'examples/chat',
-      configFile: false,
-      envDir: false,
-      logLevel: 'error',
-      build: { outDir: '../../.cache/e2e', emptyOutDir: true },
-      preview: { host: '127.0.0.1', port: 0 }
-    } as const
-    await build(config)
-    server = await preview(config)
+    server = await serveExample('chat')
     pageUrl = server.resolvedUrls?.local[0] ?? ''
-    browser = await chromium.launch({ executablePath: findChromium() })
+    browser = await chromium.launch(chromiumOptions())
     first = await createServiceNode({ ...NETWORK, listen: ['/ip4/127.0.0.1/tcp/0/ws'] })
     second = await startSecond(0)
   })
@@ -118,7 +111,7 @@ describe('the example page', () => {
     await message(grace, 'A secret').waitFor()
     expect(await message(grace, 'A secret').locator('.key').innerText()).to.match(/^[0-9a-f]{8}$/)
 
-    const other = await open({ nick: 'Ada', room: ROOM, node: addressOf(second!) }, hash)
+    const other = await open({ nick: 'Ada', room: ROOM, node: addressOf(second!) }, `${hash}).`)
     await other.getByText('Connected').waitFor()
     await say(other, 'It is me')
     await message(grace, 'It is me').getByText('New key').waitFor()
@@ -187,7 +180,7 @@ describe('the example page', () => {
     }, texts.slice(-typedCount))
     await message(ada, 'number 60.').getByRole('img', { name: 'stored' }).waitFor()
     const grace = await join('Grace', first!, 'long room')
-    await message(grace, 'number 1.').waitFor()
+    await message(grace, 'number 11.').waitFor()
     await grace.reload() // shows the newest 50
     await grace.getByText('Connected').waitFor() // notices about the connection move the list
     const old = message(grace, 'number 11.').locator('.bubble')
@@ -205,6 +198,59 @@ describe('the example page', () => {
     await hint.waitFor({ state: 'hidden' })
     await grace.getByText('This is the beginning of #long room.').waitFor()
     expect(await grace.getByText(/^number \d+\.$/).allInnerTexts()).to.deep.equal(texts)
+    await Promise.all([ada, grace].map((page) => page.context().close()))
+  })
+
+  it('shows who is online and typing, and counts what arrives in other rooms', async () => {
+    const [ada, grace] = [
+      await join('Ada', first!, 'caf\u00e9'),
+      await join('Grace', first!, 'hall')
+    ]
+    await grace.getByLabel('Join another').fill(' #cafe\u0301 ')
+    await grace.keyboard.press('Enter')
+    await grace.getByText('Ada is online').waitFor()
+    await ada.getByText('Grace is online').waitFor()
+    await waitFor('the signal', async () => {
+      await ada.getByLabel('Message', { exact: true }).press('a')
+      return await grace.getByText('Ada is typing…').isVisible()
+    })
+    await say(ada, 'Done')
+    await grace.getByText('Ada is typing…').waitFor({ state: 'hidden' })
+
+    await publish('hall', ['one', 'two'])
+    const hall = grace.getByRole('link', { name: '#hall 2 unread' })
+    await hall.waitFor()
+    await grace.reload()
+    await hall.waitFor()
+    const otherTab = await grace.context().newPage()
+    await otherTab.goto((await hall.getAttribute('href')) ?? '')
+    await grace.getByRole('link', { name: '#hall', exact: true }).waitFor()
+    expect(await grace.locator('#messages .text').allInnerTexts()).to.deep.equal(['Done'])
+    await Promise.all([ada, grace].map((page) => page.context().close()))
+  })
+
+  it('goes offline by its switch, in all tabs and after a reload, and catches up afterwards', async () => {
+    const grace = await open({
+      nick: 'Grace',
+      room: 'tunnel',
+      node: `["${addressOf(first!)}",\r\n]`
+    })
+    const leading = await join('Ada', first!, 'tunnel')
+    const ada = await leading.context().newPage()
+    await ada.goto(leading.url())
+    await ada.getByText('Connected').waitFor()
+    await ada.getByRole('switch').check()
+    await leading.getByText('You are offline').waitFor()
+    await say(ada, 'From the tunnel')
+    await message(ada, 'From the tunnel').waitFor()
+    await say(grace, 'Meanwhile')
+    await message(grace, 'Meanwhile').getByRole('img', { name: 'stored' }).waitFor()
+    await ada.reload()
+    await message(ada, 'From the tunnel').getByRole('img', { name: 'Waiting' }).waitFor()
+    expect(await message(ada, 'Meanwhile').count()).to.equal(0)
+    await ada.getByRole('switch').uncheck()
+    await message(ada, 'Meanwhile').waitFor()
+    await message(grace, 'From the tunnel').waitFor()
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { type ServiceNodes, startServiceNodes } from '../browser/start-service-nodes.ts'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 
 const bundle = new URL('../../dist/waku-light.min.js', import.meta.url)
 const html = `<!doctype html>
@@ -72,7 +72,7 @@ describe('a page without a bundler, over plain http from another computer', () =
     server.listen(0, '127.0.0.1')
     await once(server, 'listening')
     browser = await chromium.launch({
-      executablePath: findChromium(),
+      ...chromiumOptions(),
       args: ['--host-resolver-rules=MAP computer.test 127.0.0.1']
     })
     page = await browser.newPage()
