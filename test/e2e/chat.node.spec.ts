@@ -240,7 +240,7 @@ describe('the example page', () => {
     await ada.goto(leading.url())
     await ada.getByText('Connected').waitFor()
     await ada.getByRole('switch').check()
-    await leading.getByText('You are offline').waitFor()
+    await leading.getByText('You are offline.').waitFor()
     await say(ada, 'From the tunnel')
     await message(ada, 'From the tunnel').waitFor()
     await say(grace, 'Meanwhile')
