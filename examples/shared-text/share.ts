@@ -23,7 +23,8 @@ export async function share(doc: Y.Doc, topic: string, init: Options): Promise<C
   function show(): void {
     const { messages, status } = channel
     for (const { id, data } of messages) if (!applied.has(id) && applied.add(id)) apply(doc, data)
-    const isSending = messages.some((one) => one.status === 'sending')
+    const awaitsSnapshot = messages.findLast(({ isOwn }) => isOwn)?.reason !== undefined
+    const isSending = awaitsSnapshot || messages.some((one) => one.status === 'sending')
     const state = status.connection === 'offline' ? 'Offline' : isSending ? 'Sending' : 'Sent'
     onState(unsent.length > 0 ? 'Sending' : state, failure ?? status.error)
   }
