@@ -174,7 +174,9 @@ export class Connection implements LeaderWork {
         ? await this.clients.lightPush.push({ ...message, timestamp }, options)
         : undefined
     if (result?.status !== 'published') {
-      throw new ConnectionError('no node has accepted the ephemeral message', { cause: result })
+      throw new ConnectionError(result?.hint ?? 'no node has accepted the ephemeral message', {
+        cause: result
+      })
     }
   }
 

@@ -8,7 +8,7 @@ import type { StoredMessage } from '../message/message.ts'
 import type { Stores } from './stores.ts'
 import type { TabEvent } from './tab-messages.ts'
 
-/** A message is shown without being saved if that takes longer, as it does while a frozen tab is in a transaction. */
+/** A message is shown without being saved if no write ends for this long, as happens while a frozen tab is in a transaction. */
 const MAX_SAVING_MS = 2_000
 
 /** The ways in which messages from the network reach the channels. */
@@ -31,12 +31,14 @@ export function createIntake(
 ): Intake {
   const { archive } = stores
   const nextTimestamp = distinctTimes(now)
+  let writes = 0
 
   const putMany: Archive['putMany'] = async (messages, options) => {
     const isConfirmed = (options?.confirmed?.length ?? 0) > 0 // They come from a store node.
     const show = (): void =>
       emit({ type: 'unsaved', messages: messages.map((message) => ({ ...message, isConfirmed })) })
-    const timer = setTimeout(show, MAX_SAVING_MS)
+    const before = writes
+    const timer = setTimeout(() => writes === before && show(), MAX_SAVING_MS)
     try {
       return await archive.putMany(messages, options)
     } catch (error) {
@@ -46,6 +48,7 @@ export function createIntake(
       }
       throw error
     } finally {
+      writes++
       clearTimeout(timer)
     }
   }

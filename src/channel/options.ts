@@ -11,6 +11,7 @@ import {
 import { assertTimeoutMs } from '../lib/deadline.ts'
 import { unwrap, warnOnce } from '../lib/input.ts'
 import type { TabLocks } from '../lib/locks.ts'
+import { assertProver } from '../light-push/proof.ts'
 import type { Codec } from '../message/codec.ts'
 import { parseContentTopic, warnAboutTopic } from '../message/topics.ts'
 import type { LightNode } from '../node/light-node.ts'
@@ -107,6 +108,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   if (clock !== undefined) {
     assertMethod('options', { clock }, 'clock')
   }
+  assertProver(options.proof)
   assertTopic(contentTopic, pubsubTopic)
   assertOneOf('history', history, ['all'])
   assertOneOf('ordered', ordered, [true, false])

@@ -111,6 +111,7 @@ export class View<T> {
     const isKnown = this.list.get(copy.replayId) !== undefined
     if (isKnown || copy.timestamp >= this.since || message.originalHash !== undefined) {
       await this.#insert(message, copy, content)
+      this.#trim()
     }
   }
 

@@ -1,13 +1,10 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect } from 'chai'
-import { type BrowserContext, chromium, type Page } from 'playwright-core'
+import type { BrowserContext, Page } from 'playwright-core'
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
 import { type ServiceNodes, startServiceNodes } from '../browser/start-service-nodes.ts'
-import { chromiumOptions } from '../helpers/browsers.ts'
+import { type FreezableChromium, startFreezableChromium } from '../helpers/freezable-chromium.ts'
 import { isLong } from '../helpers/property.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -20,7 +17,7 @@ type Look = ReturnType<typeof TabPage.look>
 describe('channels in the tabs of a Chromium that misbehaves', () => {
   let nodes: ServiceNodes
   let served: TestPage
-  let profile: string
+  let browser: FreezableChromium
   let context: BrowserContext
   let origin: string
   let topic: string
@@ -31,14 +28,13 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
   before(async () => {
     nodes = await startServiceNodes()
     served = await serveTestPage(new URL('tab-page.ts', import.meta.url))
-    profile = await mkdtemp(join(tmpdir(), 'waku-light-'))
-    context = await chromium.launchPersistentContext(profile, chromiumOptions())
+    browser = await startFreezableChromium()
+    context = browser.context
   })
   after(async () => {
-    await context.close()
+    await browser.close()
     served.close()
     await nodes.close()
-    await rm(profile, { recursive: true, maxRetries: 5 })
   })
   beforeEach(async () => {
     topic = `/tabs/1/${++count}/text`

@@ -106,6 +106,25 @@ inBothRoles('sending', (it) => {
     expect(chat.messages[0]?.status).to.equal('published')
   })
 
+  it('shows until when messages wait for a rate limit proof', async (world, open) => {
+    const waitUntilMs = world.time.nowMs + 10 * MINUTE
+    let proofs = 0
+    const proof = Object.assign(() => new Uint8Array([++proofs]), {
+      prepare: async () => (world.time.nowMs < waitUntilMs ? { waitUntilMs } : undefined)
+    })
+    const chat = await open({ proof })
+    await world.finish(Promise.all([chat.send('one'), chat.send('two')]))
+    await world.pass(MINUTE)
+    expect(chat.messages[0]).to.deep.include({
+      status: 'sending',
+      waitingUntil: new Date(waitUntilMs)
+    })
+    await world.finish(chat.flush({ timeoutMs: 10 * MINUTE }))
+    expect(chat.messages.filter(({ waitingUntil }) => waitingUntil)).to.deep.equal([])
+    await world.finish(chat.send('typing', { ephemeral: true }))
+    expect(proofs).to.equal(3)
+  })
+
   it('refuses a message that is too large, and wrong options', async (world, open) => {
     const chat = await open({ maxMessageBytes: 1_000 })
     for (const length of [990, 1_001]) {
