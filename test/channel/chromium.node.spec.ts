@@ -156,6 +156,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     it('take over from a frozen tab, which catches up when it wakes', async () => {
       const [first, second] = await openTabs()
       const tools = await context.newCDPSession(first)
+      await first.evaluate(() => void page.keepReading())
       await tools.send('Page.setWebLifecycleState', { state: 'frozen' })
       await talk(second)
       expect((await look(second)).connects).to.be.above(0)

@@ -21,3 +21,12 @@ export function look() {
   const texts = messages.map(({ data }) => data.split(':')[0])
   return { texts, connects, connection: status.connection, error: status.error?.name }
 }
+
+/** Uses the database without a pause until the tab is frozen, so that this happens during a transaction. */
+export async function keepReading(): Promise<void> {
+  const frozen = new AbortController()
+  document.addEventListener('freeze', () => frozen.abort())
+  while (!frozen.signal.aborted) {
+    await channels[0]?.flush()
+  }
+}
