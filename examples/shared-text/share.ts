@@ -50,9 +50,9 @@ export async function share(doc: Y.Doc, topic: string, init: Options): Promise<C
     }
   }
   doc.on('update', (update, origin) => origin !== channel && unsent.push(update) && show())
-  doc.on('destroy', () => void channel.close())
+  doc.on('destroy', () => void channel.close().catch(console.error))
   channel.onChange(show)
-  void repeat(sendEdits, 250)
-  void repeat(sendSnapshot, keptMs / 100)
+  repeat(sendEdits, 250).catch(console.error)
+  repeat(sendSnapshot, keptMs / 100).catch(console.error)
   return channel
 }

@@ -3,6 +3,7 @@ import { assertText } from '../lib/checks.ts'
 import { Database, type DatabaseOptions } from '../lib/database.ts'
 import { assertTimeoutMs, withDeadline, withSignals } from '../lib/deadline.ts'
 import { resultOf, storeOf } from '../lib/indexed-db.ts'
+import { unwrap, warnOnce } from '../lib/input.ts'
 import { Listeners, report } from '../lib/listeners.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
@@ -69,9 +70,17 @@ export async function createIndexedDbArchive(
   name: string,
   options: IndexedDbArchiveOptions = {}
 ): Promise<Archive & EarlierArchiveMethods> {
-  const { timeoutMs = INDEXED_DB_DEFAULTS.timeoutMs, signal, onLost } = options
+  const { timeoutMs = INDEXED_DB_DEFAULTS.timeoutMs, signal, onLost, ...unknown } = options
   assertText('name', name)
   assertTimeoutMs(timeoutMs)
+  for (const key of Object.keys(unknown)) {
+    warnOnce(`createIndexedDbArchive ignores ${key}; its options are timeoutMs, signal and onLost`)
+  }
+  if (unwrap(name) !== name) {
+    warnOnce(
+      'the name of an archive has stray white space or quotes; without them it is another database'
+    )
+  }
   const { archive, runner } = await openArchiveStore(name, {
     timeoutMs,
     signal,
@@ -120,7 +129,7 @@ export async function openArchiveStore(
   try {
     await withDeadline('open', { signal }, Infinity, () => connection.use(prepare))
   } catch (error) {
-    void connection.close()
+    connection.close().catch(() => {})
     throw error
   }
   return toStore(connection, new BroadcastChannel(`waku-light/archive/${name}`), ended, addReceipts)
@@ -158,7 +167,7 @@ function toStore(
     addListeners.clear()
     confirmListeners.clear()
     arrivals.clear()
-    void connection.close()
+    connection.close().catch(() => {})
   }
   ended.signal.addEventListener('abort', release)
   if (ended.signal.aborted) {

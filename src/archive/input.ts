@@ -1,9 +1,11 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { assertInteger, assertKnownKeys, definedOnly, isBytes } from '../lib/checks.ts'
+import { warnOnce } from '../lib/input.ts'
 import { cutRanges, type TimeRange } from '../lib/ranges.ts'
 import { type TimeInput, toNanoseconds } from '../lib/time.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
+import { warnAboutTopic } from '../message/topics.ts'
 import type {
   ArchiveCriteria,
   ArchivedMessage,
@@ -107,6 +109,10 @@ export function toSelection(criteria: ArchiveCriteria = {}): Selection {
     to = !forward && time < to ? time + 1n : to
   }
   const topics = new Set(contentTopics)
+  for (const topic of topics) {
+    warnAboutTopic(topic)
+  }
+  warnAboutTopic(pubsubTopic, 'pubsubTopic')
   return {
     forward,
     topic: topics.size === 1 ? String(contentTopics[0]) : undefined,
@@ -122,12 +128,15 @@ export function toSelection(criteria: ArchiveCriteria = {}): Selection {
 }
 
 /** Checks the limits of {@link Archive.prune}. */
-export function toPruneLimits({ before, maxCount = Infinity }: PruneLimits): {
+export function toPruneLimits({ before, maxCount = Infinity, ...unknown }: PruneLimits): {
   before: bigint
   maxCount: number
 } {
   if (before === undefined && maxCount === Infinity) {
     throw new InvalidArgumentError('limits', 'must have `before` or `maxCount`')
+  }
+  for (const key of Object.keys(unknown)) {
+    warnOnce(`prune ignores ${key}; it takes before and maxCount, for all topics`)
   }
   if (maxCount !== Infinity) {
     assertInteger('limits.maxCount', maxCount, 0)
@@ -176,7 +185,7 @@ function copyMessage(message: ArchivedMessage): ArchivedMessage {
     pubsubTopic,
     contentTopic,
     payload: copyBytes(payload, 'payload'),
-    timestamp: toTime(timestamp, 'message.timestamp'),
+    timestamp: toTimestamp(timestamp, 'message.timestamp'),
     version,
     meta: meta === undefined ? undefined : copyBytes(meta, 'meta'),
     rateLimitProof:
@@ -189,7 +198,7 @@ function copyMessage(message: ArchivedMessage): ArchivedMessage {
 function copyPosition(after: ArchivePosition): ArchivePosition {
   return {
     messageHash: copyHash(after?.messageHash, 'criteria.after.messageHash'),
-    timestamp: toTime(after.timestamp, 'criteria.after.timestamp')
+    timestamp: toTimestamp(after.timestamp, 'criteria.after.timestamp')
   }
 }
 
@@ -213,6 +222,13 @@ function copyMarks(marks: Readonly<Record<string, unknown>>): [string, unknown][
   } catch {
     throw new InvalidArgumentError('marks', 'must be structured-cloneable')
   }
+}
+
+/** A message's timestamp is its author's, so a wrong unit is no reason to warn this app. */
+function toTimestamp(time: bigint | undefined, parameter: string): bigint | undefined {
+  return typeof time === 'bigint' && time >= MIN_TIME && time < MAX_TIME
+    ? time
+    : toTime(time, parameter)
 }
 
 function toTime(time: TimeInput | undefined, parameter: string): bigint | undefined {

@@ -49,8 +49,7 @@ export interface RetentionPlan {
  * Decides what goes: what is too old, and then, while a limit is passed, undecodable messages, and the oldest of the largest topic.
  * What readers need stays on top of the limits, so that it costs other topics nothing.
  *
- * @param nowMs - the time of the network, for timestamps
- * @param localMs - the time of this computer, for receipts
+ * Timestamps are compared with `nowMs`, the time of the network, and the times in receipts with `localMs`.
  */
 export function planRetention(
   receipts: readonly Receipt[],

@@ -96,7 +96,7 @@ export class Database {
     }
     database.onclose = () => {
       this.#opening = undefined
-      void this.#reopen()
+      this.#reopen().catch(() => {})
     }
     return database
   }
@@ -150,7 +150,7 @@ async function connect(
       }
       try {
         if (failure !== undefined) {
-          throw failure // Nobody waits any more, and a logout may have come in between.
+          throw toStorageError(failure) // Nobody waits any more, and a logout may have come in between.
         }
         await upgrade(request, oldVersion)
       } catch (error) {

@@ -3,6 +3,7 @@ import type { Archive } from 'waku-light/archive'
 import { hasErrorCode, type StorageError } from 'waku-light/errors'
 import type { StoredMessage } from 'waku-light/store'
 import { collect, failure, failureOf } from '../helpers/collect.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import { archiveContract } from './contract.ts'
 import { Databases, settled } from './databases.ts'
 import { history, stored, textsOf } from './messages.ts'
@@ -63,6 +64,17 @@ describe('createIndexedDbArchive', () => {
     const reason = new Error('enough')
     const signal = AbortSignal.abort(reason)
     expect(await failure(() => databases.archive(databases.name(), { signal }))).to.equal(reason)
+  })
+
+  it('warns about slips of the app, but not about the timestamps of others', async () => {
+    const warnings = await warningsOf(async () => {
+      const archive = await databases.archive('waku-light-test-slips\r', { timeout: 1 } as never)
+      await archive.putMany([stored(1_700_000_000n, 'in seconds')])
+      await collect(archive.walk({ contentTopics: ['/app/1/a/proto\r'] }))
+      await archive.prune({ maxCount: 0, contentTopics: [] } as never)
+    })
+    expect(warnings).to.have.length(4)
+    expect(warnings.join()).to.match(/ignores timeout.*another database.*another topic.*all topics/)
   })
 
   describe('with another connection to the same database', () => {

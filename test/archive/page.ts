@@ -16,9 +16,9 @@ export async function migrateUntilPaused(method: 'add' | 'put', count: number): 
   IDBObjectStore.prototype[method] = function (...args) {
     if (this.name === 'chunks' && ++writes === 50) {
       // biome-ignore lint/suspicious/noDebugger: the test kills the tab here
-      debugger // eslint-disable-line no-debugger
+      debugger
     }
     return write.apply(this, args)
   }
-  void databases.channelArchive(method)
+  databases.channelArchive(method).catch(reportError)
 }
