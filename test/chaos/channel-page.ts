@@ -24,6 +24,7 @@ export interface ShownMessage {
 declare const report: (shown: readonly ShownMessage[]) => Promise<void>
 
 const TICK_MS = 100
+const HIDDEN_TICK_MS = 1_000
 /** How long a message may take while its channel admits that something is wrong: longer than until the next comparison. */
 const MAX_WAIT_MS = 90_000
 
@@ -131,16 +132,16 @@ export function isHealthy(some = channels): boolean {
 export async function expectShown(data: string, limitMs: number): Promise<string | undefined> {
   const channel = channelOf(data)
   let healthyMs = 0
-  for (
-    let waitedMs = 0;
-    !channel.messages.some((message) => message.data === data);
-    waitedMs += TICK_MS
-  ) {
+  let waitedMs = 0
+  while (!channel.messages.some((message) => message.data === data)) {
     if (healthyMs > limitMs || waitedMs > MAX_WAIT_MS) {
       return `live without an error for ${healthyMs} of ${waitedMs} ms, ${status()}`
     }
+    const before = performance.now()
     await new Promise((resolve) => setTimeout(resolve, TICK_MS))
-    healthyMs += isHealthy([channel]) ? TICK_MS : 0
+    const tickMs = Math.min(performance.now() - before, document.hidden ? HIDDEN_TICK_MS : TICK_MS)
+    waitedMs += tickMs
+    healthyMs += isHealthy([channel]) ? tickMs : 0
   }
   return undefined
 }

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Browser, type BrowserContext, chromium } from 'playwright-core'
+import { type Browser } from 'playwright-core'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { Random } from '../fuzz/random.ts'
-import { chromiumOptions } from '../helpers/browsers.ts'
+import { startFreezableChromium } from '../helpers/freezable-chromium.ts'
 import { findRenderers, signalProcess } from '../helpers/renderers.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -75,7 +75,8 @@ async function disturbTabs(
 ): Promise<void> {
   while (!isOver()) {
     const writer = random.pick(writers)
-    if (random.chance(0.5)) {
+    // Only the tabs of the first browser can be frozen in this way.
+    if (writer.context === writers[0]?.context && random.chance(0.7)) {
       results.counts.add('tabs frozen')
       await writer.freezeFor(random.int(SHORT_MS))
     } else {
@@ -93,14 +94,16 @@ async function disturbTabs(
 export async function runConversation(seed: number, messages: number): Promise<ConversationReport> {
   const random = new Random(seed)
   const folder = mkdtempSync(join(tmpdir(), 'waku-light-conversation-'))
-  const browser = await chromium.launch(chromiumOptions())
+  const freezable = await startFreezableChromium()
+  const browser = freezable.context.browser() as Browser
   const fleet = await Fleet.start(random, folder)
   const testPage = await serveTestPage(new URL('channel-page.ts', import.meta.url))
   const results = new Results()
   const violations: string[] = []
   try {
-    const contexts = await Promise.all([0, 1].map(() => browser.newContext()))
-    await contexts[1]?.addInitScript((offsetMs) => {
+    const first = freezable.context
+    const second = await browser.newContext()
+    await second.addInitScript((offsetMs) => {
       const { now } = Date
       Date.now = () => now() + offsetMs
     }, WRONG_CLOCK_MS)
@@ -116,7 +119,6 @@ export async function runConversation(seed: number, messages: number): Promise<C
       network: { clusterId: CLUSTER, shards: SHARDS }
     }
     // Two tabs of one browser, and another browser with a wrong clock.
-    const [first, second] = contexts as [BrowserContext, BrowserContext]
     const writers = [
       new Writer('a', first, url, init),
       new Writer('b', first, url, init),
@@ -157,7 +159,7 @@ export async function runConversation(seed: number, messages: number): Promise<C
   } catch (error) {
     violations.push(formatError(error))
   } finally {
-    await browser.close()
+    await freezable.close()
     testPage.close()
     await fleet.close()
     rmSync(folder, { recursive: true, force: true })

@@ -56,6 +56,9 @@ export async function checkLiveness(
     await leader.setFrozen(true)
     const text = await publish()
     await expectShown('beside a frozen leader', text, [other], AFTER_FREEZE_MS)
+    if (!(await other.page.evaluate(() => page.isConnected()))) {
+      violations.push(`${other.name} has not taken over from the frozen leader`)
+    }
     await leader.setFrozen(false)
     await expectShown('after its freeze', text, [leader], AFTER_FREEZE_MS)
   }
