@@ -159,7 +159,7 @@ export function toSettings(
     sleep: delay,
     createTimestamp: distinctTimes(now),
     isMaxAttemptsGiven: options.maxAttempts !== undefined,
-    pacer: new Pacer(),
+    pacer: new Pacer(now),
     proving: new Semaphore(1, Infinity),
     ...platform
   }

@@ -109,7 +109,7 @@ export class Push {
     for (;;) {
       await pacer.wait(this, signal)
       const network = await this.#connect()
-      const busyMs = Math.min(this.#candidates()[0]?.retryAfterMs ?? 0, maxBackoffMs)
+      const busyMs = pacer.pauseMs(this.#candidates()[0], maxBackoffMs)
       if (busyMs > 0) {
         await this.#pause(busyMs)
         await pacer.wait(this, signal)
@@ -178,9 +178,8 @@ export class Push {
         return
       }
       const attempts = this.#log.at(peer)
-      const { retryAfterMs = 0 } = peer
-      if (!hasPaused && (attempts.length > 0 || retryAfterMs > 0)) {
-        const waitMs = Math.min(retryAfterMs, this.#settings.maxBackoffMs)
+      const waitMs = this.#settings.pacer.pauseMs(peer, this.#settings.maxBackoffMs)
+      if (!hasPaused && (attempts.length > 0 || waitMs > 0)) {
         const isOnlyBusy = waitMs > 0 && attempts.every(isRateLimited)
         const pauseMs = waitMs + (isOnlyBusy ? 0 : backoffMs(this.#settings, pauses++))
         if (published.aborted || !this.#hasTimeFor(pauseMs)) {
@@ -207,7 +206,7 @@ export class Push {
   }
 
   #candidates(): readonly ServicePeer[] {
-    return this.#components.servicePeers.candidates(this.#protocols)
+    return this.#settings.pacer.select(this.#components.servicePeers.candidates(this.#protocols))
   }
 
   /**

@@ -1,0 +1,109 @@
+import { ConnectionError } from 'waku-light/errors'
+import { LightPushClient } from 'waku-light/light-push'
+import type { WakuMessage } from 'waku-light/message'
+import { createOutbox, memoryStorage, type Outbox, type OutboxOptions } from 'waku-light/outbox'
+import { StoreClient } from 'waku-light/store'
+import {
+  decodeLightPushRequest,
+  decodeWakuMessage,
+  LIGHT_PUSH_3_PROTOCOL,
+  STORE_QUERY_3_PROTOCOL
+} from 'waku-light/wire'
+import { toDate } from '../../src/lib/time.ts'
+import { Archive } from '../helpers/archive.ts'
+import { FakePeers, type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
+import { push3Peer } from '../helpers/push-peers.ts'
+import { SimulatedTime } from '../helpers/simulated-time.ts'
+
+export const START = 1_700_000_000_000
+
+/** A node in simulated time that limits pushes and stores only fresh messages, with real clients. */
+export class LimitedNode {
+  readonly time = new SimulatedTime(START)
+  readonly platform = {
+    now: (): number => this.time.nowMs,
+    sleep: (ms: number, signal?: AbortSignal): Promise<void> => this.time.sleep(ms, signal),
+    random: (): number => 0.5
+  }
+  readonly peers: FakePeers
+  readonly lightPush: LightPushClient
+  readonly stored: WakuMessage[] = []
+  readonly counts = { pushes: 0, lookUps: 0 }
+  perSecond = 5
+  roundTripMs = 150
+  dialMs = 0
+  lostAnswers = 0
+  checkProof: (message: WakuMessage) => boolean = () => true
+  readonly #archive = new Archive()
+  #bucket = { second: 0, used: 0 }
+
+  /** @param deadNodes - how many other nodes the clients know that cannot be reached */
+  constructor(deadNodes = 0) {
+    const node = {
+      peerId: 'node',
+      protocols: [LIGHT_PUSH_3_PROTOCOL, STORE_QUERY_3_PROTOCOL],
+      dial: () => (this.dialMs > 0 ? this.time.sleep(this.dialMs) : undefined),
+      answer: (request: FakeRequest) => this.#answer(request)
+    }
+    const dead = Array.from({ length: deadNodes }, (_, index) => ({
+      ...push3Peer({}, `dead ${index}`),
+      dial: () => Promise.reject(new ConnectionError('down'))
+    }))
+    this.peers = new FakePeers([node, ...dead], NETWORK, this.platform.now)
+    this.lightPush = new LightPushClient(this.peers, { platform: this.platform })
+  }
+
+  openOutbox(options: OutboxOptions = {}): Promise<Outbox> {
+    const { lightPush, platform } = this
+    return createOutbox(
+      { lightPush, store: new StoreClient(this.peers, { platform }), storage: memoryStorage() },
+      {
+        confirm: 'stored',
+        clock: platform.now,
+        ...options,
+        platform: { ...platform, locks: undefined, createChannel: undefined, ...options.platform }
+      }
+    )
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.time.runUntil(this.time.nowMs + ms)
+  }
+
+  /** Lets time pass for a call that has started. */
+  async finish<T>(call: Promise<T>): Promise<T> {
+    return (await Promise.all([call, this.pass(600_000)]))[0]
+  }
+
+  async #answer(request: FakeRequest): Promise<Uint8Array> {
+    await this.time.sleep(this.roundTripMs)
+    if (request.protocol === STORE_QUERY_3_PROTOCOL) {
+      this.counts.lookUps++
+      return this.#archive.answer(request.protocol, request.bytes)
+    }
+    const response = this.#push(request.bytes)
+    if (this.lostAnswers-- > 0) {
+      throw new ConnectionError('lost')
+    }
+    return await push3Peer(response).answer(request)
+  }
+
+  #push(bytes: Uint8Array): { statusCode: number; statusDesc?: string } {
+    this.counts.pushes++
+    const second = Math.floor(this.time.nowMs / 1000)
+    this.#bucket = { second, used: this.#bucket.second === second ? this.#bucket.used + 1 : 1 }
+    if (this.#bucket.used > this.perSecond) {
+      return { statusCode: 429 }
+    }
+    const request = decodeLightPushRequest(bytes)
+    const message = decodeWakuMessage(request.message)
+    if (!this.checkProof(message)) {
+      return { statusCode: 420, statusDesc: 'RLN validation failed' }
+    }
+    if (Math.abs(this.time.nowMs - toDate(message.timestamp ?? 0n).getTime()) <= 20_000) {
+      this.stored.push(message)
+      this.#archive.add(message, request.pubsubTopic ?? '')
+    }
+    return { statusCode: 200 }
+  }
+}
