@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
 import { createOutbox, indexedDbStorage, type Outbox } from 'waku-light/outbox'
 import { failureOf } from '../helpers/collect.ts'
+import { waitFor } from '../helpers/wait-for.ts'
 import { describeStorage, draft } from './storages.ts'
 import { type LightPush, text } from './world.ts'
 
@@ -98,6 +99,40 @@ describe('indexedDbStorage in a browser', () => {
     await remove(name)
     expect(await storage.entries()).to.deep.equal([])
     await storage.close()
+  })
+
+  it('does not create a deleted database again if the app listens for its loss', async () => {
+    const name = newName()
+    const losses: string[] = []
+    const storage = indexedDbStorage(name, { onLost: (_, loss) => losses.push(loss) })
+    await storage.add(draft('x'), text('x'))
+    await remove(name)
+    await failureOf('ERR_STORAGE', () => storage.add(draft('y'), text('y')))
+    expect(losses).to.deep.equal(['deleted'])
+    expect((await indexedDB.databases()).map((database) => database.name)).not.to.include(name)
+  })
+
+  it('sends the entries of version 1, while a tab of that version holds its lock', async () => {
+    const name = newName()
+    const request = indexedDB.open(name, 1)
+    request.onupgradeneeded = () => {
+      const entries = request.result.createObjectStore('entries', {
+        keyPath: 'seq',
+        autoIncrement: true
+      })
+      entries.createIndex('id', 'id', { unique: true })
+      entries.add({ ...draft('old'), enqueuedAtMs: Date.now() })
+      request.result.createObjectStore('messages').put(text('old'), 'old')
+      request.result.onversionchange = () => request.result.close()
+    }
+    const lightPush = new Pushes()
+    await navigator.locks.request(`waku-light/outbox/indexed-db/${name}`, async () => {
+      const outbox = await createOutbox({ lightPush, storage: indexedDbStorage(name) })
+      await outbox.enqueue(text('new'), { key: 'a' })
+      await waitFor('both messages', () => lightPush.texts.length === 2)
+      await outbox.close()
+    })
+    expect(lightPush.texts).to.deep.equal(['old', 'new'])
   })
 
   it('rejects with reason unavailable where IndexedDB is not allowed, as in a sandboxed iframe', async () => {
