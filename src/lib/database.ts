@@ -1,5 +1,6 @@
 import { hasErrorCode, StorageError, TimeoutError } from '../errors.ts'
 import { delay, MAX_TIMER_MS } from './deadline.ts'
+import { FreezeGuard } from './freeze-guard.ts'
 import { abort, resultOf, toStorageError } from './indexed-db.ts'
 
 /** How long to wait for a database that another tab blocks, in milliseconds. */
@@ -31,6 +32,7 @@ export interface DatabaseOptions {
 export class Database {
   readonly #name: string
   readonly #options: DatabaseOptions
+  readonly #guard = new FreezeGuard()
   #opening: Promise<IDBDatabase> | undefined
   /** If a database that should exist is new, it was cleared. */
   #shouldExist = false
@@ -55,7 +57,7 @@ export class Database {
     let database: IDBDatabase | undefined
     try {
       database = await opening
-      return await operation(database)
+      return await this.#guard.run(() => operation(database as IDBDatabase))
     } catch (cause) {
       const error = toStorageError(cause)
       // Safari loses connections without an event, and then fails with an UnknownError.
@@ -70,6 +72,7 @@ export class Database {
   /** Closes the connection after the running transactions. The next operation opens it again. */
   async close(): Promise<void> {
     const opening = this.#opening
+    this.#guard.stop()
     this.#opening = undefined
     this.#shouldExist = false
     await opening?.then((database) => database.close()).catch(() => {})
@@ -89,6 +92,7 @@ export class Database {
       }
     })
     this.#shouldExist = true
+    this.#guard.watch(database)
     database.onversionchange = ({ newVersion }) => {
       database.close()
       this.#opening = undefined
