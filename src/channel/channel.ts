@@ -124,8 +124,7 @@ class OpenChannel<T> implements Channel<T> {
     }
     ended.addEventListener('abort', onLost)
     signal.addEventListener('abort', () => ended.removeEventListener('abort', onLost))
-    await this.#feed.open()
-    this.#history.start()
+    await this.#history.open()
   }
 
   async send(data: T, options?: SendOptions): Promise<string> {

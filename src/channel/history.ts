@@ -45,10 +45,11 @@ export class History<T> {
     )
   }
 
-  /** Lets the leading tab follow the topic. */
-  start(): void {
+  /** Lets the leading tab follow the topic and spare its messages, and loads those of this browser. */
+  async open(): Promise<void> {
     const { history, pageSize } = this.#context.settings
     this.#spare(history === 'all' ? Infinity : pageSize)
+    await this.#feed.open()
     if (history === 'all') {
       this.#keepWhole().catch(() => {}) // The channel is closed.
     }

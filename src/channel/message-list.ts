@@ -1,9 +1,9 @@
 import { definedOnly } from '../lib/checks.ts'
-import { partitionPoint } from '../lib/partition-point.ts'
 import { fromMilliseconds, toDate } from '../lib/time.ts'
 import type { DecodedContent } from '../message/codec.ts'
 import type { Identity } from '../message/identity.ts'
 import type { OutboxEntry } from '../outbox/entry.ts'
+import { SortedItems } from './sorted-items.ts'
 
 /**
  * The delivery status of a message that was written in this browser.
@@ -68,8 +68,6 @@ interface Facts<T> {
 interface Item<T> extends Facts<T> {
   /** The sort key, in nanoseconds. */
   readonly order: bigint
-  /** The timestamp under which the archive has the message; {@link END} if only the outbox has it. */
-  readonly archivedAt: bigint
   readonly message: ChannelMessage<T>
 }
 
@@ -85,18 +83,18 @@ export class MessageList<T> {
   /** By id, and by replay id. */
   readonly #items = new Map<string, Item<T>>()
   /** Messages are shown in one order and paged in another, because the archive does not know the time of writing. */
-  readonly #sorted: Record<'order' | 'archivedAt', Item<T>[]> = { order: [], archivedAt: [] }
-  readonly #messages: ChannelMessage<T>[] = []
+  readonly #shown = new SortedItems<Item<T>>(({ order }) => order)
+  readonly #paged = new SortedItems<Item<T>>(({ copy }) => copy?.timestamp ?? END)
   #snapshot: readonly ChannelMessage<T>[] | undefined
 
   /** All messages, oldest first; unsent messages come last. Stays the same array until a message changes. */
   get messages(): readonly ChannelMessage<T>[] {
-    this.#snapshot ??= [...this.#messages]
+    this.#snapshot ??= this.#shown.toArray().map(({ message }) => message)
     return this.#snapshot
   }
 
   get size(): number {
-    return this.#messages.length
+    return this.#shown.size
   }
 
   /** Returns the content of a message, by its id or its replay id. */
@@ -111,7 +109,7 @@ export class MessageList<T> {
 
   /** Counts the messages whose timestamp is before a time. */
   countBefore(time: bigint): number {
-    return this.#indexOf('archivedAt', time, '')
+    return this.#paged.countBefore(time)
   }
 
   /** Adds a copy of a message. */
@@ -153,7 +151,7 @@ export class MessageList<T> {
    * @returns its timestamp; undefined if there is none
    */
   removeOldest(): bigint | undefined {
-    const [item] = this.#sorted.archivedAt
+    const item = this.#paged.first
     if (item?.copy !== undefined) {
       this.#remove(item)
     }
@@ -165,34 +163,22 @@ export class MessageList<T> {
     if (previous !== undefined) {
       this.#remove(previous)
     }
-    const archivedAt = facts.copy?.timestamp ?? END
-    const item = { ...facts, order: toOrder(facts), archivedAt, message: toMessage(facts) }
-    const index = this.#indexOf('order', item.order, item.id)
-    this.#messages.splice(index, 0, item.message)
-    this.#sorted.order.splice(index, 0, item)
-    this.#sorted.archivedAt.splice(this.#indexOf('archivedAt', archivedAt, item.id), 0, item)
+    const item = { ...facts, order: toOrder(facts), message: toMessage(facts) }
+    this.#shown.add(item)
+    this.#paged.add(item)
     this.#items.set(item.id, item).set(item.replayId, item)
     this.sizeBytes += item.content.sizeBytes
     this.#snapshot = undefined
   }
 
-  #remove({ id, replayId, order, archivedAt, content }: Item<T>): void {
-    const index = this.#indexOf('order', order, id)
-    this.#messages.splice(index, 1)
-    this.#sorted.order.splice(index, 1)
-    this.#sorted.archivedAt.splice(this.#indexOf('archivedAt', archivedAt, id), 1)
+  #remove(item: Item<T>): void {
+    const { id, replayId, content } = item
+    this.#shown.delete(item)
+    this.#paged.delete(item)
     this.#items.delete(id)
     this.#items.delete(replayId)
     this.sizeBytes -= content.sizeBytes
     this.#snapshot = undefined
-  }
-
-  #indexOf(key: 'order' | 'archivedAt', time: bigint, id: string): number {
-    const items = this.#sorted[key]
-    return partitionPoint(0, items.length, (index) => {
-      const item = items[index] as Item<T>
-      return item[key] === time ? item.id < id : item[key] < time
-    })
   }
 }
 

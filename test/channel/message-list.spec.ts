@@ -165,6 +165,23 @@ describe('the message list', () => {
     expect(list.sizeBytes).to.equal(10)
   })
 
+  it('keeps thousands of messages in order while they are added, moved and removed', () => {
+    const list = new MessageList<string>()
+    const count = 3_001
+    for (const isStored of [false, true]) {
+      for (let step = 0; step < count; step++) {
+        const index = (step * 1_237) % count
+        list.addCopy(copy(`${index}`, BigInt(isStored ? index : step % 7), { isStored }), content)
+      }
+    }
+    expect(list.countBefore(2_500n)).to.equal(2_500)
+    expect(list.messages.filter(({ id }, index) => id !== `${index}`)).to.deep.equal([])
+    for (let index = 0; index < count; index++) {
+      expect(list.removeOldest()).to.equal(BigInt(index))
+    }
+    expect(list.messages).to.deep.equal([])
+  })
+
   it('keeps a message that only the outbox has', () => {
     const list = new MessageList<string>()
     list.setEntry(entry('a', { state: 'failed', finishedAtMs: NOW_MS }), { replayId: 'a', content })
