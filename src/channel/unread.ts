@@ -37,7 +37,8 @@ export class Unread {
   async load(arrival: number): Promise<void> {
     const { stores, key, now } = this.#context
     const marks = await Promise.all([READ, TALLY].map((name) => stores.archive.getMark(name + key)))
-    let [mark, saved] = marks as [ReadMark?, Tally?]
+    let mark = marks[0] as ReadMark | undefined
+    const saved = marks[1] as Tally | undefined
     if (mark === undefined && this.tally.read < 0) {
       mark = { arrival, since: fromMilliseconds(now() - RESUME_DEFAULTS.windowMs) }
       stores.archive.setMark(READ + key, mark).catch(stores.report)

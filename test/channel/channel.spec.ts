@@ -16,6 +16,7 @@ import { replayId } from '../../src/message/identity.ts'
 import { serviceNodes } from '../browser/service-nodes.ts'
 import type { ServiceNodes } from '../browser/start-service-nodes.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 
 const hasIndexedDb = globalThis.indexedDB !== undefined
 
@@ -209,7 +210,9 @@ describe('openChannel', () => {
       })
       await waitFor('an error', () => channel.status.error !== undefined)
       const sending = channel.send('hi').catch(({ message }) => message)
-      return [channel.status.error?.message, await sending]
+      const result = [channel.status.error?.message, await sending]
+      await warningsOf(() => channel.close()) // It may have to give the message up.
+      return result
     }
     const { encode, decode } = text()
     const [status, sending] = await errors({ codec: { encode: () => 'hi', decode: () => ({}) } })

@@ -12,7 +12,7 @@ import type * as TabPage from './tab-page.ts'
 
 declare const page: typeof TabPage
 
-type Look = ReturnType<typeof TabPage.look>
+type Look = TabPage.Look
 
 describe('channels in the tabs of a Chromium that misbehaves', () => {
   let nodes: ServiceNodes
@@ -156,7 +156,9 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     it('take over from a frozen tab, which catches up when it wakes', async () => {
       const [first, second] = await openTabs()
       const tools = await context.newCDPSession(first)
-      await first.evaluate(() => void page.keepReading())
+      await first.evaluate(() => {
+        page.keepReading().catch(reportError)
+      })
       await tools.send('Page.setWebLifecycleState', { state: 'frozen' })
       await talk(second)
       expect((await look(second)).connects).to.be.above(0)

@@ -15,7 +15,7 @@ describe('a replay of an encrypted message', () => {
 
   /** Encrypts a message, and alters its ephemeral key. Decrypts both ahead, because WebCrypto does not wait for simulated time. */
   async function write(ageMs?: number): Promise<{ codec: Codec<string>; copies: WakuMessage[] }> {
-    const { privateKey, publicKey } = await createKeyPair()
+    const { privateKey, publicKey } = createKeyPair()
     const real = encrypted(text(), { privateKey, publicKey })
     const context =
       ageMs === undefined

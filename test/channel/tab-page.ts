@@ -15,8 +15,15 @@ export async function open(topic: string, serviceNodes: readonly string[]): Prom
   channels.push(await openChannel(topic, { codec: text(), storage: 'chat', connect }))
 }
 
+export interface Look {
+  readonly texts: readonly (string | undefined)[]
+  readonly connects: number
+  readonly connection: string
+  readonly error: string | undefined
+}
+
 /** Describes the first channel. */
-export function look() {
+export function look(): Look {
   const { messages, status } = channels[0] as Channel<string>
   const texts = messages.map(({ data }) => data.split(':')[0])
   return { texts, connects, connection: status.connection, error: status.error?.name }
