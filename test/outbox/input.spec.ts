@@ -37,7 +37,7 @@ describe('slips in the input of a push or an outbox', () => {
   })
 
   for (const [warning, call] of Object.entries({
-    'message.contentTopic': () => push({ contentTopic: '/app/1/a/proto\r' }),
+    'contentTopic has stray': () => push({ contentTopic: '/app/1/a/proto\r' }),
     pubsubTopic: () => enqueue({}, { pubsubTopic: '/waku/2/rs/1/0 ' }),
     milliseconds: () => push({ timestamp: BigInt(Date.now()) }),
     'use the option timeoutMs': () => push({}, { timeout: 5 }),

@@ -1,0 +1,304 @@
+import { ClosedError, InvalidArgumentError } from '../errors.ts'
+import { Pauses } from '../lib/backoff.ts'
+import { Semaphore } from '../lib/concurrency.ts'
+import { withSignals } from '../lib/deadline.ts'
+import { onOnline } from '../lib/listeners.ts'
+import { requestLock } from '../lib/locks.ts'
+import { distinctTimes } from '../lib/time.ts'
+import { needsNewTimestamp } from './clock-changes.ts'
+import { upgradeEntry } from './deprecated.ts'
+import { assertCapacity, type EnqueueOptions, toEntry } from './enqueue.ts'
+import {
+  isFinished,
+  isRetryable,
+  type OutboxChange,
+  type OutboxEntry,
+  type OutboxMessage
+} from './entry.ts'
+import { EntryList } from './entry-list.ts'
+import { type OutboxComponents, type OutboxSettings, type TabChannel } from './options.ts'
+import { changeEntry, type OutboxSession } from './session.ts'
+import { TopicQueues } from './topic-queues.ts'
+
+/** How long {@link Outbox.close} waits for pending requests. */
+const CLOSE_TIMEOUT_MS = 3_000
+/** In a notification, precedes the id of an entry to retry. No entry has this id. */
+const RETRY = ''
+
+/** Implements {@link Outbox}: keeps the entries of this tab current, and sends them while it holds the lock. */
+export class DurableOutbox {
+  readonly #components: OutboxComponents
+  readonly #settings: OutboxSettings
+  readonly #entries = new EntryList()
+  readonly #pauses: Pauses
+  readonly #closing = new AbortController()
+  /** Aborted at the end of {@link close}. Nothing is written afterwards. */
+  readonly #ended = new AbortController()
+  /** Defined while this tab is the one that sends. */
+  #queues: TopicQueues | undefined
+  #channel: TabChannel | undefined
+  #sending: Promise<void> = Promise.resolve()
+  #closed: Promise<void> | undefined
+
+  constructor(components: OutboxComponents, settings: OutboxSettings) {
+    this.#components = components
+    this.#settings = settings
+    this.#pauses = new Pauses(settings)
+  }
+
+  /** Keeps Vue from wrapping the outbox in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'Outbox'
+  }
+
+  async open(): Promise<void> {
+    const { storage, node } = this.#components
+    this.#channel = this.#settings.createChannel?.(`waku-light/outbox/${storage.scope}`)
+    if (this.#channel !== undefined) {
+      this.#channel.onmessage = ({ data }) => this.#onNotified(data)
+    }
+    await this.refresh()
+    // A tab may have crashed after adding an entry and before notifying the tab that sends.
+    const unfinished = this.#entries.unfinished()
+    if (unfinished.length > 0) {
+      this.#notifyTabs(unfinished.map(({ id }) => id))
+    }
+    const { signal } = this.#closing
+    onOnline(() => this.retryNow(), signal)
+    const removeListener = node?.onStateChange(({ status }) => {
+      if (status === 'ready') {
+        this.retryNow()
+      }
+    })
+    signal.addEventListener('abort', () => removeListener?.())
+    this.#sending = this.#send(signal)
+  }
+
+  async enqueue(given: OutboxMessage, options: EnqueueOptions = {}): Promise<OutboxEntry> {
+    this.#closing.signal.throwIfAborted()
+    const checked = toEntry(given, options, this.#settings, this.#components)
+    const { id, key, fingerprint } = checked.entry
+    const added = this.#entries.get(id) ?? (await this.#add(checked, options.signal))
+    if (added.fingerprint !== fingerprint && (key === undefined || added.key !== key)) {
+      throw new InvalidArgumentError('id', 'belongs to a different message')
+    }
+    return added
+  }
+
+  get(id: string): OutboxEntry | undefined {
+    return this.#entries.get(id)
+  }
+
+  list(): OutboxEntry[] {
+    return this.#entries.list()
+  }
+
+  async message(id: string): Promise<OutboxMessage | undefined> {
+    return await withSignals([this.#closing.signal], () => this.#components.storage.message(id))
+  }
+
+  onChange(listener: (change: OutboxChange) => void): () => void {
+    return this.#entries.listeners.add(listener)
+  }
+
+  async retry(id: string): Promise<void> {
+    const entry = this.#entries.get(id)
+    if (entry === undefined) {
+      throw new InvalidArgumentError('id', 'matches no entry')
+    }
+    if (!isFinished(entry)) {
+      this.#onNotified([RETRY, id])
+      this.#notifyTabs([RETRY, id])
+    } else if (isRetryable(entry)) {
+      await withSignals([this.#closing.signal], async () => {
+        await this.#components.storage.put(toRetried(entry, this.#settings.clock()), false)
+        this.#notifyTabs([id])
+        await this.#reload(id)
+      })
+    }
+  }
+
+  retryNow(): void {
+    this.#pauses.wake()
+    this.#notifyTabs([])
+  }
+
+  kick(): void {
+    this.retryNow()
+  }
+
+  async refresh(): Promise<void> {
+    const missing = new Set(this.list().map(({ id }) => id))
+    for (const entry of await withSignals([this.#closing.signal], () =>
+      this.#components.storage.entries()
+    )) {
+      missing.delete(entry.id)
+      this.#update(entry)
+    }
+    for (const id of missing) {
+      this.#forget(id)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed ??= this.#close()
+    await this.#closed
+  }
+
+  async #close(): Promise<void> {
+    this.#closing.abort(new ClosedError('the outbox'))
+    const stopping = this.#sending.then(() => this.#components.storage.close())
+    const timeout = this.#settings.sleep(CLOSE_TIMEOUT_MS, this.#ended.signal)
+    await Promise.race([stopping, timeout]).catch(() => {})
+    this.#ended.abort()
+    this.#channel?.close()
+    this.#channel = undefined
+    this.#entries.listeners.clear()
+  }
+
+  /** Waits for the lock that only one tab can hold, and sends while this tab holds it. */
+  async #send(signal: AbortSignal): Promise<void> {
+    const name = `waku-light/outbox/${this.#components.storage.scope}`
+    for (let failures = 0; !signal.aborted; ) {
+      const released = new AbortController()
+      const lost = AbortSignal.any([released.signal, this.#ended.signal])
+      // Rejects if the outbox is closed, the lock is stolen, or the storage fails. Another tab may then succeed.
+      await requestLock(this.#settings.locks, name, { signal }, () =>
+        this.#runSession(signal, lost)
+      ).catch(() => {})
+      const wasSending = this.#queues !== undefined
+      this.#queues = undefined
+      released.abort()
+      if (wasSending) {
+        failures = 0
+      } else {
+        await this.#pauses
+          .wait(this.#pauses.backoffMs(failures++), this.#pauses.waking, signal)
+          .catch(() => {})
+      }
+    }
+  }
+
+  async #runSession(closing: AbortSignal, lost: AbortSignal): Promise<void> {
+    const { maxConcurrent, maxUnordered } = this.#settings
+    const ordered = new Semaphore(maxConcurrent, Infinity)
+    const session: OutboxSession = {
+      components: this.#components,
+      settings: this.#settings,
+      entries: this.#entries,
+      pauses: this.#pauses,
+      semaphores: {
+        ordered,
+        unordered: maxUnordered ? new Semaphore(maxUnordered, Infinity) : ordered
+      },
+      nextTimestamp: distinctTimes(this.#settings.clock),
+      notifyTabs: (ids) => this.#notifyTabs(ids),
+      signal: AbortSignal.any([closing, lost]),
+      lost
+    }
+    await withSignals([lost], async () => {
+      await this.refresh()
+      lost.throwIfAborted()
+      this.#queues = new TopicQueues(session)
+      this.#settings.onClockChange?.(this.#settings.clock, () => this.#restamp(), session.signal)
+      await this.#queues.idle()
+    })
+  }
+
+  #restamp(): void {
+    const { clock, maxAgeMs } = this.#settings
+    for (const entry of this.list()) {
+      if (needsNewTimestamp(entry, clock() - maxAgeMs)) {
+        this.retry(entry.id).catch(() => {}) // The entry keeps its state, and the app can retry it.
+      }
+    }
+    this.#pauses.wake()
+  }
+
+  async #add(
+    { entry, message, key }: ReturnType<typeof toEntry>,
+    signal?: AbortSignal
+  ): Promise<OutboxEntry> {
+    const others = this.#entries.unfinished().filter((other) => !key || other.key !== key.name)
+    assertCapacity([...others, entry], this.#settings)
+    this.#entries.adding.add(entry)
+    try {
+      return await withSignals([this.#closing.signal, signal], async () => {
+        const added = await this.#components.storage.add(entry, message, key)
+        this.#entries.adding.delete(entry) // A listener may enqueue the next one, and would count this one twice.
+        if (!isFinished(added)) {
+          this.#update(added)
+          this.#notifyTabs([added.id])
+        }
+        return upgradeEntry(added)
+      })
+    } finally {
+      this.#entries.adding.delete(entry)
+    }
+  }
+
+  /** Tells other tabs which entries have changed. An empty list means {@link retryNow}. */
+  #notifyTabs(ids: readonly string[]): void {
+    this.#channel?.postMessage(ids)
+  }
+
+  #onNotified(ids: unknown): void {
+    if (!Array.isArray(ids) || this.#closing.signal.aborted) {
+      return
+    }
+    if (ids[0] === RETRY && this.#queues !== undefined) {
+      this.#entries.retried.add(String(ids[1]))
+    }
+    if (ids.length === 0 || ids[0] === RETRY) {
+      this.#pauses.wake()
+      return
+    }
+    for (const id of ids) {
+      this.#reload(String(id)).catch(() => {}) // The tab that sends does not depend on this.
+    }
+  }
+
+  async #reload(id: string): Promise<void> {
+    const entry = await this.#components.storage.entry(id)
+    if (entry !== undefined) {
+      this.#update(entry)
+    } else {
+      this.#forget(id)
+    }
+  }
+
+  /** Drops an entry that the storage no longer has. Ends it first, so that nobody waits for it for ever. */
+  #forget(id: string): void {
+    const entry = this.#entries.get(id)
+    if (entry !== undefined && !isFinished(entry)) {
+      if (this.#queues !== undefined) {
+        return // Its delivery finds out what became of it.
+      }
+      const state = entry.state === 'queued' || entry.state === 'sending' ? 'unknown' : entry.state
+      this.#entries.set(
+        changeEntry(entry, { state, reason: 'lost', finishedAtMs: this.#settings.clock() })
+      )
+    }
+    this.#entries.delete(id)
+  }
+
+  /** The tab that sends has the latest state of its unfinished entries, and only needs to learn about new and retried ones. */
+  #update(entry: OutboxEntry): void {
+    const known = this.#entries.get(entry.id)
+    if (this.#queues === undefined || known === undefined || isFinished(known)) {
+      this.#entries.set(upgradeEntry(entry))
+      this.#queues?.add(entry.id)
+    }
+  }
+}
+
+/** Returns the revision of a finished entry that makes the outbox send it again. */
+function toRetried(entry: OutboxEntry, nowMs: number): OutboxEntry {
+  const state = entry.state === 'unknown' ? 'sending' : entry.state
+  return changeEntry(entry, {
+    state: state === 'failed' ? 'queued' : state,
+    enqueuedAtMs: nowMs,
+    isRetried: true,
+    finishedAtMs: undefined
+  })
+}
