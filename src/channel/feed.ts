@@ -57,7 +57,9 @@ export class Feed<T> {
       stores.archive.onArrival((name) => name === topic.contentTopic && this.#updateSoon()),
       stores.archive.onConfirm((messages) => this.#confirm(messages)),
       stores.changes.add(() => (stores.error === undefined ? this.#updateSoon() : notify())),
-      outbox.onChange(({ entry }) => this.#addEntries([entry], true)),
+      outbox.onChange(({ entry, previousState }) =>
+        this.#addEntries([entry], previousState === undefined)
+      ),
       tabs.messages.add((message) => this.#onTabMessage(message))
     ]
     signal.addEventListener('abort', () => removers.forEach((remove) => remove()))
@@ -154,12 +156,9 @@ export class Feed<T> {
   /** Takes its turn with the updates, because one of them may have read a message just before it was confirmed. */
   #confirm(messages: readonly ArchivedMessage[]): void {
     const { stores, topic, signal } = this.#context
-    const copies = messages
-      .filter((one) => isOnTopic(topic, one))
-      .map((one) => toCopy(one, stores.secret))
-    if (copies.length > 0) {
-      const confirm = async (): Promise<void> => copies.forEach((copy) => this.#view.confirm(copy))
-      this.#turns.run(() => this.#view.change(confirm), signal).catch(stores.report)
+    const own = messages.filter((one) => isOnTopic(topic, one))
+    if (own.length > 0) {
+      this.#turns.run(() => this.#view.confirm(own), signal).catch(stores.report)
     }
   }
 

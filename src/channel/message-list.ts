@@ -2,7 +2,7 @@ import { definedOnly } from '../lib/checks.ts'
 import { fromMilliseconds, toDate } from '../lib/time.ts'
 import type { DecodedContent } from '../message/codec.ts'
 import type { Identity } from '../message/identity.ts'
-import type { OutboxEntry } from '../outbox/entry.ts'
+import { isFinished, type OutboxEntry } from '../outbox/entry.ts'
 import { SortedItems } from './sorted-items.ts'
 
 /**
@@ -84,7 +84,7 @@ export class MessageList<T> {
   readonly #items = new Map<string, Item<T>>()
   /** Messages are shown in one order and paged in another, because the archive does not know the time of writing. */
   readonly #shown = new SortedItems<Item<T>>(({ order }) => order)
-  readonly #paged = new SortedItems<Item<T>>(({ copy }) => copy?.timestamp ?? END)
+  readonly #paged = new SortedItems<Item<T>>(toPagedTime)
   #snapshot: readonly ChannelMessage<T>[] | undefined
 
   /** All messages, oldest first; unsent messages come last. Stays the same array until a message changes. */
@@ -152,10 +152,11 @@ export class MessageList<T> {
    */
   removeOldest(): bigint | undefined {
     const item = this.#paged.first
-    if (item?.copy !== undefined) {
-      this.#remove(item)
+    if (item === undefined || toPagedTime(item) === END) {
+      return undefined
     }
-    return item?.copy?.timestamp
+    this.#remove(item)
+    return toPagedTime(item)
   }
 
   #set(facts: Facts<T>): void {
@@ -206,6 +207,11 @@ function isBetter(a: Copy, b: Copy): boolean {
 function toTime({ copy, entry, content: { writtenAt = END } }: Facts<unknown>): bigint | undefined {
   const timestamp = copy?.timestamp ?? entry?.sent.at(-1)?.timestamp
   return timestamp !== undefined && writtenAt < timestamp ? writtenAt : timestamp
+}
+
+/** Returns {@link END} for a message that has to stay in the list: the archive lacks it, or it is still being sent. */
+function toPagedTime({ copy, entry }: Facts<unknown>): bigint {
+  return copy === undefined || (entry !== undefined && !isFinished(entry)) ? END : copy.timestamp
 }
 
 function toOrder(facts: Facts<unknown>): bigint {

@@ -12,6 +12,7 @@ import { type Content, type Copy, MessageList } from './message-list.ts'
 
 /** Later than every timestamp. */
 const MAX_TIME = 2n ** 63n - 1n
+const MAX_AHEAD_MS = 20_000
 
 /** The decoded messages of a channel: a window on the newest part of the archive, and the messages of the outbox. */
 export class View<T> {
@@ -40,7 +41,8 @@ export class View<T> {
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
   async open(): Promise<void> {
     const oldest = await this.read()
-    const end = oldest ?? fromMilliseconds(this.#context.now())
+    const now = fromMilliseconds(this.#context.now())
+    const end = oldest !== undefined && oldest < now ? oldest : now
     this.#page = { end, count: Math.max(0, this.#page.count - this.list.size) }
     this.endPage()
   }
@@ -115,12 +117,18 @@ export class View<T> {
     }
   }
 
-  /** Notes that a store node has a message. Call it within {@link View.change}. */
-  confirm(copy: Copy): void {
-    const content = this.list.contentOf(copy.replayId)
-    if (content !== undefined) {
-      this.list.addCopy(copy, content)
-    }
+  /** Notes that a store node has some messages. */
+  async confirm(messages: readonly ArchivedMessage[]): Promise<void> {
+    await this.change(async () => {
+      for (const message of messages) {
+        const copy = toCopy(message, this.#context.stores.secret)
+        // An untimely copy may have lost against an earlier one, and left the list with it.
+        const mayBeMissing = !copy.isTimely && copy.timestamp >= this.since
+        if (mayBeMissing || this.list.get(copy.replayId) !== undefined) {
+          await this.#decodeAndAdd(message)
+        }
+      }
+    })
   }
 
   /**
@@ -150,12 +158,17 @@ export class View<T> {
       timeEnd: this.since
     }
     const decoded: ArchivedMessage[] = []
+    const future = fromMilliseconds(this.#context.now() + MAX_AHEAD_MS)
     let since = timeStart
     for await (const message of stores.archive.walk(
       { ...criteria, direction: 'backward' },
       { signal }
     )) {
       this.since = (message.timestamp ?? 0n) + 1n
+      if (!message.isConfirmed && this.since > future) {
+        // It was dated by a wrong clock. If such messages filled the page, new ones would be too old for it.
+        this.#page = { ...this.#page, count: this.#page.count + 1 }
+      }
       if (this.#isOverLimit(1)) {
         since = this.since
         break

@@ -157,6 +157,20 @@ inBothRoles('receiving', (it) => {
     expect(chat.status.unread).to.equal(1)
   })
 
+  it('shows new messages although a wrong clock has dated a whole page in the future', async (world, open) => {
+    world.browser.clockMs = DAY
+    await world.finish((await open()).synced())
+    for (const data of numbered('undated', 4)) {
+      await world.publish(data, { timestamp: undefined })
+    }
+    world.crash()
+    world.browser.clockMs = 0
+    const chat = await open({ pageSize: 2 })
+    await world.finish(chat.synced())
+    await world.publish('new')
+    expect(textsOf(chat)).to.include('new')
+  })
+
   it('counts unread messages for all tabs, late ones too, and keeps both facts over a reload', async (world, open) => {
     world.store(numbered('history', 120), 3 * DAY)
     const [chat, other] = [await open(), await open()]
@@ -174,11 +188,12 @@ inBothRoles('receiving', (it) => {
     world.store(['late'], 7 * MINUTE)
     world.crash()
     await world.pass(2 * HOUR)
+    await world.publish('three') // Tells the time of the network, and so that the late one is due.
     for (let visits = 0; visits < 2; visits++) {
       const after = await open()
       await world.pass(2 * MINUTE)
-      expect(after.messages.at(-2)).to.include({ data: 'late', isLate: true })
-      expect(after.status.unread).to.equal(1)
+      expect(after.messages.at(-3)).to.include({ data: 'late', isLate: true })
+      expect(after.status.unread).to.equal(2)
       world.crash()
     }
   })
