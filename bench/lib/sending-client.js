@@ -7,7 +7,7 @@ import { StoreClient } from 'waku-light/store'
 
 const [address, count, ordered] = process.argv.slice(2)
 const message = { contentTopic: '/bench/1/sending/bytes', payload: new Uint8Array(100) }
-const node = await createLightNode({ serviceNodes: [address] })
+const node = await createLightNode({ serviceNodes: [address], allowPrivateAddresses: true })
 const lightPush = new LightPushClient(node)
 const client = new StoreClient(node)
 let lookUps = 0
@@ -22,7 +22,10 @@ const outbox = await createOutbox(
   { lightPush, store, storage: memoryStorage() },
   { confirm: 'stored' }
 )
-await lightPush.push(message) // connects
+const { status, error } = await lightPush.push(message) // connects
+if (status !== 'published') {
+  throw new Error('the node takes no messages', { cause: error })
+}
 
 const startMs = performance.now()
 let ms = 0
