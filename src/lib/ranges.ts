@@ -45,3 +45,34 @@ export function subtractRanges(
     ranges
   )
 }
+
+/** Returns the parts of `ranges` that `others` cover too. */
+export function intersectRanges(
+  ranges: readonly TimeRange[],
+  others: readonly TimeRange[]
+): readonly TimeRange[] {
+  return subtractRanges(ranges, subtractRanges(ranges, others))
+}
+
+/** Returns the smallest range that contains all of the given ones. There must be at least one. */
+export function spanRanges(ranges: readonly TimeRange[]): TimeRange {
+  return {
+    from: ranges.map(({ from }) => from).reduce(earlier),
+    to: ranges.map(({ to }) => to).reduce(later)
+  }
+}
+
+/** True if a range contains a time. */
+export function isWithin({ from, to }: TimeRange, time: bigint): boolean {
+  return from <= time && time < to
+}
+
+/** The earlier of two times. */
+export function earlier(a: bigint, b: bigint): bigint {
+  return a < b ? a : b
+}
+
+/** The later of two times. */
+export function later(a: bigint, b: bigint): bigint {
+  return a > b ? a : b
+}

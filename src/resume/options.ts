@@ -10,6 +10,7 @@ import {
 } from '../lib/checks.ts'
 import { delay } from '../lib/deadline.ts'
 import type { Locks } from '../lib/locks.ts'
+import type { StoredMessage } from '../message/message.ts'
 import { toContentTopics } from '../message/topics.ts'
 import type { ServicePeers } from '../peers/service-peers.ts'
 import type { StoreClient } from '../store/store-client.ts'
@@ -67,6 +68,8 @@ export interface ResumeOptions {
    * The current time in milliseconds since the Unix epoch. It can be wrong, and it can jump. @default Date.now
    */
   readonly clock?: (() => number) | undefined
+  /** Called with each ephemeral message that a node pushes, in every tab that runs `follow`. Such messages are never stored. */
+  readonly onEphemeral?: ((message: StoredMessage) => void) | undefined
   /** @internal */
   readonly platform?: Partial<ResumePlatform> | undefined
 }
@@ -83,7 +86,9 @@ export interface ResumePlatform {
 /** {@link ResumeOptions} with defaults. */
 export type ResumeSettings = ResumePlatform & {
   readonly [Name in keyof typeof RESUME_DEFAULTS]: number
-} & Pick<ResumeOptions, 'pubsubTopic' | 'name' | 'privacy'> & {
+} & Pick<ResumeOptions, 'pubsubTopic' | 'name' | 'privacy' | 'onEphemeral'> & {
+    /** Gets the pushed messages whose timestamp is missing or implausible, in place of the archive. */
+    readonly onMisdated?: ((message: StoredMessage) => void) | undefined
     readonly contentTopics: readonly string[]
     readonly clock: () => number
   }
@@ -109,7 +114,7 @@ export function toSettings(
   }
   assertKnownKeys(options, [
     ...Object.keys(RESUME_DEFAULTS),
-    ...['contentTopics', 'pubsubTopic', 'name', 'privacy', 'clock']
+    ...['contentTopics', 'pubsubTopic', 'name', 'privacy', 'clock', 'onEphemeral']
   ])
   const { pubsubTopic, name, privacy } = options
   for (const [parameter, text] of Object.entries(definedOnly({ pubsubTopic, name }))) {
@@ -131,5 +136,8 @@ export function toSettings(
   }
   assertPositive(settings, Object.keys(RESUME_DEFAULTS))
   assertMethod('options', settings, 'clock')
+  if (settings.onEphemeral !== undefined) {
+    assertMethod('options', settings, 'onEphemeral')
+  }
   return settings
 }

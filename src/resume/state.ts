@@ -1,5 +1,6 @@
 import { Listeners } from '../lib/listeners.ts'
 import type { TimeRange } from '../lib/ranges.ts'
+import type { StoredMessage } from '../message/message.ts'
 
 /** Asks the tab that runs `follow` for its state. */
 const STATE_REQUEST = 'ask'
@@ -25,7 +26,7 @@ export interface ResumeState {
   readonly clockSkewMs: number | undefined
   /** When a store node was last asked, in milliseconds since the Unix epoch. */
   readonly checkedAtMs: number | undefined
-  /** Periods that may lack messages. They are filled in the background. */
+  /** Periods that may lack messages. They are filled in the background, if there is a store node. */
   readonly gaps: readonly TimeRange[]
   /** Why no node answers, or why messages cannot be stored. */
   readonly error: Error | undefined
@@ -35,8 +36,11 @@ export interface ResumeState {
 export class SharedState {
   /** Whether this tab runs `follow`. */
   isFollowing = false
+  readonly ephemeral = new Listeners<StoredMessage>()
   readonly #listeners = new Listeners<ResumeState>()
   #tabs: BroadcastChannel | undefined
+  /** Separate, because tabs of earlier versions take everything on `#tabs` for a state. */
+  #messages: BroadcastChannel | undefined
   #current: ResumeState = {
     status: 'offline',
     checkedUntil: undefined,
@@ -76,13 +80,27 @@ export class SharedState {
         }
       }
       this.#tabs.postMessage(STATE_REQUEST)
+      this.#messages = new BroadcastChannel(`${name}/ephemeral`)
+      this.#messages.onmessage = ({ data }) => {
+        if (!this.isFollowing) {
+          this.ephemeral.emit(data as StoredMessage)
+        }
+      }
     }
+  }
+
+  /** Passes an ephemeral message to the listeners of all tabs. */
+  announce(message: StoredMessage): void {
+    this.#messages?.postMessage(message)
+    this.ephemeral.emit(message)
   }
 
   leaveTabs(): void {
     this.isFollowing = false
     this.#tabs?.close()
     this.#tabs = undefined
+    this.#messages?.close()
+    this.#messages = undefined
   }
 
   #notifyTabs(): void {
@@ -94,7 +112,8 @@ export class SharedState {
   }
 }
 
-function isSame(a: ResumeState, b: ResumeState): boolean {
+/** True if two states say the same. */
+export function isSame(a: ResumeState, b: ResumeState): boolean {
   const toText = ({ error, ...state }: ResumeState): string =>
     JSON.stringify([error?.message, state], (_, value: unknown) =>
       typeof value === 'bigint' ? `${value}` : value

@@ -92,9 +92,8 @@ describe('Resume.follow', () => {
 
   it('shows which part of a gap was filled when all nodes fail', async () => {
     const sent = Array.from({ length: 12 }, (_, index) => world.send((index - 20) * MINUTE_MS, ''))
-    let answers = 0
     world.onRequest = () => {
-      if (++answers > 3) {
+      if (world.queries().filter(({ includeData }) => includeData).length > 3) {
         throw new ConnectionError('gone')
       }
     }

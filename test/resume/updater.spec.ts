@@ -1,14 +1,17 @@
 import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
 import type { StoredMessage } from 'waku-light/store'
-import { delay } from '../../src/lib/deadline.ts'
-import { ArchiveUpdater, type UpdaterInit } from '../../src/resume/updater.ts'
+import { compareTails } from '../../src/resume/comparing.ts'
+import { createContext, type StoreContext } from '../../src/resume/context.ts'
+import { toSettings } from '../../src/resume/options.ts'
+import { catchUp } from '../../src/resume/reading.ts'
+import { Scope } from '../../src/resume/scope.ts'
 import { history } from '../archive/messages.ts'
 
 const SECOND = 1_000_000_000n
 
 /** A store node that has everything. */
-function storeOf(messages: readonly StoredMessage[]): UpdaterInit['store'] {
+function storeOf(messages: readonly StoredMessage[]): StoreContext['store'] {
   const select = (timeStart: unknown = 0n): StoredMessage[] =>
     messages.filter(({ timestamp = 0n }) => timestamp >= (timeStart as bigint))
   return {
@@ -21,7 +24,7 @@ function storeOf(messages: readonly StoredMessage[]): UpdaterInit['store'] {
     async *lookup() {
       yield* messages
     }
-  } as unknown as UpdaterInit['store']
+  } as unknown as StoreContext['store']
 }
 
 describe('ArchiveUpdater', () => {
@@ -30,7 +33,7 @@ describe('ArchiveUpdater', () => {
     const archive = createMemoryArchive()
     const { signal } = new AbortController()
     const pruning: { before?: bigint } = {}
-    const init: UpdaterInit = {
+    const init: Pick<StoreContext, 'archive' | 'store'> = {
       archive: {
         ...archive,
         has: async (hashes) => {
@@ -41,22 +44,16 @@ describe('ArchiveUpdater', () => {
           return known
         }
       },
-      store: storeOf(messages.slice(0, 300)),
-      contentTopics: [],
-      name: 'chat',
-      window: 0n,
-      lateArrival: 0n,
-      clock: () => 2_000_000_000_000,
-      monotonicNow: () => 0,
-      sleep: delay
+      store: storeOf(messages.slice(0, 300))
     }
-    await new ArchiveUpdater(init).catchUp({ signal })
+    const settings = toSettings(init, { windowMs: 1, clock: () => 2_000_000_000_000 })
+    const context = createContext(init, settings, { onChange: () => {}, isFatal: () => true })
+    const scope = new Scope([], undefined)
+    await catchUp(context, [scope], { signal })
     await archive.putMany(messages)
-    const updater = new ArchiveUpdater({ ...init, store: storeOf(messages) })
-    await updater.load(signal)
     pruning.before = (messages[400]?.timestamp ?? 0n) + SECOND / 2n
-    await updater.checkLatest({ signal })
-    const compared = (await archive.getCoverage('chat'))?.compared
+    await compareTails({ ...context, store: storeOf(messages) }, [scope.tail], [], { signal })
+    const compared = (await archive.getCoverage(scope.name))?.compared
     expect(compared).to.deep.equal([
       { from: pruning.before, to: (messages.at(-1)?.timestamp ?? 0n) - 60n * SECOND }
     ])

@@ -1,0 +1,164 @@
+import type { ArchiveKey } from '../archive/archive.ts'
+import { ProtocolViolationError } from '../errors.ts'
+import { toHex } from '../lib/bytes.ts'
+import { later } from '../lib/ranges.ts'
+import type { StoredMessage } from '../message/message.ts'
+import { type StoreContext, toQuery } from './context.ts'
+import type { Part } from './scope.ts'
+import { isUnsupported, type NodeRequest } from './store-nodes.ts'
+
+/** Hashes in one look-up; more would take several requests. */
+const MAX_LOOKUP_HASHES = 99
+/** Gives up on a message that a node lists but fails to deliver in this many look-ups. */
+const MAX_LOOKUPS = 3
+/** A node that lists more messages than this without delivering them is not honest. */
+const MAX_UNDELIVERED = 1_000
+/** Ranges share a request if their starts and their ends are this close: half an hour. */
+const SIMILAR = 1_800_000_000_000n
+
+/** A message that a store node has listed. */
+export interface ListedKey extends ArchiveKey {
+  /** The archive did not have it before. */
+  readonly wasMissing: boolean
+}
+
+/** Sorts parts into batches that can share a request. No batch has a scope twice. */
+export function toBatches(parts: readonly Part[]): Part[][] {
+  const isNear = (a: bigint, b: bigint): boolean => later(a - b, b - a) < SIMILAR
+  const batches: Part[][] = []
+  for (const part of parts) {
+    const fits = ({ scope, from, to }: Part): boolean =>
+      scope !== part.scope && isNear(from, part.from) && isNear(to, part.to)
+    const batch = batches.find((others) => others.every(fits))
+    if (batch === undefined) {
+      batches.push([part])
+    } else {
+      batch.push(part)
+    }
+  }
+  return batches
+}
+
+/**
+ * Compares the tails of some scopes with a node, and extends their newest ranges.
+ *
+ * @param absent - the tails in which we were not listening all the time
+ */
+export async function compareTails(
+  context: StoreContext,
+  tails: readonly Part[],
+  absent: readonly Part[],
+  request: NodeRequest
+): Promise<readonly ListedKey[]> {
+  const { archive, time, updater } = context
+  const { propagated } = time
+  const listed = await compare(context, tails, request)
+  // The node lists only hashes, so read their timestamps from the archive.
+  const keys: ListedKey[] = []
+  for (const { scope, from } of listed.size > 0 ? tails : []) {
+    const { contentTopics, pubsubTopic } = scope
+    for await (const key of archive.walkKeys(
+      { contentTopics, pubsubTopic, timeStart: from },
+      { signal: request.signal }
+    )) {
+      const wasMissing = listed.get(toHex(key.messageHash))
+      if (wasMissing !== undefined) {
+        keys.push({ ...key, wasMissing })
+      }
+    }
+  }
+  const to = later(propagated, time.observe(keys))
+  for (const { scope, from } of absent) {
+    scope.noteAbsence(from, request.peerId)
+  }
+  await updater.record(
+    tails.map((tail) => ({ ...tail, to, source: 'listed' })),
+    [],
+    request
+  )
+  return keys
+}
+
+/**
+ * Lists the messages of a batch at a node, and fetches those that the archive lacks.
+ *
+ * @returns for each listed hash, whether its message was added
+ */
+export async function compare(
+  context: StoreContext,
+  parts: readonly Part[],
+  request: NodeRequest
+): Promise<ReadonlyMap<string, boolean>> {
+  const { store, updater, nodes, settings } = context
+  const query = toQuery(context, parts)
+  const listed = new Map<string, boolean>()
+  const list = (messages: readonly { messageHash: Uint8Array }[], isAdded: boolean): void => {
+    nodes.heard(request)
+    for (const { messageHash } of messages) {
+      listed.set(toHex(messageHash), isAdded)
+    }
+  }
+  const put = async (messages: readonly StoredMessage[]): Promise<void> => {
+    // What lies before a part may have been pruned.
+    const wanted = messages.filter((message) =>
+      parts.some(({ scope, from }) => scope.matches(message) && (message.timestamp ?? from) >= from)
+    )
+    list(await updater.put(parts, wanted, request.signal), true)
+  }
+  if (settings.privacy === undefined) {
+    try {
+      const hashes: Uint8Array[] = []
+      let undelivered = 0
+      for await (const key of store.queryHashes(query, request)) {
+        if (undelivered > MAX_UNDELIVERED) {
+          throw new ProtocolViolationError('no-progress', 'the node invents messages')
+        }
+        list([key], false)
+        if (hashes.push(key.messageHash) === MAX_LOOKUP_HASHES) {
+          undelivered += await fetchMissing(context, hashes.splice(0), put, request)
+        }
+      }
+      nodes.heard(request)
+      await fetchMissing(context, hashes, put, request)
+      return listed
+    } catch (error) {
+      if (!isUnsupported(error)) {
+        throw error
+      }
+    }
+  }
+  for await (const { messages } of store.queryPages(query, { direction: 'forward', ...request })) {
+    context.time.observe(messages)
+    list(messages, false)
+    await put(messages)
+  }
+  return listed
+}
+
+/** Returns the number of messages that the node did not deliver. */
+async function fetchMissing(
+  { archive, store }: StoreContext,
+  hashes: readonly Uint8Array[],
+  put: (messages: readonly StoredMessage[]) => Promise<void>,
+  request: NodeRequest
+): Promise<number> {
+  if (hashes.length === 0) {
+    return 0
+  }
+  const { signal } = request
+  const areKnown = await archive.has(hashes, { signal })
+  const missing = new Map(
+    hashes.filter((_, index) => !areKnown[index]).map((hash) => [toHex(hash), hash])
+  )
+  for (let lookups = 0; missing.size > 0 && lookups < MAX_LOOKUPS; lookups++) {
+    const found: StoredMessage[] = []
+    for await (const message of store.lookup([...missing.values()], request)) {
+      missing.delete(toHex(message.messageHash))
+      found.push(message)
+    }
+    await put(found)
+  }
+  // Last, so that a channel can show the missing messages even if nothing can be written.
+  await archive.putMany([], { confirmed: hashes.map((messageHash) => ({ messageHash })), signal })
+  return missing.size
+}

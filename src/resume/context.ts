@@ -1,0 +1,51 @@
+import { spanRanges } from '../lib/ranges.ts'
+import type { StoreCriteria } from '../store/criteria.ts'
+import { ClockSkew } from './clock-skew.ts'
+import { NetworkTime } from './network-time.ts'
+import type { ResumeComponents, ResumeSettings } from './options.ts'
+import { NO_END, type Part, type Scope } from './scope.ts'
+import { StoreNodes } from './store-nodes.ts'
+import { ArchiveUpdater } from './updater.ts'
+
+/** What all scopes of one archive share. */
+export interface Context extends ResumeComponents {
+  readonly settings: ResumeSettings
+  readonly nodes: StoreNodes
+  readonly time: NetworkTime
+  readonly skew: ClockSkew
+  readonly updater: ArchiveUpdater
+  /** Called when the state of a scope may have changed. */
+  readonly onChange: (scope: Scope) => void
+  /** True if following should end with this error, instead of trying again. */
+  readonly isFatal: (error: unknown) => boolean
+}
+
+/** A {@link Context} with a store client. */
+export type StoreContext = Context & { readonly store: NonNullable<Context['store']> }
+
+export function createContext<Components extends ResumeComponents>(
+  components: Components,
+  settings: ResumeSettings,
+  hooks: Pick<Context, 'onChange' | 'isFatal'>
+): Context & Components {
+  return {
+    ...components,
+    ...hooks,
+    settings,
+    nodes: new StoreNodes(components.node, settings),
+    time: new NetworkTime(settings),
+    skew: new ClockSkew(settings, 2 * settings.intervalMs),
+    updater: new ArchiveUpdater(components.archive, settings.windowMs, hooks.onChange)
+  }
+}
+
+/** The query that covers all parts. They have the same pubsub topic. */
+export function toQuery({ settings }: Context, parts: readonly Part[]): StoreCriteria {
+  const { from, to } = spanRanges(parts)
+  return {
+    contentTopics: settings.privacy ? [] : parts.flatMap(({ scope }) => scope.contentTopics),
+    pubsubTopic: parts[0]?.scope.pubsubTopic,
+    timeStart: from > 0n ? from : undefined,
+    timeEnd: to < NO_END ? to : undefined
+  }
+}

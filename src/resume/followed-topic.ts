@@ -1,0 +1,274 @@
+import type { FilterSubscription } from '../filter/options.ts'
+import { Pauses } from '../lib/backoff.ts'
+import { delay } from '../lib/deadline.ts'
+import { isOffline, onOnline } from '../lib/listeners.ts'
+import { addRange, later, type TimeRange } from '../lib/ranges.ts'
+import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
+import type { StoredMessage } from '../message/message.ts'
+import type { ListedKey } from './comparing.ts'
+import type { Context } from './context.ts'
+import { markLate, type Scope } from './scope.ts'
+import type { ResumeState } from './state.ts'
+import { toPeerError } from './store-nodes.ts'
+
+export const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: 60_000 }
+/** After this time without a comparison, messages are read in full instead of compared by hash. */
+const CATCH_UP_MS = 300_000
+/** A pushed message that is dated further ahead is only stored if a store node has it. Otherwise it would stay the newest one. */
+const MAX_AHEAD_MS = 600_000
+/** Store nodes accept timestamps that are 20 s off, and a push takes some time. */
+const MAX_DRIFT_MS = 30_000
+/** How long a push may take after a store node has listed its message. */
+const PUSH_DELAY_MS = 2_000
+/** How long a subscription can be dead before a ping shows it. */
+const UNNOTICED_MS = 120_000
+
+/** Receives the live messages of a scope, and knows whether they can be relied on. */
+export class FollowedTopic {
+  readonly scope: Scope
+  /** Counts the times at which we may have missed pushes. */
+  interruptions = 0
+  /** True until the first attempt to subscribe has ended. */
+  isSubscribing = false
+  readonly #context: Context
+  readonly #compareNow: () => void
+  #subscription: FilterSubscription | undefined
+  /** The nodes that have accepted the subscription; none if a topic lacks a node. */
+  #peerIds: readonly string[] = []
+  /** A store had a message that these nodes did not push, and they have pushed nothing since. */
+  #isDeaf = false
+  #pushes = 0
+  #newestPushed = 0n
+  /** The timestamp of the last push that was not believed. */
+  #misdated: bigint | undefined
+  /** When the subscription last showed that it works, by the network's clock. */
+  #aliveAt: bigint | undefined
+  /** Times without a subscription that no store node has been asked about. */
+  #outages: readonly TimeRange[] = []
+  /** The last comparison that succeeded. */
+  #checked: { atMs: number; monotonicMs: number; interruptions: number } | undefined
+  #isReachable = false
+  #error: Error | undefined
+
+  constructor(context: Context, scope: Scope, compareNow: () => void) {
+    this.#context = context
+    this.scope = scope
+    this.#compareNow = compareNow
+  }
+
+  get isLive(): boolean {
+    return this.#peerIds.length > 0 && !this.#isDeaf
+  }
+
+  /** True if pushes may have been missed since the last comparison began. */
+  get wasAbsent(): boolean {
+    return this.#checked?.interruptions !== this.interruptions
+  }
+
+  /** True if the last comparison is long ago. Asks both clocks, because the monotonic one stops while the computer sleeps. */
+  get isBehind(): boolean {
+    const { clock, monotonicNow } = this.#context.settings
+    const { atMs = -Infinity, monotonicMs = -Infinity } = this.#checked ?? {}
+    return (
+      this.scope.newest === undefined ||
+      Math.max(clock() - atMs, monotonicNow() - monotonicMs) > CATCH_UP_MS
+    )
+  }
+
+  get state(): ResumeState {
+    const { store, skew } = this.#context
+    const hasNoStore = store === undefined || this.#error !== undefined
+    const otherwise = this.#isReachable && !isOffline() ? 'polling' : 'offline'
+    return {
+      status: this.isLive && (hasNoStore || this.#isReachable) ? 'live' : otherwise,
+      checkedUntil: this.scope.compared.at(-1)?.to,
+      clockSkewMs: skew.ms,
+      checkedAtMs: this.#checked?.atMs,
+      gaps: (hasNoStore ? this.#outages : []).reduce(addRange, this.scope.gaps),
+      error: this.#error
+    }
+  }
+
+  /**
+   * Reports a comparison of the newest messages.
+   *
+   * @param interruptions - their number when it began
+   */
+  reportChecked(listed: readonly ListedKey[], interruptions: number, signal: AbortSignal): void {
+    const { clock, monotonicNow, sleep } = this.#context.settings
+    const own = listed.filter((key) => this.scope.matches(key))
+    if (own.some(({ timestamp }) => timestamp === this.#misdated)) {
+      this.#newestPushed = later(this.#newestPushed, this.#misdated ?? 0n)
+    }
+    const isMissed = own.some((key) => key.wasMissing && key.timestamp > this.#newestPushed)
+    if (isMissed && this.isLive && !this.wasAbsent && this.scope.untried.length === 0) {
+      const pushes = this.#pushes
+      sleep(PUSH_DELAY_MS, signal).then(
+        () => pushes === this.#pushes && !this.wasAbsent && this.#setDeaf(true),
+        () => {}
+      )
+    }
+    this.#checked = { atMs: clock(), monotonicMs: monotonicNow(), interruptions }
+    this.#outages = this.wasAbsent ? this.#outages : []
+    this.#isReachable = true
+    this.#setError(undefined)
+    // The next comparison lists the later ones again.
+    this.#subscription?.reportStored(
+      own.filter(({ timestamp }) => timestamp < this.scope.tail.from)
+    )
+  }
+
+  /** Reports that a comparison has failed, or that no node is connected. */
+  reportUnreachable(error: Error | undefined = this.#error): void {
+    this.interruptions += Number(!this.isLive)
+    this.#isReachable = false
+    this.#setError(error)
+  }
+
+  /** Subscribes, and stores pushed messages until the signal is aborted. Returns at once if the scope can only be polled. */
+  async listen(signal: AbortSignal): Promise<void> {
+    const { filter, settings } = this.#context
+    this.#checked = undefined
+    this.#isReachable = false
+    if (filter === undefined || this.scope.contentTopics.length === 0 || settings.privacy) {
+      return
+    }
+    const subscription = await this.#subscribe(filter, signal)
+    const update = (): void => {
+      const { peerIds, missingTopics } = subscription.state
+      this.#setPeers(missingTopics.length === 0 ? peerIds : [], signal)
+    }
+    this.#subscription = subscription
+    const removeListener = subscription.onStateChange(update)
+    update()
+    try {
+      await delay(Infinity, signal)
+    } finally {
+      removeListener()
+      this.#subscription = undefined
+      this.#peerIds = []
+      subscription.close().catch(() => {}) // Not awaited, because a node may not answer.
+    }
+  }
+
+  async #subscribe(
+    filter: NonNullable<Context['filter']>,
+    signal: AbortSignal
+  ): Promise<FilterSubscription> {
+    const { store, node, settings, isFatal } = this.#context
+    const { contentTopics, pubsubTopic } = this.scope
+    const pauses = new Pauses({ ...settings, ...BACKOFF })
+    onOnline(() => pauses.wake(), signal)
+    const removeListener = node?.onConnectionChange?.(({ connected }) => connected && pauses.wake())
+    const receive = (message: StoredMessage): void => this.#receive(message, signal)
+    try {
+      for (let failures = 0; ; failures++) {
+        const { waking } = pauses
+        this.isSubscribing = failures === 0
+        try {
+          return await filter.subscribe({ contentTopics, pubsubTopic }, receive, { signal })
+        } catch (error) {
+          const reason = isFatal(error) ? toPeerError(error, signal) : (error as Error)
+          this.#setError(store === undefined ? reason : this.#error)
+        } finally {
+          this.isSubscribing = false
+        }
+        await pauses.wait(pauses.backoffMs(failures), waking, signal)
+      }
+    } finally {
+      removeListener?.()
+    }
+  }
+
+  #receive(message: StoredMessage, signal: AbortSignal): void {
+    const { archive, store, skew, settings } = this.#context
+    const { timestamp = 0n } = message
+    const delayMs = settings.clock() - Number(timestamp / NANOSECONDS_PER_MS)
+    const aheadMs = (skew.ms ?? 0) - delayMs
+    this.#pushes++
+    this.#aliveAt = this.#now()
+    this.#setDeaf(false)
+    if (message.ephemeral) {
+      settings.onEphemeral?.(message)
+    } else if (
+      settings.onMisdated ? Math.abs(aheadMs) > MAX_DRIFT_MS : store && aheadMs > MAX_AHEAD_MS
+    ) {
+      // The timestamp may be forged. If our clock is wrong instead, the next comparison finds the message.
+      skew.add(message, delayMs)
+      this.#misdated = timestamp
+      settings.onMisdated?.(message)
+    } else {
+      this.#newestPushed = later(this.#newestPushed, timestamp)
+      archive.putMany([markLate(message, this.scope.compared)], { signal }).then(
+        (added) => {
+          added.forEach((one) => skew.add(one, delayMs))
+          if (store === undefined) {
+            this.#setError(undefined)
+          }
+        },
+        (error: Error) => {
+          if (!signal.aborted && this.#error === undefined) {
+            this.#setError(error)
+            this.#compareNow() // It finds the message again, and clears the error, once the archive works.
+          }
+        }
+      )
+    }
+  }
+
+  #setPeers(peerIds: readonly string[], signal: AbortSignal): void {
+    const before = this.#peerIds
+    this.#peerIds = peerIds
+    if (peerIds.some((peerId) => !before.includes(peerId))) {
+      this.#setDeaf(false)
+    }
+    if (before.length === 0 && peerIds.length > 0) {
+      this.#endOutage(signal).catch(() => {}) // The archive's failure shows at the next write.
+      this.#error = this.#context.store && this.#error
+      this.#interrupt()
+    } else if (before.some((peerId) => !peerIds.includes(peerId))) {
+      this.#aliveAt = later(this.#aliveAt ?? 0n, this.#now() - fromMilliseconds(UNNOTICED_MS))
+      this.#interrupt()
+    }
+  }
+
+  /** Notes the time without a subscription. After a reload, it begins at the newest archived message. */
+  async #endOutage(signal: AbortSignal): Promise<void> {
+    const { contentTopics, pubsubTopic } = this.scope
+    const to = this.#now()
+    let from = this.#aliveAt
+    this.#aliveAt = to
+    if (from === undefined) {
+      const criteria = { contentTopics, pubsubTopic, timeEnd: to, direction: 'backward' } as const
+      for await (const { timestamp } of this.#context.archive.walkKeys(criteria, { signal })) {
+        from = this.wasAbsent ? timestamp + 1n : to
+        break
+      }
+    }
+    this.#outages = addRange(this.#outages, { from: later(from ?? to, this.scope.tail.from), to })
+    this.#context.onChange(this.scope)
+  }
+
+  #setDeaf(isDeaf: boolean): void {
+    if (isDeaf !== this.#isDeaf) {
+      this.#isDeaf = isDeaf
+      this.#interrupt()
+    }
+  }
+
+  #interrupt(): void {
+    this.interruptions++
+    this.#context.onChange(this.scope)
+    this.#compareNow()
+  }
+
+  #setError(error: Error | undefined): void {
+    this.#error = error
+    this.#context.onChange(this.scope)
+  }
+
+  #now(): bigint {
+    const { settings, skew } = this.#context
+    return fromMilliseconds(settings.clock() - (skew.ms ?? 0))
+  }
+}

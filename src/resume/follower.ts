@@ -1,0 +1,220 @@
+import { ClosedError } from '../errors.ts'
+import { delay, withSignals } from '../lib/deadline.ts'
+import { createContext, type StoreContext } from './context.ts'
+import { FollowedTopic } from './followed-topic.ts'
+import {
+  type ResumeComponents,
+  type ResumeOptions,
+  type ResumeSettings,
+  toSettings
+} from './options.ts'
+import { Scope, toScopeName } from './scope.ts'
+import { shareCalls } from './shared-calls.ts'
+import { isSame, type ResumeState } from './state.ts'
+import { TopicGroup } from './topic-group.ts'
+
+/** Store nodes accept this many content topics in a request. */
+const GROUP_SIZE = 10
+/** How long a request waits for the next topic that may share it. */
+const GATHER_MS = 100
+const MAX_GATHER_ROUNDS = 15
+
+interface Topic {
+  readonly contentTopic: string
+  readonly pubsubTopic?: string | undefined
+}
+
+/** How complete a topic is. */
+export interface FollowerState extends ResumeState {
+  /** From when on the archive has, without a gap, what one node had. 0 is the beginning. */
+  readonly readSince: bigint | undefined
+  /** The same for all reachable nodes. */
+  readonly completeSince: bigint | undefined
+}
+
+export interface FollowerOptions extends ResumeOptions, Pick<ResumeSettings, 'onMisdated'> {
+  /** Called after the state of some topics has changed. */
+  readonly onChange: () => void
+}
+
+/** Keeps all open topics of an archive complete. Failures, of the archive too, are states: it tries again until they are over. */
+export interface Follower {
+  /** Waits for the signal, and then stops all work for good. */
+  run(signal: AbortSignal): Promise<void>
+  /** Follows these topics from now on. Of what a topic has missed, about the newest `maxMessages` are fetched; the rest stays a gap. */
+  setTopics(topics: readonly (Topic & { readonly maxMessages: number })[]): void
+  /** Returns the same object until the state changes. */
+  stateOf(topic: Topic): FollowerState | undefined
+  /** Reads at least `count` messages before `readSince`. Returns false if no reachable node has older ones. */
+  loadOlder(topic: Topic, count: number, signal: AbortSignal): Promise<boolean>
+  /** Fetches what any reachable node has now. Rejects if none answers. */
+  sync(topic: Topic, signal: AbortSignal): Promise<void>
+  /** Compares all topics now. */
+  wake(): void
+  /** Reads a topic's coverage again, after it was pruned. */
+  reload(contentTopic: string): void
+}
+
+interface RunningGroup {
+  readonly shard: string
+  readonly group: TopicGroup
+  readonly stop: AbortController
+  readonly readOlder: (wanted: [Scope, number], signal: AbortSignal) => Promise<void>
+  readonly sync: (scope: Scope, signal: AbortSignal) => Promise<void>
+}
+
+interface Entry {
+  readonly topic: FollowedTopic
+  readonly home: RunningGroup
+  readonly stop: AbortController
+  state?: FollowerState
+}
+
+/** Creates the {@link Follower} of an archive. */
+export function createFollower(
+  components: ResumeComponents & Pick<StoreContext, 'store'>,
+  { onChange, onMisdated, ...options }: FollowerOptions
+): Follower {
+  const settings = { ...toSettings(components, options), onMisdated }
+  const context = createContext(components, settings, { onChange: refresh, isFatal: () => false })
+  const entries = new Map<string, Entry>()
+  const groups = new Set<RunningGroup>()
+  let isStopped = false
+  let isChanged = false
+
+  function refresh({ name }: Scope): void {
+    const entry = entries.get(name)
+    if (entry === undefined) {
+      return
+    }
+    const { newest, completeSince } = entry.topic.scope
+    const state = { ...entry.topic.state, readSince: newest?.from, completeSince }
+    if (entry.state === undefined || !isSame(state, entry.state)) {
+      entry.state = state
+      isChanged = true
+      queueMicrotask(() => {
+        if (isChanged) {
+          isChanged = false // One call for all topics of a request.
+          onChange()
+        }
+      })
+    }
+  }
+
+  function startGroup(shard: string): RunningGroup {
+    const group = new TopicGroup(context)
+    const stop = new AbortController()
+    const pause = async (signal: AbortSignal): Promise<void> => {
+      await Promise.resolve() // Lets `setTopics` finish.
+      if (entries.size > 1) {
+        await settings.sleep(GATHER_MS, signal)
+      }
+    }
+    // Apps open their channels one by one. A comparison before the subscription would also have to be repeated after it.
+    const gather = async (): Promise<void> => {
+      const some = (test: (topic: FollowedTopic) => boolean): boolean =>
+        [...group.topics].some(test)
+      for (let round = 0, size = -1; round < MAX_GATHER_ROUNDS; round++) {
+        if (size === group.topics.size && !some(({ isSubscribing }) => isSubscribing)) {
+          return
+        }
+        size = group.topics.size
+        await pause(stop.signal)
+      }
+    }
+    group.follow(stop.signal, gather).catch(() => {}) // Only the signal ends it.
+    return {
+      shard,
+      group,
+      stop,
+      readOlder: shareCalls(pause, (wanted, signal) =>
+        group.readOlder(new Map(wanted.toSorted(([, a], [, b]) => a - b)), signal)
+      ),
+      sync: shareCalls(pause, (scopes, signal) => group.sync([...new Set(scopes)], signal))
+    }
+  }
+
+  function add({ contentTopic, pubsubTopic }: Topic): Entry {
+    // Automatic sharding goes by the application and its version, which precede the name and the encoding.
+    const shard = JSON.stringify(pubsubTopic ?? contentTopic.split('/').slice(0, -2))
+    const home =
+      [...groups].find((one) => one.shard === shard && one.group.topics.size < GROUP_SIZE) ??
+      startGroup(shard)
+    const scope = new Scope([contentTopic], pubsubTopic)
+    const topic = new FollowedTopic(context, scope, () => home.group.wake())
+    const entry = { topic, home, stop: new AbortController() }
+    entries.set(scope.name, entry)
+    groups.add(home)
+    home.group.topics.add(topic)
+    home.group.wake()
+    topic.listen(entry.stop.signal).catch(() => {}) // Only the signal ends it.
+    refresh(scope)
+    return entry
+  }
+
+  function remove({ topic, home, stop }: Entry): void {
+    entries.delete(topic.scope.name)
+    stop.abort(new ClosedError('the topic'))
+    home.group.topics.delete(topic)
+    if (home.group.topics.size === 0) {
+      groups.delete(home)
+      home.stop.abort()
+    }
+  }
+
+  async function call<T>(
+    topic: Topic,
+    signal: AbortSignal,
+    run: (scope: Scope, home: RunningGroup, signal: AbortSignal) => Promise<T>
+  ): Promise<T> {
+    const entry = entries.get(toName(topic))
+    if (entry === undefined) {
+      throw new ClosedError('the topic')
+    }
+    const { scope } = entry.topic
+    return await withSignals([signal, entry.stop.signal], (ended) => run(scope, entry.home, ended))
+  }
+
+  return {
+    run: (signal) =>
+      delay(Infinity, signal).finally(() => {
+        isStopped = true
+        entries.forEach(remove)
+      }),
+    setTopics(topics) {
+      const names = new Set(topics.map(toName))
+      entries.forEach((entry, name) => names.has(name) || remove(entry))
+      for (const wanted of isStopped ? [] : topics) {
+        const { topic, home } = entries.get(toName(wanted)) ?? add(wanted)
+        if (wanted.maxMessages > topic.scope.maxMessages) {
+          home.group.wake()
+        }
+        topic.scope.maxMessages = wanted.maxMessages
+      }
+    },
+    stateOf: (topic) => entries.get(toName(topic))?.state,
+    loadOlder: (topic, count, signal) =>
+      call(topic, signal, async (scope, { group, readOlder, stop }, ended) => {
+        await readOlder([scope, count], ended)
+        if (scope.newest?.from === 0n) {
+          await group.verify(ended)
+        } else {
+          group.verify(stop.signal).catch(() => {}) // The group tries again.
+        }
+        return scope.newest?.from !== 0n
+      }),
+    sync: (topic, signal) => call(topic, signal, (scope, { sync }, ended) => sync(scope, ended)),
+    wake: () => groups.forEach(({ group }) => group.wake()),
+    reload(contentTopic) {
+      for (const { topic, stop } of entries.values()) {
+        if (topic.scope.contentTopics.includes(contentTopic)) {
+          context.updater.load(topic.scope, stop.signal).catch(() => {}) // The next write reads it too.
+        }
+      }
+    }
+  }
+}
+
+function toName({ contentTopic, pubsubTopic }: Topic): string {
+  return toScopeName([contentTopic], pubsubTopic)
+}

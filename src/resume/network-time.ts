@@ -1,0 +1,46 @@
+import { earlier, later } from '../lib/ranges.ts'
+import { fromMilliseconds } from '../lib/time.ts'
+import type { StoredMessage } from '../message/message.ts'
+import type { ResumeSettings } from './options.ts'
+
+/** Within this time a message reaches the store nodes, unless one has an outage. */
+const PROPAGATION = 60_000_000_000n
+
+/** Tells which times have passed, by the messages that store nodes return. Unlike the local clock, it never runs ahead. */
+export class NetworkTime {
+  /** A request that starts now may claim the time before this. */
+  propagated = 0n
+  readonly #settings: ResumeSettings
+  /** Added to the monotonic time, gives a lower bound for the current time. */
+  #offset: bigint | undefined
+
+  constructor(settings: ResumeSettings) {
+    this.#settings = settings
+  }
+
+  /** No message from before this time can still reach a store node. */
+  get final(): bigint {
+    const { monotonicNow, lateArrivalMs } = this.#settings
+    return this.#offset === undefined || lateArrivalMs === Infinity
+      ? 0n
+      : this.#offset + fromMilliseconds(monotonicNow()) - fromMilliseconds(lateArrivalMs)
+  }
+
+  /**
+   * Learns from an answer. Caps timestamps at the local clock, because a future timestamp proves nothing.
+   *
+   * @returns the time before which this answer is complete
+   */
+  observe(messages: readonly Pick<StoredMessage, 'timestamp'>[]): bigint {
+    if (messages.length === 0) {
+      return 0n
+    }
+    const { clock, monotonicNow } = this.#settings
+    const newest = messages.map(({ timestamp = 0n }) => timestamp).reduce(later)
+    const time = earlier(newest, fromMilliseconds(clock()))
+    const offset = time - fromMilliseconds(monotonicNow())
+    this.#offset = later(offset, this.#offset ?? offset)
+    this.propagated = later(this.propagated, time - PROPAGATION)
+    return time - PROPAGATION
+  }
+}

@@ -1,0 +1,169 @@
+import { earlier, isWithin, later } from '../lib/ranges.ts'
+import type { StoredMessage } from '../message/message.ts'
+import { type StoreContext, toQuery } from './context.ts'
+import { NO_END, type Part, type Scope } from './scope.ts'
+import type { NodeRequest } from './store-nodes.ts'
+import type { Compared } from './updater.ts'
+
+/** A topic's share of a walk with others. Then it continues alone, so that it does not delay them. */
+const SHARE = 100
+/** The fraction of a scope's `maxMessages` that is read oldest first. Of a longer gap, only the newest messages may be kept. */
+const OLDEST_FIRST = 0.1
+
+/** What a walk still has to read for a scope: a range, or at least `count` messages of it. */
+interface Wanted extends Compared {
+  from: bigint
+  to: bigint
+  count: number
+}
+
+/** Reads the newest page after each scope's newest range. After a long absence, that leaves a gap. */
+export async function catchUp(
+  context: StoreContext,
+  scopes: readonly Scope[],
+  request: NodeRequest
+): Promise<void> {
+  const wanted = scopes.map((scope): Wanted => {
+    scope.reachedLimit = undefined
+    scope.forget([scope.tail])
+    const source = scope.coverage === undefined ? 'older' : 'missed'
+    return { ...scope.tail, source, count: scopes.length > 1 ? SHARE : 0 }
+  })
+  await read(context, wanted, 'backward', request)
+}
+
+/** Reads at least a number of messages before each scope's newest range. */
+export async function readOlder(
+  context: StoreContext,
+  counts: ReadonlyMap<Scope, number>,
+  request: NodeRequest
+): Promise<void> {
+  const wanted = [...counts].map(
+    ([scope, count]): Wanted => ({
+      source: 'older',
+      scope,
+      count,
+      from: scope.compared.at(-2)?.to ?? 0n,
+      to: scope.compared.at(-1)?.from ?? NO_END
+    })
+  )
+  await read(context, wanted, 'backward', request)
+}
+
+/** True if a scope has a gap that should be filled without being asked. */
+export function needsFilling({ gaps, reachedLimit, maxMessages }: Scope): boolean {
+  return gaps.length > 0 && reachedLimit !== maxMessages
+}
+
+/** Fills gaps, oldest messages first, because nodes delete those first. Leaves out what exceeds a scope's `maxMessages`. */
+export async function fillGaps(
+  context: StoreContext,
+  scopes: readonly Scope[],
+  request: NodeRequest
+): Promise<void> {
+  const isLimited = scopes.some(({ maxMessages }) => maxMessages < Infinity)
+  for (let isForward = true; scopes.some(needsFilling); isForward = !isLimited) {
+    const wanted: Wanted[] = []
+    for (const scope of scopes.filter(needsFilling)) {
+      const { maxMessages } = scope
+      const room = maxMessages - (isLimited ? await countNewest(context, scope, request) : 0)
+      const gap = scope.gaps.at(isForward ? 0 : -1)
+      if (room <= 0) {
+        scope.reachedLimit = maxMessages
+      } else if (gap !== undefined) {
+        wanted.push({
+          ...gap,
+          scope,
+          source: 'missed',
+          count: isForward ? room * OLDEST_FIRST : room
+        })
+      }
+    }
+    await read(context, wanted, isForward ? 'forward' : 'backward', request)
+  }
+}
+
+/** Counts the archived messages after the newest gap. */
+async function countNewest(
+  { archive }: StoreContext,
+  { contentTopics, pubsubTopic, newest }: Scope,
+  { signal }: NodeRequest
+): Promise<number> {
+  const keys = archive.walkKeys({ contentTopics, pubsubTopic, timeStart: newest?.from }, { signal })
+  let count = 0
+  while (!(await keys.next()).done) {
+    count++
+  }
+  return count
+}
+
+/** Reads the ranges of several scopes in one walk, and records each page. */
+export async function read(
+  context: StoreContext,
+  wanted: readonly Wanted[],
+  direction: 'forward' | 'backward',
+  request: NodeRequest
+): Promise<void> {
+  const { store, time, updater, nodes } = context
+  const isForward = direction === 'forward'
+  let open = wanted.filter(({ from, to }) => from < to)
+  if (open.length === 0) {
+    return
+  }
+  const received = new Map(open.map((one) => [one, 0]))
+  const isBusy = (one: Wanted): boolean => (received.get(one) ?? 0) >= SHARE
+  let { propagated } = time
+  /** Messages whose timestamp the next page may share. Stored again with that page, because they may have been pruned meanwhile. */
+  let edge: readonly StoredMessage[] = []
+  for await (const page of store.queryPages(toQuery(context, open), { direction, ...request })) {
+    nodes.heard(request)
+    propagated = later(propagated, time.observe(page.messages))
+    const isLast = page.completeness !== 'more'
+    const passed = {
+      from: isLast || isForward ? 0n : (page.messages[0]?.timestamp ?? NO_END) + 1n,
+      to: isLast || !isForward ? NO_END : (page.messages.at(-1)?.timestamp ?? 0n)
+    }
+    const steps = open.map((one) => ({
+      one,
+      ...one,
+      from: later(one.from, passed.from),
+      to: earlier(one.to === NO_END ? propagated : one.to, passed.to)
+    }))
+    const messages = [...page.messages, ...edge].filter((message) =>
+      open.some((one) => isWanted(one, message))
+    )
+    await updater.record(steps, messages, request)
+    edge = messages.filter(({ timestamp = 0n }) => !isWithin(passed, timestamp))
+    for (const [one, count] of received) {
+      received.set(
+        one,
+        count + page.messages.filter((message) => one.scope.matches(message)).length
+      )
+      one.count -= page.messages.filter((message) => isWanted(one, message)).length
+    }
+    open = steps.flatMap(({ one, scope, from, to }) => {
+      const hasMoved = from < to
+      if (one.to === NO_END && (hasMoved || isLast)) {
+        scope.isEmpty = from === 0n && !hasMoved
+        scope.noteAbsence(later(from, to), request.peerId)
+      }
+      if (hasMoved) {
+        Object.assign(one, isForward ? { from: to } : { to: from })
+      }
+      const isPruned = one.source === 'missed' && one.to <= (scope.coverage?.since ?? 0n)
+      return isLast || one.from >= one.to || isPruned || (hasMoved && one.count <= 0) ? [] : one
+    })
+    if (open.length === 0 || (received.size > 1 && [...received.keys()].some(isBusy))) {
+      break
+    }
+  }
+  if (received.size > 1) {
+    const walks = [open.filter((one) => !isBusy(one)), ...open.filter(isBusy).map((one) => [one])]
+    await Promise.all(walks.map((some) => read(context, some, direction, request)))
+  }
+}
+
+/** A shared walk also returns messages that a scope has already, or that were pruned. */
+function isWanted(part: Part, message: StoredMessage): boolean {
+  return part.scope.matches(message) && isWithin(part, message.timestamp ?? part.from)
+}

@@ -1,0 +1,150 @@
+import type { ArchivedMessage, Coverage } from '../archive/archive.ts'
+import {
+  addRange,
+  cutRanges,
+  isWithin,
+  later,
+  subtractRanges,
+  type TimeRange
+} from '../lib/ranges.ts'
+import type { StoredMessage } from '../message/message.ts'
+
+/** Later than every timestamp: the end of a range that has none. */
+export const NO_END = 0x8000_0000_0000_0000n
+
+/** The coverage as resume saves it. */
+export interface SavedCoverage extends Coverage {
+  /** Ranges in which we were not listening, and that have not been compared with all store nodes yet. */
+  readonly unverified?: readonly TimeRange[] | undefined
+}
+
+/** A range of a scope that a request is about. */
+export interface Part extends TimeRange {
+  readonly scope: Scope
+}
+
+/**
+ * Names a list of ranges that is kept in memory:
+ *
+ * - `tail`: like `unverified`, for the time after the newest compared range.
+ * - `tried`: unverified, but every node has answered or failed.
+ * - `verified` and `settled`, with a peer id: done with that node, which is not asked again while another one keeps failing.
+ * - A part: what a running comparison may claim when it ends.
+ */
+type Note = 'tail' | 'tried' | `${'verified' | 'settled'} ${string}` | Part
+
+/** The name under which the coverage of some topics is saved. */
+export function toScopeName(contentTopics: readonly string[], pubsubTopic?: string): string {
+  return JSON.stringify([pubsubTopic ?? null, ...contentTopics])
+}
+
+/** Topics that have one coverage, and what is known about their history. A channel's scope has one topic. */
+export class Scope {
+  readonly name: string
+  /** An empty list matches all topics. */
+  readonly contentTopics: readonly string[]
+  readonly pubsubTopic: string | undefined
+  /** Gaps stay open once this many messages follow them. */
+  maxMessages = Infinity
+  /** The value of `maxMessages` that the newest range is known to have reached. */
+  reachedLimit: number | undefined
+  coverage: SavedCoverage | undefined
+  /** Ranges that were compared before the last start or absence. The user may have read them. */
+  comparedBefore: readonly TimeRange[] = []
+  /** A node had no message at all. That cannot be saved as a range, because only messages tell the network's time. */
+  isEmpty = false
+  readonly #notes = new Map<Note, readonly TimeRange[]>()
+
+  constructor(contentTopics: readonly string[], pubsubTopic: string | undefined) {
+    this.name = toScopeName(contentTopics, pubsubTopic)
+    this.contentTopics = contentTopics
+    this.pubsubTopic = pubsubTopic
+  }
+
+  get compared(): readonly TimeRange[] {
+    return this.coverage?.compared ?? []
+  }
+
+  /** The newest compared range. */
+  get newest(): TimeRange | undefined {
+    return this.compared.at(-1) ?? (this.isEmpty ? { from: 0n, to: 0n } : undefined)
+  }
+
+  /** The time after the newest compared range. */
+  get tail(): Part {
+    return { scope: this, from: this.newest?.to ?? 0n, to: NO_END }
+  }
+
+  /** Ranges that have not been compared with any node, oldest first. */
+  get gaps(): readonly TimeRange[] {
+    const from = later(this.coverage?.since ?? 0n, 0n)
+    const to = this.newest?.from ?? 0n
+    return from < to ? subtractRanges([{ from, to }], this.compared) : []
+  }
+
+  /** Ranges that some store node still has to be asked about. */
+  get unverified(): readonly TimeRange[] {
+    const { unverified = [], since = 0n } = this.coverage ?? {}
+    return cutRanges(this.noted('tail').reduce(addRange, unverified), since)
+  }
+
+  /** Ranges for which only one node has been asked. */
+  get untried(): readonly TimeRange[] {
+    return subtractRanges(this.unverified, this.noted('tried'))
+  }
+
+  get unsettled(): readonly TimeRange[] {
+    return subtractRanges(this.compared, this.coverage?.settled ?? [])
+  }
+
+  /** From when on the newest range has what all reachable nodes had. */
+  get completeSince(): bigint | undefined {
+    const { newest } = this
+    const open = this.untried.findLast(({ from }) => from === 0n || from < this.tail.from)?.to ?? 0n
+    return newest && open <= newest.to ? later(newest.from, open) : undefined
+  }
+
+  matches({
+    contentTopic,
+    pubsubTopic
+  }: Pick<StoredMessage, 'contentTopic' | 'pubsubTopic'>): boolean {
+    return (
+      (this.pubsubTopic ?? pubsubTopic) === pubsubTopic &&
+      (this.contentTopics.length === 0 || this.contentTopics.includes(contentTopic))
+    )
+  }
+
+  noted(note: Note): readonly TimeRange[] {
+    return this.#notes.get(note) ?? []
+  }
+
+  note(note: Note, ranges: readonly TimeRange[]): void {
+    this.#notes.set(note, ranges.reduce(addRange, this.noted(note)))
+  }
+
+  /** Removes ranges from some notes, or from all. */
+  forget(ranges: readonly TimeRange[], notes: Iterable<Note> = this.#notes.keys()): void {
+    for (const note of notes) {
+      const left = subtractRanges(this.noted(note), ranges)
+      if (left.length > 0) {
+        this.#notes.set(note, left)
+      } else {
+        this.#notes.delete(note)
+      }
+    }
+  }
+
+  /** Notes that we were not listening since a time, and that one node has been asked about it. */
+  noteAbsence(from: bigint, peerId: string | undefined): void {
+    const ranges = [{ from, to: NO_END }]
+    this.forget(ranges)
+    this.note('tail', ranges)
+    this.note(`verified ${peerId}`, ranges)
+  }
+}
+
+/** Marks a message as late if its time is in one of the ranges. */
+export function markLate(message: StoredMessage, ranges: readonly TimeRange[]): ArchivedMessage {
+  const isLate = ranges.some((range) => isWithin(range, message.timestamp ?? 0n))
+  return isLate ? { ...message, isLate } : message
+}

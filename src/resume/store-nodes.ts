@@ -1,0 +1,157 @@
+import {
+  hasErrorCode,
+  isWakuLightError,
+  NoUsablePeerError,
+  type PeerFailure,
+  TimeoutError
+} from '../errors.ts'
+import { withSignals } from '../lib/deadline.ts'
+import { STORE_QUERY_3_PROTOCOL } from '../wire/store-query-3.ts'
+import type { ResumeNode, ResumeSettings } from './options.ts'
+
+/** Longest time with one node, because a node can invent messages endlessly. Messages read before that stay stored. */
+const NODE_TIMEOUT_MS = 600_000
+/** While somebody waits for all nodes, one that answers nothing for this long counts as dead. */
+const SILENCE_MS = 10_000
+
+/** How to ask a store node. */
+export interface NodeRequest {
+  /** Without it, the store client chooses a node. */
+  readonly peerId?: string | undefined
+  readonly signal: AbortSignal
+}
+
+type Ask<T> = (request: NodeRequest) => Promise<T>
+
+/** Chooses the store nodes to ask, and collects their failures. */
+export class StoreNodes {
+  readonly #node: ResumeNode | undefined
+  readonly #settings: ResumeSettings
+  /** The running requests whose node has not answered anything since they began. */
+  readonly #unanswered = new Set<NodeRequest>()
+
+  constructor(node: ResumeNode | undefined, settings: ResumeSettings) {
+    this.#node = node
+    this.#settings = settings
+  }
+
+  /** Reports that a node has answered. */
+  heard({ peerId }: NodeRequest): void {
+    for (const request of this.#unanswered) {
+      if (request.peerId === peerId) {
+        this.#unanswered.delete(request)
+      }
+    }
+  }
+
+  /**
+   * Asks one node after the other until one succeeds.
+   *
+   * @param turn - selects the first node. Vary it, because a node may lack messages
+   */
+  async askAny<T>(turn: number, ask: Ask<T>, signal: AbortSignal): Promise<T> {
+    const peerIds = this.#peerIds()
+    const start = turn % (peerIds.length || 1)
+    const failures: PeerFailure[] = []
+    for (const peerId of [...peerIds.slice(start), ...peerIds.slice(0, start)]) {
+      try {
+        return await this.#ask(peerId, ask, false, signal)
+      } catch (error) {
+        failures.push(...toFailures(peerId, toPeerError(error, signal)))
+      }
+    }
+    throw new NoUsablePeerError(failures)
+  }
+
+  /**
+   * Asks all nodes at once.
+   *
+   * @param isUrgent - do not wait long for a silent node
+   * @returns false if a node has failed that may answer later
+   * @throws {@link NoUsablePeerError} if all have failed
+   */
+  async askAll(ask: Ask<unknown>, isUrgent: boolean, signal: AbortSignal): Promise<boolean> {
+    const results = await Promise.all(
+      this.#peerIds().map((peerId) =>
+        this.#ask(peerId, ask, isUrgent, signal).then(
+          () => undefined,
+          (error: unknown) => toFailures(peerId, toPeerError(error, signal))
+        )
+      )
+    )
+    const failures = results.flatMap((result) => result ?? [])
+    if (!results.includes(undefined)) {
+      throw new NoUsablePeerError(failures)
+    }
+    return results.every((result) => result?.some(({ error }) => isUnsupported(error)) ?? true)
+  }
+
+  #peerIds(): readonly (string | undefined)[] {
+    return (
+      this.#node?.servicePeers
+        .candidates([STORE_QUERY_3_PROTOCOL])
+        .slice(0, this.#settings.maxNodes)
+        .map(({ peerId }) => peerId) ?? [undefined]
+    )
+  }
+
+  async #ask<T>(
+    peerId: string | undefined,
+    ask: Ask<T>,
+    isUrgent: boolean,
+    outer: AbortSignal
+  ): Promise<T> {
+    const ended = new AbortController()
+    const request = { peerId, signal: ended.signal }
+    const limit = (ms: number, isOver: () => boolean): void => {
+      this.#settings.sleep(ms, ended.signal).then(
+        () => isOver() && ended.abort(new TimeoutError('resume', ms)),
+        () => {}
+      )
+    }
+    limit(NODE_TIMEOUT_MS, () => true)
+    if (isUrgent) {
+      this.#unanswered.add(request)
+      limit(SILENCE_MS, () => this.#unanswered.has(request))
+    }
+    try {
+      return await withSignals([outer, ended.signal], () => ask(request))
+    } finally {
+      this.#unanswered.delete(request)
+      ended.abort(outer.reason)
+    }
+  }
+}
+
+/** One failure for each node, although the store client may have tried twice. */
+function toFailures(peerId: string | undefined, error: Error): PeerFailure[] {
+  return hasErrorCode(error, 'ERR_NO_USABLE_PEER')
+    ? [...new Map(error.failures.map((failure) => [failure.peerId, failure])).values()]
+    : [{ peerId: peerId ?? '', error }]
+}
+
+/** Returns the reason why a node failed. Throws errors that asking another node would not fix. */
+export function toPeerError(error: unknown, signal: AbortSignal): Error {
+  signal.throwIfAborted()
+  const cause = toCause(error)
+  if (
+    !isWakuLightError(cause) ||
+    hasErrorCode(cause, 'ERR_STORAGE', 'ERR_STORAGE_FULL', 'ERR_CLOSED', 'ERR_INVALID_ARGUMENT')
+  ) {
+    throw cause
+  }
+  return cause
+}
+
+/** Returns why a history is incomplete. */
+function toCause(error: unknown): unknown {
+  return hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.cause : error
+}
+
+/** True if a node lacks the protocol or the shard. */
+export function isUnsupported(error: unknown): boolean {
+  const cause = toCause(error)
+  return hasErrorCode(cause, 'ERR_NO_USABLE_PEER')
+    ? cause.failures.some((failure) => isUnsupported(failure.error))
+    : hasErrorCode(cause, 'ERR_UNSUPPORTED')
+}

@@ -1,0 +1,210 @@
+import { Pauses } from '../lib/backoff.ts'
+import { Semaphore } from '../lib/concurrency.ts'
+import { onOnline } from '../lib/listeners.ts'
+import { compareTails, type ListedKey, toBatches } from './comparing.ts'
+import type { StoreContext } from './context.ts'
+import { compareUnsettled, settle, verify } from './cross-check.ts'
+import { BACKOFF, type FollowedTopic } from './followed-topic.ts'
+import { catchUp, fillGaps, needsFilling, readOlder } from './reading.ts'
+import type { Scope } from './scope.ts'
+import { type NodeRequest, toPeerError } from './store-nodes.ts'
+
+/** Time between two runs of {@link settle}. */
+const SETTLE_MS = 1_800_000
+/** Time before the work on older messages is retried after a node has failed. */
+const RETRY_MS = 60_000
+const MAX_SETTLE_RETRIES = 10
+
+/** Decides when the store nodes are asked about some topics of one shard, which share their requests. */
+export class TopicGroup {
+  readonly topics = new Set<FollowedTopic>()
+  readonly #context: StoreContext
+  readonly #latest: Pauses
+  readonly #older: Pauses
+  // Calls do the same work as the loops, and take turns with them so that nothing is read twice.
+  readonly #updating = new Semaphore(1, Infinity)
+  readonly #filling = new Semaphore(1, Infinity)
+  readonly #verifying = new Semaphore(1, Infinity)
+  /** Rotates the nodes, so that a message that one of them lacks is found soon. */
+  #turn = 0
+
+  constructor(context: StoreContext) {
+    this.#context = context
+    this.#latest = new Pauses({ ...context.settings, ...BACKOFF })
+    this.#older = new Pauses({ ...context.settings, ...BACKOFF })
+  }
+
+  /** Compares the newest messages now. */
+  wake(): void {
+    this.#latest.wake()
+  }
+
+  /**
+   * Keeps the topics complete until the signal is aborted.
+   *
+   * @param gather - waits before a comparison for topics that are about to join it
+   */
+  async follow(signal: AbortSignal, gather?: () => Promise<void>): Promise<void> {
+    const { node } = this.#context
+    onOnline(() => this.wake(), signal)
+    const removeListener = node?.onConnectionChange?.(({ connected }) => {
+      if (connected) {
+        this.wake()
+      } else if (node.connectedPeers?.length === 0) {
+        this.topics.forEach((topic) => topic.reportUnreachable())
+      }
+    })
+    try {
+      await Promise.all([this.#followLatest(signal, gather), this.#followOlder(signal)])
+    } finally {
+      removeListener?.()
+    }
+  }
+
+  /** Reads everything that was missed. */
+  async runOnce(signal: AbortSignal): Promise<void> {
+    const scopes = [...this.topics].map(({ scope }) => scope)
+    await this.#catchUp(scopes, signal)
+    await this.#fillGaps(scopes, signal)
+    await this.verify(signal)
+    await settle(this.#context, scopes, 'last', signal).catch((error) => toPeerError(error, signal))
+  }
+
+  /** Fetches what any reachable node has now. */
+  async sync(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
+    await this.#update(signal, (topic) => topic.isBehind)
+    await this.#load(scopes, signal)
+    await this.#fillGaps(scopes, signal)
+    await Promise.all([this.verify(signal), compareUnsettled(this.#context, scopes, signal)])
+  }
+
+  /** Reads a number of older messages for each scope, from one node. */
+  async readOlder(counts: ReadonlyMap<Scope, number>, signal: AbortSignal): Promise<void> {
+    await this.#load([...counts.keys()], signal)
+    await this.#askAny((request) => readOlder(this.#context, counts, request), signal)
+  }
+
+  /** Resolves when every node has been asked about what was read from one. */
+  async verify(signal: AbortSignal): Promise<void> {
+    const scopes = [...this.topics].map(({ scope }) => scope)
+    await this.#verifying.run(() => verify(this.#context, scopes, 'first', signal), signal)
+  }
+
+  async #followLatest(signal: AbortSignal, gather?: () => Promise<void>): Promise<never> {
+    const { intervalMs, pollIntervalMs } = this.#context.settings
+    for (let failures = 0; ; ) {
+      await gather?.()
+      const { waking } = this.#latest
+      let pauseMs: number
+      try {
+        await this.#update(signal, () => true)
+        failures = 0
+        pauseMs = [...this.topics].every(({ isLive }) => isLive) ? intervalMs : pollIntervalMs
+        this.verify(signal).catch(() => {}) // The other loop tries again.
+      } catch (error) {
+        this.#tolerate(error, signal)
+        pauseMs = this.#latest.backoffMs(failures++)
+        this.topics.forEach((topic) => topic.reportUnreachable(error as Error))
+      }
+      if (await this.#latest.wait(pauseMs, waking, signal)) {
+        this.#older.wake() // A node that has failed may be back.
+      }
+    }
+  }
+
+  /** Fills gaps, asks nodes again that have failed, and settles ranges in which no message can still arrive late. */
+  async #followOlder(signal: AbortSignal): Promise<never> {
+    const context = this.#context
+    const { monotonicNow } = context.settings
+    const tolerate = (error: unknown): false => this.#tolerate(error, signal)
+    const settled = new WeakSet<Scope>()
+    let { waking } = this.#older
+    let settleAtMs = -Infinity
+    for (let retries = 0; ; ) {
+      const isWoken = await this.#older.wait(RETRY_MS, waking, signal)
+      waking = this.#older.waking
+      const scopes = [...this.topics].filter(({ isBehind }) => !isBehind).map(({ scope }) => scope)
+      await this.#fillGaps(scopes, signal).catch(tolerate)
+      await this.verify(signal).catch(tolerate)
+      await verify(context, scopes, 'again', signal).catch(tolerate)
+      const isDue = monotonicNow() >= settleAtMs
+      const due = scopes.filter((scope) => isDue || !settled.has(scope))
+      if (due.length > 0) {
+        const attempt = retries < MAX_SETTLE_RETRIES ? 'again' : 'last'
+        if ((await settle(context, due, attempt, signal).catch(tolerate)) || attempt === 'last') {
+          due.forEach((scope) => settled.add(scope))
+          settleAtMs = isDue ? monotonicNow() + SETTLE_MS : settleAtMs
+          retries = 0
+        } else {
+          retries += Number(!isWoken)
+        }
+      }
+    }
+  }
+
+  /** Gets the newest messages of some topics from one node. */
+  async #update(signal: AbortSignal, isWanted: (topic: FollowedTopic) => boolean): Promise<void> {
+    const context = this.#context
+    const check = async (
+      topics: readonly FollowedTopic[],
+      ask: () => Promise<readonly ListedKey[]>
+    ): Promise<void> => {
+      const began = topics.map((topic) => [topic, topic.interruptions] as const)
+      const listed = await ask()
+      signal.throwIfAborted()
+      context.skew.confirm(listed)
+      for (const [topic, interruptions] of began) {
+        topic.reportChecked(listed, interruptions, signal)
+      }
+    }
+    await this.#updating.run(async () => {
+      const topics = [...this.topics].filter(isWanted)
+      const behind = topics.filter(({ isBehind }) => isBehind)
+      const current = topics.filter((topic) => !behind.includes(topic))
+      if (behind.length > 0) {
+        const scopes = behind.map(({ scope }) => scope)
+        await check(behind, () => this.#catchUp(scopes, signal).then(() => []))
+        this.#older.wake()
+      }
+      for (const tails of toBatches(current.map(({ scope }) => scope.tail))) {
+        const batch = current.filter((topic) => tails.some(({ scope }) => scope === topic.scope))
+        const absent = tails.filter((_, index) => batch[index]?.wasAbsent)
+        await check(batch, () =>
+          this.#askAny((request) => compareTails(context, tails, absent, request), signal)
+        )
+      }
+    }, signal)
+  }
+
+  async #catchUp(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
+    await this.#load(scopes, signal)
+    for (const scope of scopes) {
+      scope.comparedBefore = scope.compared
+    }
+    await this.#askAny((request) => catchUp(this.#context, scopes, request), signal)
+  }
+
+  async #fillGaps(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
+    if (scopes.some(needsFilling)) {
+      const fill = (request: NodeRequest): Promise<void> => fillGaps(this.#context, scopes, request)
+      await this.#filling.run(() => this.#askAny(fill, signal), signal)
+    }
+  }
+
+  async #load(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
+    await Promise.all(scopes.map((scope) => this.#context.updater.load(scope, signal)))
+  }
+
+  #askAny<T>(ask: (request: NodeRequest) => Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.#context.nodes.askAny(this.#turn++, ask, signal)
+  }
+
+  /** Throws the error unless trying again can help. */
+  #tolerate(error: unknown, signal: AbortSignal): false {
+    signal.throwIfAborted()
+    if (this.#context.isFatal(error)) {
+      throw error
+    }
+    return false
+  }
+}
