@@ -133,9 +133,12 @@ export async function expectShown(data: string, limitMs: number): Promise<string
   const channel = channelOf(data)
   let healthyMs = 0
   let waitedMs = 0
-  while (!channel.messages.some((message) => message.data === data)) {
-    if (healthyMs > limitMs || waitedMs > MAX_WAIT_MS) {
-      return `live without an error for ${healthyMs} of ${waitedMs} ms, ${status()}`
+  const isShown = (): boolean => channel.messages.some((message) => message.data === data)
+  const changes: string[] = []
+  while (!isShown() && waitedMs < MAX_WAIT_MS) {
+    const state = `${channel.status.error?.message ?? channel.status.connection}${isConnected() ? ' as leader' : ''}`
+    if (!changes.at(-1)?.endsWith(state)) {
+      changes.push(`${Math.round(waitedMs)} ms: ${state}`)
     }
     const before = performance.now()
     await new Promise((resolve) => setTimeout(resolve, TICK_MS))
@@ -143,7 +146,8 @@ export async function expectShown(data: string, limitMs: number): Promise<string
     waitedMs += tickMs
     healthyMs += isHealthy([channel]) ? tickMs : 0
   }
-  return undefined
+  changes.push(`${Math.round(waitedMs)} ms: ${isShown() ? 'shown' : 'not shown'}`)
+  return isShown() && healthyMs <= limitMs ? undefined : changes.join(', ')
 }
 
 /** The different statuses of the channels. */
