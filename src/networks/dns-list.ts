@@ -10,6 +10,7 @@ import {
 import { encodeText } from '../lib/bytes.ts'
 import { race } from '../lib/concurrency.ts'
 import { withDeadline } from '../lib/deadline.ts'
+import { unwrap } from '../lib/input.ts'
 import type { FoundNode, NodeSource } from '../peers/network.ts'
 import { dnsOverHttps, type TxtResolver } from './dns-over-https.ts'
 import { decodeNodeRecord, isSignedBy } from './node-record.ts'
@@ -53,12 +54,13 @@ export interface DnsListOptions {
  * ```
  */
 export function dnsList(url: string, { resolvers }: DnsListOptions = {}): NodeSource {
-  const root = parseUrl(url)
+  const name = unwrap(String(url))
+  const root = parseUrl(name)
   if (root === undefined) {
     throw new InvalidArgumentError('url', 'must have the form enrtree://{public key}@{domain}')
   }
   return {
-    name: url,
+    name,
     find: (signal) => findNodes(root, resolvers ?? PUBLIC_RESOLVERS.map(dnsOverHttps), signal)
   }
 }

@@ -1,6 +1,7 @@
 import { toString as toText } from 'uint8arrays/to-string'
 import { ConnectionError, InvalidMessageError, LimitExceededError } from '../errors.ts'
 import { encodeText } from '../lib/bytes.ts'
+import { unwrap } from '../lib/input.ts'
 
 /** Looks up the TXT records of a domain name. The strings of one record are joined. */
 export type TxtResolver = (name: string, signal: AbortSignal) => Promise<readonly string[]>
@@ -17,8 +18,10 @@ const MAX_RESPONSE_BYTES = 65_535
  * @param url - such as `https://cloudflare-dns.com/dns-query`
  */
 export function dnsOverHttps(url: string): TxtResolver {
+  const endpoint = unwrap(String(url))
+  const start = `${endpoint}${endpoint.includes('?') ? '&' : '?'}dns=`
   return async (name, signal) => {
-    const response = await fetch(`${url}?dns=${toText(encodeQuery(name), 'base64url')}`, {
+    const response = await fetch(`${start}${toText(encodeQuery(name), 'base64url')}`, {
       headers: { accept: 'application/dns-message' },
       credentials: 'omit',
       referrerPolicy: 'no-referrer',

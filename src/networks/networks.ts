@@ -1,5 +1,5 @@
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
-import type { Network } from '../peers/network.ts'
+import type { Network, NodeSource } from '../peers/network.ts'
 import { dnsList } from './dns-list.ts'
 
 // These values come from the networks' own documents and software, as of December 2026. This package has never been tested on a
@@ -69,6 +69,20 @@ export const STATUS_STAGING: Network = {
   ]
 }
 
+/** Railgun's signed list has only TCP addresses, which a browser cannot dial. */
+const RAILGUN_WEBSOCKET_NODES: NodeSource = {
+  name: 'railgun',
+  async *find() {
+    for (const [host, peerId] of [
+      ['relay-a', '16Uiu2HAmFbD2ZvAFi2j9jjDo6g4HFbQAhfjDfnTTrbyRGQRmtG7x'],
+      ['relay-b', '16Uiu2HAmPtEAoPPok7VLrpNNC6t92ZQFqLndHvkdx6Fk3CxA4MaG'],
+      ['client-edge', '16Uiu2HAmQdCGG5qREQCq96kucmpUVupmvLwrTRjMazPAaMTNP97A']
+    ] as const) {
+      yield { peerId, multiaddrs: [`/dns4/${host}.rootedinprivacy.com/tcp/8000/wss/p2p/${peerId}`] }
+    }
+  }
+}
+
 /** Railgun: cluster 5 with a single pubsub topic. As of December 2026; never tried from a browser. */
 export const RAILGUN: Network = {
   clusterId: 5,
@@ -77,6 +91,7 @@ export const RAILGUN: Network = {
   discovery: [
     /* @__PURE__ */ dnsList(
       'enrtree://APMYHUVNQWHJNPI5L2KQ765EMCKUAMRWPUH3U2QIKPK6XEV3OW442@discovery.rootedinprivacy.com'
-    )
+    ),
+    RAILGUN_WEBSOCKET_NODES
   ]
 }

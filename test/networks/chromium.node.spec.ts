@@ -5,7 +5,7 @@ import type * as pushes from 'waku-light/light-push'
 import type * as networks from 'waku-light/networks'
 import type * as nodes from 'waku-light/node'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 import { type DnsServer, startDnsServer } from '../helpers/dns-server.ts'
 import { createRecord, createTree, type NodeTree } from '../helpers/node-tree.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
@@ -34,7 +34,7 @@ describe('discovery in Chromium', () => {
     dns = await startDnsServer(tree)
     const rooms = ['light-push', 'networks', 'node']
     testPage = await serveTestPage(...rooms.map((room) => `waku-light/${room}`))
-    browser = await chromium.launch({ executablePath: findChromium() })
+    browser = await chromium.launch(chromiumOptions())
   })
 
   after(async () => {
