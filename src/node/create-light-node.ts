@@ -16,8 +16,8 @@ import { isOffline, Listeners, onOnline } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { CallOptions } from '../options.ts'
 import { adaptWindows, batchWrites } from '../peers/adapters.ts'
-import { createServicePeers } from '../peers/create-service-peers.ts'
-import { PEER_DEFAULTS } from '../peers/options.ts'
+import { openServicePeers } from '../peers/create-service-peers.ts'
+import { toPeerSettings } from '../peers/options.ts'
 import { assertService, type Service } from '../peers/peer.ts'
 import type {
   FilterHost,
@@ -29,6 +29,7 @@ import type {
 } from '../peers/service-peers.ts'
 import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
 import { generatePrivateKey, noiseCrypto, verifyWithoutWebCrypto } from './crypto.ts'
+import { upgradeNodeOptions } from './deprecated.ts'
 import { identify } from './identify.ts'
 import { answerPing, KeepAlive, PING_PROTOCOL } from './keep-alive.ts'
 import {
@@ -46,6 +47,8 @@ import { type ClosingWebSockets, closingWebSockets } from './websockets.ts'
 /** Streams that a service node may open at a time. Some open one for each message. Each buffers 256 KiB until it is read. */
 const MAX_INBOUND_STREAMS = 512
 
+const TIMINGS = ['pingIntervalMs', 'pingTimeoutMs', 'minRedialMs', 'maxRedialMs'] as const
+
 /**
  * Creates a light node, which connects to one of its service nodes and stays connected. Resolves without waiting for the
  * connection: {@link LightNode.state} shows when it is there, and calls wait for it.
@@ -54,13 +57,15 @@ const MAX_INBOUND_STREAMS = 512
  *
  * @example
  * ```ts
- * const node = await createLightNode({ serviceNodes: ['/dns4/node.example/tcp/443/wss/p2p/16Uiu2HA…'] })
+ * const node = await createLightNode({ serviceNodes: ['wss://node.example'] })
  * const lightPush = new LightPushClient(node)
  * ```
  */
 export async function createLightNode(options: LightNodeOptions): Promise<LightNode> {
-  const settings = { ...PEER_DEFAULTS, ...NODE_DEFAULTS, ...definedOnly(options ?? {}) }
-  for (const name of ['pingIntervalMs', 'pingTimeoutMs', 'minRedialMs', 'maxRedialMs'] as const) {
+  const given = definedOnly(upgradeNodeOptions(options ?? {}))
+  const peerSettings = toPeerSettings(given, [...TIMINGS, 'privateKey', 'optimisticNegotiation'])
+  const settings = { ...NODE_DEFAULTS, ...given, ...peerSettings }
+  for (const name of TIMINGS) {
     assertTimeoutMs(settings[name], name)
   }
   const { pingIntervalMs, privateKey } = settings
@@ -96,7 +101,7 @@ export async function createLightNode(options: LightNodeOptions): Promise<LightN
     services: { identify }
   })
   keepPeersInMemory(libp2p)
-  const servicePeers = await createServicePeers(libp2p, options)
+  const servicePeers = await openServicePeers(libp2p, peerSettings)
   await libp2p.handle(PING_PROTOCOL, answerPing, { maxInboundStreams: 2 })
   const filterHost: FilterHost = {}
   // Before the first dial: a node that does not see this protocol drops the subscriptions.
@@ -190,6 +195,10 @@ class StartedNode implements LightNode {
     this.#reconnecting = this.#reconnector.run(signal).catch(() => undefined)
   }
 
+  get [Symbol.toStringTag](): string {
+    return 'LightNode'
+  }
+
   get state(): NodeState {
     if (this.#closing.signal.aborted) {
       return { status: 'closed', services: [] }
@@ -206,7 +215,8 @@ class StartedNode implements LightNode {
     if (refusals !== undefined) {
       return { status: 'incompatible', services: [], lastError: new NoUsablePeerError(refusals) }
     }
-    const { lastError, nextRetryAtMs } = this.#reconnector
+    const dropping = this.servicePeers.candidates().find(({ dropError }) => dropError !== undefined)
+    const { lastError = dropping?.dropError, nextRetryAtMs } = this.#reconnector
     return {
       status: isOffline() ? 'offline' : 'connecting',
       services: [],
@@ -255,6 +265,21 @@ class StartedNode implements LightNode {
         peers.map(({ peerId }) => failures.get(peerId) ?? { peerId, error })
       )
     }
+  }
+
+  addServiceNode(address: string): void {
+    this.servicePeers.add(address)
+    this.#reconnector.retryNow()
+  }
+
+  async dial(address: string, options: CallOptions = {}): Promise<ServicePeer> {
+    return await withDeadline('dial', options, NODE_DEFAULTS.readyTimeoutMs, (signal) =>
+      this.servicePeers.dial(address, signal)
+    )
+  }
+
+  removeServiceNode(node: string): boolean {
+    return this.servicePeers.remove(node)
   }
 
   reconnect(): void {

@@ -46,6 +46,8 @@ export interface LightNodeOptions extends ServicePeersOptions {
    * @default true
    */
   readonly optimisticNegotiation?: boolean | undefined
+  /** @deprecated Use `optimisticNegotiation`. */
+  readonly sendAhead?: boolean | undefined
 }
 
 /**
@@ -107,6 +109,28 @@ export interface LightNode extends ClientComponents {
    * used; {@link ClosedError}, {@link InvalidArgumentError}, or the signal's own reason
    */
   ready(service: Service, options?: CallOptions): Promise<ServicePeer>
+  /**
+   * Adds a service node, or a further address of a known one. It is dialed when it is needed.
+   *
+   * @param address - a multiaddr or a `wss://` URL
+   * @throws {@link AddressError}, {@link ClosedError}
+   */
+  addServiceNode(address: string): void
+  /**
+   * Adds a service node and connects to it now. It stays in the list if that fails. The timeout is 30 s by default.
+   *
+   * @param address - a multiaddr, a `wss://` URL, or the peer id of a known node
+   * @throws {@link AddressError}, {@link NoUsablePeerError}, {@link TimeoutError}, {@link ClosedError}, or the signal's own reason
+   */
+  dial(address: string, options?: CallOptions): Promise<ServicePeer>
+  /**
+   * Disconnects a service node, and does not use it until you add it again. Calls and subscriptions move to other nodes.
+   *
+   * @param node - its peer id or address
+   * @returns false if the node is not known
+   * @throws {@link AddressError}
+   */
+  removeServiceNode(node: string): boolean
   /**
    * Checks all connections, and dials at once instead of waiting for the next attempt. This happens automatically when the browser
    * is online again or the page becomes visible.

@@ -1,6 +1,6 @@
 import type { Connection, StreamMuxer } from '@libp2p/interface'
 import { heardAtMs, onRequest } from '../peers/connection-hooks.ts'
-import { releaseStream } from '../peers/request.ts'
+import { releaseStream } from '../peers/streams.ts'
 import { encodeListRequests } from './multistream.ts'
 
 /** Enough lists of protocols to fill a TCP segment of 1,460 bytes: the reference node lists 13 protocols in about 370 bytes. */

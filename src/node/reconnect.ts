@@ -102,8 +102,10 @@ export class Reconnector {
         }
         failures++
       }
-      await this.#untilUsable(signal)
-      if (await this.#pause(this.#pauses.backoffMs(Math.max(0, failures - 1)), signal)) {
+      if (peers.refusals !== undefined) {
+        await this.#untilUsable(signal)
+        failures = 0
+      } else if (await this.#pause(this.#pauses.backoffMs(Math.max(0, failures - 1)), signal)) {
         failures = 0
       }
     }

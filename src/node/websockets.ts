@@ -35,6 +35,7 @@ export function closingWebSockets(create: CreateWebSockets): ClosingWebSockets {
     transport: (components) => {
       const transport = create(components) as WithConnect
       const dial = transport.dial.bind(transport)
+      transport.dialFilter = (addresses) => addresses // they were checked, and the original refuses a path
       transport._connect = async (address, { signal }) => {
         signal?.throwIfAborted() // before there is a socket whose failure nobody would handle
         const closable = createSocket(String(toUrl(address)))

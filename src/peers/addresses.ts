@@ -1,6 +1,7 @@
 import { isPrivateIp } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { AddressError } from '../errors.ts'
+import { unwrap } from '../lib/input.ts'
 
 /** Decides which addresses may be dialed. */
 export interface AddressPolicy {
@@ -18,7 +19,29 @@ export interface ServiceAddress {
 }
 
 const MAX_SHOWN_CHARACTERS = 256
-const WEBSOCKET_ADDRESS = /^(ip4|ip6|dns|dns4|dns6) tcp (ws|wss|tls ws|tls sni ws)( p2p)?$/
+const WEBSOCKET_ADDRESS =
+  /^(ip4|ip6|dns|dns4|dns6) tcp (ws|wss|tls ws|tls sni ws)( http-path)?( p2p)?$/
+
+/** The beginning of a peer id of a secp256k1, Ed25519 or RSA key, and its length. */
+const PEER_ID_LENGTHS = [
+  ['16U', 53],
+  ['12D', 52],
+  ['Qm', 46]
+] as const
+
+/** Splits text with one or more addresses, as pasted from a log, a list or an environment variable. */
+export function splitAddresses(text: string): string[] {
+  const parts =
+    typeof text === 'string'
+      ? unwrap(text)
+          .replace(/^\[(.*)\]$/s, '$1')
+          .replace(/["'“”‘’`]/g, ' ')
+          .replace(/\s+/g, ' ')
+          .split(/[ ,;]{1,8}(?=\/|wss?:|$)/i)
+          .filter(Boolean)
+      : []
+  return parts.length > 0 ? parts : [text] // what is not an address is refused with a reason later
+}
 
 /**
  * Parses an address and checks that it may be dialed from here.
@@ -64,9 +87,10 @@ export function toUrl(address: Multiaddr): URL | undefined {
     components.find(({ name }) => name === wanted)?.value
   const host = valueOf('sni') ?? components[0]?.value ?? ''
   const scheme = components.some(({ name }) => name === 'wss' || name === 'tls') ? 'wss' : 'ws'
+  const path = (valueOf('http-path') ?? '').replace(/^\/*/, '/')
   try {
     return /^[a-z0-9._:-]+$/i.test(host)
-      ? new URL(`${scheme}://${host.includes(':') ? `[${host}]` : host}:${valueOf('tcp')}`)
+      ? new URL(`${scheme}://${host.includes(':') ? `[${host}]` : host}:${valueOf('tcp')}${path}`)
       : undefined
   } catch {
     return undefined
@@ -92,15 +116,38 @@ function parse(address: string, refuse: (reason: string) => never): Multiaddr {
   if (typeof address !== 'string' || address === '') {
     return refuse('must be a non-empty string')
   }
-  if (/^[a-z]+:\/\//i.test(address)) {
-    return refuse('is a URL, not a multiaddr such as /dns4/{host}/tcp/{port}/wss/p2p/{peer id}')
+  if (/^enr(tree)?:/i.test(address)) {
+    refuse('is a node record or a list; use a wss address, or dnsList(url) in network.discovery')
   }
+  const [, peerId = ''] = /\/p2p\/([^/]*)/.exec(address) ?? []
+  const [, length = peerId.length] =
+    PEER_ID_LENGTHS.find(([start]) => peerId.startsWith(start)) ?? []
+  if (peerId.length !== length || /…|\.\./.test(peerId)) {
+    refuse(
+      `has a peer id that is ${peerId.length > length ? 'too long' : 'cut off'}; copy the whole address again`
+    )
+  }
+  const text = /^[a-z]+:\/\//i.test(address) ? fromUrl(address, refuse) : address
   try {
-    return multiaddr(multiaddr(address).bytes)
+    return multiaddr(multiaddr(text).bytes)
   } catch (cause) {
     const reason = cause instanceof Error ? `: ${formatAddress(cause.message)}` : ''
     return refuse(`is not a multiaddr${reason}`)
   }
+}
+
+/** Converts a websocket URL, which may end with `/p2p/{peer id}`, to a multiaddr. */
+function fromUrl(address: string, refuse: (reason: string) => never): string {
+  if (!/^wss?:[^@?#]*$/i.test(address) || !URL.canParse(address)) {
+    refuse('is a URL, but not of the form wss://{host}:{port}/{path}')
+  }
+  const { protocol, hostname, port, pathname } = new URL(address)
+  const [, path, peer = ''] = /^(?:\/(.*?))??(\/p2p\/\w+)?$/.exec(pathname) ?? []
+  const host = hostname.startsWith('[')
+    ? `ip6/${hostname.slice(1, -1)}`
+    : `${/^[\d.]+$/.test(hostname) ? 'ip4' : 'dns'}/${hostname}`
+  const socket = protocol === 'wss:' ? `${port || 443}/wss` : `${port || 80}/ws`
+  return `/${host}/tcp/${socket}${path ? `/http-path/${encodeURIComponent(path)}` : ''}${peer}`
 }
 
 function isLoopback(address: string): boolean {

@@ -169,7 +169,7 @@ const MAX_SHARD = 1023
  */
 export function toNetworkConfig({ clusterId, shards }: Metadata): NetworkConfig {
   if (clusterId === undefined) {
-    throw new UnsupportedError('the node states no cluster; give clusterId and shards')
+    throw new UnsupportedError('the node states no cluster; set network: { clusterId, shards }')
   }
   if (clusterId > MAX_CLUSTER_ID || shards.some((shard) => shard > MAX_SHARD)) {
     throw new ProtocolViolationError('metadata', 'the node states a cluster or shard out of range')
@@ -179,7 +179,7 @@ export function toNetworkConfig({ clusterId, shards }: Metadata): NetworkConfig 
     return { clusterId, shards: known }
   }
   if (shards.length === 0) {
-    throw new UnsupportedError('the node states no shards; give shards or pubsubTopics')
+    throw new UnsupportedError('the node states no shards; set network: { clusterId, shards }')
   }
   return shards.every((shard, index) => shard === index)
     ? { clusterId, shards }

@@ -13,14 +13,26 @@ import { until, withSignals } from '../lib/deadline.ts'
 import { isOffline, onOnline, toLogger } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { METADATA_PROTOCOL } from '../wire/metadata.ts'
+import {
+  type AddressPolicy,
+  parseServiceAddress,
+  type ServiceAddress,
+  splitAddresses
+} from './addresses.ts'
 import { Cluster, copyNetwork } from './cluster.ts'
 import { optimisticStreamsOf } from './connection-hooks.ts'
+import { addEarlierNames, upgradeRequest, withShardCount } from './deprecated.ts'
 import { Dialer, firstOf } from './dialer.ts'
 import { Discovery } from './discovery.ts'
-import { type DialingLibp2p, type ServicePeersOptions, toPeerSettings } from './options.ts'
+import {
+  type DialingLibp2p,
+  type PeerSettings,
+  type ServicePeersOptions,
+  toPeerSettings
+} from './options.ts'
 import { isFault, type Peer, type Service, servicesOf, toPeers } from './peer.ts'
 import { PeerList } from './peer-list.ts'
-import { openStream, type ReadyConnection, sendRequest } from './request.ts'
+import { type ReadyConnection, sendRequest } from './request.ts'
 import type {
   KnownPeer,
   ManagedServicePeers,
@@ -29,6 +41,7 @@ import type {
   RequestQueue,
   ServicePeer
 } from './service-peers.ts'
+import { openStream } from './streams.ts'
 
 /**
  * Creates service peers over a libp2p that the caller made and keeps. Registers the metadata handler, without which the
@@ -49,7 +62,17 @@ export async function createServicePeers(
   libp2p: DialingLibp2p,
   options: ServicePeersOptions
 ): Promise<ManagedServicePeers> {
-  const peers = new Libp2pServicePeers(libp2p, options)
+  assertMethod('libp2p', libp2p, 'handle')
+  return await openServicePeers(libp2p, toPeerSettings(options))
+}
+
+/** Creates service peers from options that were checked. */
+export async function openServicePeers(
+  libp2p: DialingLibp2p,
+  settings: PeerSettings
+): Promise<ManagedServicePeers> {
+  const peers = new Libp2pServicePeers(libp2p, settings)
+  addEarlierNames(peers)
   await peers.open()
   return peers
 }
@@ -64,6 +87,8 @@ class Libp2pServicePeers implements ManagedServicePeers {
   readonly maxMessageBytes: number | undefined
   readonly #libp2p: DialingLibp2p
   readonly #peers: PeerList
+  readonly #settings: PeerSettings
+  readonly #policy: AddressPolicy
   readonly #dialer: Dialer
   readonly #cluster: Cluster
   readonly #discovery: Discovery | undefined
@@ -73,9 +98,7 @@ class Libp2pServicePeers implements ManagedServicePeers {
     this.#firstOf((peer, inner) => this.#connect(peer, inner), signal)
   )
 
-  constructor(libp2p: DialingLibp2p, options: ServicePeersOptions) {
-    assertMethod('libp2p', libp2p, 'handle')
-    const settings = toPeerSettings(options)
+  constructor(libp2p: DialingLibp2p, settings: PeerSettings) {
     const { network } = settings
     const { signal } = this.#closing
     const logger = toLogger(settings.logger)
@@ -88,6 +111,8 @@ class Libp2pServicePeers implements ManagedServicePeers {
       logger.warn('address skipped', { peerId, reason: error.message })
     }
     this.#libp2p = libp2p
+    this.#settings = settings
+    this.#policy = policy
     this.#peers = new PeerList(libp2p, peers)
     this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs)
     this.#cluster = new Cluster({
@@ -118,6 +143,10 @@ class Libp2pServicePeers implements ManagedServicePeers {
       this.#closing.abort(new ClosedError())
       await this.#libp2p.unhandle(METADATA_PROTOCOL)
     }
+  }
+
+  get [Symbol.toStringTag](): string {
+    return 'ServicePeers'
   }
 
   get queues(): readonly RequestQueue[] {
@@ -152,6 +181,35 @@ class Libp2pServicePeers implements ManagedServicePeers {
     return this.#peers.onChange(listener)
   }
 
+  add(address: string): readonly Peer[] {
+    this.#closing.signal.throwIfAborted()
+    return this.#parse(address).map((parsed) => this.#peers.addAddress(parsed, this.#settings))
+  }
+
+  async dial(address: string, signal: AbortSignal): Promise<ServicePeer> {
+    const connect = async (peer: Peer, inner: AbortSignal): Promise<ServicePeer> => {
+      const { checked } = await this.#connect(peer, inner)
+      await checked
+      return { peerId: peer.peerId }
+    }
+    const known = this.#peers.usable.find((peer) => peer.hasId(address))
+    return await this.#whileOpen(signal, (linked) =>
+      firstOf(known ? [known] : this.add(address), connect, linked)
+    )
+  }
+
+  remove(node: string): boolean {
+    const ids =
+      this.#peers.find(node) !== undefined || !String(node).includes('/')
+        ? splitAddresses(String(node))
+        : this.#parse(node).map(({ peerId, multiaddr }) => peerId ?? multiaddr.toString())
+    return ids.filter((id) => this.#peers.remove(id)).length > 0
+  }
+
+  #parse(text: string): ServiceAddress[] {
+    return splitAddresses(text).map((address) => parseServiceAddress(address, this.#policy))
+  }
+
   redial(): void {
     this.#discovery?.reset()
     this.#dialer.redial(this.#peers.all)
@@ -183,9 +241,13 @@ class Libp2pServicePeers implements ManagedServicePeers {
       const connect = (): Promise<ReadyConnection> => this.#connect(peer, linked)
       try {
         await connect() // before queueing, so that requests to a node that is down fail at once
-        return await semaphore.run(() => sendRequest(connect, request, linked), linked)
+        return await semaphore.run(
+          () => sendRequest(connect, upgradeRequest(request), linked),
+          linked
+        )
       } catch (error) {
-        if (isFault(error) && !isOffline()) {
+        // A response that is too long may be correct: the store client then asks for a smaller page.
+        if (isFault(error) && !hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && !isOffline()) {
           score.failed()
         }
         throw error
@@ -210,18 +272,18 @@ class Libp2pServicePeers implements ManagedServicePeers {
       if (this.#peers.promising.length === 0) {
         await this.#discovery?.withMore([], async () => undefined, linked)
       }
-      return this.#cluster.network ?? (await this.#learning.join(linked))
+      return withShardCount(this.#cluster.network ?? (await this.#learning.join(linked)))
     })
   }
 
-  async waitForConnection(signal: AbortSignal): Promise<void> {
+  async waitForConnection(signal: AbortSignal, protocols: readonly string[] = []): Promise<void> {
     await this.#whileOpen(signal, async (linked) => {
       const hasChoice = (): boolean =>
         this.#peers.usable.length > 1 || this.#discovery !== undefined
       while (!this.isConnected && (hasChoice() || isOffline())) {
         try {
           await this.#connecting.join(linked)
-          return
+          break
         } catch (error) {
           if (!hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
             throw error
@@ -231,6 +293,11 @@ class Libp2pServicePeers implements ManagedServicePeers {
           return
         }
         await this.#untilOnline(linked)
+      }
+      const [service] = this.#discovery === undefined ? [] : servicesOf(protocols)
+      if (service !== undefined && !(await this.#peers.mayOffer(protocols, linked))) {
+        // If there is none, the caller's requests say why.
+        await this.#findService(service, linked).catch(() => linked.throwIfAborted())
       }
     })
   }

@@ -53,18 +53,23 @@ export class Dialer {
   redial(peers: readonly Peer[]): void {
     for (const peer of peers) {
       this.#pauses.delete(peer)
+      peer.drops.reset()
       this.#dials.get(peer)?.restart()
     }
   }
 
   async #open(peer: Peer, signal: AbortSignal): Promise<Connection> {
     const pause = this.#pauses.get(peer)
-    const pauseMs = (pause?.untilMs ?? 0) - performance.now()
+    const pauseMs = Math.max(pause?.untilMs ?? 0, peer.drops.pausedUntilMs) - performance.now()
     if (pauseMs > 0) {
       await delay(pauseMs, signal)
     }
     try {
       const connection = await dialFirst(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal)
+      if (peer.refusal !== undefined) {
+        connection.abort(peer.refusal) // it was removed meanwhile
+        throw peer.refusal
+      }
       peer.matches(connection)
       peer.dialScore.succeeded()
       peer.dialError = undefined
@@ -76,6 +81,7 @@ export class Dialer {
         peer.dialError = error as Error
       }
       if (!signal.aborted) {
+        peer.drops.reset()
         const durationMs = Math.min(MAX_REDIAL_MS, 2 * (pause?.durationMs ?? MIN_REDIAL_MS / 2))
         this.#pauses.set(peer, { durationMs, untilMs: performance.now() + durationMs })
       }

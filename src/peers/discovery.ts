@@ -11,7 +11,7 @@ import type { AddressPolicy } from './addresses.ts'
 import type { FoundNode, Network, NodeSource } from './network.ts'
 import { NodeCache } from './node-cache.ts'
 import type { PeerSettings } from './options.ts'
-import { Peer, toPeers } from './peer.ts'
+import { Peer, servicesOf, toPeers } from './peer.ts'
 import type { PeerList } from './peer-list.ts'
 
 /** A search for further nodes runs while fewer nodes than this answer. */
@@ -111,7 +111,11 @@ export class Discovery {
     for (const peer of peers.connected) {
       if (peer.source !== undefined && peer.hasAnswered && !this.#cached.has(peer)) {
         this.#cached.add(peer)
-        this.#cache.add(peer.peerId, peer.multiaddrs.map(String))
+        this.#cache.add(
+          peer.peerId,
+          peer.multiaddrs.map(String),
+          peer.protocols && servicesOf(peer.protocols)
+        )
       }
     }
     if (!this.#isPlanned && !this.#isSearching && peers.connected.length > 0 && this.#isWanted) {

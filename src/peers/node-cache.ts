@@ -1,4 +1,5 @@
 import { withDeadline } from '../lib/deadline.ts'
+import type { Service } from './peer.ts'
 
 /** Keeps text by key, as `localStorage` does. */
 export interface NodeStorage {
@@ -12,6 +13,8 @@ export interface NodeStorage {
 export interface CachedNode {
   readonly peerId: string
   readonly multiaddrs: readonly string[]
+  /** The services that it offered. Earlier releases did not store them. */
+  readonly services?: readonly Service[] | undefined
   /** When it last answered, in milliseconds since the Unix epoch. */
   readonly answeredAtMs: number
 }
@@ -47,9 +50,12 @@ export class NodeCache {
   }
 
   /** Adds a node that has just answered. Errors of the storage are ignored. */
-  add(peerId: string, multiaddrs: readonly string[]): void {
+  add(peerId: string, multiaddrs: readonly string[], services?: readonly Service[]): void {
     const others = this.#nodes.filter((node) => node.peerId !== peerId)
-    this.#nodes = [{ peerId, multiaddrs, answeredAtMs: Date.now() }, ...others].slice(0, MAX_NODES)
+    this.#nodes = [{ peerId, multiaddrs, services, answeredAtMs: Date.now() }, ...others].slice(
+      0,
+      MAX_NODES
+    )
     const save = async (): Promise<void> =>
       await this.#storage?.setItem(this.#key, JSON.stringify(this.#nodes))
     save().catch(() => undefined)
@@ -60,6 +66,7 @@ function isFresh(node: Partial<CachedNode> | null): node is CachedNode {
   return (
     typeof node?.peerId === 'string' &&
     Array.isArray(node.multiaddrs) &&
+    Array.isArray(node.services ?? []) &&
     Math.abs(Date.now() - Number(node.answeredAtMs)) < MAX_AGE_MS
   )
 }

@@ -2,9 +2,15 @@ import type { Libp2p } from '@libp2p/interface'
 import { InvalidArgumentError } from '../errors.ts'
 import { assertInteger, definedOnly } from '../lib/checks.ts'
 import { assertTimeoutMs } from '../lib/deadline.ts'
+import { warnOnce } from '../lib/input.ts'
+import { withShardList } from '../message/deprecated.ts'
 import type { Logger } from '../options.ts'
-import type { Network } from './network.ts'
+import { splitAddresses } from './addresses.ts'
+import { fromNetworkOptions } from './deprecated.ts'
+import type { NetworkOptions } from './deprecated-types.ts'
+import type { Network, NodeSource } from './network.ts'
 import type { NodeStorage } from './node-cache.ts'
+import { warnAboutUnknown } from './unknown-options.ts'
 
 /** Defaults of {@link ServicePeersOptions}; times in milliseconds. */
 export const PEER_DEFAULTS = {
@@ -14,18 +20,24 @@ export const PEER_DEFAULTS = {
   maxWaitingRequestsPerPeer: 4096
 } as const
 
+const OPTION_NAMES = ['network', 'serviceNodes', 'nodeStorage', 'allowPrivateAddresses', 'logger']
+const EARLIER_NAMES = ['clusterId', 'shardCount', 'pubsubTopics']
+
 /** The part of libp2p that {@link createServicePeers} uses. */
 export type DialingLibp2p = Pick<
   Libp2p,
   'dial' | 'handle' | 'unhandle' | 'getConnections' | 'addEventListener' | 'removeEventListener'
 >
 
+/** @deprecated Use {@link DialingLibp2p}. */
+export type Dialer = DialingLibp2p
+
 /** Options of {@link createServicePeers}. */
-export interface ServicePeersOptions {
+export interface ServicePeersOptions extends NetworkOptions {
   /** The cluster, and how its traffic is sharded. @default as stated by the first service node that answers */
   readonly network?: Network | undefined
   /**
-   * Multiaddrs of the service nodes, in order of preference. Addresses with the same peer id belong to one node. Required unless the
+   * Multiaddrs or `wss://` URLs of the service nodes, in order of preference. Addresses with the same peer id belong to one node. Required unless the
    * network has a `discovery`.
    */
   readonly serviceNodes?: readonly string[] | undefined
@@ -52,16 +64,66 @@ export type PeerSettings = ServicePeersOptions & {
 /**
  * Fills in the defaults.
  *
+ * @param otherNames - further options, which the caller handles
  * @throws {@link InvalidArgumentError} that names the wrong option
  */
-export function toPeerSettings(options: ServicePeersOptions): PeerSettings {
-  const { network, serviceNodes = network?.discovery && [] } = options ?? {}
+export function toPeerSettings(
+  options: ServicePeersOptions,
+  otherNames: readonly string[] = []
+): PeerSettings {
+  const given = options ?? {}
+  warnAboutUnknown(given, [
+    ...OPTION_NAMES,
+    ...Object.keys(PEER_DEFAULTS),
+    ...otherNames,
+    ...EARLIER_NAMES
+  ])
+  const network: Network | undefined = given.network
+    ? toNetwork(given.network)
+    : fromNetworkOptions(given)
+  const { serviceNodes = network?.discovery && [], allowPrivateAddresses } = given
+  if (typeof allowPrivateAddresses === 'string') {
+    warnOnce(
+      'allowPrivateAddresses must be true or false; any text but an empty one counts as true'
+    )
+  }
   if (!Array.isArray(serviceNodes)) {
     throw new InvalidArgumentError('serviceNodes', 'must be an array of multiaddrs')
   }
-  const settings = { ...PEER_DEFAULTS, ...definedOnly(options), serviceNodes }
+  const settings = {
+    ...PEER_DEFAULTS,
+    ...definedOnly(options),
+    network,
+    serviceNodes: (serviceNodes as string[]).flatMap(splitAddresses)
+  }
   assertTimeoutMs(settings.dialTimeoutMs, 'dialTimeoutMs')
   assertTimeoutMs(settings.metadataTimeoutMs, 'metadataTimeoutMs')
   assertInteger('maxRequestsPerPeer', settings.maxRequestsPerPeer, 1)
   return settings
+}
+
+/** Checks the fields that a network has beside its cluster and shards. */
+function toNetwork(network: Network): Network {
+  if (typeof network !== 'object') {
+    throw new InvalidArgumentError(
+      'network',
+      'must be { clusterId, shards }, or a preset imported from waku-light/networks'
+    )
+  }
+  warnAboutUnknown(
+    network,
+    ['shards', 'maxMessageBytes', 'discovery', ...EARLIER_NAMES],
+    'network.'
+  )
+  const { discovery = [], maxMessageBytes } = network
+  if (
+    !Array.isArray(discovery) ||
+    (discovery as NodeSource[]).some((source) => typeof source?.find !== 'function')
+  ) {
+    throw new InvalidArgumentError('network.discovery', 'must be an array such as [dnsList(url)]')
+  }
+  if (!((maxMessageBytes ?? 1) > 0)) {
+    throw new InvalidArgumentError('network.maxMessageBytes', 'must be a number of bytes')
+  }
+  return { ...network, ...withShardList<Network>(network) }
 }

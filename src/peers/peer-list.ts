@@ -1,9 +1,10 @@
 import type { Connection } from '@libp2p/interface'
-import type { PeerFailure } from '../errors.ts'
+import { ConnectionError, type PeerFailure } from '../errors.ts'
 import { until, withDeadline } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
+import type { ServiceAddress } from './addresses.ts'
 import type { DialingLibp2p } from './options.ts'
-import { type Peer, type Service, servicesOf } from './peer.ts'
+import { Peer, type RequestLimits, type Service, servicesOf } from './peer.ts'
 import type { KnownPeer, RequestQueue } from './service-peers.ts'
 
 /** How long a node may take to list its protocols, in milliseconds. */
@@ -16,6 +17,8 @@ const MAX_PEERS = 200
 export class PeerList {
   readonly #libp2p: DialingLibp2p
   readonly #peers: Peer[]
+  /** Ids of the nodes that the app has removed, which a search must not add again. */
+  readonly #removed = new Set<string>()
   readonly #listeners = new Listeners<void>()
 
   constructor(libp2p: DialingLibp2p, peers: readonly Peer[]) {
@@ -45,6 +48,7 @@ export class PeerList {
         const peer = this.ownerOf(detail)
         if (peer !== undefined && !this.#isConnected(peer)) {
           peer.protocols = undefined // it may come back with another version
+          peer.drops.add(Date.now() - detail.timeline.open)
         }
         this.emitChange()
       },
@@ -59,6 +63,9 @@ export class PeerList {
 
   /** Adds a node that was found. It replaces the one with the same id and, if the list is full, one that cannot be used. */
   add(peer: Peer): void {
+    if (peer.source !== undefined && this.#removed.has(peer.peerId)) {
+      return
+    }
     const isUnusable = ({ source, refusal, dialScore }: Peer): boolean =>
       source !== undefined && (refusal !== undefined || dialScore.value < 0)
     const same = this.#peers.findIndex((other) => other.hasId(peer.peerId))
@@ -71,6 +78,50 @@ export class PeerList {
     this.emitChange()
   }
 
+  /** Adds an address that the app has given, to its node if that is known. */
+  addAddress(
+    { multiaddr, peerId = multiaddr.toString() }: ServiceAddress,
+    limits: RequestLimits
+  ): Peer {
+    const peer = this.usable.find((known) => known.hasId(peerId)) ?? new Peer(peerId, limits)
+    peer.source = undefined
+    if (!peer.multiaddrs.some((known) => known.equals(multiaddr))) {
+      peer.multiaddrs.push(multiaddr)
+    }
+    if (!this.#peers.includes(peer)) {
+      this.add(peer)
+    }
+    return peer
+  }
+
+  /** Forgets a node and disconnects it. Returns false if it is not known. */
+  remove(peerId: string): boolean {
+    const peers = this.#peers.filter((peer) => peer.hasId(peerId))
+    for (const peer of peers) {
+      this.#peers.splice(this.#peers.indexOf(peer), 1)
+      this.#removed.add(peer.peerId)
+      peer.refusal = new ConnectionError('the node was removed')
+      peer.connectionIn(this.#libp2p)?.abort(peer.refusal)
+      this.emitChange()
+    }
+    return peers.length > 0
+  }
+
+  /** Tells whether a connected node may speak one of the protocols. Waits briefly for new nodes whose services are unknown. */
+  async mayOffer(protocols: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const offering = (): Peer[] => this.connected.filter((peer) => peer.mayOffer(protocols))
+    const isSure = (peer: Peer): boolean =>
+      (peer.protocols ?? peer.listedServices) !== undefined ||
+      Date.now() - (peer.connectionIn(this.#libp2p)?.timeline.open ?? 0) > IDENTIFY_TIMEOUT_MS
+    const isKnown = (): boolean => offering().length === 0 || offering().some(isSure)
+    if (!isKnown()) {
+      await withDeadline('identify', { signal }, IDENTIFY_TIMEOUT_MS, (inner) =>
+        until(this, isKnown, inner)
+      ).catch(() => signal.throwIfAborted())
+    }
+    return offering().length > 0
+  }
+
   /** All nodes, in the order in which they were added. */
   get all(): readonly Peer[] {
     return this.#peers
@@ -79,7 +130,7 @@ export class PeerList {
   /** See {@link ManagedServicePeers.peers}. */
   get known(): readonly KnownPeer[] {
     return this.#peers.map((peer) => {
-      const error = peer.refusal ?? peer.dialError
+      const error = peer.refusal ?? peer.dialError ?? peer.drops.error
       return {
         peerId: peer.peerId,
         multiaddrs: peer.multiaddrs.map(String),
@@ -185,6 +236,9 @@ export class PeerList {
 /** Outweighs a success at another node, but not a failure at this one. */
 const CONNECTED = 1.5
 
+/** A node that keeps dropping us counts as one that has failed once. */
+const DROPPING = 2
+
 /** Penalties in the ranking. Each one outweighs all smaller ones together. */
 const RATE_LIMITED = 100
 const UNSUPPORTED = 2 * RATE_LIMITED
@@ -202,6 +256,7 @@ export function rank(
     return (
       (peer.refusal === undefined ? 0 : REFUSED) +
       (peer.mayOffer(protocols) ? 0 : UNSUPPORTED) +
+      (peer.drops.areFrequent ? DROPPING : 0) +
       (retryAfterMs > 0 ? RATE_LIMITED : 0) -
       (reachability + score.value)
     )

@@ -9,6 +9,7 @@ import {
 } from '../errors.ts'
 import { Semaphore } from '../lib/concurrency.ts'
 import { type AddressPolicy, parseServiceAddress } from './addresses.ts'
+import { Drops } from './drops.ts'
 
 /** What a service node may do for a client, whatever the version of the protocol. */
 export type Service = 'light-push' | 'store' | 'filter' | 'sync'
@@ -132,6 +133,14 @@ export class PeerService {
     return this.score.retryAfterMs
   }
 
+  get dropError(): Error | undefined {
+    return this.#peer.drops.error
+  }
+
+  get [Symbol.toStringTag](): string {
+    return 'ServicePeer'
+  }
+
   get shards(): readonly number[] | undefined {
     return this.#peer.shards
   }
@@ -155,6 +164,7 @@ export class Peer {
   readonly multiaddrs: Multiaddr[] = []
   /** How reliably the node could be dialed. */
   readonly dialScore = new PeerScore(Date.now)
+  readonly drops = new Drops()
   /** By name, see {@link serviceOf}. */
   readonly services = new Map<string, PeerService>()
   /** The shards that the node listed in its metadata. */

@@ -1,22 +1,22 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
-import {
-  ConnectionError,
-  hasErrorCode,
-  isWakuLightError,
-  UnsupportedError,
-  type WakuLightError
-} from '../errors.ts'
+import { hasErrorCode } from '../errors.ts'
 import { withSignals } from '../lib/deadline.ts'
-import {
-  heardAtMs,
-  MAX_SILENCE_MS,
-  type OptimisticStreams,
-  optimisticStreamsOf,
-  reportRequest
-} from './connection-hooks.ts'
+import { type OptimisticStreams, optimisticStreamsOf, reportRequest } from './connection-hooks.ts'
 import { createTooLongError, PacedWriter, readLength } from './frames.ts'
 import type { DeliveryState, PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
+import { openSpareStream, takeSpareStream } from './spare-streams.ts'
+import {
+  createUnsupportedError,
+  discardStream,
+  failStream,
+  nameOf,
+  openStream,
+  releaseStream,
+  withTypedErrors
+} from './streams.ts'
+
+export { openStream }
 
 /** A connection that can take a request. */
 export interface ReadyConnection {
@@ -27,9 +27,6 @@ export interface ReadyConnection {
 
 /** Enough for the worst case: the stream breaks, the connection then opens no more streams, and a new connection works. */
 const MAX_TRIES = 3
-
-/** How many answered streams a node may keep open. Beyond that, the oldest is reset. */
-export const MAX_LINGERING_STREAMS = 8
 
 /** How much of a request leaves at once: less than the receive window of any node, more than the default size limit of a message. */
 const UNPACED_BYTES = 192 * 1024
@@ -133,68 +130,6 @@ async function exchangeOptimistically(
   throw createUnsupportedError(request.protocols)
 }
 
-/** A stream for a later request. It is undefined until it is negotiated. */
-interface SpareStream {
-  stream?: Stream
-}
-
-/** At most one for each connection and protocol. */
-const SPARE_STREAMS = /* @__PURE__ */ new WeakMap<Connection, Map<string, SpareStream>>()
-
-/**
- * Opens a stream for the next request. The reference node delays the response on a new stream until the client has acknowledged
- * the negotiation. On a stream that was negotiated before, a request takes one round trip.
- */
-async function openSpareStream(connection: Connection, protocol: string): Promise<void> {
-  const spares = SPARE_STREAMS.get(connection) ?? new Map<string, SpareStream>()
-  SPARE_STREAMS.set(connection, spares)
-  if (spares.has(protocol) || isSilent(connection)) {
-    return
-  }
-  const spare: SpareStream = {}
-  const forget = (): unknown => spares.get(protocol) === spare && spares.delete(protocol)
-  const { signal } = new AbortController()
-  spares.set(protocol, spare)
-  try {
-    const optimistic = optimisticStreamsOf(connection)
-    if (optimistic === undefined) {
-      spare.stream = await openStream(connection, [protocol], signal)
-      spare.stream.addEventListener('close', forget)
-    } else {
-      const onAgreed = (): void => {
-        spare.stream = stream
-      }
-      const { stream } = await optimistic.open(protocol, signal, onAgreed)
-      stream.addEventListener('close', forget)
-      stream.send(new Uint8Array(0)) // sends the negotiation
-    }
-  } catch {
-    forget() // the next request opens its own stream
-  }
-}
-
-/** Returns a spare stream. Drops one on which the node has written, for example to report a rate limit. */
-function takeSpareStream(connection: Connection, protocols: readonly string[]): Stream | undefined {
-  const spares = SPARE_STREAMS.get(connection)
-  const protocol = protocols.find((candidate) => spares?.get(candidate)?.stream !== undefined) ?? ''
-  const stream = spares?.get(protocol)?.stream
-  if (stream === undefined || isSilent(connection)) {
-    return undefined
-  }
-  spares?.delete(protocol)
-  if (stream.remoteWriteStatus === 'writable' && stream.readBufferLength === 0) {
-    return stream
-  }
-  discardStream(stream)
-  return undefined
-}
-
-/** True if the connection may be dead, or if its traffic is not monitored. */
-function isSilent(connection: Connection): boolean {
-  const heardMs = heardAtMs(connection)
-  return heardMs === 0 || performance.now() - heardMs > MAX_SILENCE_MS
-}
-
 /**
  * Writes the request on an open stream, and reads the response.
  *
@@ -253,48 +188,6 @@ export async function answer(
 }
 
 /**
- * Opens a stream with the first of the protocols that the node speaks. The caller must limit the number of streams.
- *
- * @throws {@link UnsupportedError}, {@link ConnectionError}, or the signal's own reason
- */
-export async function openStream(
-  connection: Connection,
-  protocols: readonly string[],
-  signal: AbortSignal
-): Promise<Stream> {
-  return await withTypedErrors(connection, protocols, signal, () =>
-    connection.newStream([...protocols], { signal, maxOutboundStreams: Infinity })
-  )
-}
-
-/** Calls `open`, and converts libp2p's errors to ours. */
-async function withTypedErrors<T>(
-  connection: Connection,
-  protocols: readonly string[],
-  signal: AbortSignal,
-  open: () => Promise<T>
-): Promise<T> {
-  try {
-    signal.throwIfAborted()
-    return await open()
-  } catch (error) {
-    signal.throwIfAborted()
-    if (nameOf(error) === 'UnsupportedProtocolError') {
-      throw createUnsupportedError(protocols, error)
-    }
-    const failure = new ConnectionError('a stream could not be opened', { cause: error })
-    if (/^(Connection|Muxer)ClosedError$/.test(nameOf(error))) {
-      connection.abort(failure) // libp2p may go on listing it as open
-    }
-    throw failure
-  }
-}
-
-function createUnsupportedError(protocols: readonly string[], cause?: unknown): UnsupportedError {
-  return new UnsupportedError(`the peer speaks none of ${protocols.join(', ')}`, { cause })
-}
-
-/**
  * Writes the request and closes our side. If that fails, reading the response fails too. It takes no signal, which would
  * leave listeners behind: resetting the stream ends it.
  */
@@ -335,48 +228,4 @@ function frameLimits(maxBytes: number): Parameters<typeof lpStream>[1] {
       return read.length
     }
   }
-}
-
-/** Ends an answered stream, and resets the oldest ones if the node keeps too many open. */
-export async function releaseStream(connection: Connection, stream: Stream): Promise<void> {
-  if (stream.writeStatus !== 'closed') {
-    discardStream(stream)
-    return
-  }
-  if (stream.readStatus === 'readable') {
-    stream.pause() // otherwise the muxer keeps granting window for whatever the node sends
-  }
-  await stream.closeRead()
-  const lingering = connection.streams.filter(
-    ({ direction, readStatus, writeStatus }) =>
-      direction === 'outbound' && readStatus === 'closed' && writeStatus === 'closed'
-  )
-  lingering.slice(0, -MAX_LINGERING_STREAMS).forEach(discardStream)
-}
-
-function discardStream(stream: Stream): void {
-  stream.abort(new ConnectionError('the stream is no longer needed'))
-}
-
-/** Resets the stream and returns the error to throw. */
-function failStream(stream: Stream, error: unknown, signal: AbortSignal): unknown {
-  const typed = toTypedError(error)
-  stream.abort(typed)
-  return signal.aborted ? signal.reason : typed
-}
-
-function toTypedError(error: unknown): WakuLightError {
-  if (isWakuLightError(error)) {
-    return error
-  }
-  const isShort = nameOf(error) === 'UnexpectedEOFError'
-  return new ConnectionError(
-    isShort ? 'the stream ended before a whole frame' : 'the stream broke',
-    { cause: error }
-  )
-}
-
-/** libp2p's errors can only be told apart by name. */
-function nameOf(error: unknown): string {
-  return error instanceof Error ? error.name : ''
 }

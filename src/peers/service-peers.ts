@@ -1,6 +1,7 @@
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { PeerFailure } from '../errors.ts'
 import type { NetworkConfig } from '../message/topics.ts'
+import type { DeprecatedPeerRequest, DeprecatedServicePeers } from './deprecated-types.ts'
 import type { Service } from './peer.ts'
 
 /** A service node as a client sees it. */
@@ -11,6 +12,8 @@ export interface ServicePeer {
   readonly retryAfterMs?: number | undefined
   /** The shards that the node says it serves. Undefined or empty: it does not say. */
   readonly shards?: readonly number[] | undefined
+  /** The likely cause, while the node keeps ending its connections. */
+  readonly dropError?: Error | undefined
   /** Tells whether this node was ever known by an id: its peer id, or its address. @default compares `peerId` */
   hasId?(peerId: string): boolean
 }
@@ -27,7 +30,7 @@ export function hasId(peer: ServicePeer, peerId: string): boolean {
 export type DeliveryState = 'not-sent' | 'sent' | 'accepted'
 
 /** A request on a stream of its own. */
-export interface PeerRequest {
+export interface PeerRequest extends DeprecatedPeerRequest {
   /** Protocol ids, in order of preference. */
   readonly protocols: readonly string[]
   /** Encodes the request for one of the protocols; called again with the next one if the node does not speak the first. */
@@ -55,7 +58,7 @@ export interface PeerResponse {
  * The service nodes that clients send their requests to. A light node has them, and {@link createServicePeers} creates them over
  * any libp2p.
  */
-export interface ServicePeers {
+export interface ServicePeers extends DeprecatedServicePeers {
   /** Largest encoded message that the network relays, in bytes. Undefined: 149 KiB. */
   readonly maxMessageBytes?: number | undefined
   /**
@@ -68,9 +71,10 @@ export interface ServicePeers {
    * Resolves once a node is connected, or no node can be reached. While the platform is offline, it waits. Call it before
    * {@link ServicePeers.candidates}, so that a silent node does not delay the request.
    *
+   * @param protocols - if no connected node speaks one of these, the network's lists are searched for one that does
    * @throws the signal's own reason, {@link ClosedError}
    */
-  waitForConnection?(signal: AbortSignal): Promise<void>
+  waitForConnection?(signal: AbortSignal, protocols?: readonly string[]): Promise<void>
   /**
    * Returns all nodes, best first: connected nodes, then those that served well recently, then untried ones. Recent failures move
    * a node back for some minutes. Last come nodes that are rate limited, then those that lack the protocols, then those that
@@ -190,6 +194,12 @@ export interface ManagedServicePeers extends ServicePeers {
     signal: AbortSignal,
     onFailure: (failure: PeerFailure) => void
   ): Promise<ServicePeer>
+  /** See {@link LightNode.addServiceNode}. */
+  add(address: string): void
+  /** See {@link LightNode.dial}. */
+  dial(address: string, signal: AbortSignal): Promise<ServicePeer>
+  /** See {@link LightNode.removeServiceNode}. */
+  remove(node: string): boolean
   /** Restarts the running dials, because the network may have changed. */
   redial(): void
   onChange(listener: () => void): () => void

@@ -2,7 +2,7 @@ import type { Stream } from '@libp2p/interface'
 import { expect } from 'chai'
 import { releaseAnswers } from '../../src/node/nagle.ts'
 import { reportRequest, watchTraffic } from '../../src/peers/connection-hooks.ts'
-import { MAX_LINGERING_STREAMS } from '../../src/peers/request.ts'
+import { MAX_LINGERING_STREAMS } from '../../src/peers/streams.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { closeMemoryConnections, connectInMemory, PROTOCOL } from './helpers/memory-connection.ts'
 

@@ -254,7 +254,7 @@ describe('Reconnector', () => {
     await test.close()
   })
 
-  it('does nothing while none of the nodes can be used', async () => {
+  it('does nothing while none of the nodes can be used, and dials at once when one can', async () => {
     const test = setUp(async () => {
       test.refuse([])
       throw new ConnectionError('no')
@@ -265,7 +265,6 @@ describe('Reconnector', () => {
     expect(test.dials()).to.equal(1)
     expect(test.pauses).to.deep.equal([])
     test.refuse(undefined)
-    ;(await test.pause())()
     await turn()
     expect(test.dials()).to.equal(2)
     await test.close()

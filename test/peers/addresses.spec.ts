@@ -63,7 +63,7 @@ describe('parseServiceAddress [RE-11]', () => {
     expect(refusal('/dns4/a.example/tcp/443/wss/p2p/nonsense').message).to.include(
       'is not a multiaddr'
     )
-    expect(refusal('wss://a.example/').message).to.include('is a URL')
+    expect(refusal('https://a.example/').message).to.include('is a URL')
   })
 
   it('rejects transports that browsers do not support', () => {
@@ -86,7 +86,7 @@ describe('parseServiceAddress [RE-11]', () => {
       '/dnsaddr/a.example/tcp/443/wss',
       '/dns4/a.example/tcp/443/ws/dnsaddr/b.example',
       '/dns4/a.example/tcp/443/wss/ip4/10.0.0.1/tcp/1/ws',
-      '/dns4/a.example/tcp/443/ws/http-path/a',
+      '/dns4/a.example/tcp/443/http-path/a/ws',
       '/ip6zone/eth0/ip6/fe80::1/tcp/1/ws',
       '/ip4/1.2.3.4/ipcidr/16/tcp/1/ws',
       `/dns4/a.example/tcp/443/wss/p2p/${PEER_ID}/p2p/${PEER_ID}`

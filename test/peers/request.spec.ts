@@ -2,8 +2,9 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { withDeadline } from '../../src/lib/deadline.ts'
-import { answer, exchange, MAX_LINGERING_STREAMS } from '../../src/peers/request.ts'
+import { answer, exchange } from '../../src/peers/request.ts'
 import type { PeerRequest, PeerResponse } from '../../src/peers/service-peers.ts'
+import { MAX_LINGERING_STREAMS } from '../../src/peers/streams.ts'
 import { caught, countedSignal } from '../node/helpers/caught.ts'
 import {
   closeMemoryConnections,

@@ -1,0 +1,50 @@
+import { ConnectionError } from '../errors.ts'
+
+/** A connection that ends sooner than this counts as dropped, in milliseconds. */
+const STABLE_MS = 60_000
+
+/** Drops in a row that may be bad luck. */
+const TOLERATED_DROPS = 2
+
+/** Longest pause before the next dial, in milliseconds. Calls wait that long if there is no other node. */
+const MAX_PAUSE_MS = 4_000
+
+/**
+ * Notices a node that accepts connections and soon ends them. logos-delivery drops its oldest client for each further one from the
+ * same IP address, so clients that dial again at once keep evicting each other.
+ */
+export class Drops {
+  #count = 0
+  #droppedAtMs = -Infinity
+
+  /** Counts a connection that has ended. */
+  add(durationMs: number): void {
+    this.#count = durationMs < STABLE_MS ? this.#count + 1 : 0
+    this.#droppedAtMs = performance.now()
+  }
+
+  /** Forgets the drops, because they had another cause, such as an outage. */
+  reset(): void {
+    this.#count = 0
+  }
+
+  /** True while the node keeps dropping us. */
+  get areFrequent(): boolean {
+    return this.#count > TOLERATED_DROPS && performance.now() - this.#droppedAtMs < STABLE_MS
+  }
+
+  /** When the node may be dialed again, on the clock of `performance.now`. */
+  get pausedUntilMs(): number {
+    const pauseMs = Math.min(MAX_PAUSE_MS, 500 * 2 ** (this.#count - TOLERATED_DROPS))
+    return this.areFrequent ? this.#droppedAtMs + pauseMs : 0
+  }
+
+  /** The likely cause, while the node keeps dropping us. */
+  get error(): Error | undefined {
+    return this.areFrequent
+      ? new ConnectionError(
+          'the connection keeps ending; the node may limit the clients of one IP address (--ip-colocation-limit)'
+        )
+      : undefined
+  }
+}

@@ -1,0 +1,81 @@
+import type { Connection, Stream } from '@libp2p/interface'
+import { heardAtMs, MAX_SILENCE_MS, optimisticStreamsOf } from './connection-hooks.ts'
+import { serviceOf } from './peer.ts'
+import { discardStream, openStream } from './streams.ts'
+
+/**
+ * How long a spare store stream waits for the next page, in milliseconds. If logos-delivery evicts a client that has an open store
+ * stream, it keeps the connection but stops pushing messages.
+ */
+const STORE_IDLE_MS = 2_000
+
+/** A stream for a later request. It is undefined until it is negotiated. */
+interface SpareStream {
+  stream?: Stream
+}
+
+/** At most one for each connection and protocol. */
+const SPARE_STREAMS = /* @__PURE__ */ new WeakMap<Connection, Map<string, SpareStream>>()
+
+/**
+ * Opens a stream for the next request. The reference node delays the response on a new stream until the client has acknowledged
+ * the negotiation. On a stream that was negotiated before, a request takes one round trip.
+ */
+export async function openSpareStream(connection: Connection, protocol: string): Promise<void> {
+  const spares = SPARE_STREAMS.get(connection) ?? new Map<string, SpareStream>()
+  SPARE_STREAMS.set(connection, spares)
+  if (spares.has(protocol) || isSilent(connection)) {
+    return
+  }
+  const spare: SpareStream = {}
+  const forget = (): boolean => spares.get(protocol) === spare && spares.delete(protocol)
+  const keep = (stream: Stream): void => {
+    spare.stream = stream
+    if (serviceOf(protocol) === 'store') {
+      const timer = setTimeout(() => forget() && discardStream(stream), STORE_IDLE_MS)
+      stream.addEventListener('close', () => clearTimeout(timer))
+    }
+  }
+  const { signal } = new AbortController()
+  spares.set(protocol, spare)
+  try {
+    const optimistic = optimisticStreamsOf(connection)
+    if (optimistic === undefined) {
+      const stream = await openStream(connection, [protocol], signal)
+      stream.addEventListener('close', forget)
+      keep(stream)
+    } else {
+      const onAgreed = (): void => keep(stream)
+      const { stream } = await optimistic.open(protocol, signal, onAgreed)
+      stream.addEventListener('close', forget)
+      stream.send(new Uint8Array(0)) // sends the negotiation
+    }
+  } catch {
+    forget() // the next request opens its own stream
+  }
+}
+
+/** Returns a spare stream. Drops one on which the node has written, for example to report a rate limit. */
+export function takeSpareStream(
+  connection: Connection,
+  protocols: readonly string[]
+): Stream | undefined {
+  const spares = SPARE_STREAMS.get(connection)
+  const protocol = protocols.find((candidate) => spares?.get(candidate)?.stream !== undefined) ?? ''
+  const stream = spares?.get(protocol)?.stream
+  if (stream === undefined || isSilent(connection)) {
+    return undefined
+  }
+  spares?.delete(protocol)
+  if (stream.remoteWriteStatus === 'writable' && stream.readBufferLength === 0) {
+    return stream
+  }
+  discardStream(stream)
+  return undefined
+}
+
+/** True if the connection may be dead, or if its traffic is not monitored. */
+function isSilent(connection: Connection): boolean {
+  const heardMs = heardAtMs(connection)
+  return heardMs === 0 || performance.now() - heardMs > MAX_SILENCE_MS
+}
