@@ -14,7 +14,11 @@ import { ReferenceNode } from '../../service-node/test/reference-node/reference-
 const PAYLOAD_BYTES = 300
 
 const count = Number(process.argv[2])
-const node = await ReferenceNode.start({ clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] })
+const node = await ReferenceNode.start({
+  clusterId: 66,
+  shards: [0, 1, 2, 3, 4, 5, 6, 7],
+  services: ['light-push', 'store']
+})
 await node.libp2p.handle(FILTER_SUBSCRIBE_PROTOCOL, async (stream, connection) => {
   const frames = lpStream(stream)
   const request = decodeFilterSubscribeRequest((await frames.read()).subarray())

@@ -9,6 +9,7 @@ import {
 import { delay, until, withDeadline } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toContentTopics, toPubsubTopic } from '../message/topics.ts'
+import { FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
 import type { FilterPlatform } from './filter-node.ts'
 import { FilterNodes } from './filter-nodes.ts'
 import {
@@ -65,6 +66,11 @@ export class FilterClient {
     this.#nodes = components.filterHost.receiver as FilterNodes // set here and nowhere else
   }
 
+  /** Keeps frameworks such as Vue from wrapping the client in a proxy. */
+  get [Symbol.toStringTag](): string {
+    return 'FilterClient'
+  }
+
   /**
    * Subscribes to messages. Each one is delivered once, even if several nodes push it. Until the subscription is closed, nodes that
    * fail are replaced, and subscriptions that nodes forget are renewed.
@@ -109,13 +115,20 @@ export class FilterClient {
                 : toPubsubTopic(contentTopic, network, 'criteria.contentTopics')
           }))
         )
+        const searching = servicePeers
+          .waitForConnection?.(signal, [FILTER_SUBSCRIBE_PROTOCOL])
+          .catch(() => undefined) // the nodes' failures say more
         await until(this.#nodes, () => subscription.isSettled, signal)
+        if (!subscription.isAccepted) {
+          await searching
+          await until(this.#nodes, () => subscription.isSettled, signal)
+        }
       })
     } catch (error) {
       failure = error as Error
     }
     const isTimeout = hasErrorCode(failure, 'ERR_TIMEOUT')
-    if ((failure === undefined || isTimeout) && subscription.state.peerIds.length > 0) {
+    if ((failure === undefined || isTimeout) && subscription.isAccepted) {
       return subscription
     }
     const { failures } = subscription

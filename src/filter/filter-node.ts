@@ -2,6 +2,7 @@ import { RemoteStatusError } from '../errors.ts'
 import { type PauseSettings, Pauses } from '../lib/backoff.ts'
 import { createRequestId } from '../lib/bytes.ts'
 import { withDeadline } from '../lib/deadline.ts'
+import { parsePubsubTopic } from '../message/topics.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import {
   decodeFilterSubscribeResponse,
@@ -73,6 +74,10 @@ export class FilterNode {
   failedAtMs = 0
   /** Hashes of consecutive messages that other nodes have, but this node did not push. */
   readonly missed = new Set<string>()
+  /** True if the node answers but does not push. It has to push a message, or connect again, to be believed. */
+  isDeaf = false
+  /** When the node last connected, in milliseconds since the Unix epoch. It cannot have pushed earlier messages. */
+  connectedAtMs = -Infinity
   /** Invalid pushes in a row. */
   invalidPushes = 0
   readonly #init: FilterNodeInit
@@ -111,8 +116,45 @@ export class FilterNode {
     return refusal !== undefined && refusal.untilMs > this.#init.now() ? refusal.error : undefined
   }
 
-  /** Finds the topic of a pushed message. Returns undefined if the node was not asked for it. */
+  /** False if the node states only other shards. It would accept the subscription all the same. */
+  mayServe({ pubsubTopic }: Topic): boolean {
+    const { shards = [] } = this.#peer
+    const shard = parsePubsubTopic(pubsubTopic)?.shard
+    return shard === undefined || shards.length === 0 || shards.includes(shard)
+  }
+
+  /** Renews the subscription at once when a connection has ended, or when a node that had failed is back. */
+  onConnectionChange(isConnected: boolean): void {
+    const { dropError } = this.#peer
+    if (isConnected) {
+      this.connectedAtMs = this.#init.now()
+      this.isDeaf = false
+      this.missed.clear()
+      if (this.failure !== undefined) {
+        this.failedAtMs = 0 // makes it the first choice among the failed nodes
+        this.check()
+      }
+      this.#init.onChange()
+    } else if (this.failure === undefined && dropError !== undefined) {
+      this.fail(dropError)
+    } else if (this.failure === undefined) {
+      this.check()
+    }
+  }
+
+  /**
+   * Finds the topic of a pushed message. Returns undefined if the node was not asked for it. A push may omit the pubsub topic,
+   * unless the content topic was subscribed to on several: the hash of the message depends on it.
+   */
   findTopic(contentTopic: string, pubsubTopic = ''): Topic | undefined {
+    if (pubsubTopic === '') {
+      const topics = [...this.#wanted.values(), ...this.held.values()].filter(
+        (topic) => topic.contentTopic === contentTopic
+      )
+      return topics.every((topic) => topic.pubsubTopic === topics[0]?.pubsubTopic)
+        ? topics[0]
+        : undefined
+    }
     const key = keyOf({ contentTopic, pubsubTopic })
     return this.#wanted.get(key) ?? this.held.get(key)
   }
@@ -145,6 +187,7 @@ export class FilterNode {
     this.failedAtMs = now()
     this.missed.clear()
     this.#retryAtMs = now() + this.#pauses.backoffMs(this.#failures++)
+    this.#pauses.wake() // it may be waiting for the next ping
     emit({ type: 'filter:node-failed', detail: { peerId: this.peerId, error } })
     onChange()
   }
@@ -225,13 +268,15 @@ export class FilterNode {
       ([key]) => !this.held.has(key) && this.refusalOf(key) === undefined
     )
     const surplus = [...this.held].filter(([key]) => !this.#wanted.has(key))
-    const all = (missing.length > 0 ? missing : surplus).map(([, topic]) => topic)
+    const isFull = surplus.length > 0 && this.held.size + missing.length > FILTER_LIMITS.criteria
+    const isSubscribe = missing.length > 0 && !isFull
+    const all = (isSubscribe ? missing : surplus).map(([, topic]) => topic)
     const topics = all
       .filter(({ pubsubTopic }) => pubsubTopic === all[0]?.pubsubTopic)
       .slice(0, FILTER_LIMITS.contentTopics)
     return topics.length === 0
       ? undefined
-      : { type: missing.length > 0 ? 'subscribe' : 'unsubscribe', topics }
+      : { type: isSubscribe ? 'subscribe' : 'unsubscribe', topics }
   }
 
   #onSubscribed(topics: readonly Topic[], error: Error | undefined): void {

@@ -9,7 +9,7 @@ import { toHex } from '../lib/bytes.ts'
 import { until, withDeadline } from '../lib/deadline.ts'
 import { Listeners, onOnline } from '../lib/listeners.ts'
 import { messageHash, type StoredMessage } from '../message/message.ts'
-import type { PushReceiver } from '../peers/service-peers.ts'
+import { hasId, type PushReceiver } from '../peers/service-peers.ts'
 import { decodeMessagePush, FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
 import { decodeWakuMessage } from '../wire/message.ts'
 import { FilterNode, type FilterPlatform, keyOf, type Topic } from './filter-node.ts'
@@ -62,6 +62,7 @@ export class FilterNodes implements PushReceiver {
   readonly #streams = new WeakMap<Connection, PushStreams>()
   /** Aborted when the last subscriber is removed or the light node is closed. Undefined while there are no subscribers. */
   #running: AbortController | undefined
+  #isAssignDue = false
   #replacedAtMs = -Infinity
 
   constructor(components: FilterComponents, platform: FilterPlatform) {
@@ -80,13 +81,21 @@ export class FilterNodes implements PushReceiver {
     if (this.#running === undefined) {
       this.#start()
     }
-    this.#assign()
-    this.#changes.emit() // lets a pending remove() return
+    if (this.#subscribers.size === 1) {
+      this.#assign()
+      this.#changes.emit() // lets a pending remove() return
+    } else {
+      this.#assignSoon()
+    }
   }
 
   /** Stops serving a subscription. If it was the last one, unsubscribes from the nodes and waits briefly for their answers. */
   async remove(subscriber: Subscriber): Promise<void> {
     this.#subscribers.delete(subscriber)
+    if (this.#subscribers.size > 0) {
+      this.#assignSoon()
+      return
+    }
     this.#assign()
     const isDone = (): boolean =>
       this.#subscribers.size > 0 || this.#nodes.every(({ isIdle }) => isIdle)
@@ -100,7 +109,14 @@ export class FilterNodes implements PushReceiver {
 
   /** The peer ids of the nodes that push a topic. */
   peersOf(key: string): readonly string[] {
-    return this.#nodes.filter(({ held }) => held.has(key)).map(({ peerId }) => peerId)
+    return this.#nodes
+      .filter(({ held, isDeaf }) => held.has(key) && !isDeaf)
+      .map(({ peerId }) => peerId)
+  }
+
+  /** True if a node has accepted a topic, even one that does not push. */
+  isAccepted(key: string): boolean {
+    return this.#nodes.some(({ held }) => held.has(key))
   }
 
   /** Why nodes do not push a topic. */
@@ -114,14 +130,7 @@ export class FilterNodes implements PushReceiver {
   /** True if every node has refused a topic, or can never push anything. */
   isRefused(key: string): boolean {
     const isFinal = (node: FilterNode): boolean =>
-      node.refusalOf(key) !== undefined ||
-      hasErrorCode(
-        node.failure,
-        'ERR_UNSUPPORTED',
-        'ERR_CLUSTER_MISMATCH',
-        'ERR_ADDRESS',
-        'ERR_CLOSED'
-      )
+      node.refusalOf(key) !== undefined || hasFailedForGood(node)
     return this.#nodes.every(isFinal)
   }
 
@@ -129,7 +138,11 @@ export class FilterNodes implements PushReceiver {
   receive(stream: Stream, connection: Connection): void {
     const peerId = connection.remotePeer.toString()
     const streams =
-      this.#streams.get(connection) ?? new PushStreams((frame) => this.#onPush(frame, peerId))
+      this.#streams.get(connection) ??
+      new PushStreams(
+        (frame) => this.#onPush(frame, peerId),
+        this.#components.servicePeers.maxMessageBytes
+      )
     this.#streams.set(connection, streams)
     const signal = this.#running?.signal ?? AbortSignal.abort()
     streams.read(stream, signal).catch((error: Error) => {
@@ -154,10 +167,15 @@ export class FilterNodes implements PushReceiver {
       if (pushedBy.includes(node)) {
         node.missed.clear()
       } else if (
+        sentMs > node.connectedAtMs &&
         sentMs > (node.held.get(keyOf(message))?.sinceMs ?? Infinity) &&
         node.missed.size < MAX_MISSED_MESSAGES
       ) {
         node.missed.add(toHex(message.messageHash))
+        if (node.missed.size === MAX_MISSED_MESSAGES) {
+          node.isDeaf = true
+          this.#changes.emit()
+        }
       }
     }
   }
@@ -178,16 +196,15 @@ export class FilterNodes implements PushReceiver {
     onOnline(() => this.#nodes.forEach((node) => node.check()), signal)
     const { servicePeers } = this.#components
     const removePeerListener = servicePeers.onChange?.(() => {
-      if (this.#addNodes(signal)) {
+      if (this.#updateNodes(signal)) {
         this.#assign()
+        this.#changes.emit()
       }
     })
     const removeConnectionListener = this.#components.onConnectionChange?.(
       ({ peerId, connected }) => {
         const node = this.#nodes.find((candidate) => candidate.peerId === peerId)
-        if (!connected && node?.failure === undefined) {
-          node?.check()
-        }
+        node?.onConnectionChange(connected)
       }
     )
     signal.addEventListener('abort', () => {
@@ -202,12 +219,23 @@ export class FilterNodes implements PushReceiver {
     this.#nodes.forEach((node) => node.check())
   }
 
+  /** Assigns once for all subscriptions that are opened or closed together. */
+  #assignSoon(): void {
+    if (!this.#isAssignDue) {
+      this.#isAssignDue = true
+      queueMicrotask(() => {
+        this.#isAssignDue = false
+        this.#assign()
+      })
+    }
+  }
+
   /** Gives each topic to the best nodes that accept it. A node that refused it is asked again if there are no others. */
   #assign(): void {
     if (this.#running === undefined) {
       return
     }
-    this.#addNodes(this.#running.signal)
+    this.#updateNodes(this.#running.signal)
     const ranked = this.#nodes.toSorted(
       (a, b) => rankOf(a) - rankOf(b) || a.failedAtMs - b.failedAtMs
     )
@@ -216,7 +244,9 @@ export class FilterNodes implements PushReceiver {
       for (const [key, topic] of topics) {
         const refusals = ranked.filter((node) => node.refusalOf(key) !== undefined)
         const willing = ranked.filter((node) => !refusals.includes(node))
-        for (const node of [...willing, ...refusals].slice(0, redundancy)) {
+        const serving = willing.filter((node) => node.mayServe(topic))
+        const chosen = serving.every(hasFailedForGood) ? willing : serving
+        for (const node of [...chosen, ...refusals].slice(0, redundancy)) {
           wanted.get(node)?.set(key, topic)
         }
       }
@@ -226,11 +256,18 @@ export class FilterNodes implements PushReceiver {
     }
   }
 
-  /** Adds the nodes that the light node has found since the last call. Returns whether there are any. */
-  #addNodes(signal: AbortSignal): boolean {
+  /** Follows the light node's list of nodes. Returns whether it has changed. */
+  #updateNodes(signal: AbortSignal): boolean {
     const { servicePeers } = this.#components
+    const peers = servicePeers.candidates([FILTER_SUBSCRIBE_PROTOCOL])
+    const removed = this.#nodes.filter((node) => !peers.some((peer) => hasId(peer, node.peerId)))
+    this.#nodes = this.#nodes.filter((node) => !removed.includes(node))
+    for (const node of removed) {
+      node.held.clear()
+      node.assign(new Map())
+    }
     const { length } = this.#nodes
-    for (const peer of servicePeers.candidates([FILTER_SUBSCRIBE_PROTOCOL])) {
+    for (const peer of peers) {
       if (!this.#nodes.some((node) => node.peerId === peer.peerId)) {
         const node: FilterNode = new FilterNode(peer, {
           ...this.#platform,
@@ -242,7 +279,7 @@ export class FilterNodes implements PushReceiver {
         this.#nodes.push(node)
       }
     }
-    return this.#nodes.length > length
+    return this.#nodes.length > length || removed.length > 0
   }
 
   #onNodeChange({ failure }: FilterNode): void {
@@ -274,6 +311,11 @@ export class FilterNodes implements PushReceiver {
         )
       }
       node.invalidPushes = 0
+      if (node.isDeaf) {
+        node.isDeaf = false
+        node.missed.clear()
+        this.#changes.emit()
+      }
       this.#deliver(node, topic, {
         ...message,
         pubsubTopic: topic.pubsubTopic,
@@ -297,7 +339,7 @@ export class FilterNodes implements PushReceiver {
 
   /**
    * Samples delivered messages, and checks a minute later which nodes have not pushed them. Some nodes answer pings but push
-   * nothing. logos-delivery 0.40 does not push messages that it published itself.
+   * nothing.
    */
   #compareNodes(message: MessageKey, pushedBy: FilterNode[]): void {
     const now = this.#platform.now()
@@ -328,8 +370,9 @@ export class FilterNodes implements PushReceiver {
     const pushers = [node]
     this.#seen.set(hash, pushers)
     this.#compareNodes(message, pushers)
+    const key = keyOf(topic)
     for (const subscriber of this.#subscribers) {
-      if (subscriber.topics.has(keyOf(topic))) {
+      if (subscriber.topics.has(key)) {
         subscriber.deliver(message)
       }
     }
@@ -337,6 +380,16 @@ export class FilterNodes implements PushReceiver {
 }
 
 type MessageKey = Omit<StoredMessage, 'payload'>
+
+function hasFailedForGood({ failure }: FilterNode): boolean {
+  return hasErrorCode(
+    failure,
+    'ERR_UNSUPPORTED',
+    'ERR_CLUSTER_MISMATCH',
+    'ERR_ADDRESS',
+    'ERR_CLOSED'
+  )
+}
 
 /** Nodes in use come first, so that topics stay where they are. Failed nodes come last. */
 function rankOf({ failure, isIdle }: FilterNode): number {

@@ -3,8 +3,11 @@ import { Semaphore } from '../lib/concurrency.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import { createFrames, type Frames } from '../peers/frames.ts'
 
-/** Longest frame: the largest message that nodes accept, its topic, and room for networks with a higher limit. */
-const MAX_PUSH_BYTES = 8 * DEFAULT_MAX_MESSAGE_BYTES
+/** Frames of this length are always read, because a network's limit may be higher than the app knows. */
+const MIN_FRAME_LIMIT_BYTES = 8 * DEFAULT_MAX_MESSAGE_BYTES
+
+/** Room in a frame for the pubsub topic, and for nodes that allow a little more than the network's limit. */
+const FRAME_MARGIN_BYTES = 64 * 1024
 
 /** Streams that are read at the same time. Others wait, which costs less memory. */
 const MAX_STREAMS = 64
@@ -15,11 +18,13 @@ const MAX_STREAMS = 64
  */
 export class PushStreams {
   readonly #onFrame: (frame: Uint8Array) => void
+  readonly #maxFrameBytes: number
   readonly #slots = new Semaphore(MAX_STREAMS, Infinity)
   /** Streams that have delivered a message and wait for the next one, the oldest first. */
   readonly #idle = new Set<Stream>()
 
-  constructor(onFrame: (frame: Uint8Array) => void) {
+  constructor(onFrame: (frame: Uint8Array) => void, maxMessageBytes = 0) {
+    this.#maxFrameBytes = Math.max(MIN_FRAME_LIMIT_BYTES, maxMessageBytes + FRAME_MARGIN_BYTES)
     this.#onFrame = onFrame
   }
 
@@ -37,7 +42,7 @@ export class PushStreams {
 
   /** Returns undefined if the stream was closed to make room. */
   async #readFrames(stream: Stream, signal: AbortSignal): Promise<Frames | undefined> {
-    const frames = createFrames(stream, MAX_PUSH_BYTES)
+    const frames = createFrames(stream, this.#maxFrameBytes)
     let frame = await frames.read(signal)
     while (frame !== undefined) {
       this.#onFrame(frame)

@@ -39,10 +39,19 @@ export class Subscription implements FilterSubscription, Subscriber {
     return this.#state
   }
 
-  /** True if each topic is pushed by a node or refused by all of them. */
+  get [Symbol.toStringTag](): string {
+    return 'FilterSubscription'
+  }
+
+  /** True if a node has accepted one of the topics. */
+  get isAccepted(): boolean {
+    return [...this.topics.keys()].some((key) => this.#nodes.isAccepted(key))
+  }
+
+  /** True if each topic is accepted by a node or refused by all of them. */
   get isSettled(): boolean {
     return [...this.topics.keys()].every(
-      (key) => this.#nodes.peersOf(key).length > 0 || this.#nodes.isRefused(key)
+      (key) => this.#nodes.isAccepted(key) || this.#nodes.isRefused(key)
     )
   }
 

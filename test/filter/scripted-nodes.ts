@@ -204,5 +204,5 @@ export function encodePushFrame(
   pubsubTopic = '/waku/2/rs/1/0'
 ): Uint8Array<ArrayBuffer> {
   const push = encodeMessagePush({ message: encodeWakuMessage(message), pubsubTopic })
-  return Uint8Array.of(...encodeLength(push.length), ...push)
+  return Uint8Array.from([...encodeLength(push.length), ...push])
 }
