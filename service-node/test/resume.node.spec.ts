@@ -2,7 +2,11 @@ import { expect } from 'chai'
 import { messageHash, toHex, type WakuMessage } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
-import { encodeWakuMessage, encodeWakuMessageKeyValue } from 'waku-light/wire'
+import {
+  encodeWakuMessage,
+  encodeWakuMessageKeyValue,
+  type StoreQueryRequest
+} from 'waku-light/wire'
 import { type Logger, type ServiceNode, type ServiceNodeOptions } from 'waku-light-service-node'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { toArchivedMessage } from '../src/archive/archived-message.ts'
@@ -18,6 +22,10 @@ import { type StoreAnswer, startStorePeer, toEntry } from './helpers/store-peer.
 
 const HOUR_MS = 3_600_000
 const HOUR = BigInt(HOUR_MS) * 1_000_000n
+
+/** Besides these queries, resume compares older ranges by hash. */
+const isDownload = ({ includeData, messageHashes }: StoreQueryRequest): boolean =>
+  includeData && messageHashes.length === 0
 
 describe('resume', () => {
   const resources = new Resources()
@@ -184,7 +192,10 @@ describe('resume', () => {
     )
     const before = await start({ database })
     await first.dial(before)
-    await waitFor('the second page to be asked for', () => first.requests.length === 2)
+    await waitFor(
+      'the second page to be asked for',
+      () => first.requests.filter(isDownload).length === 2
+    )
     await before.close()
     expect(await before.resumed).to.include({ status: 'ended' })
     expect(before.messageCount()).to.equal(7)
@@ -248,7 +259,9 @@ describe('resume', () => {
     const database = await fileOf(3)
     const liar = await startStorePeer(resources, endless(10))
     const failed = Promise.withResolvers<number>()
-    const logger = toLogger((level) => level === 'warn' && failed.resolve(liar.requests.length))
+    const logger = toLogger(
+      (level) => level === 'warn' && failed.resolve(liar.requests.filter(isDownload).length)
+    )
     const node = await start({ database, logger, retention: { maxCount: 50 } })
     await liar.dial(node)
     expect(await failed.promise).to.be.within(6, 7)
@@ -294,13 +307,13 @@ describe('resume', () => {
     expect(uninvited.requests).to.deep.equal([])
   })
 
-  it('queries only the time since the last resume, plus a minute of overlap', async () => {
+  it('downloads only the time since the last resume, plus a minute of overlap', async () => {
     const database = await fileOf(3)
     const asked = await startStorePeer(resources, () => ({}))
     const node = await start({ database })
     await asked.dial(node)
     expect(await node.resumed).to.deep.equal({ status: 'done', added: 0 })
-    const ageMs = Number((now() - (asked.requests[0]?.timeStart ?? 0n)) / 1_000_000n)
+    const ageMs = Number((now() - (asked.requests.find(isDownload)?.timeStart ?? 0n)) / 1_000_000n)
     expect(ageMs).to.be.within(3 * HOUR_MS, 3.05 * HOUR_MS)
   })
 

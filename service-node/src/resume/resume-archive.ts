@@ -119,12 +119,17 @@ export function toResumeArchive(
   }
 }
 
-function cutCoverage({ since, compared, settled }: Coverage, start: bigint): Coverage {
+function cutCoverage({ since, compared, settled, ...others }: Coverage, start: bigint): Coverage {
   const cut = (ranges: Coverage['compared']): Coverage['compared'] =>
     ranges
       .filter(({ to }) => to > start)
       .map(({ from, to }) => ({ from: from > start ? from : start, to }))
-  return { since: since > start ? since : start, compared: cut(compared), settled: cut(settled) }
+  return {
+    ...others,
+    since: since > start ? since : start,
+    compared: cut(compared),
+    settled: cut(settled)
+  }
 }
 
 /** Distinguishes a full disk, after which resume tries again, from all other errors. */
