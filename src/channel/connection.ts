@@ -9,9 +9,9 @@ import { fromMilliseconds } from '../lib/time.ts'
 import { LightPushClient } from '../light-push/light-push-client.ts'
 import type { LightNode, NodeState } from '../node/light-node.ts'
 import type { OutboxOptions } from '../outbox/options.ts'
+import { createFollower, type Follower } from '../resume/follower.ts'
 import type { ResumeOptions } from '../resume/options.ts'
 import { StoreClient } from '../store/store-client.ts'
-import { createFollower, type Follower } from './follower.ts'
 import { createIntake } from './intake.ts'
 import type { Stores } from './stores.ts'
 import { toError } from './tab-errors.ts'
@@ -151,9 +151,10 @@ export class Connection implements LeaderWork {
         .setMark(OVERFLOW + contentTopic, true)
         .then(() => emit({ type: 'marked', contentTopic }), stores.report)
     }
+    const onPruned = (contentTopic: string): void => this.#follower?.reload(contentTopic)
     await Promise.all([
       this.#stayConnected(signal),
-      runRetention(stores.archive, { ...this.#settings, now, needs, onOverflow }, signal)
+      runRetention(stores.archive, { ...this.#settings, now, needs, onOverflow, onPruned }, signal)
     ])
   }
 

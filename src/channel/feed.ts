@@ -4,10 +4,11 @@ import { reportDecoding } from '../archive/retention.ts'
 import { Semaphore } from '../lib/concurrency.ts'
 import { Listeners } from '../lib/listeners.ts'
 import type { OutboxEntry } from '../outbox/entry.ts'
+import type { FollowerState } from '../resume/follower.ts'
 import type { ChannelContext } from './context.ts'
 import { toCopy } from './decoder.ts'
 import { type ChannelMessage, type Copy, fromCopy } from './message-list.ts'
-import type { TabMessage, TopicState } from './tab-messages.ts'
+import type { TabMessage } from './tab-messages.ts'
 import { isOnTopic, OVERFLOW, toKey } from './topics.ts'
 import { Unread } from './unread.ts'
 import type { View } from './view.ts'
@@ -30,7 +31,7 @@ export class Feed<T> {
   arrival = 0
   unread: Unread
   /** The newest state of the topic whose messages have all reached the view. */
-  checked: TopicState | undefined
+  checked: FollowerState | undefined
   /** Whether retention had to remove a part of a history that should be kept whole. */
   hasOverflowed = false
   readonly #context: ChannelContext<T>

@@ -3,9 +3,9 @@ import { LimitExceededError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
 import { Semaphore } from '../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../lib/deadline.ts'
+import type { FollowerState } from '../resume/follower.ts'
 import type { ChannelContext } from './context.ts'
 import type { Feed } from './feed.ts'
-import type { TopicState } from './tab-messages.ts'
 import { NEEDS } from './topics.ts'
 import type { View } from './view.ts'
 
@@ -85,7 +85,7 @@ export class History<T> {
     }
   }
 
-  get #state(): TopicState | undefined {
+  get #state(): FollowerState | undefined {
     return this.#context.tabs.state.topics[this.#context.key]
   }
 
@@ -101,8 +101,8 @@ export class History<T> {
     if (wanted > this.#spared) {
       this.#spare(2 * wanted) // Leaves room for copies, and for the next pages.
     }
-    // Messages may be missing before `completeSince`, and are fetched first.
-    await view.read(this.#state?.completeSince)
+    // Messages may be missing before `readSince`, and are fetched first.
+    await view.read(this.#state?.readSince)
     for (let empty = 0; view.list.size < wanted && empty < MAX_EMPTY_REQUESTS; ) {
       const { size } = view.list
       const count = Math.min((wanted - size) * 4 ** empty, MAX_REQUEST_MESSAGES)
@@ -110,7 +110,7 @@ export class History<T> {
         tabs.call({ name: 'loadOlder', topic, count }, ended)
       ).catch(() => signal.throwIfAborted())
       await this.#feed.update()
-      await view.read(hasMore === true ? this.#state?.completeSince : 0n)
+      await view.read(hasMore === true ? this.#state?.readSince : 0n)
       if (hasMore !== true) {
         const result = hasMore === false ? 'end' : 'offline'
         return view.since === 0n ? result : 'more'

@@ -1,16 +1,13 @@
 import type { ArchivedMessage } from '../archive/archive.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { OutboxMessage } from '../outbox/entry.ts'
-import type { Follower } from './follower.ts'
+import type { FollowerState } from '../resume/follower.ts'
 import type { Topic } from './topics.ts'
-
-/** How complete the archive is for a topic. */
-export type TopicState = NonNullable<ReturnType<Follower['stateOf']>>
 
 /** What the leading tab knows. */
 export interface LeaderState {
   /** By the key of the topic. */
-  readonly topics: Readonly<Record<string, TopicState | undefined>>
+  readonly topics: Readonly<Record<string, FollowerState | undefined>>
   /** Why the storage fails, or why there is no node. */
   readonly error?: Error | undefined
   /** How far the clock of this computer is ahead, if it is off by seconds. */

@@ -109,6 +109,31 @@ describe('openChannel', () => {
     expect(await bob.loadOlder()).to.equal('end')
   })
 
+  it('lets timers run while it decodes a page with a slow codec', async () => {
+    const topic = newTopic()
+    const alice = await open(topic)
+    await Promise.all(['one', 'two', 'three', 'four'].map((each) => alice.send(each)))
+    await alice.flush({ timeoutMs: Infinity })
+    let timers = 0
+    const decode = () => {
+      setTimeout(() => timers++)
+      for (const endMs = performance.now() + 20; performance.now() < endMs; ) {}
+      return { data: `${timers}` }
+    }
+    const bob = await open(topic, { codec: { ...text(), decode } })
+    await bob.synced({ timeoutMs: Infinity })
+    expect(show(bob)).to.have.members(['0', '1', '2', '3'])
+  })
+
+  it('reports a pubsub topic that no node serves, instead of an empty history', async () => {
+    const channel = await open(newTopic(), { pubsubTopic: '/waku/2/default-waku/proto' })
+    await waitFor('the error names it', () =>
+      channel.status.error?.message.includes('default-waku')
+    )
+    expect(await channel.loadOlder()).to.equal('offline')
+    expect(channel.status.completeSince).to.equal(undefined)
+  })
+
   it('counts messages that do not decode', async () => {
     const topic = newTopic()
     const alice = await open(topic)
