@@ -105,7 +105,7 @@ async function lookUpBatch(
   const context = { ...init, protocols }
   const failures = new Failures(context)
   for (;;) {
-    await init.servicePeers.waitForConnection?.(signal)
+    await init.servicePeers.waitForConnection?.(signal, toProtocolIds(protocols))
     const peers = init.servicePeers
       .candidates(toProtocolIds(protocols))
       .filter((peer) => init.peerId === undefined || hasId(peer, init.peerId))

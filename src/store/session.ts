@@ -175,7 +175,7 @@ export function withCandidates(
   return {
     maxMessageBytes: servicePeers.maxMessageBytes,
     network: (signal) => servicePeers.network(signal),
-    waitForConnection: async (signal) => await servicePeers.waitForConnection?.(signal),
+    waitForConnection: async (...args) => await servicePeers.waitForConnection?.(...args),
     request: (peer, request, signal) => servicePeers.request(peer, request, signal),
     reportResult: (peer, protocols, error) => servicePeers.reportResult?.(peer, protocols, error),
     candidates: (protocols) => select(servicePeers.candidates(protocols))

@@ -4,6 +4,7 @@ import { assertInteger, assertKnownKeys, assertMethod } from '../lib/checks.ts'
 import { assertTimeoutMs, delay } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { upgradePeers } from '../peers/deprecated.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
 import { assertStoreKeys, digestCriteria, type StoreCriteria, toCriteria } from './criteria.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
@@ -67,7 +68,11 @@ export class StoreClient {
     }
     assertTimeoutMs(requestTimeoutMs, 'requestTimeoutMs')
     assertMethod('components.servicePeers', components?.servicePeers, 'request')
-    this.#context = { servicePeers: components.servicePeers, protocols, requestTimeoutMs }
+    this.#context = {
+      servicePeers: upgradePeers(components.servicePeers),
+      protocols,
+      requestTimeoutMs
+    }
     this.#platform = { now: Date.now, sleep: delay, ...init.platform }
   }
 

@@ -158,7 +158,7 @@ class SerialWalk implements Walk<MessagePage> {
     signal: AbortSignal
   ): Promise<NodeWalk> {
     for (;;) {
-      await this.#init.servicePeers.waitForConnection?.(signal)
+      await this.#init.servicePeers.waitForConnection?.(signal, toProtocolIds(this.#init.protocols))
       try {
         return this.#startAt(network, failures)
       } catch (error) {

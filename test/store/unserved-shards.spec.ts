@@ -81,4 +81,17 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
       expect(await lastPage(new FakePeers([peer]))).to.include({ completeness: 'complete' })
     }
   })
+
+  it('lets the service peers search for a store before it picks nodes', async () => {
+    for (const strategy of [undefined, sources('all'), parallel(2)]) {
+      const known: FakePeer[] = []
+      const waitForConnection = async (_signal: AbortSignal, protocols?: readonly string[]) => {
+        if (protocols?.[0]?.includes('store')) {
+          known[0] ??= node('found', [2], true)
+        }
+      }
+      const peers = Object.assign(new FakePeers(known), { waitForConnection })
+      expect(await lastPage(peers, CRITERIA, { strategy })).to.include({ peerId: 'found' })
+    }
+  })
 })

@@ -150,6 +150,9 @@ class MergedWalk implements Walk<SourcesPage> {
   }
 
   async next(): Promise<SourcesPage> {
+    if (this.#sources.size === 0) {
+      await this.#waitForNodes()
+    }
     await this.#fillQueues()
     const { forward } = this.#init
     const live = this.#live
@@ -194,6 +197,19 @@ class MergedWalk implements Walk<SourcesPage> {
   /** The nodes that were not dropped. */
   get #live(): readonly Source[] {
     return [...this.#sources.values()].filter(({ failure }) => failure === undefined)
+  }
+
+  /** Waits for the search for store nodes. Without it, a light node that has just started may know none. */
+  async #waitForNodes(): Promise<void> {
+    const { servicePeers, protocols, signal, pageTimeoutMs } = this.#init
+    try {
+      await withDeadline('query', { signal }, pageTimeoutMs, async (inner) => {
+        await servicePeers.waitForConnection?.(inner, toProtocolIds(protocols))
+      })
+    } catch (error) {
+      signal?.throwIfAborted()
+      throw new IncompleteHistoryError(encodePosition(this.#position), error)
+    }
   }
 
   /** Waits until each node has sent its next page, has sent everything, or was dropped. */
