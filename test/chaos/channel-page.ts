@@ -136,7 +136,7 @@ export async function expectShown(data: string, limitMs: number): Promise<string
   const isShown = (): boolean => channel.messages.some((message) => message.data === data)
   const changes: string[] = []
   while (!isShown() && waitedMs < MAX_WAIT_MS) {
-    const state = `${channel.status.error?.message ?? channel.status.connection}${isConnected() ? ' as leader' : ''}`
+    const state = `${channel.status.error?.message ?? channel.status.connection}${isConnected() ? ' as leader' : ''} (${document.visibilityState})`
     if (!changes.at(-1)?.endsWith(state)) {
       changes.push(`${Math.round(waitedMs)} ms: ${state}`)
     }

@@ -122,7 +122,15 @@ function addHistory(random: Random, stores: readonly ReferenceNode[]): void {
 
 async function connectAll(nodes: readonly ReferenceNode[]): Promise<void> {
   for (const [index, node] of nodes.entries()) {
-    await Promise.all(nodes.slice(0, index).map(({ address }) => node.connect(address)))
+    for (const { address } of nodes.slice(0, index)) {
+      // On a busy machine, a handshake can time out.
+      await waitFor('the nodes to connect', () =>
+        node.connect(address).then(
+          () => true,
+          () => false
+        )
+      )
+    }
   }
 }
 

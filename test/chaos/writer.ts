@@ -61,6 +61,8 @@ export class Writer {
 
   /** Freezes the tab as a browser does in the background: its timers stop, but it keeps its locks. */
   async setFrozen(isFrozen: boolean): Promise<void> {
+    // Only a hidden tab freezes, and it would stay hidden afterwards.
+    await this.#tools?.send('Emulation.setFocusEmulationEnabled', { enabled: !isFrozen })
     await this.#tools?.send('Page.setWebLifecycleState', { state: isFrozen ? 'frozen' : 'active' })
   }
 
