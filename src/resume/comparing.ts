@@ -1,7 +1,8 @@
 import type { ArchiveKey } from '../archive/archive.ts'
+import { cutCoverage } from '../archive/input.ts'
 import { ProtocolViolationError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
-import { later } from '../lib/ranges.ts'
+import { earlier, later } from '../lib/ranges.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { type StoreContext, toQuery } from './context.ts'
 import type { Part } from './scope.ts'
@@ -72,7 +73,10 @@ export async function compareTails(
     scope.noteAbsence(from, request.peerId)
   }
   await updater.record(
-    tails.map((tail) => ({ ...tail, to, source: 'listed' })),
+    // An empty topic may have turned out to have a history, of which only a part was fetched.
+    tails
+      .filter(({ scope, from }) => from > 0n || scope.isEmpty)
+      .map((tail) => ({ ...tail, to, source: 'listed' })),
     [],
     request
   )
@@ -92,6 +96,11 @@ export async function compare(
   const { store, updater, nodes, settings } = context
   const query = toQuery(context, parts)
   const listed = new Map<string, boolean>()
+  // A node that is new has no history, and another one may have more than can be kept.
+  const limited = parts
+    .filter(({ scope, from }) => from === 0n && scope.maxMessages < Infinity)
+    .map((part) => ({ ...part, times: [] as bigint[] }))
+  const direction = limited.length > 0 ? 'backward' : 'forward'
   const list = (messages: readonly { messageHash: Uint8Array }[], isAdded: boolean): void => {
     nodes.heard(request)
     for (const { messageHash } of messages) {
@@ -103,19 +112,28 @@ export async function compare(
     const wanted = messages.filter((message) =>
       parts.some(({ scope, from }) => scope.matches(message) && (message.timestamp ?? from) >= from)
     )
-    list(await updater.put(parts, wanted, request.signal), true)
+    const added = await updater.put(parts, wanted, request.signal)
+    list(added, true)
+    for (const message of added) {
+      limited.find(({ scope }) => scope.matches(message))?.times.push(message.timestamp ?? 0n)
+    }
   }
   if (settings.privacy === undefined) {
     try {
       const hashes: Uint8Array[] = []
       let undelivered = 0
-      for await (const key of store.queryHashes(query, request)) {
+      for await (const key of store.queryHashes(query, { direction, ...request })) {
         if (undelivered > MAX_UNDELIVERED) {
           throw new ProtocolViolationError('no-progress', 'the node invents messages')
         }
         list([key], false)
         if (hashes.push(key.messageHash) === MAX_LOOKUP_HASHES) {
           undelivered += await fetchMissing(context, hashes.splice(0), put, request)
+          const full = limited.find(({ scope, times }) => times.length >= scope.maxMessages)
+          if (full !== undefined && (await giveUpOlder(context, full, full.times, request))) {
+            const rest = parts.filter(({ scope }) => scope !== full.scope)
+            return rest.length > 0 ? await compare(context, rest, request) : listed
+          }
         }
       }
       nodes.heard(request)
@@ -133,6 +151,29 @@ export async function compare(
     await put(messages)
   }
   return listed
+}
+
+/** Lets a scope's history begin at the oldest of the fetched messages. Returns false if they do not span a range yet. */
+async function giveUpOlder(
+  { time, updater }: StoreContext,
+  { scope }: Part,
+  times: readonly bigint[],
+  request: NodeRequest
+): Promise<boolean> {
+  const from = times.reduce(earlier) + 1n
+  const to = time.observe(times.map((timestamp) => ({ timestamp })))
+  if (from < to) {
+    const part = { scope, from, to }
+    scope.forget([{ from: 0n, to: from }])
+    await updater.record([{ ...part, source: 'listed' }], [], request)
+    await updater.put(
+      [part],
+      [],
+      request.signal,
+      (coverage) => coverage && cutCoverage(coverage, from)
+    )
+  }
+  return from < to
 }
 
 /** Returns the number of messages that the node did not deliver. */

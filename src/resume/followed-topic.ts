@@ -1,5 +1,4 @@
 import type { FilterSubscription } from '../filter/options.ts'
-import { Pauses } from '../lib/backoff.ts'
 import { delay } from '../lib/deadline.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
 import { addRange, later, type TimeRange } from '../lib/ranges.ts'
@@ -7,11 +6,11 @@ import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ListedKey } from './comparing.ts'
 import type { Context } from './context.ts'
+import { createPauses } from './options.ts'
 import { markLate, type Scope } from './scope.ts'
 import type { ResumeState } from './state.ts'
 import { toPeerError } from './store-nodes.ts'
 
-export const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: 60_000 }
 /** After this time without a comparison, messages are read in full instead of compared by hash. */
 const CATCH_UP_MS = 300_000
 /** A pushed message that is dated further ahead is only stored if a store node has it. Otherwise it would stay the newest one. */
@@ -157,7 +156,7 @@ export class FollowedTopic {
   ): Promise<FilterSubscription> {
     const { store, node, settings, isFatal } = this.#context
     const { contentTopics, pubsubTopic } = this.scope
-    const pauses = new Pauses({ ...settings, ...BACKOFF })
+    const pauses = createPauses(settings)
     onOnline(() => pauses.wake(), signal)
     const removeListener = node?.onConnectionChange?.(({ connected }) => connected && pauses.wake())
     const receive = (message: StoredMessage): void => this.#receive(message, signal)

@@ -4,6 +4,22 @@
  * @packageDocumentation
  */
 
+export type { DeprecatedResumeComponents, ResumeInit } from './deprecated/arguments.ts'
+export type {
+  HistoryGap,
+  ResumeArchive,
+  ResumeBusy,
+  ResumeCounts,
+  ResumeDone,
+  ResumeFailed,
+  ResumeFollowOptions,
+  ResumeLocks,
+  ResumePage,
+  ResumeProgress,
+  ResumeResult,
+  ResumeStage,
+  ResumeStore
+} from './deprecated/types.ts'
 export {
   RESUME_DEFAULTS,
   type ResumeComponents,

@@ -4,7 +4,7 @@ import type { StoredMessage } from '../message/message.ts'
 import type { ResumeSettings } from './options.ts'
 
 /** Within this time a message reaches the store nodes, unless one has an outage. */
-const PROPAGATION = 60_000_000_000n
+const PROPAGATION_MS = 60_000
 
 /** Tells which times have passed, by the messages that store nodes return. Unlike the local clock, it never runs ahead. */
 export class NetworkTime {
@@ -35,12 +35,13 @@ export class NetworkTime {
     if (messages.length === 0) {
       return 0n
     }
-    const { clock, monotonicNow } = this.#settings
+    const { clock, monotonicNow, overlapMs } = this.#settings
     const newest = messages.map(({ timestamp = 0n }) => timestamp).reduce(later)
     const time = earlier(newest, fromMilliseconds(clock()))
     const offset = time - fromMilliseconds(monotonicNow())
     this.#offset = later(offset, this.#offset ?? offset)
-    this.propagated = later(this.propagated, time - PROPAGATION)
-    return time - PROPAGATION
+    const propagated = time - fromMilliseconds(Math.max(PROPAGATION_MS, overlapMs))
+    this.propagated = later(this.propagated, propagated)
+    return propagated
   }
 }

@@ -1,6 +1,7 @@
 import type { Archive } from '../archive/archive.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import type { FilterClient } from '../filter/filter-client.ts'
+import { Pauses } from '../lib/backoff.ts'
 import {
   assertKnownKeys,
   assertMethod,
@@ -9,11 +10,13 @@ import {
   definedOnly
 } from '../lib/checks.ts'
 import { delay } from '../lib/deadline.ts'
+import { warnOnce } from '../lib/input.ts'
 import type { Locks } from '../lib/locks.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toContentTopics } from '../message/topics.ts'
 import type { ServicePeers } from '../peers/service-peers.ts'
 import type { StoreClient } from '../store/store-client.ts'
+import type { DeprecatedResumeOptions } from './deprecated/types.ts'
 
 /** Dependencies of {@link createResume}. */
 export interface ResumeComponents {
@@ -41,11 +44,23 @@ export const RESUME_DEFAULTS = {
   lateArrivalMs: 65 * 60 * 1_000,
   intervalMs: 60_000,
   pollIntervalMs: 5_000,
-  maxNodes: 3
+  maxNodes: 3,
+  /** @deprecated Use `lateArrivalMs`. */
+  healingMs: 3_900_000,
+  /** @deprecated Comparisons overlap by a minute. */
+  overlapMs: 20_000,
+  /** @deprecated It is not an option any more. */
+  recheckIntervalMs: 1_800_000,
+  /** @deprecated It is not an option. */
+  minBackoffMs: 1_000,
+  /** @deprecated It is not an option. */
+  maxBackoffMs: 60_000
 } as const
 
+const NUMBERS = ['windowMs', 'lateArrivalMs', 'intervalMs', 'pollIntervalMs', 'maxNodes'] as const
+
 /** Options of {@link createResume}. */
-export interface ResumeOptions {
+export interface ResumeOptions extends DeprecatedResumeOptions {
   /** @default all messages of the pubsub topics that the nodes serve */
   readonly contentTopics?: readonly string[] | undefined
   /** @default derived from each content topic */
@@ -80,12 +95,18 @@ export interface ResumePlatform {
   readonly monotonicNow: () => number
   readonly random: () => number
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
+  /** Replaces `sleep` between attempts, but not for time limits. */
+  readonly pause?: ResumePlatform['sleep'] | undefined
   readonly locks: Locks | undefined
+  /** Time between two searches for late messages. */
+  readonly settleMs: number
+  /** The least time by which comparisons overlap. */
+  readonly overlapMs: number
 }
 
 /** {@link ResumeOptions} with defaults. */
 export type ResumeSettings = ResumePlatform & {
-  readonly [Name in keyof typeof RESUME_DEFAULTS]: number
+  readonly [Name in (typeof NUMBERS)[number]]: number
 } & Pick<ResumeOptions, 'pubsubTopic' | 'name' | 'privacy' | 'onEphemeral'> & {
     /** Gets the pushed messages whose timestamp is missing or implausible, in place of the archive. */
     readonly onMisdated?: ((message: StoredMessage) => void) | undefined
@@ -113,7 +134,7 @@ export function toSettings(
     assertMethod('components.node.servicePeers', node.servicePeers, 'candidates')
   }
   assertKnownKeys(options, [
-    ...Object.keys(RESUME_DEFAULTS),
+    ...NUMBERS,
     ...['contentTopics', 'pubsubTopic', 'name', 'privacy', 'clock', 'onEphemeral']
   ])
   const { pubsubTopic, name, privacy } = options
@@ -131,13 +152,25 @@ export function toSettings(
     monotonicNow: () => performance.now(),
     random: Math.random,
     sleep: delay,
+    settleMs: 1_800_000,
     locks: globalThis.navigator?.locks,
     ...platform
   }
-  assertPositive(settings, Object.keys(RESUME_DEFAULTS))
+  assertPositive(settings, NUMBERS)
   assertMethod('options', settings, 'clock')
   if (settings.onEphemeral !== undefined) {
     assertMethod('options', settings, 'onEphemeral')
   }
+  if (settings.maxNodes < 1) {
+    throw new InvalidArgumentError('maxNodes', 'must be at least 1')
+  }
+  if (store === undefined && (privacy !== undefined || settings.contentTopics.length === 0)) {
+    warnOnce('resume receives nothing: with privacy, or without contentTopics, it needs a store')
+  }
   return settings
+}
+
+/** Creates the pauses of a loop. */
+export function createPauses({ random, sleep, pause = sleep }: ResumeSettings): Pauses {
+  return new Pauses({ minBackoffMs: 1_000, maxBackoffMs: 60_000, random, sleep: pause })
 }

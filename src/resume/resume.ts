@@ -1,24 +1,33 @@
 import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
 import { assertInteger } from '../lib/checks.ts'
 import { delay, withDeadline, withSignals } from '../lib/deadline.ts'
+import { warnOnce } from '../lib/input.ts'
 import { requestLock } from '../lib/locks.ts'
 import type { TimeRange } from '../lib/ranges.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { CallOptions } from '../options.ts'
 import { type Context, createContext } from './context.ts'
-import { FollowedTopic } from './followed-topic.ts'
 import {
-  type ResumeComponents,
-  type ResumeOptions,
-  type ResumeSettings,
-  toSettings
-} from './options.ts'
+  type DeprecatedResumeComponents,
+  upgradeArguments,
+  upgradeFollowOptions
+} from './deprecated/arguments.ts'
+import { DeprecatedCalls } from './deprecated/calls.ts'
+import type { Progress } from './deprecated/progress.ts'
+import type {
+  DeprecatedResumeMethods,
+  ResumeFollowOptions,
+  ResumeProgress,
+  ResumeResult
+} from './deprecated/types.ts'
+import { FollowedTopic } from './followed-topic.ts'
+import { type ResumeComponents, type ResumeOptions, type ResumeSettings } from './options.ts'
 import { Scope } from './scope.ts'
 import { type ResumeState, SharedState } from './state.ts'
 import { TopicGroup } from './topic-group.ts'
 
 /** Keeps an archive complete: live messages, and everything that was missed. */
-export interface Resume {
+export interface Resume extends DeprecatedResumeMethods {
   /** The current state. Immutable: each change creates a new object. */
   readonly state: ResumeState
   /** Calls a listener when {@link Resume.state} has changed; returns a function that removes it. */
@@ -26,19 +35,19 @@ export interface Resume {
   /** Calls a listener with each ephemeral message that a node pushes while `follow` runs; returns a function that removes it. */
   onEphemeral(listener: (message: StoredMessage) => void): () => void
   /**
-   * Reads everything that was missed, once.
+   * Reads everything that was missed, once. The result is deprecated: use {@link Resume.state}.
    *
    * @throws {@link NoUsablePeerError} if no store node answers; messages that were read before are stored
    * @throws {@link StorageError}, {@link StorageFullError}, {@link ClosedError}, {@link TimeoutError} or the signal's reason
    */
-  run(options?: CallOptions): Promise<void>
+  run(options?: CallOptions<ResumeProgress>): Promise<ResumeResult & void>
   /**
    * Reads everything that was missed, then stores new messages until the signal is aborted. If several tabs share the archive,
    * one of them does this while the others wait.
    *
    * @throws the signal's reason; {@link StorageError} or {@link ClosedError} if the archive is gone
    */
-  follow(options?: { readonly signal?: AbortSignal }): Promise<never>
+  follow(options?: ResumeFollowOptions): Promise<never>
   /**
    * Reads at least `count` messages before the newest gap, or before the oldest message if there is no gap.
    *
@@ -67,31 +76,46 @@ export interface Resume {
  * resume.follow({ signal }).catch(console.error)
  * ```
  */
-export function createResume(components: ResumeComponents, options: ResumeOptions = {}): Resume {
-  return new ArchiveResume(components, toSettings(components, options))
+export function createResume(components: ResumeComponents, options?: ResumeOptions): Resume
+/** @deprecated Give the archive `getCoverage`, and the store client `queryHashes`. */
+export function createResume(
+  components: DeprecatedResumeComponents,
+  options?: ResumeOptions
+): Resume
+export function createResume(
+  components: ResumeComponents | DeprecatedResumeComponents,
+  options: ResumeOptions = {}
+): Resume {
+  const calls = new Set<Progress>()
+  const [checked, settings] = upgradeArguments(components, options, calls)
+  const nowMs = settings.clock()
+  if (!(typeof nowMs === 'number' && nowMs > 1e11 && nowMs < 1e14)) {
+    warnOnce('clock should return milliseconds since 1970, as Date.now does')
+  }
+  return new ArchiveResume(checked, settings, calls)
 }
 
-class ArchiveResume implements Resume {
+class ArchiveResume extends DeprecatedCalls implements Resume {
+  readonly #settings: ResumeSettings
   readonly #context: Context
   readonly #topic: FollowedTopic
   readonly #group: TopicGroup | undefined
   readonly #state = new SharedState()
 
-  constructor(components: ResumeComponents, settings: ResumeSettings) {
+  constructor(components: ResumeComponents, settings: ResumeSettings, calls: Set<Progress>) {
     const { store } = components
-    this.#context = createContext(
+    const scope = new Scope(settings.contentTopics, settings.pubsubTopic)
+    const context = createContext(
       components,
       { ...settings, onEphemeral: (message) => this.#state.announce(message) },
       {
-        onChange: () => {
-          const { state } = this.#topic
-          const { gaps, checkedUntil } = state
-          this.#state.set(this.#state.isFollowing ? state : { gaps, checkedUntil })
-        },
+        onChange: () => this.#publishState(),
         isFatal: (error) => !hasErrorCode(error, 'ERR_NO_USABLE_PEER', 'ERR_STORAGE_FULL')
       }
     )
-    const scope = new Scope(settings.contentTopics, settings.pubsubTopic)
+    super(context, scope, calls)
+    this.#settings = settings
+    this.#context = context
     this.#topic = new FollowedTopic(this.#context, scope, () => this.#group?.wake())
     this.#group = store && new TopicGroup({ ...this.#context, store })
     this.#group?.topics.add(this.#topic)
@@ -115,12 +139,20 @@ class ArchiveResume implements Resume {
     return this.#state.ephemeral.add(listener)
   }
 
-  async run(options: CallOptions = {}): Promise<void> {
-    await withDeadline('resume', options, Infinity, (signal) => this.#needGroup().runOnce(signal))
+  async run(options: CallOptions<ResumeProgress> = {}): ReturnType<Resume['run']> {
+    const result = await withDeadline('resume', options, Infinity, (signal) =>
+      this.observeRun(options, signal, () => this.#needGroup().runOnce(signal))
+    )
     this.#state.set({ error: undefined })
+    return result as Awaited<ReturnType<Resume['run']>>
   }
 
-  async follow({ signal }: { readonly signal?: AbortSignal } = {}): Promise<never> {
+  async follow(options: ResumeFollowOptions = {}): Promise<never> {
+    const { signal } = options
+    if ('aborted' in options) {
+      warnOnce('follow ignores this signal: write follow({ signal })')
+    }
+    Object.assign(this.#context.settings, upgradeFollowOptions(options, this.#settings))
     const { name, locks } = this.#context.settings
     const scope = `waku-light/resume/${name}/${this.#topic.scope.name}`
     const stopped = signal ?? new AbortController().signal
@@ -131,7 +163,8 @@ class ArchiveResume implements Resume {
       return await withSignals([signal], (ended) =>
         requestLock(name === undefined ? undefined : locks, scope, { signal: ended }, async () => {
           this.#state.isFollowing = true
-          return await this.#follow(stopped)
+          await this.observeFollow(options, this.#state, stopped, () => this.#follow(stopped))
+          throw stopped.reason
         })
       )
     } finally {
@@ -156,6 +189,12 @@ class ArchiveResume implements Resume {
     return coverage?.compared ?? []
   }
 
+  #publishState(): void {
+    const { state } = this.#topic
+    const { gaps, checkedUntil } = state
+    this.#state.set(this.#state.isFollowing ? state : { gaps, checkedUntil })
+  }
+
   #needGroup(): TopicGroup {
     if (this.#group === undefined) {
       throw new InvalidArgumentError('components.store', 'is missing')
@@ -163,7 +202,7 @@ class ArchiveResume implements Resume {
     return this.#group
   }
 
-  async #follow(outer: AbortSignal): Promise<never> {
+  async #follow(outer: AbortSignal): Promise<void> {
     const ended = new AbortController()
     const signal = AbortSignal.any([outer, ended.signal])
     try {
@@ -173,7 +212,6 @@ class ArchiveResume implements Resume {
         this.#group?.follow(signal),
         delay(Infinity, signal)
       ])
-      throw signal.reason
     } finally {
       ended.abort()
     }

@@ -1,16 +1,15 @@
-import { Pauses } from '../lib/backoff.ts'
+import type { Pauses } from '../lib/backoff.ts'
 import { Semaphore } from '../lib/concurrency.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { compareTails, type ListedKey, toBatches } from './comparing.ts'
 import type { StoreContext } from './context.ts'
 import { compareUnsettled, settle, verify } from './cross-check.ts'
-import { BACKOFF, type FollowedTopic } from './followed-topic.ts'
+import type { FollowedTopic } from './followed-topic.ts'
+import { createPauses } from './options.ts'
 import { catchUp, fillGaps, needsFilling, readOlder } from './reading.ts'
 import type { Scope } from './scope.ts'
 import { type NodeRequest, toPeerError } from './store-nodes.ts'
 
-/** Time between two runs of {@link settle}. */
-const SETTLE_MS = 1_800_000
 /** Time before the work on older messages is retried after a node has failed. */
 const RETRY_MS = 60_000
 const MAX_SETTLE_RETRIES = 10
@@ -30,8 +29,8 @@ export class TopicGroup {
 
   constructor(context: StoreContext) {
     this.#context = context
-    this.#latest = new Pauses({ ...context.settings, ...BACKOFF })
-    this.#older = new Pauses({ ...context.settings, ...BACKOFF })
+    this.#latest = createPauses(context.settings)
+    this.#older = createPauses(context.settings)
   }
 
   /** Compares the newest messages now. */
@@ -115,13 +114,13 @@ export class TopicGroup {
   /** Fills gaps, asks nodes again that have failed, and settles ranges in which no message can still arrive late. */
   async #followOlder(signal: AbortSignal): Promise<never> {
     const context = this.#context
-    const { monotonicNow } = context.settings
+    const { monotonicNow, settleMs } = context.settings
     const tolerate = (error: unknown): false => this.#tolerate(error, signal)
     const settled = new WeakSet<Scope>()
     let { waking } = this.#older
     let settleAtMs = -Infinity
     for (let retries = 0; ; ) {
-      const isWoken = await this.#older.wait(RETRY_MS, waking, signal)
+      const isWoken = await this.#older.wait(Math.min(RETRY_MS, settleMs), waking, signal)
       waking = this.#older.waking
       const scopes = [...this.topics].filter(({ isBehind }) => !isBehind).map(({ scope }) => scope)
       await this.#fillGaps(scopes, signal).catch(tolerate)
@@ -133,7 +132,7 @@ export class TopicGroup {
         const attempt = retries < MAX_SETTLE_RETRIES ? 'again' : 'last'
         if ((await settle(context, due, attempt, signal).catch(tolerate)) || attempt === 'last') {
           due.forEach((scope) => settled.add(scope))
-          settleAtMs = isDue ? monotonicNow() + SETTLE_MS : settleAtMs
+          settleAtMs = isDue ? monotonicNow() + settleMs : settleAtMs
           retries = 0
         } else {
           retries += Number(!isWoken)

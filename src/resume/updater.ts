@@ -39,7 +39,7 @@ export class ArchiveUpdater {
   }
 
   /** Reads the coverage again, because pruning or another tab may have changed it. */
-  async load(scope: Scope, signal: AbortSignal): Promise<void> {
+  async load(scope: Scope, signal: AbortSignal | undefined): Promise<void> {
     const known = scope.coverage
     const coverage = await this.#archive.getCoverage(scope.name, { signal })
     if (scope.coverage === known) {

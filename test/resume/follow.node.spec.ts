@@ -5,6 +5,7 @@ import { createResume, type Resume, type ResumeComponents } from 'waku-light/res
 import type { StoredMessage } from 'waku-light/store'
 import type { Stored } from '../helpers/archive.ts'
 import { collect, failure } from '../helpers/collect.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import { MINUTE_MS, START_MS, World } from './world.ts'
 
 /** A filter client with one subscription. */
@@ -202,6 +203,67 @@ describe('Resume.follow', () => {
     filter.setPeers('peer-1')
     await pass(0)
     expect(resume.state.status).to.equal('live')
+  })
+
+  it('polls from the first message that its nodes did not push, until they push again', async () => {
+    world.send(-2 * MINUTE_MS, 'before')
+    const resume = await follow({ filter })
+    world.send(0, 'missed')
+    await pass(62_000)
+    expect(resume.state.status).to.equal('polling')
+    world.send(0, 'polled')
+    await pass(5_000)
+    expect(await world.texts()).to.include('polled')
+    filter.push(world.send(0, 'pushed'))
+    await pass(5 * MINUTE_MS)
+    expect(resume.state.status).to.equal('live')
+  })
+
+  it('reports an outage as a gap without a store, also across a reload', async () => {
+    const resume = await follow({ filter, store: undefined })
+    const now = (): bigint => BigInt(world.time.nowMs) * 1_000_000n
+    await pass(10 * MINUTE_MS)
+    filter.push(world.send(0, 'last'))
+    const from = now()
+    await pass(10_000)
+    filter.setPeers()
+    await pass(MINUTE_MS)
+    filter.setPeers('peer-0')
+    expect(resume.state.gaps).to.deep.equal([{ from, to: now() }])
+    const reloaded = await follow({ filter, store: undefined })
+    expect(reloaded.state.gaps).to.deep.equal([{ from: from + 1n, to: now() }])
+  })
+
+  it('passes on ephemeral messages, and does not store them', async () => {
+    const seen: unknown[] = []
+    const resume = await follow({ filter }, { onEphemeral: () => seen.push('option') })
+    resume.onEphemeral(({ payload }) => seen.push(new TextDecoder().decode(payload)))
+    const sent = world.send(0, 'typing', undefined, [Infinity, Infinity])
+    filter.push({ ...sent, message: { ...sent.message, ephemeral: true } })
+    await pass(0)
+    expect(seen).to.deep.equal(['option', 'typing'])
+    expect(await world.texts()).to.deep.equal([])
+  })
+
+  it('reports at once that a pushed message was not stored, and recovers', async () => {
+    const resume = await follow({ filter })
+    world.isFull = true
+    filter.push(world.send(0, 'pushed'))
+    await pass(0)
+    expect(resume.state).to.have.nested.property('error.code', 'ERR_STORAGE_FULL')
+    world.isFull = false
+    await pass(5_000)
+    expect(resume.state).to.include({ status: 'live', error: undefined })
+    expect(await world.texts()).to.deep.equal(['pushed'])
+  })
+
+  it('warns about slips that would otherwise go unnoticed', async () => {
+    const warnings = await warningsOf(async () => {
+      createResume({ archive: world.archive, filter }, { clock: () => START_MS / 1_000 })
+      await world.archive.close()
+      await failure(() => createResume(world.components()).follow(controller.signal as never))
+    })
+    expect(warnings.join()).to.match(/needs a store.*milliseconds.*follow\(\{ signal/)
   })
 
   it('does not subscribe if nodes must not learn the topics', async () => {

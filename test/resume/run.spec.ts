@@ -263,7 +263,10 @@ describe('Resume.run', () => {
       { privacy: 'none' },
       { name: '' },
       { clock: 5 as never },
-      { overlapMs: 1 }
+      { overlapMs: -1 },
+      { maxNodes: 0.5 },
+      { onEphemeral: true },
+      { contentTopic: TOPIC }
     ]
     for (const options of wrong) {
       expect(() => create(world, options), JSON.stringify(options)).to.throw()

@@ -19,7 +19,7 @@ export const OTHER_TOPIC = '/app/27/a/proto'
 /** A message, and when each node has it. */
 interface Entry {
   readonly stored: Stored
-  readonly arrivesMs: readonly number[]
+  readonly arrivesMs: number[]
 }
 
 /** Store nodes, a clock, and an archive. */
@@ -31,7 +31,7 @@ export class World {
   readonly peers: FakePeers
   readonly client: StoreClient
   /** Called before each answer. If it throws, the request fails with that error. */
-  onRequest: (peerId: string) => void = () => {}
+  onRequest: (peerId: string) => Promise<void> | void = () => {}
   readonly #entries: Entry[] = []
   readonly #nodes: Archive[]
 
@@ -48,10 +48,11 @@ export class World {
       this.#nodes.map((node, index) => ({
         peerId: `peer-${index}`,
         protocols: [STORE_QUERY_3_PROTOCOL],
-        answer: ({ protocol, bytes }) => {
-          this.onRequest(`peer-${index}`)
+        answer: async ({ protocol, bytes }) => {
+          await this.onRequest(`peer-${index}`)
           for (const { stored, arrivesMs } of this.#entries) {
             if ((arrivesMs[index] ?? 0) <= this.time.nowMs) {
+              arrivesMs[index] = Infinity // Adds it only once.
               node.add(stored.message, stored.pubsubTopic)
             }
           }
