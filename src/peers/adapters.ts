@@ -12,7 +12,7 @@ import { Uint8ArrayList } from 'uint8arraylist'
 export type CreateEncrypter<Components> = (components: Components) => ConnectionEncrypter
 
 /** Microtasks without a write before the batch is sent. One call needs fewer. */
-const MAX_QUIET_MICROTASKS = 64
+const MAX_QUIET_MICROTASKS = 128
 
 /** Sends the batch as soon as it has this size, in bytes, so that the peer can start to read it. */
 const MAX_BATCH_BYTES = 8 * 1024
