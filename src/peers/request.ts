@@ -16,8 +16,6 @@ import {
   withTypedErrors
 } from './streams.ts'
 
-export { openStream }
-
 /** A connection that can take a request. */
 export interface ReadyConnection {
   readonly connection: Connection

@@ -76,9 +76,7 @@ describe('a light node, at models of logos-delivery', () => {
     ]
     const listed = await start({ services: ['store', 'filter'] })
     const reader = await startLightNode([], remembering(known, listed))
-    await reader.servicePeers.waitForConnection?.(new AbortController().signal, [
-      STORE_QUERY_3_PROTOCOL
-    ])
+    await new StoreClient(reader).has([new Uint8Array(32)])
     expect(reader.state.services).to.include('store')
     const listener = await startLightNode([], remembering(known, listed))
     const { state } = await new FilterClient(listener).subscribe(criteria, ignore, {
