@@ -168,7 +168,7 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
         })
       )
     } finally {
-      this.#state.set({ status: 'offline' })
+      this.#state.set({ status: 'offline', clockSkewMs: this.#context.skew.ms })
       this.#state.leaveTabs()
     }
   }
@@ -191,8 +191,10 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
 
   #publishState(): void {
     const { state } = this.#topic
-    const { gaps, checkedUntil } = state
-    this.#state.set(this.#state.isFollowing ? state : { gaps, checkedUntil })
+    const { gaps, checkedUntil, clockSkewMs } = state
+    // Unless this tab follows, the rest comes from the tab that does.
+    const own = { gaps, checkedUntil, ...(this.state.status === 'offline' && { clockSkewMs }) }
+    this.#state.set(this.#state.isFollowing ? state : own)
   }
 
   #needGroup(): TopicGroup {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { type BrowserContext, chromium } from 'playwright-core'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 import { isLong, seed } from '../helpers/property.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import type * as killed from './killed-page.ts'
@@ -26,7 +26,7 @@ describe(`Resume.run in a page that is killed (seed ${FIRST_SEED})`, () => {
     testPage = await serveTestPage(new URL('killed-page.ts', import.meta.url))
     folder = await mkdtemp(join(tmpdir(), 'waku-light-resume-'))
     context = await chromium.launchPersistentContext(folder, {
-      executablePath: findChromium()
+      ...chromiumOptions()
     })
   })
 

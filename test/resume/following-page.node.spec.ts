@@ -5,7 +5,7 @@ import { createLightNode, type LightNode } from 'waku-light/node'
 import { type ServiceNodes, startServiceNodes } from '../browser/start-service-nodes.ts'
 import { ChaosProxy } from '../chaos/proxy.ts'
 import { Random } from '../fuzz/random.ts'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 import { isLong } from '../helpers/property.ts'
 import { findRenderers, signalProcess } from '../helpers/renderers.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
@@ -49,7 +49,7 @@ describe('Resume.follow in Chromium over service nodes', () => {
         `/ip4/127.0.0.1/tcp/${port}/ws/p2p/${addresses[index]?.[0]?.split('/p2p/')[1]}`
     )
     testPage = await serveTestPage(new URL('following-page.ts', import.meta.url))
-    browser = await chromium.launch({ executablePath: findChromium() })
+    browser = await chromium.launch(chromiumOptions())
   })
 
   after(async () => {

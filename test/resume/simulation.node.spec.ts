@@ -1,12 +1,13 @@
 import { expect } from 'chai'
 import { isLong, seed } from '../helpers/property.ts'
+import { simulateDeployment } from './deployments.ts'
 import { simulate } from './simulation.ts'
 
 /** Takes about a minute in `npm run test:long` on an idle core. */
 const RUNS = isLong ? 1_500 : 10
 
-/** Messages were pruned while older ones were loaded, or while a gap was filled. */
-const ONCE_FAILED = [1_004_657, 4_001_155, 7_000_849]
+/** Messages were pruned while older ones were loaded, or while a gap was filled; the clock changed before the end. */
+const ONCE_FAILED = [51, 1_004_657, 4_001_155, 7_000_849]
 
 describe(`createResume in simulated time (seed ${seed})`, () => {
   it('loses no message that a reachable node had, and records nothing that was not compared', async () => {
@@ -14,6 +15,12 @@ describe(`createResume in simulated time (seed ${seed})`, () => {
     for (const next of [...ONCE_FAILED, ...seeds]) {
       const { problems, log } = await simulate(next)
       expect(problems, `FC_SEED=${next}\n${log.slice(-50).join('\n')}`).to.deep.equal([])
+    }
+  })
+
+  it('gives a reader who joins last what any store has, however the nodes are deployed', async () => {
+    for (let next = seed; next < seed + (isLong ? 500 : 30); next++) {
+      expect(await simulateDeployment(next), `FC_SEED=${next}`).to.deep.equal([])
     }
   })
 })

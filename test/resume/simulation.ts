@@ -1,11 +1,10 @@
 import { type Archive, type Coverage, createMemoryArchive } from 'waku-light/archive'
-import { ConnectionError } from 'waku-light/errors'
 import { toHex } from 'waku-light/message'
-import { createResume, type Resume, type ResumeComponents } from 'waku-light/resume'
+import { createResume, type Resume } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
-import { compareMessages } from '../../src/message/order.ts'
 import { Random } from '../fuzz/random.ts'
 import { SimulatedTime } from '../helpers/simulated-time.ts'
+import { Nodes } from './simulated-nodes.ts'
 
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE
@@ -19,130 +18,7 @@ const DETECTION_MS = 97 * MINUTE
 /** Clocks of senders are off by up to 10 s, and a push takes up to 2 s. */
 const MAX_SKEW_ERROR_MS = 13_000
 
-type Store = NonNullable<ResumeComponents['store']>
 type Ranges = Coverage['compared']
-
-interface Sent {
-  readonly message: StoredMessage
-  readonly sentMs: number
-  /** When each node has it; Infinity for never. */
-  readonly arrivalsMs: readonly number[]
-  /** Nodes list it, but do not deliver it. */
-  readonly isBroken: boolean
-}
-
-/** Store nodes with gaps that heal up to an hour later, and with outages. */
-class Nodes {
-  readonly sent: Sent[] = []
-  readonly time: SimulatedTime
-  readonly random: Random
-  readonly count: number
-  readonly pageLimit: number
-  faultRate: number
-  requests = 0
-  /** Until when each node does not answer. */
-  readonly downUntilMs: number[]
-  /** Nodes that were down. Messages that only they have may be missing. */
-  readonly unreliable = new Set<number>()
-
-  constructor(time: SimulatedTime, random: Random) {
-    this.time = time
-    this.random = random
-    this.count = 1 + random.int(3)
-    this.pageLimit = 2 + random.int(6)
-    this.faultRate = random.pick([0, 0.02, 0.1])
-    this.downUntilMs = Array.from({ length: this.count }, () => 0)
-  }
-
-  send(): StoredMessage {
-    const { random, time } = this
-    const hasGap = random.chance(0.3)
-    const arrivalMs = (): number =>
-      hasGap && random.chance(0.6)
-        ? random.chance(0.2)
-          ? Number.POSITIVE_INFINITY
-          : time.nowMs + random.int(HOUR)
-        : time.nowMs + random.int(5_000)
-    const skewMs = random.chance(0.5) ? 0 : random.int(20_000) - 10_000
-    const last = this.sent.at(-1)
-    const message = {
-      messageHash: random.bytes(32),
-      // Some messages have the same timestamp.
-      timestamp:
-        last !== undefined && last.sentMs > time.nowMs - 2_000 && random.chance(0.3)
-          ? last.message.timestamp
-          : BigInt(time.nowMs + skewMs) * 1_000_000n,
-      pubsubTopic: '/waku/2/rs/1/0',
-      contentTopic: TOPIC,
-      payload: new Uint8Array(0)
-    }
-    this.sent.push({
-      message,
-      sentMs: time.nowMs,
-      arrivalsMs: Array.from({ length: this.count }, arrivalMs),
-      isBroken: random.chance(0.02)
-    })
-    return message
-  }
-
-  /** A store client that a tab uses. */
-  client(signal: AbortSignal): Store {
-    const request = async (peerId: string | undefined): Promise<Sent[]> => {
-      const node = Number(peerId)
-      this.requests++
-      await this.time.sleep(50 + this.random.int(200), signal)
-      if ((this.downUntilMs[node] ?? 0) > this.time.nowMs || this.random.chance(this.faultRate)) {
-        throw new ConnectionError('no answer')
-      }
-      return this.sent
-        .filter(({ arrivalsMs }) => (arrivalsMs[node] ?? 0) <= this.time.nowMs)
-        .sort((a, b) => compareMessages(a.message, b.message))
-    }
-    const { pageLimit } = this
-    /** Pages as the node has them at the time of each request. */
-    async function* walk(
-      { timeStart, timeEnd }: { timeStart?: unknown; timeEnd?: unknown },
-      { peerId, direction }: { peerId?: string; direction?: string },
-      listsBroken: boolean
-    ): AsyncGenerator<{ messages: StoredMessage[]; completeness: 'more' | 'complete' }> {
-      const isForward = direction !== 'backward'
-      for (let last: StoredMessage | undefined; ; ) {
-        const rows = (await request(peerId))
-          .filter(({ isBroken }) => listsBroken || !isBroken)
-          .map(({ message }) => message)
-          .filter(
-            (message) =>
-              (timeStart === undefined || (message.timestamp ?? 0n) >= (timeStart as bigint)) &&
-              (timeEnd === undefined || (message.timestamp ?? 0n) < (timeEnd as bigint)) &&
-              (last === undefined || compareMessages(message, last) * (isForward ? 1 : -1) > 0)
-          )
-        const messages = isForward ? rows.slice(0, pageLimit) : rows.slice(-pageLimit)
-        const isLast = rows.length === messages.length
-        yield { messages, completeness: isLast ? 'complete' : 'more' }
-        if (isLast) {
-          return
-        }
-        last = messages.at(isForward ? -1 : 0)
-      }
-    }
-    return {
-      queryPages: (criteria: object, options: object) => walk(criteria, options, false),
-      async *queryHashes(criteria: object, options: object) {
-        for await (const { messages } of walk(criteria, options, true)) {
-          yield* messages
-        }
-      },
-      async *lookup(hashes: readonly Uint8Array[], { peerId }: { peerId?: string }) {
-        const wanted = new Set(hashes.map(toHex))
-        for (const { message, isBroken } of await request(peerId)) {
-          if (!isBroken && wanted.has(toHex(message.messageHash))) {
-            yield message
-          }
-        }
-      }
-    } as unknown as Store
-  }
-}
 
 /** A tab that can crash before and after each access to the archive, and can be frozen. */
 class Tab {
@@ -357,7 +233,7 @@ export async function simulate(seed: number): Promise<Outcome> {
   }
 
   function send(): void {
-    const message = nodes.send()
+    const message = nodes.send(TOPIC)
     note(`sends ${message.timestamp}`)
     if (random.chance(0.8)) {
       time.after(random.int(2_000), () => tabs.forEach((tab) => tab.onPush?.(message)))
