@@ -154,12 +154,14 @@ export class Feed<T> {
     return copy
   }
 
-  /** Takes its turn with the updates, because one of them may have read a message just before it was confirmed. */
+  /** Waits for the arrivals, because an update may have read a message just before it was confirmed. */
   #confirm(messages: readonly ArchivedMessage[]): void {
-    const { stores, topic, signal } = this.#context
+    const { stores, topic } = this.#context
     const own = messages.filter((one) => isOnTopic(topic, one))
     if (own.length > 0) {
-      this.#turns.run(() => this.#view.confirm(own), signal).catch(stores.report)
+      this.update()
+        .then(() => this.#view.confirm(own))
+        .catch(stores.report)
     }
   }
 

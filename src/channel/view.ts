@@ -122,8 +122,9 @@ export class View<T> {
     await this.change(async () => {
       for (const message of messages) {
         const copy = toCopy(message, this.#context.stores.secret)
-        // An untimely copy may have lost against an earlier one, and left the list with it.
-        const mayBeMissing = !copy.isTimely && copy.timestamp >= this.since
+        // The copy may have lost against an earlier one, and left the list with it.
+        const mayBeMissing =
+          copy.timestamp >= this.since && !this.#context.decoder.undecodable.has(copy.replayId)
         if (mayBeMissing || this.list.get(copy.replayId) !== undefined) {
           await this.#decodeAndAdd(message)
         }

@@ -6,7 +6,7 @@ import { simulate } from './simulation.ts'
 const FIRST = isLong ? seed : 1
 const RUNS = isLong ? 100 : 1
 /** Earlier versions lost messages with these seeds. */
-const INSTRUCTIVE = [11, 69]
+const INSTRUCTIVE = [11, 31]
 
 describe(`openChannel in simulated time (seed ${FIRST})`, () => {
   it('shows the same messages everywhere, each one once, with a true status', async () => {
