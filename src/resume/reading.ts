@@ -71,6 +71,7 @@ export async function fillGaps(
       if (room <= 0) {
         scope.reachedLimit = maxMessages
       } else if (gap !== undefined) {
+        scope.needsRecount = true
         wanted.push({
           ...gap,
           scope,

@@ -144,7 +144,7 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
       this.observeRun(options, signal, () => this.#needGroup().runOnce(signal))
     )
     this.#state.set({ error: undefined })
-    return result as Awaited<ReturnType<Resume['run']>>
+    return result
   }
 
   async follow(options: ResumeFollowOptions = {}): Promise<never> {

@@ -48,6 +48,8 @@ export class Scope {
   maxMessages = Infinity
   /** The value of `maxMessages` that the newest range is known to have reached. */
   reachedLimit: number | undefined
+  /** A gap was read lately. Retention may still drop those messages as undecodable, which makes room for more. */
+  needsRecount = false
   coverage: SavedCoverage | undefined
   /** Ranges that were compared before the last start or absence. The user may have read them. */
   comparedBefore: readonly TimeRange[] = []

@@ -123,6 +123,10 @@ export class TopicGroup {
       const isWoken = await this.#older.wait(Math.min(RETRY_MS, settleMs), waking, signal)
       waking = this.#older.waking
       const scopes = [...this.topics].filter(({ isBehind }) => !isBehind).map(({ scope }) => scope)
+      for (const scope of scopes.filter(({ needsRecount }) => needsRecount && !isWoken)) {
+        scope.needsRecount = false
+        scope.reachedLimit = undefined
+      }
       await this.#fillGaps(scopes, signal).catch(tolerate)
       await this.verify(signal).catch(tolerate)
       await verify(context, scopes, 'again', signal).catch(tolerate)

@@ -108,7 +108,9 @@ export async function simulateDeployment(seed: number): Promise<string[]> {
   await pass(30_000)
   let running = topics.length
   const read = async (topic: (typeof topics)[number]): Promise<void> => {
-    await check('opening', topic.contentTopic, follower.stateOf(topic)?.completeSince)
+    // There is no claim if everything that was compared has been pruned. What follows the pruned part is due all the same.
+    const { since } = (await archive.getCoverage(JSON.stringify([null, topic.contentTopic]))) ?? {}
+    await check('opening', topic.contentTopic, follower.stateOf(topic)?.completeSince ?? since)
     while (await follower.loadOlder(topic, 1 + random.int(10), stop.signal)) {
       await check('a page', topic.contentTopic, follower.stateOf(topic)?.completeSince ?? 2n ** 63n)
     }

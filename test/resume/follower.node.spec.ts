@@ -164,6 +164,18 @@ describe('the follower', () => {
     expect(await world.archive.count()).to.equal(2_000)
   })
 
+  it('goes on with a gap when retention has dropped undecodable messages', async () => {
+    world = new World(1, 10)
+    sendMany(0, 300, 30_000)
+    const follower = start([room(0, 100)])
+    await pass(1_000)
+    expect(follower.stateOf(ROOM)?.gaps).to.have.length(1)
+    const { walkKeys } = world.archive
+    world.archive.walkKeys = (criteria) => walkKeys({ ...criteria, contentTopics: ['/a/1/b/c'] })
+    await pass(MINUTE_MS)
+    expect(await world.archive.count()).to.equal(300)
+  })
+
   it('follows pruning, and does not fetch again what was pruned', async () => {
     world = new World(2, 100)
     sendMany(0, 20, MINUTE_MS)

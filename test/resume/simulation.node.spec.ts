@@ -3,7 +3,7 @@ import { isLong, seed } from '../helpers/property.ts'
 import { simulateDeployment } from './deployments.ts'
 import { simulate } from './simulation.ts'
 
-/** Takes about a minute in `npm run test:long` on an idle core. */
+/** Takes about a minute or two in `npm run test:long` on an idle core. */
 const RUNS = isLong ? 1_500 : 10
 
 /** Messages were pruned while older ones were loaded, or while a gap was filled; the clock changed before the end. */

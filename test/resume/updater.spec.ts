@@ -24,7 +24,7 @@ function storeOf(messages: readonly StoredMessage[]): StoreContext['store'] {
     async *lookup() {
       yield* messages
     }
-  } as unknown as StoreContext['store']
+  } as StoreContext['store']
 }
 
 describe('ArchiveUpdater', () => {
