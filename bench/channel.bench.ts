@@ -1,8 +1,10 @@
 // How soon a returning visitor sees the last messages: from the start of the script until openChannel has read 50 of 10,000 messages
-// in IndexedDB, in Chromium. There is no network, and libp2p is not loaded.
+// in IndexedDB, in Chromium. There is no network, and libp2p is not loaded. Then what channels cost at two sizes
+// (SIZES=1 for the small one only, CASES=rooms,missed for some cases).
 import { chromium } from 'playwright-core'
-import { findChromium } from '../test/helpers/browsers.ts'
+import { chromiumOptions } from '../test/helpers/browsers.ts'
 import { serveTestPage } from '../test/helpers/test-page.ts'
+import { measureCosts } from './lib/channel-costs.ts'
 import type * as channelPage from './lib/channel-page.ts'
 import { keepResults, printTable } from './lib/results.ts'
 
@@ -13,7 +15,7 @@ const STORED = 10_000
 const VISITS = 20
 
 const testPage = await serveTestPage(new URL('lib/channel-page.ts', import.meta.url))
-const browser = await chromium.launch({ executablePath: findChromium() })
+const browser = await chromium.launch(chromiumOptions())
 try {
   const context = await browser.newContext()
   const first = await context.newPage()
@@ -38,4 +40,11 @@ try {
 } finally {
   await browser.close()
   testPage.close()
+}
+
+const { SIZES, CASES } = process.env
+const costs = await measureCosts((SIZES ?? '1,10').split(',').map(Number), CASES?.split(','))
+printTable(costs)
+if (SIZES === undefined && CASES === undefined) {
+  keepResults('channel-costs', { nodes: 1, heapLimitMb: 256 }, costs)
 }
