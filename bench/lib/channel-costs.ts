@@ -81,7 +81,7 @@ const CASES: Record<string, Case> = {
     await rig.store([...own, ...(await encrypt(history(2_000 * size, 100), 2))])
     await rig.visit([TOPIC], { keyByte: 1, maxMessages: 1_000 * size })
     await rig.rest()
-    await sleep(60_000 + RETENTION_MS) // What exceeds the limit is fetched once retention has made room.
+    await sleep(60_000 + RETENTION_MS) // What exceeds the limit is fetched once the first messages have proved undecodable.
     await rig.rest()
     await rig.visit([TOPIC], { keyByte: 1, isOffline: true, pageSize: Infinity })
     return {

@@ -1,3 +1,4 @@
+import type { ChannelArchive } from '../archive/channel-archive.ts'
 import { spanRanges } from '../lib/ranges.ts'
 import type { StoreCriteria } from '../store/criteria.ts'
 import { ClockSkew } from './clock-skew.ts'
@@ -9,6 +10,7 @@ import { ArchiveUpdater } from './updater.ts'
 
 /** What all scopes of one archive share. */
 export interface Context extends ResumeComponents {
+  readonly archive: ResumeComponents['archive'] & Partial<Pick<ChannelArchive, 'receipts'>>
   readonly settings: ResumeSettings
   readonly nodes: StoreNodes
   readonly time: NetworkTime

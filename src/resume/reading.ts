@@ -1,3 +1,4 @@
+import { toHex } from '../lib/bytes.ts'
 import { earlier, isWithin, later } from '../lib/ranges.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { type StoreContext, toQuery } from './context.ts'
@@ -84,16 +85,20 @@ export async function fillGaps(
   }
 }
 
-/** Counts the archived messages after the newest gap. */
+/** Counts the archived messages after the newest gap, except undecodable ones, which retention removes first. */
 async function countNewest(
   { archive }: StoreContext,
   { contentTopics, pubsubTopic, newest }: Scope,
   { signal }: NodeRequest
 ): Promise<number> {
+  const receipts = await archive.receipts?.({ contentTopic: contentTopics[0] ?? '' })
+  const undecodable = new Set(
+    receipts?.filter(({ isDecoded }) => isDecoded === false).map((one) => toHex(one.messageHash))
+  )
   const keys = archive.walkKeys({ contentTopics, pubsubTopic, timeStart: newest?.from }, { signal })
   let count = 0
-  while (!(await keys.next()).done) {
-    count++
+  for await (const { messageHash } of keys) {
+    count += Number(!undecodable.has(toHex(messageHash)))
   }
   return count
 }

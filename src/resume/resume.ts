@@ -192,6 +192,10 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
   #publishState(): void {
     const { state } = this.#topic
     const { gaps, checkedUntil, clockSkewMs } = state
+    const isStarting = this.#group && state.checkedAtMs === undefined && state.error === undefined
+    if (this.#state.isFollowing && isStarting) {
+      return // The first comparison is reported as one change.
+    }
     // Unless this tab follows, the rest comes from the tab that does.
     const own = { gaps, checkedUntil, ...(this.state.status === 'offline' && { clockSkewMs }) }
     this.#state.set(this.#state.isFollowing ? state : own)
@@ -208,7 +212,9 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
     const ended = new AbortController()
     const signal = AbortSignal.any([outer, ended.signal])
     try {
-      this.#state.set({ status: 'offline' }) // The tab that followed before may have crashed.
+      await this.#context.updater.load(this.#topic.scope, signal)
+      const { gaps, checkedUntil } = this.#topic.state
+      this.#state.set({ status: 'offline', gaps, checkedUntil }) // The tab that followed before may have crashed.
       await Promise.all([
         this.#topic.listen(signal),
         this.#group?.follow(signal),

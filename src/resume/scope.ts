@@ -48,7 +48,7 @@ export class Scope {
   maxMessages = Infinity
   /** The value of `maxMessages` that the newest range is known to have reached. */
   reachedLimit: number | undefined
-  /** A gap was read lately. Retention may still drop those messages as undecodable, which makes room for more. */
+  /** A gap was read lately. Its messages may still turn out to be undecodable, which makes room for more. */
   needsRecount = false
   coverage: SavedCoverage | undefined
   /** Ranges that were compared before the last start or absence. The user may have read them. */

@@ -86,7 +86,10 @@ export class TopicGroup {
   /** Resolves when every node has been asked about what was read from one. */
   async verify(signal: AbortSignal): Promise<void> {
     const scopes = [...this.topics].map(({ scope }) => scope)
-    await this.#verifying.run(() => verify(this.#context, scopes, 'first', signal), signal)
+    // A walk that runs at the same time may add ranges. The limit keeps a long one from holding the caller up.
+    for (let round = 0; round < 3 && scopes.some(({ untried }) => untried.length > 0); round++) {
+      await this.#verifying.run(() => verify(this.#context, scopes, 'first', signal), signal)
+    }
   }
 
   async #followLatest(signal: AbortSignal, gather?: () => Promise<void>): Promise<never> {

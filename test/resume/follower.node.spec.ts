@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
 import { createFollower, type Follower } from '../../src/resume/follower.ts'
+import { collect } from '../helpers/collect.ts'
 import { HOUR_MS, MINUTE_MS, World } from './world.ts'
 
 const room = (
@@ -164,14 +165,15 @@ describe('the follower', () => {
     expect(await world.archive.count()).to.equal(2_000)
   })
 
-  it('goes on with a gap when retention has dropped undecodable messages', async () => {
+  it('goes on with a gap when the messages turn out to be undecodable', async () => {
     world = new World(1, 10)
     sendMany(0, 300, 30_000)
     const follower = start([room(0, 100)])
     await pass(1_000)
     expect(follower.stateOf(ROOM)?.gaps).to.have.length(1)
-    const { walkKeys } = world.archive
-    world.archive.walkKeys = (criteria) => walkKeys({ ...criteria, contentTopics: ['/a/1/b/c'] })
+    const receipts = async (): Promise<object[]> =>
+      (await collect(world.archive.walkKeys())).map((key) => ({ ...key, isDecoded: false }))
+    Object.assign(world.archive, { receipts })
     await pass(MINUTE_MS)
     expect(await world.archive.count()).to.equal(300)
   })
