@@ -11,7 +11,7 @@ import { promisify } from 'node:util'
 import { brotliCompressSync } from 'node:zlib'
 import { chromium, type Page } from 'playwright-core'
 import { startServiceNodes } from '../browser/start-service-nodes.ts'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 
 interface Setup {
   readonly name: string
@@ -41,6 +41,12 @@ const METRO =
 const NEXT = `NEXT_TELEMETRY_DISABLED=1 npx next build next >&2 && sed -n 's:.*<p>\\([^<]*\\)</p>.*:\\1:p' next/out/index.html`
 const WORKERD = `${ESBUILD.replaceAll('page.js', 'workerd.js')} && npx workerd test workerd.capnp`
 
+const FRAMEWORKS = 'npx vite build --logLevel error --config vite.frameworks.js'
+/** The last commit of this clone. */
+const GIT_URL = `git+${new URL('../..', import.meta.url).href.slice(0, -1)}`
+const TARBALL = '"$PROJECT"/waku-light-[0-9]*.tgz'
+const PNPM = '"$PROJECT"/node_modules/.bin/pnpm'
+
 /** What CI runs. */
 const SELECTION: readonly Setup[] = [
   { name: 'Vite', command: VITE, page: 'out/vite/page.js' },
@@ -58,6 +64,15 @@ const SELECTION: readonly Setup[] = [
   { name: 'Node 22, require', command: 'node_modules/node22/bin/node main.cjs' },
   { name: 'Deno', command: 'npx deno run --allow-all main.js' },
   { name: 'Bun', command: 'npx bun run main.js' },
+  { name: 'Vue', command: FRAMEWORKS, page: 'out/frameworks/vue.js' },
+  { name: 'Svelte', command: FRAMEWORKS, page: 'out/frameworks/svelte.js' },
+  inEmptyProject('npm, from tarballs', `npm install ${TARBALL}`),
+  inEmptyProject('npm, from git', `npm install "${GIT_URL}"`),
+  inEmptyProject('pnpm, from tarballs', `${PNPM} add ${TARBALL}`),
+  inEmptyProject(
+    'pnpm, from git',
+    `${PNPM} add "--allow-build=waku-light@${GIT_URL}" "${GIT_URL}"`
+  ),
   typeCheck('6')
 ]
 
@@ -111,7 +126,7 @@ const setups =
 
 install()
 const nodes = await startServiceNodes()
-const browser = await chromium.launch({ executablePath: findChromium() })
+const browser = await chromium.launch(chromiumOptions())
 const results: string[] = []
 for (const [index, setup] of setups.entries()) {
   const problem = await check(setup, `setup-${index}`).catch(
@@ -137,12 +152,25 @@ function typeCheck(version: string): Setup {
   }
 }
 
+/** Installs the library with a command, and the service node with it. The project is outside of the clone, whose packages it must not find. */
+function inEmptyProject(name: string, installLibrary: string): Setup {
+  const steps = [
+    'PROJECT=$PWD && EMPTY=$(mktemp -d) && cd "$EMPTY"',
+    `trap 'rm -rf "$EMPTY"' EXIT`,
+    `echo '{ "type": "module" }' > package.json`,
+    `${installLibrary} "$PROJECT"/waku-light-service-node-*.tgz >&2`,
+    'cp "$PROJECT"/pages.js . && node pages.js'
+  ]
+  return { name, command: steps.join(' && ') }
+}
+
 /** Installs the packed package, and what the set-ups need. */
 function install(): void {
   cpSync(join(root, 'test/reach/project'), project, { recursive: true })
   rmSync(join(project, 'out'), { recursive: true, force: true })
   const options = { cwd: project, encoding: 'utf8' } as const
   const file = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', root], options).trim()
+  execFileSync('npm', ['pack', '--ignore-scripts', '--silent', join(root, 'service-node')], options)
   const others = setups.some((setup) => OTHERS.includes(setup)) ? OTHER_PACKAGES : []
   const args = ['install', '--no-package-lock', '--silent', `./${file}`, ...others]
   execFileSync('npm', args, options)
