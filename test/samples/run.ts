@@ -1,0 +1,164 @@
+// Runs samples and examples against a local node: in Chromium, or in a process if they need Node.js.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { expect } from 'chai'
+import { build } from 'esbuild'
+import { type Browser, chromium } from 'playwright-core'
+import { type PreviewServer, preview } from 'vite'
+import { chromiumOptions } from '../helpers/browsers.ts'
+import { type SeededNode, startSeededNode } from './seeded-node.ts'
+
+const TIMEOUT_MS = 150_000
+const ADDRESS = /'(\/(dns4|ip4)\/[^']+\/tcp\/[1-9]|wss?:\/\/)[^']*'/g
+const NEEDS_NODE = /process\.argv|'(node:|waku-light-service-node|waku-light\/sqlite)/
+const END = 'the sample has ended'
+
+/** What a sample has to do, besides throwing nothing. */
+export interface Expectation {
+  /** It prints, renders or shows this. */
+  readonly shows?: RegExp
+  /** Code that runs before the sample, to show what it does. */
+  readonly prepend?: string
+  /** Code that runs after the sample, to show what it did. */
+  readonly append?: string
+  /** It runs until it is stopped. Meanwhile, somebody keeps saying "later". */
+  readonly isEndless?: boolean
+}
+
+export interface Sample extends Expectation {
+  readonly name: string
+  readonly code: string
+}
+
+interface Running {
+  /** Returns the output so far. Throws if the sample has failed. */
+  read(): Promise<string>
+  stop(): Promise<unknown>
+}
+
+/** Defines a test for each sample. */
+export function itRuns(samples: readonly Sample[]): void {
+  let folder: string
+  let node: SeededNode
+  let server: PreviewServer
+  let browser: Browser
+
+  before(async () => {
+    mkdirSync('.cache', { recursive: true })
+    folder = resolve(mkdtempSync('.cache/run-'))
+    node = await startSeededNode()
+    for (const [index, { code, prepend = '', append = '' }] of samples.entries()) {
+      const local = code.replace(ADDRESS, `'${node.address}'`)
+      writeFileSync(
+        join(folder, `${index}.ts`),
+        `${prepend}\n${local}\n${append}\nconsole.log('${END}')\nexport {}`
+      )
+    }
+    server = await servePages(folder, samples)
+    browser = await chromium.launch(chromiumOptions())
+  })
+
+  after(async () => {
+    await browser?.close()
+    await server?.close()
+    await node?.close()
+    rmSync(folder, { recursive: true, force: true })
+  })
+
+  for (const [index, sample] of samples.entries()) {
+    it(`runs ${sample.name}`, async () => {
+      const running = NEEDS_NODE.test(sample.code)
+        ? startProcess(folder, index, node)
+        : await startPage(browser, server, index, sample, node)
+      await check(running, sample, node).finally(running.stop)
+    })
+  }
+}
+
+async function check(running: Running, { shows, isEndless }: Sample, node: SeededNode) {
+  const patterns = [shows, isEndless ? undefined : new RegExp(END)].filter(
+    (one) => one !== undefined
+  )
+  const deadline = Date.now() + TIMEOUT_MS
+  let output = ''
+  while (Date.now() < deadline && !patterns.every((pattern) => pattern.test(output))) {
+    await sleep(isEndless ? 500 : 50)
+    if (isEndless) await node.say('later')
+    output = await running.read()
+  }
+  for (const pattern of patterns) expect(output, output.slice(-1_000)).to.match(pattern)
+}
+
+/** Bundles all samples at once, so that they share one copy of the library with their globals. */
+async function servePages(folder: string, samples: readonly Sample[]): Promise<PreviewServer> {
+  const files = samples.flatMap(({ code }, index) =>
+    NEEDS_NODE.test(code) ? [] : join(folder, `${index}.ts`)
+  )
+  await build({
+    entryPoints: ['test/samples/globals.ts', ...files],
+    entryNames: '[name]',
+    alias: { 'waku-light/networks': './test/samples/local-networks.ts' },
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    outdir: join(folder, 'dist')
+  })
+  writeFileSync(join(folder, 'dist/index.html'), '<!doctype html><meta charset=utf-8><body>')
+  return await preview({ root: folder, configFile: false, preview: { host: '127.0.0.1', port: 0 } })
+}
+
+async function startPage(
+  browser: Browser,
+  server: PreviewServer,
+  index: number,
+  { code }: Sample,
+  { address }: SeededNode
+): Promise<Running> {
+  const page = await browser.newPage()
+  const lines: string[] = []
+  const errors: Error[] = []
+  page.on('console', (message) => lines.push(message.text()))
+  page.on('pageerror', (error) => errors.push(error))
+  await page.goto(server.resolvedUrls!.local[0]!, { timeout: TIMEOUT_MS })
+  await page.evaluate(`void import('/globals.js')
+    .then(({ defineGlobals }) => defineGlobals(...${JSON.stringify([code, [address]])}))
+    .then(() => import('/${index}.js'))
+    .catch(reportError)`)
+  return {
+    async read() {
+      const text = await page.evaluate(() => document.body.innerText)
+      if (errors[0] !== undefined) throw errors[0]
+      return [...lines, text].join('\n')
+    },
+    stop: () => page.close()
+  }
+}
+
+function startProcess(folder: string, index: number, { address }: SeededNode): Running {
+  const args = [
+    `--import=${pathToFileURL('scripts/use-sources.js').href}`,
+    `--import=data:text/javascript,globalThis.serviceNodes=['${address}']`,
+    `${index}.ts`,
+    address
+  ]
+  const child = spawn(process.execPath, args, { cwd: folder })
+  const closed = once(child, 'close')
+  let output = ''
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (text) => (output += text))
+  }
+  return {
+    async read() {
+      expect(child.exitCode ?? 0, output).to.equal(0)
+      return output
+    },
+    async stop() {
+      child.kill('SIGKILL')
+      await closed
+    }
+  }
+}
