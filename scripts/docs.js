@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { ERROR_CODES } from '../dist/errors.js'
+import { readBenchTables } from './lib/bench-tables.js'
 import { toHeadingId } from './lib/headings.js'
 
 const documents = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...globSync('docs/*.md')]
@@ -24,7 +25,12 @@ function updateTables() {
   const tables = {
     sizes: sizesTable(),
     errors: errorsTable(),
-    bench: benchTables()
+    ...Object.fromEntries(
+      readBenchTables().map(({ name, cells, source }) => [
+        `bench ${name}`,
+        `${markdownTable(cells)}\n\n${source}`
+      ])
+    )
   }
   return documents.flatMap((document) => {
     const old = readFileSync(document, 'utf8')
@@ -58,55 +64,6 @@ function errorsTable() {
     whatToDo
   ])
   return markdownTable([['code', 'cause', 'retry helps', 'what to do'], ...rows])
-}
-
-/** Formats the latest results of the benchmarks that docs/benchmarks.md shows. */
-function benchTables() {
-  const captions = {
-    throughput: 'Pushes and messages of history per second, and what they cost',
-    'round-trips': 'Milliseconds over a link with a round trip of 100 ms ([how](round-trips.md))',
-    growth: 'Reading history, per message, by the number of messages that the service node stores',
-    'load-nodes-1 load-nodes-3':
-      'One and three service nodes on one PostgreSQL with 5,000 clients, 2,000 of them subscribed to one topic; then the requests of one ' +
-      'process that sends as many as it can',
-    'go-waku': 'Pushes and pages of 100 messages per second, beside go-waku'
-  }
-  return Object.entries(captions).map(benchTable).join('\n\n')
-}
-
-function benchTable([names, caption]) {
-  const results = names
-    .split(' ')
-    .map((name) => JSON.parse(readFileSync(`bench/results/${name}.json`, 'utf8')))
-  const [{ date, machine }] = results
-  const rows = results.flatMap((result) => result.rows)
-  const keys = [...new Set(rows.flatMap(Object.keys))]
-  const texts = keys.filter((key) => rows.some((row) => typeof row[key] === 'string'))
-  const titles = texts.length > 0 ? texts : keys.slice(0, 1)
-  const figures = keys.filter((key) => !titles.includes(key))
-  const table = [
-    [titles.join(', '), ...figures.map(toWords)],
-    ...rows.map((row) => [
-      titles.map((key) => row[key].toLocaleString('en')).join(', '),
-      ...figures.map((key) => row[key]?.toLocaleString('en') ?? '')
-    ])
-  ]
-  const isWide = table[0].length > table.length
-  const turned = table[0].map((_, column) => table.map((row) => row[column]))
-  return `${caption} (${date}, ${machine.cores} cores of ${machine.cpu}):\n\n${markdownTable(isWide ? turned : table)}`
-}
-
-/** `pushCpuUs` becomes `push cpu (µs)`. */
-function toWords(key) {
-  return key
-    .replace(
-      /(Us|Ms|KiB|MiB)$/,
-      (unit) => ` (${{ Us: 'µs', Ms: 'ms', KiB: 'KiB', MiB: 'MiB' }[unit]})`
-    )
-    .replace(
-      /([a-z])([A-Z]|\d+)(?![^(]*\))/g,
-      (_, before, after) => `${before} ${after.toLowerCase()}`
-    )
 }
 
 function markdownTable([head, ...rows]) {
@@ -160,16 +117,22 @@ function headingIds(file) {
   return (readFileSync(file, 'utf8').match(/(?<=^#+ ).+/gm) ?? []).map(toHeadingId)
 }
 
-/** Compiles each code sample as a module, with the globals of lib/doc-samples.d.ts. */
+/** Compiles each code sample as a module, with the globals of lib/doc-samples.d.ts; also the samples and names of earlier releases. */
 function checkSamples() {
   const folder = '.cache/samples'
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
-  for (const document of documents) {
+  for (const file of globSync('test/releases/*/names.json')) {
+    for (const [from, names] of Object.entries(JSON.parse(readFileSync(file, 'utf8')))) {
+      const code = `export type { ${names.replaceAll(' ', ', ')} } from '${from}'`
+      writeFileSync(`${folder}/${`${file}-${from}`.replace(/\W/g, '-')}.ts`, code)
+    }
+  }
+  for (const document of [...documents, ...globSync('test/releases/*/samples.md')]) {
     const text = readFileSync(document, 'utf8')
     for (const { 1: type, 2: code, index } of text.matchAll(/^```(tsx?)\n([^]*?)^```/gm)) {
       const line = text.slice(0, index).split('\n').length
-      const name = `${document.replace('/', '-')}-${line}.${type}`
+      const name = `${document.replace(/[/\\]/g, '-')}-${line}.${type}`
       writeFileSync(`${folder}/${name}`, `${'\n'.repeat(line)}${code}export {}\n`) // keeps the line numbers
     }
   }
@@ -181,6 +144,9 @@ function checkSamples() {
       include: ['*.ts', '*.tsx', '../../scripts/lib/doc-samples.d.ts']
     })
   )
-  const { stdout } = spawnSync('tsc', ['-p', folder, '--pretty', 'false'], { encoding: 'utf8' })
-  return stdout === '' ? [] : [stdout]
+  const { status, stdout, stderr } = spawnSync(`tsc -p ${folder} --pretty false`, {
+    encoding: 'utf8',
+    shell: true
+  })
+  return status === 0 ? [] : [stdout + stderr]
 }

@@ -1,0 +1,91 @@
+// Turns bench/results into the tables of docs/benchmarks.md.
+import { readFileSync } from 'node:fs'
+
+/**
+ * The figures that each table shows, with their headings. A table that `isTurned` has a row for each figure.
+ *
+ * @type {Record<string, { files?: string[], isTurned?: boolean, columns: Record<string, string> }>}
+ */
+const TABLES = {
+  'round-trips': {
+    columns: {
+      node: 'service node',
+      client: 'client',
+      coldPush: 'connect and push (ms)',
+      warmPush: 'a later push (ms)',
+      backToBackPush: 'a push right after another (ms)',
+      nextPage: 'the next page of history (ms)'
+    }
+  },
+  throughput: {
+    isTurned: true,
+    columns: {
+      client: '',
+      pushesPerSecond: 'pushes a second, one after the other',
+      pushesPerSecondAt32: 'pushes a second, 32 at a time',
+      pushCpuUs: 'CPU time for a push (µs)',
+      messagesPerSecond: 'messages read a second, default options',
+      messageCpuUs: 'CPU time to read a message, default options (µs)',
+      fastestMessagesPerSecond: 'messages read a second, tuned',
+      fastestMessageCpuUs: 'CPU time to read a message, tuned (µs)',
+      memoryPeakMiB: 'growth of the process while reading (MiB)'
+    }
+  },
+  growth: {
+    isTurned: true,
+    columns: {
+      stored: 'messages at the node',
+      readUs: 'time to read one message (µs)',
+      clientCpuUs: "the client's CPU time for it (µs)",
+      nodeCpuUs: "the node's CPU time for it (µs)",
+      memoryPeakMiB: "growth of the client's process, garbage included (MiB)",
+      laterMemoryPeakMiB: 'the part of that growth in the second half of the history (MiB)'
+    }
+  },
+  load: {
+    files: ['load-nodes-1', 'load-nodes-3'],
+    isTurned: true,
+    columns: {
+      nodes: 'service nodes',
+      connectedPerSecond: 'new clients a second',
+      nodeMemoryPerClientKiB: "the nodes' memory for each client (KiB)",
+      delivered: 'live messages that reached their subscribers (%)',
+      delayMedianMs: 'their delay, median (ms)',
+      delayP99Ms: 'their delay, 99th percentile (ms)',
+      pushesPerSecond: 'pushes a second',
+      pagesPerSecond: 'pages of history a second'
+    }
+  },
+  'go-waku': {
+    columns: {
+      node: 'service node',
+      pushesPerSecond: 'pushes a second',
+      pagesPerSecond: 'pages of 100 messages a second'
+    }
+  }
+}
+
+/**
+ * Returns each table as rows of cells, with a sentence on how it was measured.
+ *
+ * @returns {{ name: string, cells: string[][], source: string }[]}
+ */
+export function readBenchTables() {
+  return Object.entries(TABLES).map(([name, { files = [name], isTurned, columns }]) => {
+    const results = files.map((file) =>
+      JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
+    )
+    const [{ date, machine }] = results
+    const rows = results.flatMap((result) => result.rows)
+    const turned = Object.entries(columns).map(([key, heading]) => {
+      if (!rows.some((row) => key in row)) throw new Error(`the results of ${name} have no ${key}`)
+      const values = rows.map((row) => (heading.endsWith('(%)') ? row[key] * 100 : row[key]))
+      return [heading, ...values.map((value) => value?.toLocaleString('en') ?? '')]
+    })
+    return {
+      name,
+      cells: isTurned ? turned : turned[0].map((_, index) => turned.map((column) => column[index])),
+      source: `Measured on ${date} with \`npm run bench -- ${name}\`, on ${machine.cores} cores of ${machine.cpu}.`
+    }
+  })
+}
