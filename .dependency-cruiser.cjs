@@ -4,6 +4,7 @@
 const LAYERS = [
   ['bundle.ts'],
   ['index.ts'],
+  ['sqlite/'],
   ['channel/'],
   ['outbox/', 'resume/', 'sync/'],
   ['archive/', 'store/', 'light-push/', 'filter/', 'encryption/', 'networks/', 'node/'],
@@ -58,7 +59,7 @@ module.exports = {
       name: 'no-node-built-ins',
       severity: 'error',
       comment: 'the library runs in browsers',
-      from: { path: '^src/' },
+      from: { path: '^src/', pathNot: '^src/sqlite/' },
       to: { dependencyTypes: ['core'] }
     },
     {
@@ -96,9 +97,8 @@ module.exports = {
     {
       name: 'users-import-by-name',
       severity: 'error',
-      comment:
-        'the other packages and examples/ use the package as everyone does: by its public names',
-      from: { path: '^(service-node|rln/src|sdk/src|examples)/' },
+      comment: 'service-node/ and examples/ use the package as everyone does: by its public names',
+      from: { path: '^(service-node|examples)/' },
       to: { path: '^src/', dependencyTypesNot: ['aliased', 'npm'] }
     },
     {
@@ -122,7 +122,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^(dist|(service-node|rln|sdk)/dist|examples/[^/]+/dist|\\.cache)/' },
+    exclude: { path: '^(dist|service-node/dist|examples/[^/]+/dist|\\.cache)/' },
     tsPreCompilationDeps: true,
     combinedDependencies: true,
     tsConfig: { fileName: 'tsconfig.json' },

@@ -33,10 +33,12 @@ export {
   LightPushClient,
   type LightPushClientInit,
   type LightPushComponents,
+  type LightPushGeneration,
   type LightPushProtocol,
   type OutgoingMessage,
   type PreparedMessage,
   type PresenceStore,
+  type ProofContext,
   type PushAttempt,
   type PushOptions,
   type PushOutcome,
@@ -44,7 +46,9 @@ export {
   type PushReason,
   type PushResult,
   type PushStatus,
-  type RateLimitProver
+  type PushVerdict,
+  type RateLimitProver,
+  type SealedMessage
 } from './light-push/index.ts'
 export {
   fromHex,
@@ -65,8 +69,10 @@ export {
   type CreateMuxer
 } from './peers/adapters.ts'
 export { createServicePeers } from './peers/create-service-peers.ts'
+export { type ExchangeReply, type ExchangeRequest, joinWrites } from './peers/deprecated.ts'
 export type { NodeStorage } from './peers/node-cache.ts'
 export {
+  type Dialer,
   type DialingLibp2p,
   PEER_DEFAULTS,
   type ServicePeersOptions
@@ -92,6 +98,7 @@ export {
   type LastOptions,
   type LookupOptions,
   type MessagePage,
+  type OrderKey,
   type RejectedEntry,
   type RejectionReason,
   STORE_BETA4,
@@ -100,6 +107,7 @@ export {
   type StoreClientInit,
   type StoreCriteria,
   type StoredMessage,
+  type StoreGeneration,
   type StoreProgress,
   type StoreProtocol,
   type WalkOptions

@@ -8,6 +8,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
     { shows: /Grace: earlier[^]*Ada: hello/ },
     { shows: /published[^]*earlier[^]*hello/ }
   ],
+  'docs/bots.md': [{ shows: /You said: earlier/, isEndless: true }],
   'docs/channel.md': [{ shows: /earlier[^]*"stored"/ }],
   'docs/connections.md': [{ append: 'retryButton.onclick(); await node.close()', shows: /closed/ }],
   'docs/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
@@ -16,6 +17,8 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/outbox.md': [{ shows: /stored/ }],
   'docs/publishing.md': [{ append: 'show(status)', shows: /published/ }],
   'docs/resume.md': [{ shows: /earlier[^]*later/, isEndless: true }],
+  'docs/shared-state.md': [{ shows: /1 for pizza/ }],
+  'docs/storage.md': [{ shows: /earlier/ }],
   'docs/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
   'docs/which-node.md': [CONNECTS],
   'service-node/README.md': [{ shows: /\/ws\/p2p\// }]

@@ -142,10 +142,10 @@ function startProcess(folder: string, index: number, { address }: SeededNode): R
   const args = [
     `--import=${pathToFileURL('scripts/use-sources.js').href}`,
     `--import=data:text/javascript,globalThis.serviceNodes=['${address}']`,
-    `${index}.ts`,
+    `../${index}.ts`,
     address
   ]
-  const child = spawn(process.execPath, args, { cwd: folder })
+  const child = spawn(process.execPath, args, { cwd: mkdtempSync(join(folder, 'cwd-')) })
   const closed = once(child, 'close')
   let output = ''
   for (const stream of [child.stdout, child.stderr]) {

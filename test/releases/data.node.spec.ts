@@ -1,0 +1,177 @@
+// Opens what each release has stored. write-data.js says what that is.
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { Client } from 'pg'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import { LightPushClient } from 'waku-light/light-push'
+import { createLightNode, type LightNode } from 'waku-light/node'
+import { StoreClient } from 'waku-light/store'
+import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
+import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
+import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+
+declare const page: typeof import('./data-page.ts')
+
+const HISTORY = '/release/1/history/plain'
+const THREE_DAYS_MS = 3 * 24 * 3_600_000
+const countTo = (length: number) => Array.from({ length }, (_, index) => String(index))
+
+describe('data that was stored', () => {
+  let site: TestPage
+  let browser: Browser
+
+  before(async () => {
+    site = await serveTestPage(new URL('data-page.ts', import.meta.url))
+    browser = await chromium.launch(chromiumOptions())
+  })
+
+  after(async () => {
+    await browser?.close()
+    site?.close()
+  })
+
+  for (const release of ['9615d23', 'e4b5b28']) {
+    describe(`by ${release}`, () => {
+      const data = `test/releases/${release}/data`
+      const facts = JSON.parse(readFileSync(`${data}/facts.json`, 'utf8'))
+      let nowMs: number
+      let folder: string
+      let serviceNode: ServiceNode
+      let node: LightNode
+      let tab: Page | undefined
+
+      async function start(database: string): Promise<void> {
+        serviceNode = await createServiceNode({
+          clusterId: 66,
+          shardCount: 8,
+          standalone: true,
+          listen: ['/ip4/127.0.0.1/tcp/0/ws'],
+          database,
+          keyFile: join(folder, 'node.key'),
+          now: () => BigInt(nowMs) * 1_000_000n
+        })
+        node = await createLightNode({ serviceNodes: serviceNode.multiaddrs })
+      }
+
+      async function stop(): Promise<void> {
+        await node.close()
+        await serviceNode.close()
+      }
+
+      /** Opens a page with the databases of the release, at the time of the node's clock. */
+      async function visit(): Promise<Page> {
+        tab = await browser.newPage()
+        await tab.goto(site.url, { timeout: 0 })
+        const dump = readFileSync(`${data}/indexed-db.json`, 'utf8')
+        await tab.evaluate((args) => page.setUp(...args), [
+          dump,
+          serviceNode.multiaddrs,
+          nowMs
+        ] as const)
+        return tab
+      }
+
+      async function read(contentTopic: string, position?: string): Promise<string[]> {
+        const texts = []
+        const store = new StoreClient(node)
+        for await (const { payload } of store.query(
+          { contentTopics: [contentTopic] },
+          { position }
+        )) {
+          texts.push(new TextDecoder().decode(payload))
+        }
+        return texts
+      }
+
+      beforeEach(async () => {
+        nowMs = facts.writtenAtMs
+        folder = mkdtempSync(join(tmpdir(), 'waku-light-release-'))
+        cpSync(data, folder, { recursive: true })
+        await start(join(folder, 'sqlite.db'))
+      })
+
+      afterEach(async () => {
+        await tab?.close()
+        await stop()
+        rmSync(folder, { recursive: true })
+      })
+
+      it('gives the service node its peer id and its messages, and continues at a position', async () => {
+        expect(serviceNode.peerId).to.equal(facts.peerId)
+        expect(serviceNode.messageCount()).to.equal(facts.messageCount)
+        expect(await read(HISTORY)).to.deep.equal(countTo(12))
+        expect(await read(HISTORY, facts.position)).to.deep.equal(countTo(12).slice(5))
+      })
+
+      it('has the archive, and fetches everything that was missed in three days', async () => {
+        const lightPush = new LightPushClient(node)
+        for (const text of countTo(312).slice(12)) {
+          nowMs += THREE_DAYS_MS / 300
+          const payload = new TextEncoder().encode(text)
+          await lightPush.push({ contentTopic: HISTORY, payload, timestamp: new Date(nowMs) })
+        }
+        const tab = await visit()
+        const readArchive = () => tab.evaluate((topic) => page.readArchive(topic), HISTORY)
+        expect(await readArchive()).to.deep.equal({ texts: countTo(12), mark: 7 })
+        await tab.evaluate((topic) => page.follow(topic), HISTORY)
+        await waitFor('all messages', async () => (await readArchive()).texts.length >= 312)
+        expect((await readArchive()).texts).to.deep.equal(countTo(312))
+      })
+
+      it("has the outbox in today's states, and sends what was unfinished", async () => {
+        const tab = await visit()
+        expect(await tab.evaluate(() => page.finishOutbox())).to.deep.equal({
+          delivered: 'stored',
+          refused: 'failed',
+          'too-old': 'failed',
+          unanswered: 'stored',
+          waiting: 'stored'
+        })
+        expect(await read('/release/1/outbox/plain')).to.deep.equal([
+          'delivered',
+          'unanswered',
+          'waiting'
+        ])
+      })
+
+      if (release === '9615d23') return // It had no channels and no PostgreSQL.
+
+      it('has the keys and the channel with its ids, and sends what was written offline', async () => {
+        const tab = await visit()
+        const messages = ['theirs', 'mine', 'offline'].map((data, index) => ({
+          id: facts.ids[index],
+          data,
+          isOwn: index > 0,
+          signer: facts.publicKey
+        }))
+        expect(await tab.evaluate(() => page.finishChat())).to.deep.equal({
+          key: facts.key,
+          publicKey: facts.publicKey,
+          offline: messages,
+          online: messages
+        })
+        expect(await read('/release/1/chat/rfc26')).to.have.length(3)
+      })
+
+      it('has the messages in PostgreSQL', async function () {
+        const postgres = await startPostgres(findPostgres() ?? this.skip())
+        try {
+          const client = new Client(postgres.url)
+          await client.connect()
+          await client.query(readFileSync(`${data}/postgres.sql`, 'utf8'))
+          await client.end()
+          await stop()
+          await start(postgres.url)
+          expect(await read(HISTORY)).to.deep.equal(countTo(12))
+        } finally {
+          await stop()
+          await postgres.stop()
+        }
+      })
+    })
+  }
+})

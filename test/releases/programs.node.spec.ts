@@ -1,0 +1,76 @@
+import { readFileSync } from 'node:fs'
+import { CONNECTS, readExamples } from '../samples/examples.ts'
+import { type Expectation, itRuns } from '../samples/run.ts'
+
+const READS = { shows: /earlier/ }
+const FOLLOWS = { shows: /later/, isEndless: true }
+const CONFIRMS = { append: 'show(status, stored)', shows: /"published",true/ }
+const SYNCS = /in-sync|reconciled/
+
+/** What the samples of each release do. Those that are not listed have to run to their end. */
+const RELEASES: Record<string, Record<string, Expectation>> = {
+  '9615d23': {
+    'README.md:37': { shows: /published/ },
+    'README.md:62': FOLLOWS,
+    'README.md:80': CONNECTS,
+    'README.md:88': READS,
+    'README.md:163': { append: 'show(await store.last(criteria, 1000))', ...READS },
+    'service-node/README.md:25': { shows: /\/ws\/p2p\// },
+    'docs/history.md:45': {
+      append: 'for await (const one of store.query(criteria, { walker: fillGaps(3) })) show(one)',
+      ...READS
+    },
+    'docs/outbox.md:6': { shows: /"draft","queued"/ },
+    'docs/publishing.md:72': CONFIRMS,
+    'docs/resume.md:6': {
+      // The sample reads `signal` in its last line.
+      prepend:
+        "Object.defineProperty(globalThis, 'signal', { get: () => void archive.subscribe(show) })",
+      ...FOLLOWS
+    },
+    'docs/resume.md:36': READS,
+    'docs/resume.md:95': { append: 'show(result.status, result.added > 0)', shows: /"done",true/ },
+    'docs/sync.md:6': { shows: SYNCS }
+  },
+  e4b5b28: {
+    'README.md:49': { shows: /Grace: earlier[^]*Ada: hello/ },
+    'service-node/README.md:49': { shows: /\/ws\/p2p\// },
+    'docs/channel.md:6': { shows: /earlier[^]*"stored"/ },
+    'docs/channel.md:104': {
+      prepend: 'chat.onChange(() => show(chat.messages))',
+      shows: /You said: later/,
+      isEndless: true
+    },
+    'docs/encryption.md:6': { shows: /[\w-]{6}: hello/ },
+    'docs/from-waku-sdk.md:41': { shows: /earlier[^]*hello/ },
+    'docs/history.md:5': READS,
+    'docs/history.md:37': { append: 'await loadOlder()', shows: /payload/ },
+    'docs/history.md:59': READS,
+    'docs/history.md:87': READS,
+    'docs/operating.md:69': CONNECTS,
+    'docs/operating.md:86': CONNECTS,
+    'docs/outbox.md:6': { shows: /stored/ },
+    'docs/publishing.md:6': { append: 'show(status)', shows: /published/ },
+    'docs/publishing.md:30': CONFIRMS,
+    'docs/resume.md:6': FOLLOWS,
+    'docs/resume.md:35': READS,
+    'docs/sync.md:5': { append: 'show(outcome)', shows: SYNCS },
+    'docs/which-node.md:13': CONNECTS,
+    'docs/which-node.md:40': CONNECTS
+  }
+}
+
+describe('programs written against a release', () => {
+  itRuns(
+    Object.entries(RELEASES).flatMap(([release, expectations]) => {
+      const text = readFileSync(`test/releases/${release}/samples.md`, 'utf8')
+      const samples = [...text.matchAll(/^## (.+)\n\n```[jt]s\n([^]*?)^```/gm)].map(
+        ([, name = '', code = '']) => ({ name, code, ...expectations[name] })
+      )
+      return [...samples, ...readExamples(`test/releases/${release}/examples`)].map((sample) => ({
+        ...sample,
+        name: `${sample.name} of ${release}`
+      }))
+    })
+  )
+})
