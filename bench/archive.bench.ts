@@ -135,7 +135,7 @@ async function inChromium(count: number): Promise<void> {
   const { build } = await import('esbuild')
   const { chromium } = await import('playwright-core')
   const { keepResults, printTable } = await import('./lib/results.ts')
-  const { findChromium } = await import('../test/helpers/browsers.ts')
+  const { chromiumOptions } = await import('../test/helpers/browsers.ts')
   const { outputFiles } = await build({
     entryPoints: [fileURLToPath(import.meta.url)],
     tsconfig: fileURLToPath(new URL('../tsconfig.json', import.meta.url)),
@@ -154,7 +154,7 @@ async function inChromium(count: number): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'waku-light-bench-'))
   // A context without a folder would keep its databases in memory.
   const context = await chromium.launchPersistentContext(folder, {
-    executablePath: findChromium(),
+    ...chromiumOptions(),
     args: ['--enable-precise-memory-info']
   })
   try {

@@ -1,5 +1,6 @@
 import { definedOnly } from '../lib/checks.ts'
 import type { ProgressEvent } from '../options.ts'
+import { upgradePeers } from '../peers/deprecated.ts'
 import type { LightPushClientInit, LightPushComponents, PresenceStore } from './options.ts'
 import type { LightPushProtocol } from './protocols.ts'
 import type { PreparedMessage, PushOutcome } from './result.ts'
@@ -38,8 +39,8 @@ export function upgradeArguments(
   { generations, store, now, random, sleep, ...options }: LightPushClientInit
 ): [LightPushComponents, LightPushClientInit] {
   return [
-    store
-      ? { servicePeers: components.servicePeers, store: components.store ?? store }
+    components?.servicePeers
+      ? { servicePeers: upgradePeers(components.servicePeers), store: components.store ?? store }
       : components,
     {
       ...options,

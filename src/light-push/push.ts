@@ -140,7 +140,7 @@ export class Push {
         this.#isLearningNetwork = true
         const network = await peers.network(signal)
         this.#isLearningNetwork = false
-        await peers.waitForConnection?.(signal)
+        await peers.waitForConnection?.(signal, this.#protocols)
         if (this.#options.proof !== undefined && peers.isConnected === false) {
           await peers.connect?.(signal) // Each proof uses up quota, sent or not.
         }
@@ -166,7 +166,7 @@ export class Push {
     let hasPaused = isFirst // `#prepare` has waited for the best node.
     for (let pauses = 0; ; ) {
       await this.#settings.pacer.wait(this, this.#ended.signal)
-      await this.#components.servicePeers.waitForConnection?.(this.#ended.signal)
+      await this.#components.servicePeers.waitForConnection?.(this.#ended.signal, this.#protocols)
       if (this.#log.outdated.size > 0 && this.#log.left > 0 && !first.checkAge()) {
         this.#renewed ??= first.renewProof()
       }

@@ -85,6 +85,14 @@ describe('a light node, at models of logos-delivery', () => {
     expect(state.peerIds).to.deep.equal([listed.peerId])
   })
 
+  it('searches for light push if the remembered nodes have only a store', async () => {
+    const known = [await start({ services: ['store'] }), await start({ services: ['store'] })]
+    const listed = await start({ services: ['light-push'] })
+    const node = await startLightNode([], remembering(known, listed))
+    const { status } = await new LightPushClient(node).push(message, { timeoutMs: 60_000 })
+    expect(status).to.equal('published')
+  })
+
   it('subscribes at the node that states the shard', async () => {
     const [other, right] = [await start({ shards: [1] }), await start()]
     const node = await startLightNode([other.address, right.address], { network })

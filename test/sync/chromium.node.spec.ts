@@ -6,7 +6,7 @@ import type * as nodes from 'waku-light/node'
 import type * as stores from 'waku-light/store'
 import type * as syncs from 'waku-light/sync'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
-import { findChromium } from '../helpers/browsers.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 
 /** Loaded into the pages by this test. */
@@ -29,7 +29,7 @@ describe('createSync in Chromium', () => {
   before(async () => {
     const rooms = ['archive', 'message', 'node', 'store', 'sync']
     testPage = await serveTestPage(...rooms.map((room) => `waku-light/${room}`))
-    browser = await chromium.launch({ executablePath: findChromium() })
+    browser = await chromium.launch(chromiumOptions())
   })
 
   after(async () => {
