@@ -116,7 +116,7 @@ module.exports = {
       to: {
         dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
         dependencyTypesNot: ['npm'],
-        pathNot: 'node_modules/@libp2p/crypto/'
+        pathNot: 'node_modules/(@libp2p/crypto|@types/node)/'
       }
     }
   ],

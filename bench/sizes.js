@@ -104,7 +104,7 @@ async function sizeOf(imports) {
     format: 'esm',
     platform: 'browser',
     target: 'es2022',
-    external: ['node:sqlite'],
+    external: ['node:*'],
     write: false,
     legalComments: 'none',
     tsconfigRaw: {} // resolves waku-light to the built package, not to its sources

@@ -6,7 +6,15 @@ import { subpaths } from '../../scripts/lib/package.js'
 const PAGES = '.cache/pages'
 
 const docs = (...names) => names.map((name) => `docs/${name}`)
-const BUILD = docs('channel', 'storage', 'bots', 'shared-state', 'encryption', 'which-node', 'connections')
+const BUILD = docs(
+  'channel',
+  'storage',
+  'bots',
+  'shared-state',
+  'encryption',
+  'which-node',
+  'connections'
+)
 const PARTS = docs('publishing', 'outbox', 'live-messages', 'history', 'resume', 'sync')
 const CONTRIBUTE = docs('architecture', 'conformance', 'interop', 'round-trips')
 const API = subpaths.map(({ subpath }) => `api/${subpath.slice(2) || 'index'}`)

@@ -6,7 +6,7 @@ import { distinctTimes, type TimeInput } from '../lib/time.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
-import type { DeprecatedPushOptions, DeprecatedPushProgress } from './deprecated.ts'
+import type { DeprecatedPushOptions, DeprecatedPushProgress } from './deprecated-types.ts'
 import { Pacer } from './pacer.ts'
 import type { RateLimitProver } from './proof.ts'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
@@ -116,6 +116,8 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
   readonly maxBackoffMs?: number | undefined
   /** @internal */
   readonly platform?: Partial<LightPushPlatform> | undefined
+  /** @deprecated Pass it with the components: `{ ...node, store }`. */
+  readonly store?: PresenceStore | undefined
 }
 
 /** The clock, randomness and timers, which tests replace. */

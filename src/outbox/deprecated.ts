@@ -31,35 +31,12 @@ export interface OutboxNode {
   onStateChange(listener: (state: { readonly status: string }) => void): () => void
 }
 
-/** @deprecated The outbox uses `navigator.locks`. */
-export interface OutboxLocks {
-  request(
-    name: string,
-    options: { signal: AbortSignal },
-    callback: () => Promise<void>
-  ): Promise<unknown>
-}
-
 /** @deprecated The outbox uses `BroadcastChannel`. */
 export type OutboxChannel = TabChannel
 
 /** @deprecated Use {@link OutboxOptions}, and pass the storage with the components. */
 export interface OutboxInit extends OutboxOptions {
   readonly storage: OutboxStorage
-}
-
-/** Earlier options of {@link createOutbox}. */
-export interface DeprecatedOutboxOptions {
-  /** @deprecated Use `clock`. */
-  readonly now?: (() => number) | undefined
-  /** @deprecated Was meant for tests. */
-  readonly random?: (() => number) | undefined
-  /** @deprecated Was meant for tests; use fake timers. */
-  readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
-  /** @deprecated The outbox uses `navigator.locks`. */
-  readonly locks?: OutboxLocks | null | undefined
-  /** @deprecated The outbox uses `BroadcastChannel`. */
-  readonly createChannel?: ((name: string) => OutboxChannel) | null | undefined
 }
 
 /** The components of an outbox whose storage is among its options. */

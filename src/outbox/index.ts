@@ -8,10 +8,10 @@ export type {
   OutboxChannel,
   OutboxInit,
   OutboxLightPush,
-  OutboxLocks,
   OutboxNode,
   OutboxStore
 } from './deprecated.ts'
+export type { OutboxLocks } from './deprecated-types.ts'
 export type { EnqueueOptions } from './enqueue.ts'
 export {
   isFinished,

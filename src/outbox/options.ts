@@ -10,7 +10,7 @@ import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import type { LightNode } from '../node/light-node.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { onClockChange } from './clock-changes.ts'
-import type { DeprecatedOutboxOptions } from './deprecated.ts'
+import type { DeprecatedOutboxOptions } from './deprecated-types.ts'
 import type { OutboxConfirmation } from './entry.ts'
 import type { OutboxStorage } from './storage.ts'
 
@@ -78,6 +78,8 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
   readonly maxBackoffMs?: number | undefined
   /** @internal */
   readonly platform?: Partial<OutboxPlatform> | undefined
+  /** @deprecated The outbox uses `BroadcastChannel`. */
+  readonly createChannel?: ((name: string) => TabChannel) | null | undefined
 }
 
 /** Dependencies that tests replace. */

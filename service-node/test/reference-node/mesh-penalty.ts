@@ -1,4 +1,4 @@
-import type { ReferenceNode } from './reference-node.ts'
+import type { Libp2p } from '@libp2p/interface'
 
 const PENALTY_MS = 8 * 60_000
 
@@ -12,8 +12,12 @@ interface Mesh {
  * Makes a node ignore a peer for minutes if it asks to join the mesh soon after a disconnect. Other reference nodes are exempt, so
  * that a test can restart them without waiting.
  */
-export function penaliseRejoining(node: ReferenceNode): void {
-  const mesh = node.libp2p.services.pubsub as unknown as Mesh
+export function penaliseRejoining(node: {
+  libp2p: Libp2p
+  counts: { penalties: number }
+  now(): number
+}): void {
+  const mesh = node.libp2p.services.pubsub as Mesh
   const exempt = new Set<string>()
   const leftAt = new Map<string, number>()
   const ignoredUntil = new Map<string, number>()

@@ -2,13 +2,14 @@ import type { Connection } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { fromHex, messageHash, messageSizeBytes, toHex } from 'waku-light/message'
 import {
+  decodeSyncPayload,
   decodeTransfer,
+  encodeSyncPayload,
   encodeTransfer,
   RECONCILIATION_PROTOCOL,
   type SyncId,
   TRANSFER_PROTOCOL
 } from 'waku-light/wire'
-import { decodeSyncPayload, encodeSyncPayload } from '../../../src/wire/sync.ts'
 import {
   ReferenceNode as ReferenceSession,
   type ReferenceStep
