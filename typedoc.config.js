@@ -27,8 +27,18 @@ export default {
   disableSources: true,
   treatWarningsAsErrors: true,
   logLevel: 'Warn',
-  // the map behind hasErrorCode(), which callers never name
-  intentionallyNotExported: ['ErrorByCode'],
+  // types that callers never name
+  intentionallyNotExported: [
+    'ChannelArchive',
+    'ChannelArchiveInit',
+    'CountedSharding',
+    'DeprecatedOutboxComponents',
+    'DeprecatedPushProgress',
+    'DeprecatedSyncComponents',
+    'ErrorByCode',
+    'Locks',
+    'TabChannel'
+  ],
   validation: { notExported: true, invalidLink: true, rewrittenLink: true, notDocumented: true },
   requiredToBeDocumented: [
     'Class',

@@ -1,5 +1,6 @@
 /** @deprecated The outbox uses `navigator.locks`. */
 export interface OutboxLocks {
+  /** Runs the callback while holding the named lock. */
   request(
     name: string,
     options: { signal: AbortSignal },

@@ -8,6 +8,7 @@ import type { OutboxStorage } from './storage.ts'
 
 /** @deprecated Use `OutboxComponents['lightPush']`. */
 export interface OutboxLightPush {
+  /** Publishes a message. */
   push(
     message: OutgoingMessage,
     options: Pick<PushOptions, 'pubsubTopic' | 'proof' | 'signal' | 'timeoutMs'>
@@ -20,6 +21,7 @@ export interface OutboxLightPush {
 
 /** @deprecated Use `OutboxComponents['store']`. */
 export interface OutboxStore {
+  /** Tells for each hash whether a store node has its message. */
   has(
     hashes: readonly Uint8Array[],
     options: Pick<LookupOptions, 'within' | 'signal' | 'timeoutMs'>
@@ -28,6 +30,7 @@ export interface OutboxStore {
 
 /** @deprecated Use `OutboxComponents['node']`. */
 export interface OutboxNode {
+  /** Calls a listener when the connection changes. */
   onStateChange(listener: (state: { readonly status: string }) => void): () => void
 }
 

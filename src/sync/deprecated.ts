@@ -11,6 +11,7 @@ export type AnswerTuning = Omit<SyncReplyOptions, 'tellAgain'>
 
 /** @deprecated Use `SyncComponents['store']`. */
 export interface SyncStore {
+  /** Fetches messages by hash. */
   lookup(
     hashes: readonly Uint8Array[],
     options: Pick<LookupOptions, 'peerId' | 'signal'>
@@ -19,6 +20,7 @@ export interface SyncStore {
 
 /** @deprecated Sync uses `navigator.locks`. */
 export interface SyncLocks {
+  /** Runs the callback while holding the named lock. */
   request(
     name: string,
     options: { readonly signal: AbortSignal },
@@ -29,15 +31,25 @@ export interface SyncLocks {
 /** @deprecated Sync uses `document`. */
 export interface SyncVisibility {
   readonly visibilityState: string
+  /** Listens for changes of visibility. */
   addEventListener(type: 'visibilitychange', listener: () => void): void
+  /** Stops listening. */
   removeEventListener(type: 'visibilitychange', listener: () => void): void
 }
 
 /** @deprecated Use {@link SyncOptions}, and pass `archive` with the components. */
 export interface SyncInit extends SyncOptions {
-  readonly archive: SyncArchive | (Omit<SyncArchive, 'onAdd'> & { subscribe: SyncArchive['onAdd'] })
+  readonly archive:
+    | SyncArchive
+    | (Omit<SyncArchive, 'onAdd'> & {
+        /** The earlier name of `onAdd`. */
+        subscribe: SyncArchive['onAdd']
+      })
+  /** The time in milliseconds. */
   readonly now?: (() => number) | undefined
+  /** Replaces `Math.random`. */
   readonly random?: (() => number) | undefined
+  /** Replaces the timer. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
   readonly locks?: SyncLocks | null | undefined
   readonly visibility?: SyncVisibility | null | undefined

@@ -102,6 +102,7 @@ export {
   type SyncRange,
   type TopicScope
 } from './sync-payload.ts'
+export type { TransferLimit } from './sync-transfer.ts'
 export {
   decodeTransfer,
   encodeTransfer,

@@ -13,8 +13,9 @@ import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import type * as dataPage from './data-page.ts'
 
-declare const page: typeof import('./data-page.ts')
+declare const page: typeof dataPage
 
 const HISTORY = '/release/1/history/plain'
 const THREE_DAYS_MS = 3 * 24 * 3_600_000

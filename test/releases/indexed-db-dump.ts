@@ -62,6 +62,6 @@ function fromTagged(_: string, value: { $type?: string; data: string } | null): 
 function resultOf<T>(request: IDBRequest<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result)
-    request.onerror = () => reject(request.error)
+    request.onerror = () => reject(request.error!)
   })
 }

@@ -25,12 +25,16 @@ export type ResumePage = MessagePage & Partial<Pick<SourcesPage, 'sources'>>
 
 /** @deprecated Use `ResumeComponents['store']`. */
 export interface ResumeStore {
+  /** Reads history page by page. */
   queryPages(criteria: StoreCriteria, options: WalkOptions): AsyncIterable<ResumePage>
+  /** Polls for new messages. */
   follow(
     criteria: Omit<StoreCriteria, 'timeEnd'>,
     options: FollowOptions
   ): AsyncIterable<StoredMessage>
+  /** Fetches messages by hash. */
   lookup(hashes: readonly Uint8Array[], options: LookupOptions): AsyncIterable<StoredMessage>
+  /** Lists the hashes of messages. */
   queryHashes?(
     criteria: StoreCriteria,
     options: WalkOptions
