@@ -20,6 +20,8 @@ declare global {
   type Channel<T> = import('waku-light/channel').Channel<T>
   type Codec<T> = import('waku-light/channel').Codec<T>
   const json: typeof import('waku-light/channel').json
+  const openChannel: typeof import('waku-light/channel').openChannel
+  const connect: () => ReturnType<typeof createLightNode>
   const chat: Channel<Chat>
   const key: Uint8Array
   const privateKey: Uint8Array
@@ -37,7 +39,7 @@ declare global {
   const node: import('waku-light/node').LightNode
   const store: import('waku-light/store').StoreClient
   const lightPush: import('waku-light/light-push').LightPushClient
-  const archive: import('waku-light/archive').Archive
+  const archive: Awaited<ReturnType<typeof import('waku-light/archive').createIndexedDbArchive>>
   const storage: import('waku-light/outbox').OutboxStorage
   const serviceNodes: string[]
   const criteria: import('waku-light/store').StoreCriteria

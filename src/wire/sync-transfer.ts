@@ -18,7 +18,7 @@ export interface TransferredMessage {
   readonly message: WakuMessage
 }
 
-interface TransferLimit {
+export interface TransferLimit {
   /** The largest frame. @default {@link MAX_TRANSFER_BYTES} */
   readonly maxBytes?: number | undefined
 }
