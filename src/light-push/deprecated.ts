@@ -22,7 +22,7 @@ export function upgradeArguments(
   { generations, store, now, random, sleep, ...options }: LightPushClientInit
 ): [LightPushComponents, LightPushClientInit] {
   return [
-    components?.servicePeers
+    components?.servicePeers?.request !== undefined
       ? { servicePeers: upgradePeers(components.servicePeers), store: components.store ?? store }
       : components,
     {

@@ -18,6 +18,7 @@ export interface TransferredMessage {
   readonly message: WakuMessage
 }
 
+/** The size limit of a transfer. */
 export interface TransferLimit {
   /** The largest frame. @default {@link MAX_TRANSFER_BYTES} */
   readonly maxBytes?: number | undefined
