@@ -13,6 +13,9 @@ import { isOnTopic, OVERFLOW, toKey } from './topics.ts'
 import { Unread } from './unread.ts'
 import type { View } from './view.ts'
 
+/** How many announced messages a feed remembers. */
+const MAX_ANNOUNCED = 10_000
+
 /** A message that this storage has not had before. */
 export interface News<T> {
   readonly message: ChannelMessage<T>
@@ -43,6 +46,8 @@ export class Feed<T> {
   #cleared: AbortSignal
   /** The parts of the leader's state that caused the last update. */
   #seen = ''
+  /** Ids of the latest news. A message that could not be saved may have left the list before it arrives in the archive. */
+  readonly #announced = new Set<string>()
 
   constructor(context: ChannelContext<T>, view: View<T>) {
     this.#context = context
@@ -149,9 +154,21 @@ export class Feed<T> {
     await view.add(message, copy, content)
     if (isNew) {
       const storedAt = copy.isStored ? copy.timestamp : undefined
-      this.news.emit({ message: fromCopy(copy, content), sizeBytes: content.sizeBytes, storedAt })
+      this.#announce({ message: fromCopy(copy, content), sizeBytes: content.sizeBytes, storedAt })
     }
     return copy
+  }
+
+  #announce(news: News<T>): void {
+    const announced = this.#announced
+    if (!announced.has(news.message.id)) {
+      announced.add(news.message.id)
+      if (announced.size > MAX_ANNOUNCED) {
+        const [oldest = ''] = announced
+        announced.delete(oldest)
+      }
+      this.news.emit(news)
+    }
   }
 
   /** Waits for the arrivals, because an update may have read a message just before it was confirmed. */
@@ -173,7 +190,7 @@ export class Feed<T> {
         const content = await view.addEntry(entry)
         const message = view.list.get(entry.id)
         if (mayBeNew && content !== undefined && message !== undefined) {
-          this.news.emit({ message, sizeBytes: content.sizeBytes })
+          this.#announce({ message, sizeBytes: content.sizeBytes })
         }
       }
     )
