@@ -46,7 +46,7 @@ export class Feed<T> {
   #cleared: AbortSignal
   /** The parts of the leader's state that caused the last update. */
   #seen = ''
-  /** Ids of the latest news. A message that could not be saved may have left the list before it arrives in the archive. */
+  /** Ids of the latest news. While the storage fails, nothing else recognises a copy of a message that has left the list. */
   readonly #announced = new Set<string>()
 
   constructor(context: ChannelContext<T>, view: View<T>) {
