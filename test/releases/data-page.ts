@@ -10,6 +10,8 @@ import { StoreClient } from 'waku-light/store'
 import { waitFor } from '../helpers/wait-for.ts'
 import { restoreDatabases } from './indexed-db-dump.ts'
 
+export { finishInbox } from './inbox.ts'
+
 let node: LightNode
 
 export async function setUp(

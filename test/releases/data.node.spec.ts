@@ -7,6 +7,7 @@ import { Client } from 'pg'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode, type LightNode } from 'waku-light/node'
+import { sqliteStorage } from 'waku-light/sqlite'
 import { StoreClient } from 'waku-light/store'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
@@ -14,6 +15,7 @@ import { chromiumOptions } from '../helpers/browsers.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import type * as dataPage from './data-page.ts'
+import { finishInbox } from './inbox.ts'
 
 declare const page: typeof dataPage
 
@@ -35,7 +37,7 @@ describe('data that was stored', () => {
     site?.close()
   })
 
-  for (const release of ['9615d23', 'e4b5b28']) {
+  for (const release of ['9615d23', 'e4b5b28', '1ee0cee']) {
     describe(`by ${release}`, () => {
       const data = `test/releases/${release}/data`
       const facts = JSON.parse(readFileSync(`${data}/facts.json`, 'utf8'))
@@ -173,6 +175,36 @@ describe('data that was stored', () => {
           await postgres.stop()
         }
       })
+
+      for (const [kind, ids] of Object.entries<string[]>(facts.inboxIds ?? {})) {
+        it(`has a channel in ${kind} with its consumer, unread count, keys and unsent message`, async () => {
+          const topic = `/release/1/${kind}/text`
+          const { multiaddrs } = serviceNode
+          const inPage = async () => {
+            const tab = await visit()
+            const args = [topic, multiaddrs, { storage: 'inbox' }] as const
+            return await tab.evaluate((args) => page.finishInbox(...args), args)
+          }
+          const inNode = () => {
+            const storage = sqliteStorage(join(folder, 'channel.db'))
+            const startMs = Date.now()
+            const clock = () => nowMs + Math.floor((Date.now() - startMs) / 4) // as slow as in the page
+            return finishInbox(topic, multiaddrs, { storage, clock })
+          }
+          expect(await (kind === 'SQLite' ? inNode() : inPage())).to.deep.equal({
+            messages: [
+              [ids[0], 'read', undefined],
+              [ids[1], 'unread', undefined],
+              [ids[2], 'mine', 'stored'],
+              [ids[3], 'offline', 'sending']
+            ],
+            unread: 1,
+            idOfKey: ids[2],
+            consumed: ['unread', 'mine', 'offline']
+          })
+          expect(await read(topic)).to.deep.equal(['read', 'unread', 'mine', 'offline'])
+        })
+      }
     })
   }
 })

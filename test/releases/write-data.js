@@ -1,4 +1,4 @@
-// Lets a release write the files in test/releases/COMMIT/data. Needs pg_dump.
+// Lets a release write the files in test/releases/COMMIT/data. Needs pg_dump. A release's names.json needs only the names that it added.
 //
 //   npx node test/releases/write-data.js COMMIT FOLDER     FOLDER is a built checkout of that commit
 import { execFileSync } from 'node:child_process'
@@ -13,6 +13,8 @@ import { serveTestPage } from '../helpers/test-page.ts'
 const [release, checkout] = process.argv.slice(2)
 /** It has no channels, encryption or PostgreSQL, and other names for some options. */
 const isFirst = release === '9615d23'
+/** It has consumers, unread counts, keys of messages, and channels in SQLite. */
+const hasInbox = !isFirst && release !== 'e4b5b28'
 const data = `test/releases/${release}/data`
 const inCheckout = (path) => pathToFileURL(resolve(checkout, path))
 const { exports } = JSON.parse(readFileSync(inCheckout('package.json'), 'utf8'))
@@ -54,8 +56,10 @@ const site = await serveTestPage(
 const browser = await chromium.launch(chromiumOptions())
 const tab = await browser.newPage()
 await tab.goto(site.url)
+const inboxIds = hasInbox ? await writeInboxes() : undefined
 const facts = {
   peerId: node.peerId,
+  inboxIds,
   ...(await tab.evaluate(writeArchive, node.multiaddrs)),
   ...(!isFirst && (await tab.evaluate(writeChannel, node.multiaddrs))),
   ...(await tab.evaluate(writeOutbox, [node.multiaddrs, isFirst])),
@@ -118,6 +122,48 @@ async function writeChannel(serviceNodes) {
     await chat.close()
   }
   return { ids, key: page.formatKey(key), publicKey: page.formatKey(user.publicKey) }
+}
+
+async function writeInboxes() {
+  const modules = ['./node', './channel', './sqlite'].map(
+    (name) => import(inCheckout(exports[name].default))
+  )
+  globalThis.page = Object.assign({}, ...(await Promise.all(modules)))
+  const file = page.sqliteStorage(`${data}/channel.db`)
+  return {
+    IndexedDB: await tab.evaluate(writeInbox, [
+      '/release/1/IndexedDB/text',
+      node.multiaddrs,
+      'inbox'
+    ]),
+    SQLite: await writeInbox(['/release/1/SQLite/text', node.multiaddrs, file])
+  }
+}
+
+/** Leaves a channel with a message that was read and consumed, one that was neither, an own one with a key, and an unsent one. */
+async function writeInbox([topic, serviceNodes, storage]) {
+  const open = (storage, connect = () => page.createLightNode({ serviceNodes })) =>
+    page.openChannel(topic, { codec: page.text(), storage, connect })
+  const inbox = await open(storage)
+  const other = await open()
+  const ids = []
+  const send = async (channel, text, options) => {
+    ids.push(await channel.send(text, options))
+    await channel.flush()
+    await inbox.synced()
+  }
+  await send(other, 'read')
+  await inbox.markRead()
+  const stop = new AbortController()
+  await inbox.consume('bot', () => stop.abort(), { signal: stop.signal }).catch(() => {})
+  await send(other, 'unread')
+  await send(inbox, 'mine', { key: 'answer' })
+  await other.close()
+  await inbox.close()
+  const offline = await open(storage, () => new Promise(() => {}))
+  ids.push(await offline.send('offline'))
+  await offline.close()
+  return ids
 }
 
 /** Leaves an entry for each thing that can happen to a message. Its id and its payload say which. */
