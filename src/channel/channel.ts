@@ -150,11 +150,21 @@ class OpenChannel<T> implements Channel<T> {
 
   async synced(options: WaitOptions = {}): Promise<void> {
     const { timeoutMs, patienceMs } = toWaitSettings(options)
-    await withDeadline('synced', options, timeoutMs, (deadline) =>
-      withSignals([deadline, this.#closing.signal], (signal) =>
-        this.#history.sync(signal, patienceMs)
+    try {
+      await withDeadline('synced', options, timeoutMs, (deadline) =>
+        withSignals([deadline, this.#closing.signal], (signal) =>
+          this.#history.sync(signal, patienceMs)
+        )
       )
-    )
+    } catch (error) {
+      const cause = this.#status.error
+      const isOverdue = hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'synced'
+      if (isOverdue && cause !== undefined && error !== options.signal?.reason) {
+        error.message += `: ${cause.message}`
+        error.cause = cause
+      }
+      throw error
+    }
   }
 
   async loadOlder(count = this.#context.settings.pageSize): Promise<'more' | 'end' | 'offline'> {

@@ -90,7 +90,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   /**
    * Waits until the channel has the newest messages that the store nodes have now. With `history: 'all'`, waits for all of them.
    *
-   * @throws {@link TimeoutError}, or the reason why no node answers
+   * @throws {@link TimeoutError} with {@link ChannelStatus.error} as its `cause`; without `timeoutMs`, the reason why no node answers
    * @throws {@link LimitExceededError} if the whole history is too large
    */
   synced(options?: WaitOptions): Promise<void>

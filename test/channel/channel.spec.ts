@@ -130,6 +130,7 @@ describe('openChannel', () => {
     await waitFor('the error names it', () =>
       channel.status.error?.message.includes('default-waku')
     )
+    expect(await channel.synced({ timeoutMs: 100 }).catch(String)).to.include('default-waku')
     expect(await channel.loadOlder()).to.equal('offline')
     expect(channel.status.completeSince).to.equal(undefined)
   })

@@ -76,6 +76,15 @@ inBothRoles('the history of a channel', (it) => {
     expect(chat.status.completeSince).to.equal(undefined)
   })
 
+  it('says why it is not synced when the time is up', async (world, open) => {
+    world.browser.isOffline = true
+    const chat = await open()
+    const error = (await world.failure(chat.synced({ timeoutMs: 30 * SECOND }))) as Error
+    expect(error).to.include({ code: 'ERR_TIMEOUT' })
+    expect(error.message).to.include('within 30000 ms: no service node could be used')
+    expect(error.cause).to.be.instanceOf(NoUsablePeerError)
+  })
+
   it('leaves the list when that has too many bytes, and comes back', async (world, open) => {
     const chat = await open({ maxListBytes: 30 })
     await world.finish(chat.synced())
