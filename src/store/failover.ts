@@ -14,7 +14,7 @@ import type { StoreProtocol } from './protocol-version.ts'
 import { findVersion, type RequestContext, toProtocolIds } from './session.ts'
 
 /** Pauses while every node refuses requests because of its rate limit. */
-const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: Infinity, random: Math.random }
+const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: Infinity, random: (): number => Math.random() }
 
 /** Consecutive rate-limit pauses before the call fails. */
 const MAX_PAUSES = 3

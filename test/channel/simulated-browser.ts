@@ -339,7 +339,7 @@ function currentTab(): Tab {
 /** Replaces the clocks, the timers, the randomness and `BroadcastChannel` for all code that runs in a {@link Tab}. */
 export function simulateGlobals(time: SimulatedTime, random: Random): () => void {
   const startMs = time.nowMs
-  const setTimer = (callback: () => void, ms = 0): object => {
+  const setTimer = (callback: () => void, ms = 0): Timer => {
     const tab = running.getStore()
     const timer = { isCleared: false, unref: () => timer, clear: () => {} }
     const fire = (): void => {
@@ -358,9 +358,21 @@ export function simulateGlobals(time: SimulatedTime, random: Random): () => void
     }
     return timer
   }
+  const setRepeating = (callback: () => void, ms: number): Timer => {
+    const fire = (): void => {
+      next = setTimer(fire, ms)
+      callback()
+    }
+    let next = setTimer(fire, ms)
+    const timer: Timer = { unref: () => timer, clear: () => next.clear() }
+    return timer
+  }
+  const clearTimer = (timer?: Partial<Timer>): void => timer?.clear?.()
   const restore = [
     replace(globalThis, 'setTimeout', setTimer),
-    replace(globalThis, 'clearTimeout', (timer?: { clear?: () => void }) => timer?.clear?.()),
+    replace(globalThis, 'clearTimeout', clearTimer),
+    replace(globalThis, 'setInterval', setRepeating),
+    replace(globalThis, 'clearInterval', clearTimer),
     replace(globalThis, 'BroadcastChannel', FakeBroadcastChannel),
     replace(globalThis, 'document', {
       addEventListener: () => {},
@@ -378,6 +390,11 @@ export function simulateGlobals(time: SimulatedTime, random: Random): () => void
     })
   ]
   return () => restore.forEach((run) => run())
+}
+
+interface Timer {
+  unref(): Timer
+  clear(): void
 }
 
 function replace(target: object, name: string, value: unknown): () => void {

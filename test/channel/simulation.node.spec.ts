@@ -16,4 +16,11 @@ describe(`openChannel in simulated time (seed ${FIRST})`, () => {
       expect(problems, `FC_SEED=${next}\n${log.slice(-50).join('\n')}`).to.deep.equal([])
     }
   })
+
+  it('plays the same history again for the same seed', async () => {
+    const withWrongClocksAndRetries = 101491
+    expect(await simulate(withWrongClocksAndRetries)).to.deep.equal(
+      await simulate(withWrongClocksAndRetries)
+    )
+  })
 })
