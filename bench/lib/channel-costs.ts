@@ -94,12 +94,14 @@ const CASES: Record<string, Case> = {
     await rig.rest()
     await rig.publish(1_000 * size, (index) => message(`"${`${index}`.padEnd(140_000)}"`))
     await rig.tab.evaluate(() => page.channels[0]?.synced())
+    const { heapMb, busyMs } = await rig.usage()
     return {
       '1,000 or 10,000 live messages of 140 kB: arrived': await rig.tab.evaluate(() =>
         page.countArchived()
       ),
       'the same: in the list (MiB)': ((await shown(rig)) * 140_000) / 2 ** 20,
-      'the same: heap (MB)': (await rig.usage()).heapMb
+      'the same: heap (MB)': heapMb,
+      'the same: CPU of the page for each (ms)': busyMs / (1_000 * size)
     }
   },
 
@@ -195,6 +197,7 @@ export async function measureCosts(
         console.error(`measuring ${name} at size ${size}`)
         const figures = await withRig(testPage.url, (rig) => measure(rig, size))
         for (const [title, value] of Object.entries(figures)) {
+          console.error(`  ${title}: ${value.toLocaleString('en')}`)
           rows.set(title, {
             case: title,
             ...rows.get(title),

@@ -108,8 +108,14 @@ export async function withRig<T>(url: string, use: (rig: Rig) => Promise<T>): Pr
         try {
           const lightPush = new LightPushClient(sender)
           for (let index = 0; index < count; index++) {
-            await lightPush.push(make(index))
+            const { status, hint } = await lightPush.push(make(index))
+            if (status !== 'published') {
+              throw new Error(`message ${index} is ${status}: ${hint}`)
+            }
             await tab.evaluate(() => {}) // Keeps to the pace of the page.
+            if ((index + 1) % 1_000 === 0) {
+              console.error(`  published ${index + 1} of ${count}`)
+            }
           }
         } finally {
           await sender.close()

@@ -2,9 +2,10 @@
 import { readFileSync } from 'node:fs'
 
 /**
- * The figures that each table shows, with their headings. A table that `isTurned` has a row for each figure.
+ * The figures that each table shows, with their headings. A table that `isTurned` has a row for each figure. `bench` writes
+ * the `files`; both default to the name of the table.
  *
- * @type {Record<string, { files?: string[], isTurned?: boolean, columns: Record<string, string> }>}
+ * @type {Record<string, { files?: string[], bench?: string, isTurned?: boolean, columns: Record<string, string> }>}
  */
 const TABLES = {
   'round-trips': {
@@ -42,6 +43,25 @@ const TABLES = {
       laterMemoryPeakMiB: 'the part of that growth in the second half of the history (MiB)'
     }
   },
+  channel: {
+    columns: {
+      messages: 'messages shown',
+      'median (ms)': 'median (ms)',
+      'slowest of 20 (ms)': 'slowest of 20 visits (ms)'
+    }
+  },
+  'channel-costs': {
+    bench: 'channel',
+    columns: { case: 'case', small: 'small', large: 'ten times as large' }
+  },
+  sending: {
+    columns: {
+      messages: 'messages',
+      ordered: '`ordered`',
+      roundTripsToPublish: 'round trips until all are published',
+      storeRequests: 'store requests to confirm them'
+    }
+  },
   load: {
     files: ['load-nodes-1', 'load-nodes-3'],
     isTurned: true,
@@ -71,21 +91,26 @@ const TABLES = {
  * @returns {{ name: string, cells: string[][], source: string }[]}
  */
 export function readBenchTables() {
-  return Object.entries(TABLES).map(([name, { files = [name], isTurned, columns }]) => {
-    const results = files.map((file) =>
-      JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
-    )
-    const [{ date, machine }] = results
-    const rows = results.flatMap((result) => result.rows)
-    const turned = Object.entries(columns).map(([key, heading]) => {
-      if (!rows.some((row) => key in row)) throw new Error(`the results of ${name} have no ${key}`)
-      const values = rows.map((row) => (heading.endsWith('(%)') ? row[key] * 100 : row[key]))
-      return [heading, ...values.map((value) => value?.toLocaleString('en') ?? '')]
-    })
-    return {
-      name,
-      cells: isTurned ? turned : turned[0].map((_, index) => turned.map((column) => column[index])),
-      source: `Measured on ${date} with \`npm run bench -- ${name}\`, on ${machine.cores} cores of ${machine.cpu}.`
+  return Object.entries(TABLES).map(
+    ([name, { bench = name, files = [name], isTurned, columns }]) => {
+      const results = files.map((file) =>
+        JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
+      )
+      const [{ date, machine }] = results
+      const rows = results.flatMap((result) => result.rows)
+      const turned = Object.entries(columns).map(([key, heading]) => {
+        if (!rows.some((row) => key in row))
+          throw new Error(`the results of ${name} have no ${key}`)
+        const values = rows.map((row) => (heading.endsWith('(%)') ? row[key] * 100 : row[key]))
+        return [heading, ...values.map((value) => value?.toLocaleString('en') ?? '')]
+      })
+      return {
+        name,
+        cells: isTurned
+          ? turned
+          : turned[0].map((_, index) => turned.map((column) => column[index])),
+        source: `Measured on ${date} with \`npm run bench -- ${bench}\`, on ${machine.cores} cores of ${machine.cpu}.`
+      }
     }
-  })
+  )
 }
