@@ -26,5 +26,12 @@ export {
   type ResumeNode,
   type ResumeOptions
 } from './options.ts'
+export {
+  createReceiver,
+  type Receiver,
+  type ReceiverComponents,
+  type ReceiverOptions,
+  type ReceiverSubscription
+} from './receiver.ts'
 export { createResume, type Resume } from './resume.ts'
 export type { ResumeState } from './state.ts'

@@ -1,0 +1,227 @@
+import { expect } from 'chai'
+import { ConnectionError } from 'waku-light/errors'
+import type { FilterState } from 'waku-light/filter'
+import { messageHash, toPubsubTopic } from 'waku-light/message'
+import { createReceiver, type Receiver } from 'waku-light/resume'
+import type { StoredMessage } from 'waku-light/store'
+import { Listeners } from '../../src/lib/listeners.ts'
+import { Inbox } from '../../src/resume/inbox.ts'
+import { Random } from '../fuzz/random.ts'
+import { messageAt } from '../helpers/collect.ts'
+import { NETWORK } from '../helpers/fake-peers.ts'
+import { HOUR_MS, MINUTE_MS, START_MS, TOPIC, World } from './world.ts'
+
+const pubsubTopic = toPubsubTopic(TOPIC, NETWORK)
+const withHash = (message: ReturnType<typeof messageAt>): StoredMessage => ({
+  ...message,
+  pubsubTopic,
+  messageHash: messageHash(pubsubTopic, message)
+})
+
+describe('a receiver', () => {
+  let world: World
+  let receiver: Receiver
+  let isOnline: boolean
+  let pushes: Listeners<StoredMessage>
+  let changes: Listeners<FilterState>
+  const pass = (ms: number) => world.time.runUntil(world.time.nowMs + ms)
+  const filterState = () =>
+    isOnline ? { peerIds: ['peer-0'], missingTopics: [] } : { peerIds: [], missingTopics: [TOPIC] }
+
+  function start(skewMs = 0) {
+    world = new World(2, 20)
+    isOnline = true
+    pushes = new Listeners()
+    changes = new Listeners()
+    world.onRequest = async () => {
+      await world.time.sleep(100)
+      if (!isOnline) {
+        throw new ConnectionError('offline')
+      }
+    }
+    const options = { ...world.options(), clock: () => world.time.nowMs + skewMs }
+    receiver = createReceiver(
+      {
+        store: world.client,
+        node: { servicePeers: world.peers },
+        filter: {
+          async subscribe({ contentTopics }, onMessage) {
+            const remove = pushes.add(
+              (message) => contentTopics.includes(message.contentTopic) && onMessage(message)
+            )
+            return {
+              get state() {
+                return filterState()
+              },
+              onStateChange: (listener) => changes.add(listener),
+              reportStored: () => {},
+              close: async () => remove()
+            }
+          }
+        }
+      },
+      options
+    )
+  }
+
+  function subscribe(contentTopic = TOPIC) {
+    const texts: string[] = []
+    const subscription = receiver.subscribe({ contentTopic, pubsubTopic }, ({ payload }) =>
+      texts.push(new TextDecoder().decode(payload))
+    )
+    return { texts, ...subscription }
+  }
+
+  function setOnline(value: boolean) {
+    isOnline = value
+    changes.emit(filterState())
+  }
+
+  function publish(text: string, offsetMs = 0, topic = TOPIC, delaysMs: number[] = []) {
+    const message = withHash(world.send(offsetMs, text, topic, delaysMs).message)
+    if (isOnline) {
+      pushes.emit(message)
+    }
+    return message
+  }
+
+  afterEach(() => receiver.close())
+
+  for (const skewMs of [0, 5 * MINUTE_MS, HOUR_MS, -5 * MINUTE_MS, -24 * HOUR_MS]) {
+    it(`delivers what it missed, and no history, with a clock ${skewMs / MINUTE_MS} minutes ahead`, async () => {
+      start(skewMs)
+      for (const agoMs of [30 * HOUR_MS, 2 * MINUTE_MS, 1_000]) {
+        publish('history', -agoMs)
+      }
+      const { texts } = subscribe()
+      await pass(2_000)
+      publish('live')
+      setOnline(false)
+      publish('from a slow clock', -15_000)
+      publish('missed', 1)
+      await pass(20_000)
+      setOnline(true)
+      await pass(2_000)
+      expect(texts).to.deep.equal(['live', 'from a slow clock', 'missed'])
+      await pass(3 * HOUR_MS)
+      expect(texts).to.have.lengthOf(3)
+    })
+  }
+
+  it('delivers many pages that were published before the first connection', async () => {
+    start()
+    publish('history', -1_000)
+    setOnline(false)
+    const { texts, isLive } = subscribe()
+    const sent = Array.from({ length: 150 }, (_, index) => `${index}`)
+    for (const text of sent) {
+      await pass(MINUTE_MS)
+      publish(text)
+    }
+    expect(await isLive()).to.equal(false)
+    setOnline(true)
+    await pass(5 * MINUTE_MS)
+    expect(await isLive()).to.equal(true)
+    expect(texts).to.have.members(sent)
+  })
+
+  it('delivers pushes whatever their timestamp, and once if a store was faster', async () => {
+    start()
+    const early = publish('taken for history', -500)
+    const { texts } = subscribe()
+    await pass(2_000)
+    const slow = withHash(world.send(0, 'slow').message)
+    await pass(2 * MINUTE_MS)
+    const odd = [messageAt(5n, 'ancient', TOPIC), messageAt(2n ** 62n, 'future', TOPIC)]
+    for (const message of [early, slow, ...odd.map(withHash)]) {
+      pushes.emit(message)
+    }
+    expect(texts).to.deep.equal(['slow', 'taken for history', 'ancient', 'future'])
+  })
+
+  it('delivers nothing of the time between two subscriptions', async () => {
+    start()
+    const first = subscribe()
+    await pass(2_000)
+    first.close()
+    publish('between')
+    await pass(2_000)
+    const second = subscribe()
+    await pass(2_000)
+    publish('after')
+    await pass(2 * HOUR_MS)
+    expect([first.texts, second.texts]).to.deep.equal([[], ['after']])
+  })
+
+  it('asks once a minute for ten topics, never for old history, and not after it is closed', async () => {
+    start()
+    for (let index = 0; index < 200; index++) {
+      subscribe(`/app/22/room-${index}/proto`)
+    }
+    await pass(90_000)
+    const oldest = BigInt(START_MS - 65 * MINUTE_MS) * 1_000_000n
+    expect(world.queries().filter(({ timeStart = 0n }) => timeStart < oldest)).to.deep.equal([])
+    expect(world.peers.requests.splice(0).length).to.be.at.most(80)
+    await pass(MINUTE_MS)
+    expect(world.peers.requests.splice(0)).to.have.lengthOf(20)
+    receiver.close()
+    await pass(HOUR_MS)
+    expect([world.peers.requests.length, pushes.size]).to.deep.equal([0, 0])
+    expect(subscribe).to.throw('the receiver')
+  })
+
+  it('names a wrong argument', () => {
+    start()
+    expect(() => receiver.subscribe(TOPIC as never, () => {})).to.throw('contentTopic')
+    expect(() => receiver.subscribe({ contentTopic: TOPIC } as never, () => {})).to.throw(
+      'pubsubTopic'
+    )
+    expect(() => createReceiver({} as never)).to.throw('components.store')
+  })
+
+  for (let seed = 1; seed <= 6; seed++) {
+    it(`delivers each message once through random outages (seed ${seed})`, async () => {
+      const random = new Random(seed)
+      start(random.pick([0, 0, 50 * MINUTE_MS, -3 * HOUR_MS]))
+      const topics = [TOPIC, '/app/22/b/proto']
+      for (let count = random.pick([0, 3, 250]); count > 0; count--) {
+        publish('history', -1 - random.int(HOUR_MS), random.pick(topics))
+      }
+      const subscriptions = topics.map((topic) => subscribe(topic))
+      await pass(10_000)
+      const sent: string[] = []
+      for (let step = 0; step < 12; step++) {
+        setOnline(random.chance(0.5))
+        for (let count = random.pick([0, 2, 60]); count > 0; count--) {
+          sent.push(`${sent.length}`)
+          const delaysMs = random.pick([
+            [0, 0],
+            [Infinity, 0],
+            [0, 30 * MINUTE_MS]
+          ])
+          publish(`${sent.length - 1}`, random.int(30_000) - 15_000, random.pick(topics), delaysMs)
+          await pass(random.int(20_000))
+        }
+        await pass(random.pick([100, 30_000, 20 * MINUTE_MS]))
+      }
+      setOnline(true)
+      await pass(2 * HOUR_MS)
+      expect(subscriptions.flatMap(({ texts }) => texts).sort()).to.deep.equal(sent.sort())
+    })
+  }
+})
+
+describe('an inbox', () => {
+  it('keeps at most 20,000 keys, and does not deliver a forgotten message again', () => {
+    const inbox = new Inbox(() => START_MS)
+    const messages = Array.from({ length: 45_000 }, (_, index) =>
+      withHash(messageAt(BigInt(START_MS) * 1_000_000n + BigInt(index), '', TOPIC))
+    )
+    let count = 0
+    inbox.listeners.add(() => count++)
+    messages.forEach((message) => inbox.addPushed(message))
+    messages.forEach((message) => inbox.addStored(message))
+    expect(count).to.equal(45_000)
+    expect(inbox.keys.size).to.be.at.most(20_000)
+  })
+})
