@@ -92,20 +92,21 @@ module.exports = {
       name: 'library-without-service-node',
       severity: 'error',
       from: { path: '^src/' },
-      to: { path: '^(service-node|examples|test|bench|scripts)/|(^|/)node_modules/waku-light' }
+      to: { path: '^(service-node|sdk|examples|test|bench|scripts)/|(^|/)node_modules/waku-light' }
     },
     {
       name: 'users-import-by-name',
       severity: 'error',
-      comment: 'service-node/ and examples/ use the package as everyone does: by its public names',
-      from: { path: '^(service-node|examples)/' },
+      comment:
+        'service-node/, sdk/ and examples/ use the package as everyone does: by its public names',
+      from: { path: '^(service-node|sdk|examples)/' },
       to: { path: '^src/', dependencyTypesNot: ['aliased', 'npm'] }
     },
     {
       name: 'sources-without-tests',
       severity: 'error',
       from: { path: '^(src|[^/]+/src|examples)/' },
-      to: { path: '^(test|bench|service-node/test)/' }
+      to: { path: '^(test|bench|[^/]+/test)/' }
     },
     {
       name: 'declared-packages-only',
@@ -122,7 +123,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^(dist|service-node/dist|examples/[^/]+/dist|\\.cache)/' },
+    exclude: { path: '^(dist|[^/]+/dist|examples/[^/]+/dist|\\.cache)/' },
     tsPreCompilationDeps: true,
     combinedDependencies: true,
     tsConfig: { fileName: 'tsconfig.json' },

@@ -143,6 +143,11 @@ export default defineConfig(
     }
   },
   {
+    // Its packages are installed only for test:interop, which checks its types.
+    files: ['test/interop/sdk-apps/*.ts'],
+    extends: [tseslint.configs.disableTypeChecked]
+  },
+  {
     files: tooling,
     extends: [tseslint.configs.base],
     rules: {

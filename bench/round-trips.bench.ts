@@ -14,7 +14,7 @@ const NODES = { ours: 'service-node.ts', 'our model of logos-delivery': 'referen
  * The last one sends on streams that were negotiated before, which is the lower limit for any
  * client.
  */
-const CLIENTS = ['waku-light', '@waku/sdk', 'libp2p']
+const CLIENTS = ['waku-light', 'waku-light-sdk', '@waku/sdk', 'libp2p']
 
 const sdkVersion = packageVersion('test/interop/js-waku/node_modules/@waku/sdk/package.json')
 const link = sdkVersion === undefined ? undefined : await openDelayedLink(ROUND_TRIP_MS / 2)

@@ -3,6 +3,7 @@
 //   node bench/sizes.js            prints the table, fails where a budget is exceeded or missing
 //   node bench/sizes.js --update   writes budgets for new names and lowers those that have become too generous; a budget
 //                                  is raised by hand only, with a sentence in the changelog
+//   node bench/sizes.js --sdk      compares a chat on waku-light-sdk and on @waku/sdk (npm ci in test/interop/js-waku)
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,19 +11,31 @@ import { fileURLToPath } from 'node:url'
 import { brotliCompressSync } from 'node:zlib'
 import { build } from 'esbuild'
 import { publicExports, root } from '../scripts/lib/package.js'
+import { readSdkChat } from '../scripts/lib/sdk-guide.js'
 
 const BUDGETS = fileURLToPath(new URL('sizes.json', import.meta.url))
 
-await main(process.argv.includes('--update'))
+await (process.argv.includes('--sdk') ? compareWithSdk() : main(process.argv.includes('--update')))
+
+async function compareWithSdk() {
+  const ours = await sizeOfSdkChat()
+  const theirs = await sizeOfCode(readSdkChat(), join(root, 'test/interop/js-waku'))
+  const saved = (100 * (1 - ours / theirs)).toFixed(1)
+  console.log(`waku-light-sdk ${kB(ours)}, @waku/sdk ${kB(theirs)}: ${saved} % smaller`)
+}
+
+function sizeOfSdkChat() {
+  return sizeOfCode(readSdkChat(), root, { '@waku/sdk': 'waku-light-sdk' })
+}
 
 async function main(update) {
   const config = JSON.parse(readFileSync(BUDGETS, 'utf8'))
   const problems = []
   const width = Math.max(...config.table.map(({ title }) => plain(title).length))
-  for (const { title, imports, file, maxBytes } of config.table) {
+  for (const { title, imports, file, isSdkChat, maxBytes } of config.table) {
     const brotliBytes = file
       ? brotliCompressSync(readFileSync(join(root, file))).length
-      : await sizeOf(imports)
+      : await (isSdkChat ? sizeOfSdkChat() : sizeOf(imports))
     const over = brotliBytes > maxBytes
     console.log(
       `${plain(title).padEnd(width)}  ${kB(brotliBytes).padStart(9)} of ${kB(maxBytes).padStart(9)}${over ? '  over budget' : ''}`
@@ -97,8 +110,14 @@ async function sizeOf(imports) {
         : `export { ${names.join(', ')} } from '${specifier}'`
     )
     .join('\n')
+  return await sizeOfCode(contents, root)
+}
+
+async function sizeOfCode(contents, resolveDir, alias = {}) {
   const { outputFiles } = await build({
-    stdin: { contents, resolveDir: root },
+    stdin: { contents, resolveDir },
+    absWorkingDir: root,
+    alias,
     bundle: true,
     minify: true,
     format: 'esm',

@@ -6,7 +6,8 @@ const SHARD_COUNT = 8
 const LOADERS = {
   'waku-light': loadWakuLight,
   openChannel: loadChannel,
-  '@waku/sdk': loadWakuSdk
+  'waku-light-sdk': () => loadWakuSdk(import('waku-light-sdk')),
+  '@waku/sdk': () => loadWakuSdk(import('../../test/interop/js-waku/sdk.js'))
 }
 
 /** Imports a client, one of {@link LOADERS}; returns `start(address, contentTopic)`. */
@@ -88,8 +89,8 @@ async function loadWakuLight() {
   }
 }
 
-async function loadWakuSdk() {
-  const { createLightNode } = await import('../../test/interop/js-waku/sdk.js')
+async function loadWakuSdk(importing) {
+  const { createLightNode } = await importing
   const waysToPage = { default: {}, best: { paginationLimit: 100 }, single: { paginationLimit: 1 } }
   return async (address, contentTopic) => {
     const node = await createLightNode({

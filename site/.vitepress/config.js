@@ -20,7 +20,7 @@ const CONTRIBUTE = docs('architecture', 'conformance', 'interop', 'round-trips')
 const API = subpaths.map(({ subpath }) => `api/${subpath.slice(2) || 'index'}`)
 
 function otherGuides() {
-  const listed = [...BUILD, ...PARTS, ...CONTRIBUTE, 'docs/from-waku-sdk']
+  const listed = [...BUILD, ...PARTS, ...CONTRIBUTE, 'docs/from-waku-sdk', 'docs/porting']
   const all = globSync('docs/*.md', { cwd: PAGES }).map((file) => file.slice(0, -3))
   return all.filter((page) => !listed.includes(page)).sort()
 }
@@ -54,7 +54,7 @@ export default {
       { text: 'Reference', link: '/docs/reference' }
     ],
     sidebar: [
-      group('Start', ['start', 'live', 'docs/from-waku-sdk']),
+      group('Start', ['start', 'live', 'docs/from-waku-sdk', 'docs/porting']),
       group('Build an app', BUILD),
       group('Use only a part', PARTS),
       group('Look something up', [...otherGuides(), 'service-node/README', 'CHANGELOG']),

@@ -16,7 +16,10 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/operating.md': [CONNECTS],
   'docs/outbox.md': [{ shows: /stored/ }],
   'docs/publishing.md': [{ append: 'show(status)', shows: /published/ }],
-  'docs/resume.md': [{ shows: /earlier[^]*later/, isEndless: true }],
+  'docs/resume.md': [
+    { shows: /earlier[^]*later/, isEndless: true },
+    { shows: /later/, isEndless: true }
+  ],
   'docs/shared-state.md': [{ shows: /1 for pizza/ }],
   'docs/storage.md': [{ shows: /earlier/ }],
   'docs/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],

@@ -1,0 +1,2 @@
+export function readSdkSample(text: string): string
+export function readSdkChat(): string

@@ -1,0 +1,50 @@
+/**
+ * `waku-light-sdk`: the API of `@waku/sdk` 0.0.36, on top of waku-light.
+ *
+ * @packageDocumentation
+ */
+/* eslint-disable no-restricted-syntax -- the SDK has these namespaces, and TypeScript tells enums apart by where they are declared */
+import { OWN_LIBP2P, unsupported } from './unsupported.ts'
+
+export * from '@waku/interfaces'
+export { type DefaultBootstrap, setDefaultBootstrap } from './bootstrap.ts'
+export * as waku from './core.ts'
+export type { CoreProtocolResult, Failure, SDKProtocolResult } from './earlier-types.ts'
+export { Filter } from './filter.ts'
+export { LightPush } from './light-push.ts'
+export { createDecoder, createEncoder, DecodedMessage, Decoder, Encoder } from './messages.ts'
+export { Store } from './store.ts'
+export * as utils from './utils.ts'
+export { createLightNode, WakuNode, waitForRemotePeer } from './waku-node.ts'
+
+export function utf8ToBytes(text: string): Uint8Array {
+  return new TextEncoder().encode(text)
+}
+
+export function bytesToUtf8(bytes: Uint8Array): string {
+  return new TextDecoder().decode(bytes)
+}
+
+export const defaultLibp2p = /* @__PURE__ */ unsupported('defaultLibp2p', OWN_LIBP2P)
+export const createLibp2pAndUpdateOptions = /* @__PURE__ */ unsupported(
+  'createLibp2pAndUpdateOptions',
+  OWN_LIBP2P
+)
+
+const missingChannel = /* @__PURE__ */ unsupported(
+  'ReliableChannel',
+  'take it from the original SDK, see "ReliableChannel" in from-waku-sdk.md, or use openChannel of waku-light'
+)
+
+/** Not included. The class of the original SDK works on our node. */
+export const ReliableChannel = { create: missingChannel, getMessageId: missingChannel }
+
+export const ReliableChannelEvent = {
+  SendingMessage: 'sending-message',
+  MessageSent: 'message-sent',
+  MessagePossiblyAcknowledged: 'message-possibly-acknowledged',
+  MessageAcknowledged: 'message-acknowledged',
+  SendingMessageIrrecoverableError: 'sending-message-irrecoverable-error',
+  MessageReceived: 'message-received',
+  IrretrievableMessage: 'irretrievable-message'
+} as const

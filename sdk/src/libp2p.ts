@@ -1,0 +1,203 @@
+import { type Connection, type Peer, type PeerId, TypedEventEmitter } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
+import { type IWaku, Tags } from '@waku/interfaces'
+import type { KnownPeer } from 'waku-light'
+import { ConnectionError } from 'waku-light/errors'
+import type { LightNode } from 'waku-light/node'
+import { FILTER_PUSH_PROTOCOL, METADATA_PROTOCOL } from 'waku-light/wire'
+import type { GetSession } from './session.ts'
+import { OWN_LIBP2P, unsupported, warnUnsupported } from './unsupported.ts'
+
+/** A peer id or an address, of any version of libp2p. */
+type Target = Parameters<IWaku['dial']>[0]
+
+const PING_PROTOCOL = '/ipfs/ping/1.0.0'
+const PING_BYTES = 32
+const PING_TIMEOUT_MS = 10_000
+
+/** `node.libp2p`: the part of libp2p that apps use. Unlike the light node behind it, it exists before `start()` and after `stop()`. */
+export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
+  readonly peerId: PeerId
+  readonly services = { ping: { ping: (target: Target): Promise<number> => this.#ping(target) } }
+  readonly peerStore = {
+    all: (): Promise<Peer[]> => Promise.all(this.#known.map((peer) => this.#toPeer(peer))),
+    has: async (id: PeerId): Promise<boolean> => this.#find(id) !== undefined,
+    get: async (id: PeerId): Promise<Peer> => this.#toPeer(this.#find(id) ?? notKnown()),
+    delete: (id: PeerId): Promise<void> => this.hangUp(id),
+    ...refuse('libp2p.peerStore', ['save', 'patch', 'merge', 'forEach'])
+  }
+  readonly #getSession: GetSession
+  /** An address of each node that was hung up, so that it can be dialed by its peer id again. */
+  readonly #hungUp = new Map<string, string | undefined>()
+  #node: LightNode | undefined
+
+  constructor(peerId: PeerId, getSession: GetSession) {
+    super()
+    this.peerId = peerId
+    this.#getSession = getSession
+    Object.assign(
+      this,
+      refuse('libp2p', ['start', 'stop', 'dialProtocol', 'handle', 'unhandle', 'register'])
+    )
+  }
+
+  get status(): string {
+    return this.#node && this.#node.state.status !== 'closed' ? 'started' : 'stopped'
+  }
+
+  getConnections(peerId?: PeerId): Connection[] {
+    return (this.#node?.streamHost.getConnections() ?? []).filter(
+      ({ status, remotePeer }) =>
+        status === 'open' && (!peerId || remotePeer.toString() === peerId.toString())
+    )
+  }
+
+  getPeers(): PeerId[] {
+    return (this.#node?.connectedPeers ?? []).map((peerId) => peerIdFromString(peerId))
+  }
+
+  /** A light node does not listen. */
+  getMultiaddrs(): never[] {
+    return []
+  }
+
+  getProtocols(): string[] {
+    return [
+      '/ipfs/id/1.0.0',
+      '/ipfs/id/push/1.0.0',
+      PING_PROTOCOL,
+      FILTER_PUSH_PROTOCOL,
+      METADATA_PROTOCOL
+    ]
+  }
+
+  async dial(target: Target): Promise<Connection> {
+    const { node } = await this.#getSession()
+    const text = toText(target)
+    const { peerId } = await node.dial(this.#hungUp.get(text) ?? text)
+    return this.getConnections(peerIdFromString(peerId))[0] ?? notKnown()
+  }
+
+  /** Disconnects a node, and does not use it until it is dialed again. */
+  async hangUp(target: Target): Promise<void> {
+    const known = this.#known
+    this.#node?.removeServiceNode(toText(target))
+    for (const { peerId, multiaddrs } of known.filter(({ peerId }) => !this.#find(peerId))) {
+      this.#hungUp.set(peerId, multiaddrs[0])
+    }
+  }
+
+  override addEventListener(...args: Parameters<EventTarget['addEventListener']>): void {
+    if (!/^(peer:(discovery|connect|identify|disconnect)|connection:(open|close))$/.test(args[0])) {
+      warnUnsupported(`the libp2p event ${args[0]}`, 'use peer:connect and peer:disconnect')
+    }
+    super.addEventListener(...args)
+  }
+
+  /** Shows this light node from now on, and turns its changes into libp2p's events. */
+  attach(node: LightNode): void {
+    const discovered = new Set<string>()
+    const opened = new WeakSet<Connection>()
+    const identified = new WeakSet<Connection>()
+    const emit = (type: string, detail: unknown): unknown =>
+      this.safeDispatchEvent(type, { detail })
+    const report = async (): Promise<void> => {
+      for (const { peerId, multiaddrs } of this.#known.filter(
+        ({ peerId }) => !discovered.has(peerId)
+      )) {
+        discovered.add(peerId)
+        emit('peer:discovery', {
+          id: peerIdFromString(peerId),
+          multiaddrs: multiaddrs.map((one) => multiaddr(one))
+        })
+      }
+      for (const connection of this.getConnections()) {
+        const peerId = connection.remotePeer
+        if (!opened.has(connection)) {
+          opened.add(connection)
+          connection.addEventListener('close', () => emit('connection:close', connection), {
+            once: true
+          })
+          emit('connection:open', connection)
+        }
+        const { protocols } = await this.#readIdentity(peerId)
+        if (protocols.length > 0 && !identified.has(connection)) {
+          identified.add(connection)
+          emit('peer:identify', { peerId, protocols, listenAddrs: [], connection })
+        }
+      }
+    }
+    this.#node = node
+    node.servicePeers.onChange?.(() => {
+      report().catch(() => {}) // A source has listed something that is not a peer id.
+    })
+    node.onConnectionChange(({ peerId, connected }) =>
+      emit(connected ? 'peer:connect' : 'peer:disconnect', peerIdFromString(peerId))
+    )
+  }
+
+  /** The nodes that have an address and a peer id. */
+  get #known(): KnownPeer[] {
+    const peers = this.#node?.peers ?? []
+    return peers.filter(({ peerId, multiaddrs }) => multiaddrs.length > 0 && !peerId.includes('/'))
+  }
+
+  #find(id: PeerId | string): KnownPeer | undefined {
+    return this.#known.find(({ peerId }) => peerId === id.toString())
+  }
+
+  async #toPeer({ peerId, multiaddrs, source }: KnownPeer): Promise<Peer> {
+    const id = peerIdFromString(peerId)
+    return {
+      ...(await this.#readIdentity(id)),
+      id,
+      addresses: multiaddrs.map((one) => ({ multiaddr: multiaddr(one), isCertified: false })),
+      tags: new Map([[source === 'cache' ? Tags.PEER_CACHE : Tags.BOOTSTRAP, { value: 50 }]])
+    }
+  }
+
+  /** What a node has said about itself on its open connection. */
+  async #readIdentity(id: PeerId): Promise<Pick<Peer, 'protocols' | 'metadata'>> {
+    const peer = await this.#node?.streamHost.peerStore.get(id).catch(() => undefined)
+    return peer ?? { protocols: [], metadata: new Map() }
+  }
+
+  /** Returns the round trip time in milliseconds. */
+  async #ping(target: Target): Promise<number> {
+    const open = this.getConnections().find(
+      ({ remoteAddr }) => toText(remoteAddr) === toText(target)
+    )
+    const signal = AbortSignal.timeout(PING_TIMEOUT_MS)
+    const stream = await (open ?? (await this.dial(target))).newStream(PING_PROTOCOL, { signal })
+    signal.addEventListener('abort', () => stream.abort(signal.reason as Error))
+    const startMs = performance.now()
+    let missing = PING_BYTES
+    stream.send(crypto.getRandomValues(new Uint8Array(missing)))
+    for await (const { byteLength } of stream) {
+      missing -= byteLength
+      if (missing <= 0) {
+        await stream.close()
+        return performance.now() - startMs
+      }
+    }
+    throw new ConnectionError('the node did not answer the ping')
+  }
+}
+
+/** Several addresses become a list with commas, which a light node reads. */
+function toText(target: Target): string {
+  return (
+    (target instanceof Uint8Array ? multiaddr(target) : (target as PeerId | null))?.toString() ?? ''
+  )
+}
+
+function notKnown(): never {
+  throw new ConnectionError('this peer is not among the service nodes')
+}
+
+function refuse(owner: string, names: readonly string[]): object {
+  return Object.fromEntries(
+    names.map((name) => [name, unsupported(`${owner}.${name}`, OWN_LIBP2P)])
+  )
+}

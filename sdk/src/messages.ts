@@ -1,0 +1,162 @@
+import type {
+  EncoderOptions,
+  IDecodedMessage,
+  IDecoder,
+  IEncoder,
+  IMessage,
+  IMetaSetter,
+  IProtoMessage,
+  IRateLimitProof,
+  IRoutingInfo
+} from '@waku/interfaces'
+import { InvalidArgumentError } from 'waku-light/errors'
+import { messageHash, toDate, toHex, toNanoseconds } from 'waku-light/message'
+import type { StoredMessage } from 'waku-light/store'
+import { decodeWakuMessage, encodeWakuMessage } from 'waku-light/wire'
+import { fromProto, toProto } from './proto.ts'
+import { warn } from './unsupported.ts'
+
+/** A message that was received. */
+export class DecodedMessage implements IDecodedMessage {
+  pubsubTopic: string
+  contentTopic: string
+  payload: Uint8Array
+  version: number
+  timestamp: Date | undefined
+  meta: Uint8Array | undefined
+  ephemeral: boolean
+  rateLimitProof: IRateLimitProof | undefined
+  hash: Uint8Array
+  hashStr: string
+
+  constructor(
+    pubsubTopic: string,
+    proto: Partial<IProtoMessage> & Pick<IProtoMessage, 'payload' | 'contentTopic'>
+  ) {
+    this.pubsubTopic = pubsubTopic
+    this.contentTopic = proto.contentTopic
+    this.payload = proto.payload
+    this.version = proto.version ?? 0
+    this.timestamp = proto.timestamp ? toDate(proto.timestamp) : undefined
+    this.meta = proto.meta
+    this.ephemeral = proto.ephemeral ?? false
+    this.rateLimitProof = proto.rateLimitProof
+    this.hash = messageHash(pubsubTopic, proto)
+    this.hashStr = toHex(this.hash)
+  }
+}
+
+/** What encoders and decoders have in common. */
+class Topic {
+  contentTopic: string
+  routingInfo: IRoutingInfo
+
+  constructor(contentTopic: string, routingInfo: IRoutingInfo) {
+    this.contentTopic = contentTopic
+    this.routingInfo = routingInfo
+    assertTopics(this)
+  }
+
+  get pubsubTopic(): string {
+    return this.routingInfo?.pubsubTopic
+  }
+}
+
+/** Makes unencrypted messages of one content topic. */
+export class Encoder extends Topic implements IEncoder {
+  ephemeral: boolean
+  metaSetter?: IMetaSetter | undefined
+
+  constructor(
+    contentTopic: string,
+    ephemeral: boolean | undefined,
+    routingInfo: IRoutingInfo,
+    metaSetter?: IMetaSetter
+  ) {
+    super(contentTopic, routingInfo)
+    this.ephemeral = ephemeral ?? false
+    this.metaSetter = metaSetter
+  }
+
+  async toProtoObj({ payload, timestamp, rateLimitProof }: IMessage): Promise<IProtoMessage> {
+    const { contentTopic, ephemeral } = this
+    const time = toNanoseconds(new Date(timestamp ?? Date.now()), 'message.timestamp')
+    const proto = { payload, contentTopic, version: 0, timestamp: time, ephemeral, rateLimitProof }
+    return { ...proto, meta: this.metaSetter?.({ ...proto, meta: undefined }) }
+  }
+
+  async toWire(message: IMessage): Promise<Uint8Array> {
+    return encodeWakuMessage(fromProto(await this.toProtoObj(message)))
+  }
+}
+
+/** Reads unencrypted messages of one content topic. */
+export class Decoder extends Topic implements IDecoder<IDecodedMessage> {
+  async fromWireToProtoObj(bytes: Uint8Array): Promise<IProtoMessage | undefined> {
+    return toProto({ version: 0, ephemeral: false, ...decodeWakuMessage(bytes) })
+  }
+
+  /** Returns undefined for an encrypted message. */
+  async fromProtoObj(
+    pubsubTopic: string,
+    proto: IProtoMessage
+  ): Promise<IDecodedMessage | undefined> {
+    return proto.version ? undefined : new DecodedMessage(pubsubTopic, proto)
+  }
+}
+
+/** Creates an {@link Encoder} without a node. */
+export function createEncoder(options: EncoderOptions): Encoder {
+  const { contentTopic, ephemeral, routingInfo, metaSetter } = options
+  return new Encoder(contentTopic, ephemeral, routingInfo, metaSetter)
+}
+
+/** Creates a {@link Decoder} without a node. */
+export function createDecoder(contentTopic: string, routingInfo: IRoutingInfo): Decoder {
+  return new Decoder(contentTopic, routingInfo)
+}
+
+/** @throws {@link InvalidArgumentError} unless an encoder or decoder has both of its topics */
+export function assertTopics(coder: Pick<IEncoder, 'contentTopic' | 'pubsubTopic'>): void {
+  for (const name of ['contentTopic', 'pubsubTopic'] as const) {
+    if (typeof coder?.[name] !== 'string' || coder[name] === '') {
+      throw new InvalidArgumentError(
+        name,
+        'is missing; use node.createEncoder({ contentTopic }) and node.createDecoder({ contentTopic })'
+      )
+    }
+  }
+}
+
+/** Checks one decoder or several, and returns a list. */
+export function toDecoders<T extends IDecodedMessage>(
+  decoders: IDecoder<T> | IDecoder<T>[]
+): [IDecoder<T>, ...IDecoder<T>[]] {
+  const [first, ...others] = [decoders].flat()
+  if (first === undefined) {
+    throw new InvalidArgumentError('decoders', 'must not be empty')
+  }
+  assertTopics(first)
+  others.forEach(assertTopics)
+  return [first, ...others]
+}
+
+/** The hashes of decoded messages. Those of 0.0.34 do not keep theirs, and it cannot be computed from a decrypted payload. */
+export const hashes = /* @__PURE__ */ new WeakMap<object, Uint8Array>()
+
+/** Returns undefined if the decoder cannot read the message, even if it throws: anybody can publish on a topic. */
+export async function decode<T extends IDecodedMessage>(
+  decoder: IDecoder<T> | undefined,
+  message: StoredMessage
+): Promise<T | undefined> {
+  try {
+    const decoded = await decoder?.fromProtoObj(message.pubsubTopic, toProto(message))
+    if (typeof decoded === 'object') {
+      hashes.set(decoded, message.messageHash)
+    }
+    return decoded
+  } catch (error) {
+    warn(`a decoder failed, and its message was skipped: ${String(error)}`)
+    return undefined
+  }
+}

@@ -1,0 +1,59 @@
+// Converts between the SDK's form of a message and ours. Only the rate limit proof differs: it has fields there, and is bytes here.
+import type { IProtoMessage, IRateLimitProof } from '@waku/interfaces'
+import { reader, writer } from 'protons-runtime'
+import type { WakuMessage } from 'waku-light/message'
+
+/** In the order of their field numbers (17/WAKU2-RLN-RELAY). All are bytes. */
+const PROOF_FIELDS = [
+  'proof',
+  'merkleRoot',
+  'epoch',
+  'shareX',
+  'shareY',
+  'nullifier',
+  'rlnIdentifier'
+] as const
+
+export function fromProto(proto: IProtoMessage): WakuMessage {
+  const { payload, contentTopic, version, timestamp, meta, ephemeral } = proto
+  const rateLimitProof = proto.rateLimitProof && encodeProof(proto.rateLimitProof)
+  return {
+    payload,
+    contentTopic,
+    version,
+    timestamp,
+    meta,
+    ephemeral,
+    rateLimitProof
+  } as WakuMessage
+}
+
+export function toProto(message: WakuMessage): IProtoMessage {
+  const { payload, contentTopic, version, timestamp, meta, ephemeral } = message
+  const rateLimitProof = message.rateLimitProof && decodeProof(message.rateLimitProof)
+  return { payload, contentTopic, version, timestamp, meta, ephemeral, rateLimitProof }
+}
+
+function encodeProof(proof: IRateLimitProof): Uint8Array {
+  const output = writer()
+  PROOF_FIELDS.forEach((name, index) => output.uint32(((index + 1) << 3) | 2).bytes(proof[name]))
+  return output.finish()
+}
+
+/** Returns undefined for a proof of another format, which is no reason to lose its message. */
+function decodeProof(bytes: Uint8Array): IRateLimitProof | undefined {
+  const fields = new Map(PROOF_FIELDS.map((name): [string, Uint8Array] => [name, new Uint8Array()]))
+  try {
+    for (const input = reader(bytes); input.pos < input.len; ) {
+      const tag = input.uint32()
+      const name = PROOF_FIELDS[(tag >>> 3) - 1]
+      if (name === undefined || (tag & 7) !== 2) {
+        return undefined
+      }
+      fields.set(name, input.bytes())
+    }
+    return Object.fromEntries(fields) as unknown as IRateLimitProof
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,149 @@
+import type { Service, ServicePeers } from 'waku-light'
+import { ClosedError } from 'waku-light/errors'
+import { FilterClient } from 'waku-light/filter'
+import { LIGHT_PUSH_2, LightPushClient } from 'waku-light/light-push'
+import type { LightNode } from 'waku-light/node'
+import { createReceiver, type Receiver } from 'waku-light/resume'
+import { StoreClient } from 'waku-light/store'
+import type { Settings } from './options.ts'
+
+/** Pause before a node is dialed again only to have enough connections, in milliseconds. */
+const REDIAL_MS = 30_000
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+/** Waits for a running `start()` or `stop()`. Rejects with {@link ClosedError} if the node is not started. */
+export type GetSession = () => Promise<Session>
+
+/** A light node and its clients, from `start()` to `stop()`. */
+export class Session {
+  readonly node: LightNode
+  readonly lightPush: LightPushClient
+  readonly legacyPush: LightPushClient
+  readonly store: StoreClient
+  readonly receiver: Receiver
+  readonly #settings: Settings
+  readonly #closing = new AbortController()
+
+  constructor(node: LightNode, settings: Settings) {
+    const filter = new FilterClient(node)
+    const redundancy = settings.peerCount
+    const minBackoffMs = settings.lightPush.retryIntervalMs || undefined
+    const servicePeers = prefer(node.servicePeers, settings.storePeers)
+    this.node = node
+    this.#settings = settings
+    this.lightPush = new LightPushClient(node, { minBackoffMs })
+    this.legacyPush = new LightPushClient(node, { minBackoffMs, protocols: [LIGHT_PUSH_2] })
+    this.store = new StoreClient({ servicePeers })
+    this.receiver = createReceiver({
+      node: { servicePeers, onConnectionChange: (listener) => node.onConnectionChange(listener) },
+      store: this.store,
+      filter: {
+        subscribe: (criteria, onMessage, options) =>
+          filter.subscribe(criteria, onMessage, { ...options, redundancy })
+      }
+    })
+    this.#keepConnected().catch(() => {}) // Only closing ends it.
+  }
+
+  /** Aborted when the session is closed. */
+  get signal(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  /** True if a usable node is known, or may still be found. */
+  get mayConnect(): boolean {
+    return this.node.state.status !== 'incompatible' || this.#settings.peerDiscovery.length > 0
+  }
+
+  /**
+   * Waits until a change of the nodes makes a condition true, or the time is up.
+   *
+   * @throws {@link ClosedError}
+   */
+  async until(isMet: () => boolean, timeoutMs: number): Promise<void> {
+    const { signal } = this
+    if (!signal.aborted && !isMet()) {
+      await new Promise<void>((resolve) => {
+        const end = (): void => {
+          clearTimeout(timer)
+          removeListeners.forEach((remove) => remove?.())
+          resolve()
+        }
+        const check = (): unknown => (signal.aborted || isMet()) && end()
+        const timer = setTimeout(end, Math.min(Math.max(0, timeoutMs), MAX_TIMER_MS))
+        const removeListeners = [
+          this.node.servicePeers.onChange?.(check),
+          this.node.onStateChange(check)
+        ]
+      })
+    }
+    signal.throwIfAborted()
+  }
+
+  /** Like `node.ready`, but also waits for nodes that the app or its discovery has yet to add. */
+  async ready(service: Service, timeoutMs: number): Promise<void> {
+    const { node } = this
+    const endMs = performance.now() + timeoutMs
+    const leftMs = (): number => Math.max(1, endMs - performance.now())
+    const isHopeless = (): boolean => !this.mayConnect && node.peers.length > 0
+    while (!node.state.services.includes(service)) {
+      await this.until(() => node.state.status !== 'incompatible' || isHopeless(), leftMs())
+      try {
+        await node.ready(service, { timeoutMs: leftMs() })
+        return
+      } catch (error) {
+        if (leftMs() === 1 || isHopeless()) {
+          throw error
+        }
+      }
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort(new ClosedError())
+    this.receiver.close()
+    await this.node.close()
+  }
+
+  /** A light node keeps one connection by itself. Apps expect more, and show their number as the health. */
+  async #keepConnected(): Promise<never> {
+    const { node } = this
+    const dialedAtMs = new Map<string, number>()
+    const findNext = (): { readonly peerId: string } | undefined => {
+      const { connectedPeers, servicePeers } = node
+      return connectedPeers.length > 0 && connectedPeers.length < this.#settings.peerCount
+        ? servicePeers
+            .candidates()
+            .find(
+              (peer) =>
+                !connectedPeers.includes(peer.peerId) &&
+                performance.now() - (dialedAtMs.get(peer.peerId) ?? -Infinity) > REDIAL_MS
+            )
+        : undefined
+    }
+    for (;;) {
+      await this.until(() => findNext() !== undefined, REDIAL_MS / 3)
+      const peer = findNext()
+      if (peer !== undefined) {
+        dialedAtMs.set(peer.peerId, performance.now())
+        await node.dial(peer.peerId).catch(() => {}) // The next one is tried.
+      }
+    }
+  }
+}
+
+/** Puts the nodes with these addresses first. */
+function prefer(peers: ServicePeers, addresses: readonly string[]): ServicePeers {
+  const ids = addresses.map((address) => address.split('/p2p/')[1] ?? address)
+  return {
+    maxMessageBytes: peers.maxMessageBytes,
+    network: peers.network.bind(peers),
+    request: peers.request.bind(peers),
+    waitForConnection: peers.waitForConnection?.bind(peers),
+    reportResult: peers.reportResult?.bind(peers),
+    candidates(protocols) {
+      const all = peers.candidates(protocols)
+      return [...new Set([...all.filter((peer) => ids.some((id) => peer.hasId?.(id))), ...all])]
+    }
+  }
+}

@@ -1,0 +1,150 @@
+import { expect } from 'chai'
+import { WAKU_NETWORK } from 'waku-light/networks'
+import * as sdk from 'waku-light-sdk'
+import { waitFor } from '../../test/helpers/wait-for.ts'
+import { getShared } from '../src/bootstrap.ts'
+import { toSettings } from '../src/options.ts'
+import { bytes, NETWORK, Rig, TOPIC } from './rig.ts'
+import { collectWarnings } from './warnings.ts'
+
+const errorOf = (call: () => unknown) =>
+  Promise.resolve()
+    .then(call)
+    .then(
+      () => expect.fail('no error'),
+      (error) => error
+    )
+
+describe('the options of waku-light-sdk', () => {
+  const rig = new Rig(sdk)
+  const warnings = collectWarnings()
+
+  afterEach(async () => {
+    await rig.close()
+    Object.assign(getShared(), { bootstrap: {}, isPublicInUse: false })
+  })
+
+  // Only the settings, because a node would contact the network.
+  it('takes defaultBootstrap for The Waku Network, and warns if that is changed too late', () => {
+    const proof = () => bytes('proof')
+    sdk.setDefaultBootstrap({ proof })
+    for (const options of [{}, { defaultBootstrap: true, discovery: { dns: false } }]) {
+      expect(toSettings(options).node.network?.discovery).to.equal(undefined)
+    }
+    for (const options of [{ defaultBootstrap: true }, { discovery: { dns: true } }]) {
+      const settings = toSettings(options)
+      expect(settings.node.network).to.include({ clusterId: 1, discovery: WAKU_NETWORK.discovery })
+      expect(settings.node.allowPrivateAddresses).to.equal(false)
+      expect(settings.proof).to.equal(proof)
+    }
+    expect(toSettings({}).proof).to.equal(proof)
+    expect(toSettings({}).node.allowPrivateAddresses).to.equal(true)
+    expect(toSettings({ networkConfig: { clusterId: 16 } }).proof).to.equal(undefined)
+    expect(warnings).to.deep.equal([])
+    sdk.setDefaultBootstrap({})
+    expect(warnings.join()).to.include('too late')
+  })
+
+  it('uses only the nodes, the network and the prover that the app has set', async () => {
+    const service = await rig.service()
+    const foreign = await rig.link(await rig.service())
+    const proof = () => Uint8Array.of(10, 1, 7)
+    sdk.setDefaultBootstrap({ serviceNodes: [service.address], network: NETWORK, proof })
+    const options = {
+      defaultBootstrap: true,
+      networkConfig: sdk.DefaultNetworkConfig,
+      bootstrapPeers: [foreign.address],
+      store: { peers: [foreign.address] },
+      libp2p: { peerDiscovery: [() => expect.fail('started')] }
+    }
+    expect(toSettings(options).node.network).to.equal(NETWORK)
+    const { node, decoder, send } = await rig.user([], options)
+    let received: sdk.IDecodedMessage | undefined
+    await node.filter.subscribe(decoder, (message) => {
+      received = message
+    })
+    await send('a')
+    const { pubsubTopic, rateLimitProof } = await waitFor('the message', () => received)
+    expect([pubsubTopic, ...rateLimitProof!.proof]).to.deep.equal(['/waku/2/rs/66/4', 7])
+    expect([foreign.faultCounts.connections, ...warnings]).to.deep.equal([0])
+  })
+
+  it('refuses a default that would fall back to the public network', async () => {
+    const address = '/ip4/127.0.0.1/tcp/1/ws'
+    for (const slip of [
+      undefined,
+      address,
+      [address],
+      { bootstrapPeers: [address] },
+      { serviceNodes: address },
+      { serviceNodes: [] },
+      { serviceNodes: undefined },
+      { network: NETWORK },
+      { proof: Promise.resolve() },
+      { serviceNodes: [address], network: { clusterId: 66, numShardsInCluster: 8 } }
+    ]) {
+      const error = await errorOf(() => sdk.setDefaultBootstrap(slip as never))
+      expect(error.code, JSON.stringify(slip)).to.equal('ERR_INVALID_ARGUMENT')
+    }
+  })
+
+  it('names a wrong option', async () => {
+    for (const [name, options] of Object.entries({
+      bootstrapPeers: { bootstrapPeers: '/ip4/127.0.0.1/tcp/1/ws' },
+      clusterId: { networkConfig: {} },
+      numShardsInCluster: { networkConfig: { clusterId: 66, numShardsInCluster: 1e9 } },
+      numPeersToUse: { numPeersToUse: 0 }
+    })) {
+      expect(await errorOf(() => rig.node(options as never))).to.include({ parameter: name })
+    }
+  })
+
+  it('says why no node can ever be used, instead of waiting', async () => {
+    const { address, multiaddrs } = await rig.service({ clusterId: 67 })
+    const tcp = multiaddrs.filter((one) => one !== address)
+    const node = await rig.node({ bootstrapPeers: [address] })
+    expect((await errorOf(() => node.waitForPeers())).message).to.include('67')
+    const other = await rig.node({ bootstrapPeers: tcp })
+    expect((await errorOf(() => other.waitForPeers())).message).to.include(
+      'not a websocket address'
+    )
+  })
+
+  it('warns once about each option and event that has no effect', async () => {
+    const options = {
+      userAgent: 'app',
+      connectionManager: { maxConnections: 5 },
+      filter: { keepAliveIntervalMs: 1, numPeersToUse: 1 },
+      discovery: { peerExchange: true, peerCache: true },
+      libp2p: { transports: [] }
+    }
+    await rig.node(options)
+    ;(await rig.node(options)).libp2p.addEventListener('peer:update', () => {})
+    expect(warnings.map((text) => /(\S+) is not supported; \w+/.exec(text)?.[1])).to.deep.equal([
+      'userAgent',
+      'libp2p.transports',
+      'filter.keepAliveIntervalMs',
+      'connectionManager.maxConnections',
+      'exchange',
+      'peer:update'
+    ])
+  })
+
+  it('throws for what is not supported, and names the alternative', async () => {
+    const node = await rig.node()
+    for (const [call, alternative] of [
+      [() => node.waitForPeers([sdk.Protocols.Relay]), 'lightPush and filter'],
+      [() => node.dial(node.peerId, [sdk.Protocols.Relay]), 'lightPush and filter'],
+      [() => node.libp2p.handle('/mine', () => {}), 'your own libp2p'],
+      [() => node.libp2p.peerStore.merge(node.peerId, {}), 'your own libp2p'],
+      [() => sdk.defaultLibp2p(), 'your own libp2p'],
+      [() => new sdk.waku.StoreCore(), 'your own libp2p'],
+      [() => new sdk.utils.Logger(), '@waku/utils'],
+      [() => new sdk.WakuNode({} as never), 'createLightNode'],
+      [() => sdk.ReliableChannel.create(node, TOPIC), 'the original SDK']
+    ] as const) {
+      const { code, message } = await errorOf(call)
+      expect(`${code} ${message}`).to.include('ERR_UNSUPPORTED').and.include(alternative)
+    }
+  })
+})
