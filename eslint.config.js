@@ -133,6 +133,7 @@ export default defineConfig(
   {
     files: ['test/**/*.ts', '*/test/**/*.ts', 'bench/**/*.ts'],
     rules: {
+      '@typescript-eslint/explicit-module-boundary-types': 'off', // tests need no annotations
       // chai speaks in expressions, and scripted fakes return what a hostile peer would
       '@typescript-eslint/no-unused-expressions': 'off',
       '@typescript-eslint/no-unsafe-argument': 'off',

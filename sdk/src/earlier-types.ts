@@ -22,17 +22,21 @@ export interface SDKProtocolResult {
 /** The result at one node. */
 export type CoreProtocolResult = ThisOrThat<'success', IWaku['peerId'], 'failure', Failure>
 
-interface Details {
-  'waku:connection': boolean
-  'waku:health': HealthStatus
-}
+type Options = boolean | AddEventListenerOptions
 
 /** Takes the name of an event as text, instead of a member of `WakuEvent`. */
-type ListenByName = <Name extends keyof Details>(
-  type: Name,
-  listener: (event: CustomEvent<Details[Name]>) => void,
-  options?: boolean | AddEventListenerOptions
-) => void
+interface ListenByName {
+  (
+    type: 'waku:connection',
+    listener: (event: CustomEvent<boolean>) => void,
+    options?: Options
+  ): void
+  (
+    type: 'waku:health',
+    listener: (event: CustomEvent<HealthStatus>) => void,
+    options?: Options
+  ): void
+}
 
 declare module '@waku/interfaces' {
   interface LightNode {

@@ -13,6 +13,7 @@ export type { CoreProtocolResult, Failure, SDKProtocolResult } from './earlier-t
 export { Filter } from './filter.ts'
 export { LightPush } from './light-push.ts'
 export { createDecoder, createEncoder, DecodedMessage, Decoder, Encoder } from './messages.ts'
+export type { CreateLibp2pOptions, CreateNodeOptions } from './options.ts'
 export { Store } from './store.ts'
 export * as utils from './utils.ts'
 export { createLightNode, WakuNode, waitForRemotePeer } from './waku-node.ts'

@@ -13,6 +13,7 @@ import { hasErrorCode, InvalidMessageError } from 'waku-light/errors'
 import type { PushAttempt, PushResult } from 'waku-light/light-push'
 import { assertMessage, NANOSECONDS_PER_MS, type WakuMessage } from 'waku-light/message'
 import { LIGHT_PUSH_2_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
+import type { Libp2pView } from './libp2p.ts'
 import { assertTopics } from './messages.ts'
 import type { Settings } from './options.ts'
 import { fromProto } from './proto.ts'
@@ -31,9 +32,11 @@ export class LightPush implements ILightPush {
   readonly [Symbol.toStringTag]: string = 'LightPush'
   readonly #getSession: GetSession
   readonly #settings: Settings
+  readonly #libp2p: Libp2pView
   #lastTimestamp = 0n
 
-  constructor(getSession: GetSession, settings: Settings) {
+  constructor(getSession: GetSession, settings: Settings, libp2p: Libp2pView) {
+    this.#libp2p = libp2p
     this.#getSession = getSession
     this.#settings = settings
   }
@@ -72,12 +75,18 @@ export class LightPush implements ILightPush {
       useLegacy,
       numPeersToUse
     } = { ...this.#settings.lightPush, ...options }
+    const startMs = Date.now()
+    if (globalThis.navigator?.onLine === false) {
+      // Connections are probably dead, and the fate of a message that is written to one stays unknown.
+      const { ping } = this.#libp2p.services
+      await Promise.allSettled(this.#libp2p.getPeers().map((peer) => ping.ping(peer)))
+    }
     // At once: ReliableChannel has just computed the hash, and counts on the same millisecond.
     let encoded = await this.#encode(encoder, message)
     const session = await this.#getSession()
     const client = useLegacy ? session.legacyPush : session.lightPush
     const mayRestamp = autoRetry && !message.timestamp && !encoded.rateLimitProof
-    const endMs = Date.now() + (mayRestamp ? MAX_WAIT_MS : FRESH_MS)
+    const endMs = startMs + (mayRestamp ? MAX_WAIT_MS : FRESH_MS)
     const isConnected = (): boolean => session.node.connectedPeers.length > 0
     for (;;) {
       const { rateLimitProof, ...outgoing } = encoded

@@ -1,4 +1,9 @@
-import { type CreateNodeOptions, DefaultNetworkConfig, type NetworkConfig } from '@waku/interfaces'
+import {
+  DefaultNetworkConfig,
+  type NetworkConfig,
+  type CreateLibp2pOptions as SdkLibp2pOptions,
+  type CreateNodeOptions as SdkOptions
+} from '@waku/interfaces'
 import { InvalidArgumentError } from 'waku-light/errors'
 import type { RateLimitProver } from 'waku-light/light-push'
 import { assertNetworkConfig } from 'waku-light/message'
@@ -8,10 +13,19 @@ import { getShared } from './bootstrap.ts'
 import { type Sharding, toSharding } from './routing.ts'
 import { NAME_NODES, OWN_LIBP2P, warn, warnAboutOthers, warnUnsupported } from './unsupported.ts'
 
-/** Options of {@link createLightNode}. Those of libp2p may come from any of its versions. */
-export type NodeOptions = Omit<CreateNodeOptions, 'libp2p'> & {
-  libp2p?: CreateNodeOptions['libp2p'] | Record<string, unknown>
-}
+type Modules =
+  | 'peerDiscovery'
+  | 'privateKey'
+  | 'transports'
+  | 'streamMuxers'
+  | 'connectionEncrypters'
+  | 'services'
+
+/** Options for libp2p. An app's modules are for version 2, and the types that are installed may be those of version 3. */
+export type CreateLibp2pOptions = Omit<SdkLibp2pOptions, Modules> & Partial<Record<Modules, any>> // eslint-disable-line @typescript-eslint/no-explicit-any
+
+/** Options of {@link createLightNode}. */
+export type CreateNodeOptions = Omit<SdkOptions, 'libp2p'> & { libp2p?: CreateLibp2pOptions }
 
 /** The SDK's options in our terms. */
 export interface Settings {
@@ -22,7 +36,7 @@ export interface Settings {
   readonly storePeers: readonly string[]
   /** How many nodes to keep connected, and to subscribe at. */
   readonly peerCount: number
-  readonly lightPush: NonNullable<CreateNodeOptions['lightPush']>
+  readonly lightPush: NonNullable<SdkOptions['lightPush']>
   readonly proof: RateLimitProver | undefined
 }
 
@@ -34,7 +48,7 @@ const MAX_MESSAGE_BYTES = 1023 * 1024
  *
  * @throws {@link InvalidArgumentError}
  */
-export function toSettings(options: CreateNodeOptions): Settings {
+export function toSettings(options: SdkOptions): Settings {
   warnAboutOptions(options)
   const { defaultBootstrap, discovery, libp2p, lightPush = {} } = options
   const shared = getShared()
@@ -42,7 +56,7 @@ export function toSettings(options: CreateNodeOptions): Settings {
   const isDefault = defaultBootstrap || discovery?.dns
   const isReplaced = isDefault && (serviceNodes ?? network) !== undefined
   const isPublic = isDefault && !isReplaced && discovery?.dns !== false
-  const config = options.networkConfig ?? DefaultNetworkConfig
+  const config = options.networkConfig ?? (DefaultNetworkConfig as NetworkConfig)
   const replacement = isReplaced ? network : undefined
   const used = replacement ?? toNetwork(config, isPublic ? WAKU_NETWORK.discovery : undefined)
   // Libraries name public nodes in these places, too.
@@ -92,7 +106,7 @@ function toNetwork(config: NetworkConfig, discovery: Network['discovery']): Netw
     : { ...network, maxMessageBytes: MAX_MESSAGE_BYTES }
 }
 
-function warnAboutOptions(options: CreateNodeOptions): void {
+function warnAboutOptions(options: SdkOptions): void {
   const { discovery, libp2p, filter, connectionManager } = options
   const known = [
     'autoStart',

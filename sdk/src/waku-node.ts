@@ -4,12 +4,12 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import {
   type CreateDecoderParams,
   type CreateEncoderParams,
-  type CreateNodeOptions,
   type HealthStatus,
   type IDecodedMessage,
   type IDecoder,
   type IEncoder,
   type IWaku,
+  type IWakuEvents,
   type Libp2p,
   type LightNode,
   type Protocols
@@ -23,7 +23,7 @@ import { healthOf, reportHealth } from './health.ts'
 import { Libp2pView } from './libp2p.ts'
 import { LightPush } from './light-push.ts'
 import { Decoder, Encoder } from './messages.ts'
-import { type NodeOptions, type Settings, toSettings } from './options.ts'
+import { type CreateNodeOptions, type Settings, toSettings } from './options.ts'
 import { createStoreEvents, type StoreEvents } from './reliable-channel.ts'
 import { toRoutingInfo } from './routing.ts'
 import { Session } from './session.ts'
@@ -42,8 +42,8 @@ const STREAM_TIMEOUT_MS = 10_000
  *
  * @throws {@link InvalidArgumentError} for invalid options
  */
-export async function createLightNode(options?: NodeOptions): Promise<LightNode> {
-  const settings = toSettings((options ?? {}) as CreateNodeOptions)
+export async function createLightNode(options?: CreateNodeOptions): Promise<LightNode> {
+  const settings = toSettings(options ?? {})
   const privateKey = settings.node.privateKey ?? (await generateKeyPair('Ed25519'))
   const node = new WakuNode({ ...settings, node: { ...settings.node, privateKey } })
   if (options?.autoStart !== false) {
@@ -64,7 +64,7 @@ export async function waitForRemotePeer(
 /** What {@link createLightNode} creates. */
 export class WakuNode implements LightNode {
   readonly [Symbol.toStringTag]: string = 'WakuNode'
-  readonly events: LightNode['events'] = new TypedEventEmitter()
+  readonly events: LightNode['events'] = new TypedEventEmitter<IWakuEvents>()
   readonly peerId: IWaku['peerId']
   readonly libp2p: Libp2p
   readonly lightPush: LightPush
@@ -89,7 +89,7 @@ export class WakuNode implements LightNode {
     this.peerId = peerIdFromPrivateKey(privateKey)
     this.#view = new Libp2pView(this.peerId, this.#getSession)
     this.libp2p = this.#view as unknown as Libp2p
-    this.lightPush = new LightPush(this.#getSession, settings)
+    this.lightPush = new LightPush(this.#getSession, settings, this.#view)
     this.filter = new Filter(() => this.#changing.then(() => this.#session))
     this.store = new Store(this.#getSession)
     this.peerManager = { events: createStoreEvents(this.libp2p, () => this.filter.areLive()) }

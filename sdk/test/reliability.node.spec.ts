@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'chai'
 import * as sdk from 'waku-light-sdk'
+import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { bytes, NETWORK, numbers, outcomeOf, Rig, textOf } from './rig.ts'
 import { collectWarnings } from './warnings.ts'
@@ -30,6 +31,17 @@ describe('waku-light-sdk under strain', () => {
     expect(results.flatMap(errorsOf)).to.deep.equal([])
     await waitFor('the archive', () => service.messageCount() === texts.length)
     expect((await pages()).flat()).to.deep.equal(texts)
+  })
+
+  it('gets a burst through the default limits of our model of logos-delivery', async () => {
+    const model = rig.add(await ReferenceNode.start({ release: '0.38', ...NETWORK }))
+    const { send, listen, pages } = await rig.user([model])
+    const live = await listen()
+    const results = await Promise.all(numbers(20).map((text) => send(text)))
+    expect(results.flatMap(errorsOf)).to.deep.equal([])
+    await waitFor('all messages', () => live.length >= 20)
+    expect(live).to.have.members(numbers(20))
+    expect((await pages()).flat()).to.have.members(numbers(20))
   })
 
   it('moves a query, a subscription and sending to the other node', async () => {

@@ -109,7 +109,7 @@ export class Rig extends Resources {
     // The original resolves before it can use the nodes.
     await waitFor('identify', async () =>
       (await node.getConnectedPeers()).every(({ protocols }) =>
-        protocols.includes('/ipfs/ping/1.0.0')
+        protocols.includes(node.store.multicodec)
       )
     )
     const encoder = node.createEncoder({ contentTopic: TOPIC })

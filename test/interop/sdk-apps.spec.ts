@@ -210,9 +210,12 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
     await say(away, '1')
     await expectAll(2)
 
-    links.forEach((link) => link.cut())
+    for (const link of links) {
+      link.refuseAll(true)
+      link.freezeAll() // Nothing tells the sockets that they are dead.
+    }
     await away.context().setOffline(true)
-    await sleep(1_000)
+    await until(away, '!navigator.onLine')
     const sending = Promise.all([say(home, '2', '3'), say(away, '4', '5')])
     await sleep(20_000)
     links.forEach((link) => link.stopFaults())

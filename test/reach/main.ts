@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { brotliCompressSync } from 'node:zlib'
 import { chromium, type Page } from 'playwright-core'
+import { readSdkSample } from '../../scripts/lib/sdk-guide.js'
 import { startServiceNodes } from '../browser/start-service-nodes.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 
@@ -73,6 +74,9 @@ const SELECTION: readonly Setup[] = [
     'pnpm, from git',
     `${PNPM} add "--allow-build=waku-light@${GIT_URL}" "${GIT_URL}"`
   ),
+  withSdkAlias('Vite', 'npx vite build --logLevel error --config sdk/vite.config.js'),
+  withSdkAlias('webpack', 'npx webpack --stats errors-only --config sdk/webpack.config.js'),
+  { name: 'waku-light-sdk, as an override', command: 'sh sdk/override.sh' },
   typeCheck('6')
 ]
 
@@ -152,6 +156,14 @@ function typeCheck(version: string): Setup {
   }
 }
 
+function withSdkAlias(bundler: string, command: string): Setup {
+  return {
+    name: `waku-light-sdk, as an alias in ${bundler}`,
+    command,
+    page: `out/sdk-${bundler}/page.js`
+  }
+}
+
 /** Installs the library with a command, and the service node with it. The project is outside of the clone, whose packages it must not find. */
 function inEmptyProject(name: string, installLibrary: string): Setup {
   const steps = [
@@ -171,8 +183,15 @@ function install(): void {
   const options = { cwd: project, encoding: 'utf8' } as const
   const file = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', root], options).trim()
   execFileSync('npm', ['pack', '--ignore-scripts', '--silent', join(root, 'service-node')], options)
+  const sdk = execFileSync(
+    'npm',
+    ['pack', '--ignore-scripts', '--silent', join(root, 'sdk')],
+    options
+  ).trim()
+  writeFileSync(join(project, 'sdk/alias.js'), `export default { ${readSdkSample('alias')} }`)
+  writeFileSync(join(project, 'sdk/override.json'), readSdkSample('overrides'))
   const others = setups.some((setup) => OTHERS.includes(setup)) ? OTHER_PACKAGES : []
-  const args = ['install', '--no-package-lock', '--silent', `./${file}`, ...others]
+  const args = ['install', '--no-package-lock', '--silent', `./${file}`, `./${sdk}`, ...others]
   execFileSync('npm', args, options)
 }
 

@@ -1,6 +1,6 @@
 import { createLightNode, Protocols } from '@waku/sdk'
 
-/** The same as app.js, with @waku/sdk. Only its size is measured. */
+/** The same as app.js, with @waku/sdk. */
 export async function run(serviceNode, name) {
   const contentTopic = `/reach/1/${name}/proto`
   const node = await createLightNode({
@@ -12,9 +12,11 @@ export async function run(serviceNode, name) {
   const payload = new TextEncoder().encode(name)
   await node.lightPush.send(node.createEncoder({ contentTopic }), { payload })
   const texts = []
-  await node.store.queryWithOrderedCallback([node.createDecoder({ contentTopic })], (message) => {
-    texts.push(new TextDecoder().decode(message.payload))
-  })
+  while (texts.length === 0) {
+    await node.store.queryWithOrderedCallback([node.createDecoder({ contentTopic })], (message) => {
+      texts.push(new TextDecoder().decode(message.payload))
+    })
+  }
   await node.stop()
   return texts.join()
 }

@@ -1,0 +1,3 @@
+import { run } from '../app-waku-sdk.js'
+
+globalThis.run = run
