@@ -34,7 +34,8 @@ describe('waku-light-sdk under strain', () => {
   })
 
   it('gets a burst through the default limits of our model of logos-delivery', async () => {
-    const model = rig.add(await ReferenceNode.start({ release: '0.38', ...NETWORK }))
+    const model = await ReferenceNode.start({ release: '0.38', ...NETWORK })
+    rig.add({ close: () => model.stop() })
     const { send, listen, pages } = await rig.user([model])
     const live = await listen()
     const results = await Promise.all(numbers(20).map((text) => send(text)))
