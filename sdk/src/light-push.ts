@@ -57,8 +57,11 @@ export class LightPush implements ILightPush {
     if (!message?.payload?.length) {
       return fail(LightPushError.EMPTY_PAYLOAD, 'message.payload has no bytes')
     }
+    // A copy, because the app may reuse its buffer while the message waits.
+    const { payload, timestamp } = message
+    const copy = ArrayBuffer.isView(payload) ? new Uint8Array(payload) : payload
     try {
-      return await this.#send(encoder, message, options)
+      return await this.#send(encoder, { ...message, timestamp, payload: copy }, options)
     } catch (error) {
       return fail(toSdkError(error), error)
     }
@@ -87,8 +90,14 @@ export class LightPush implements ILightPush {
     const client = useLegacy ? session.legacyPush : session.lightPush
     const mayRestamp = autoRetry && !message.timestamp && !encoded.rateLimitProof
     const endMs = startMs + (mayRestamp ? MAX_WAIT_MS : FRESH_MS)
-    const isConnected = (): boolean => session.node.connectedPeers.length > 0
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
+      const mustWait = autoRetry && session.mayConnect && !session.offers('light-push')
+      if (mustWait) {
+        await session.ready('light-push', endMs - Date.now())
+      }
+      if (mayRestamp && (mustWait || !isFirst)) {
+        encoded = await this.#encode(encoder, message)
+      }
       const { rateLimitProof, ...outgoing } = encoded
       const proof = rateLimitProof ? () => rateLimitProof : this.#settings.proof
       // A prover may take long, so the client sets the timestamp, unless `meta` may depend on it.
@@ -104,24 +113,14 @@ export class LightPush implements ILightPush {
           timeoutMs: Math.max(1, Math.min(endMs - Date.now(), isStampedLate ? Infinity : FRESH_MS))
         }
       )
-      const isOver = !autoRetry || !session.mayConnect || !mayWork(result, endMs)
-      if (isOver) {
+      if (!autoRetry || !session.mayConnect || !mayWork(result, endMs)) {
         return toResult(result)
       }
-      try {
-        await session.until(() => false, PAUSE_MS)
-        await session.until(isConnected, endMs - Date.now())
-        if (result.status === 'unknown') {
-          // It may have arrived. With a new timestamp it would be shown twice.
-          return toResult(result, await isStored(session, result))
-        }
-      } catch {
-        return toResult(result)
+      if (result.status === 'unknown') {
+        // It may have arrived. With a new timestamp it would be shown twice.
+        return toResult(result, await isStored(session, result, endMs).catch(() => false))
       }
-      if (Date.now() + PAUSE_MS > endMs) {
-        return toResult(result)
-      }
-      encoded = mayRestamp ? await this.#encode(encoder, message) : encoded
+      await session.until(() => false, PAUSE_MS)
     }
   }
 
@@ -152,13 +151,19 @@ function mayWork({ status, attempts, waitingUntilMs = 0 }: PushResult, endMs: nu
   return (
     status !== 'published' &&
     !isRefused &&
-    waitingUntilMs < endMs &&
+    Math.max(waitingUntilMs, Date.now() + 2 * PAUSE_MS) < endMs &&
     (status === 'unknown' || attempts.length === 0 || attempts.some(isPassing))
   )
 }
 
-async function isStored({ store }: Session, { messageHash }: PushResult): Promise<boolean> {
-  const [isFound] = await store.has(messageHash ? [messageHash] : [], { timeoutMs: 5_000 })
+async function isStored(
+  session: Session,
+  { messageHash }: PushResult,
+  endMs: number
+): Promise<boolean> {
+  await session.until(() => false, PAUSE_MS)
+  await session.until(() => session.offers('light-push'), endMs - Date.now())
+  const [isFound] = await session.store.has(messageHash ? [messageHash] : [], { timeoutMs: 5_000 })
   return isFound === true
 }
 
@@ -193,7 +198,7 @@ function toSdkError(error: unknown): LightPushError {
     return LightPushError.ENCODE_FAILED
   }
   // A push throws nothing else but the error of its prover.
-  return hasErrorCode(error, 'ERR_CLOSED')
+  return hasErrorCode(error, 'ERR_CLOSED', 'ERR_NO_USABLE_PEER')
     ? LightPushError.NO_PEER_AVAILABLE
     : LightPushError.RLN_PROOF_GENERATION
 }

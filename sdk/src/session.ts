@@ -55,6 +55,11 @@ export class Session {
     return this.node.state.status !== 'incompatible' || this.#settings.peerDiscovery.length > 0
   }
 
+  /** True if a connected node offers the service. */
+  offers(service: Service): boolean {
+    return this.node.state.services.includes(service)
+  }
+
   /**
    * Waits until a change of the nodes makes a condition true, or the time is up.
    *
@@ -86,7 +91,7 @@ export class Session {
     const endMs = performance.now() + timeoutMs
     const leftMs = (): number => Math.max(1, endMs - performance.now())
     const isHopeless = (): boolean => !this.mayConnect && node.peers.length > 0
-    while (!node.state.services.includes(service)) {
+    while (!this.offers(service)) {
       await this.until(() => node.state.status !== 'incompatible' || isHopeless(), leftMs())
       try {
         await node.ready(service, { timeoutMs: leftMs() })

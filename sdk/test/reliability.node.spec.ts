@@ -82,6 +82,26 @@ describe('waku-light-sdk under strain', () => {
     expect([before, after, link.faultCounts.connections]).to.deep.equal([[], ['a'], 1])
   })
 
+  it('sends what was written during an outage in order, with the bytes of that moment and a new timestamp', async () => {
+    const service = await rig.service()
+    const link = await rig.link(service)
+    const { node, encoder, pages } = await rig.user([link])
+    link.cut()
+    await waitFor('the outage', () => !node.isConnected())
+    const payload = Buffer.alloc(1)
+    const sending = []
+    for (const text of numbers(5)) {
+      payload.write(text)
+      sending.push(node.lightPush.send(encoder, { payload }))
+      await sleep(150)
+    }
+    const timeStart = new Date()
+    link.stopFaults()
+    await Promise.all(sending)
+    await waitFor('the archive', () => service.messageCount() === 5)
+    expect(await pages({ timeStart })).to.deep.equal([numbers(5)])
+  })
+
   it('ends every waiting call when it is stopped', async () => {
     const link = await rig.link(await rig.service())
     const { node, decoder, send } = await rig.user([link])
