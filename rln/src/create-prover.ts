@@ -1,0 +1,74 @@
+import { createContractSource } from './contract.ts'
+import { Counter } from './counter.ts'
+import { Engine } from './engine.ts'
+import { RlnError } from './errors.ts'
+import { openKeystore } from './keystore.ts'
+import { MembershipCache } from './membership.ts'
+import { assertOptions, type ProverOptions, type ProverProgress } from './options.ts'
+import { createCounterStore, startWorker, toUrl } from './platform.ts'
+import { assembleProver, type Prover, untilAborted } from './prover.ts'
+import { toCommitment } from './values.ts'
+
+/**
+ * Opens a keystore, checks its membership, and warms up a worker that makes proofs. On a device that has not used the membership
+ * before, messages wait for the next epoch.
+ *
+ * @throws {@link RlnError}, or the reason of `signal`
+ */
+export async function createProver(options: ProverOptions): Promise<Prover> {
+  assertOptions(options)
+  if (!('subtle' in crypto)) {
+    throw new RlnError(
+      'ERR_RLN_UNSUPPORTED',
+      'proofs need WebCrypto: serve the page by HTTPS or from localhost'
+    )
+  }
+  const {
+    keystore,
+    password,
+    treeIndex,
+    onProgress,
+    epochSeconds = 600,
+    signal = new AbortController().signal
+  } = options
+  const messageIds = options.messageIds && {
+    first: options.messageIds.first,
+    last: options.messageIds.last
+  }
+  const folder = toUrl(String(options.files))
+  folder.pathname = folder.pathname.replace(/\/?$/, '/')
+
+  function report(progress: ProverProgress): void {
+    try {
+      onProgress?.(progress)
+    } catch (error) {
+      console.error(error) // A listener that throws changes nothing.
+    }
+  }
+
+  report({ step: 'keystore' })
+  const { secret, ...contract } = await untilAborted(
+    openKeystore(keystore, password, treeIndex),
+    signal
+  )
+  const commitment = toCommitment(secret)
+  const source =
+    options.membership ?? createContractSource(new URL(String(options.rpcUrl)), contract)
+  const membership = new MembershipCache(source, commitment)
+  const counter = new Counter(createCounterStore(options.counterFile), {
+    commitment,
+    epochSeconds,
+    messageIds
+  })
+  const engine = new Engine(startWorker, folder.href, report)
+  await untilAborted(counter.start(), signal)
+  if (!options.lazy) {
+    report({ step: 'membership' })
+    counter.ids((await membership.get(signal)).limit) // Throws if the range does not fit.
+    await untilAborted(engine.warmUp(), signal).catch((error: unknown) => {
+      engine.stop(error)
+      throw error
+    })
+  }
+  return assembleProver({ secret, epochSeconds, counter, membership, engine, report })
+}

@@ -1,0 +1,12 @@
+/**
+ * `waku-light-rln`: makes the rate limit proofs that The Waku Network wants with each message.
+ *
+ * @packageDocumentation
+ */
+export type { MessageIdRange, Quota } from './counter.ts'
+export { createProver } from './create-prover.ts'
+export { isRlnError, RlnError, type RlnErrorCode } from './errors.ts'
+export type { Membership, MembershipSource } from './membership.ts'
+export type { ProverOptions, ProverProgress } from './options.ts'
+export type { Prover } from './prover.ts'
+export type { ProvedMessage } from './values.ts'

@@ -1,0 +1,123 @@
+import { RlnError } from './errors.ts'
+import { TREE_DEPTH, toRoot } from './values.ts'
+
+/** A member's place in the tree of all members. */
+export interface Membership {
+  /** The messages that it may send in an epoch. */
+  readonly limit: number
+  /** The position of its leaf. */
+  readonly index: number
+  /** The 20 siblings, from the leaf up. */
+  readonly path: readonly bigint[]
+  /** When the membership ends, in Unix milliseconds. */
+  readonly expiresAtMs?: number | undefined
+}
+
+/** Where memberships come from. The prover caches the answers. Both methods must end when their signal is aborted. */
+export interface MembershipSource {
+  /** Resolves with undefined for a stranger. */
+  getMembership(commitment: bigint, signal: AbortSignal): Promise<Membership | undefined>
+  /** Lists the roots that nodes accept, newest first. */
+  getRoots(signal: AbortSignal): Promise<readonly bigint[]>
+}
+
+const CHECK_AFTER_MS = 30_000
+const TIMEOUT_MS = 15_000
+/** Nodes know five roots. Two are left for members that register before the next check. */
+const FRESH_ROOTS = 3
+/** The circuit compares ids and limits in 16 bits. */
+const MAX_LIMIT = 0xffff
+
+/** Asks for the path only when its root gets old, because that request names the member and the one for roots does not. */
+export class MembershipCache {
+  readonly #source: MembershipSource
+  readonly #commitment: bigint
+  readonly #now: () => number
+  #known: (Membership & { readonly root: bigint }) | undefined
+  #checkedAtMs = 0
+  #isRefused = false
+
+  constructor(source: MembershipSource, commitment: bigint, now: () => number = () => Date.now()) {
+    this.#source = source
+    this.#commitment = commitment
+    this.#now = now
+  }
+
+  /** After a node's refusal, only the newest path will do. */
+  markRefused(): void {
+    this.#isRefused = true
+  }
+
+  async get(caller: AbortSignal): Promise<Membership> {
+    const known = this.#known && !this.#isExpired(this.#known) ? this.#known : undefined
+    if (known && !this.#isRefused && Math.abs(this.#now() - this.#checkedAtMs) < CHECK_AFTER_MS) {
+      return known
+    }
+    const deadline = new AbortController()
+    const timer = setTimeout(
+      () =>
+        deadline.abort(
+          new RlnError(
+            'ERR_RLN_RPC',
+            `the source of memberships did not answer within ${TIMEOUT_MS} ms`
+          )
+        ),
+      TIMEOUT_MS
+    )
+    const signal = AbortSignal.any([caller, deadline.signal])
+    try {
+      this.#known =
+        known && (await this.#isFresh(known.root, signal)) ? known : await this.#fetch(signal)
+      caller.throwIfAborted()
+      this.#checkedAtMs = this.#now()
+      this.#isRefused = false
+      return this.#known
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+
+  async #isFresh(root: bigint, signal: AbortSignal): Promise<boolean> {
+    try {
+      const roots = await this.#source.getRoots(signal)
+      return roots.slice(0, this.#isRefused ? 1 : FRESH_ROOTS).includes(root)
+    } catch (error) {
+      if (this.#isRefused) {
+        throw error
+      }
+      return true // During an outage, the path is good until a node says otherwise.
+    }
+  }
+
+  async #fetch(signal: AbortSignal): Promise<Membership & { root: bigint }> {
+    const found = await this.#source.getMembership(this.#commitment, signal)
+    if (found === undefined) {
+      throw new RlnError(
+        'ERR_RLN_NOT_A_MEMBER',
+        'the identity in the keystore is not a member: it was never registered, or has been erased'
+      )
+    }
+    const { limit, index, expiresAtMs } = found
+    if (this.#isExpired(found)) {
+      throw new RlnError(
+        'ERR_RLN_EXPIRED',
+        `the membership expired at ${new Date(expiresAtMs ?? 0).toISOString()}: register again`
+      )
+    }
+    const path = [...found.path]
+    const isWellFormed =
+      path.length === TREE_DEPTH && Number.isInteger(limit) && limit > 0 && limit <= MAX_LIMIT
+    const root = isWellFormed ? toRoot(this.#commitment, found) : undefined
+    if (root === undefined || !(await this.#source.getRoots(signal)).includes(root)) {
+      throw new RlnError(
+        'ERR_RLN_RPC',
+        'the source of memberships gave a path that leads to none of its roots: try again'
+      )
+    }
+    return { limit, index, path, expiresAtMs, root }
+  }
+
+  #isExpired({ expiresAtMs = Infinity }: Membership): boolean {
+    return expiresAtMs <= this.#now()
+  }
+}

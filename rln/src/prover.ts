@@ -1,0 +1,155 @@
+import { isBytes } from '@noble/hashes/utils.js'
+import type { Counter, Quota } from './counter.ts'
+import type { Engine } from './engine.ts'
+import { assertArgument, RlnError } from './errors.ts'
+import type { MembershipCache } from './membership.ts'
+import type { ProverProgress } from './options.ts'
+import {
+  encodeRateLimitProof,
+  hashToField,
+  type ProvedMessage,
+  toEpoch,
+  toExternalNullifier,
+  toSignal
+} from './values.ts'
+
+/** Pass it as the option `proof` of a push, an outbox or a channel. */
+export interface Prover {
+  /** Makes the proof of a message. Each call uses up one message id. */
+  (
+    message: ProvedMessage,
+    pubsubTopic?: string,
+    context?: {
+      readonly signal?: AbortSignal | undefined
+      readonly isRenewal?: boolean | undefined
+    }
+  ): Promise<Uint8Array<ArrayBuffer>>
+  /** Does the slow work, and says how long to wait if there is no quota. waku-light calls it before it sets a timestamp. */
+  prepare(context?: {
+    readonly signal?: AbortSignal | undefined
+    readonly nowMs?: number | undefined
+  }): Promise<{ readonly waitUntilMs: number } | undefined>
+  /** Tells what all tabs together have left in this epoch. */
+  quota(nowMs?: number): Promise<Quota>
+  /** Ends the worker, and rejects pending and later calls. */
+  close(): void
+}
+
+interface ProverParts {
+  readonly secret: bigint
+  readonly epochSeconds: number
+  readonly counter: Counter
+  readonly membership: MembershipCache
+  readonly engine: Pick<Engine, 'warmUp' | 'prove' | 'stop'>
+  readonly report: (progress: ProverProgress) => void
+}
+
+export function assembleProver({
+  secret,
+  epochSeconds,
+  counter,
+  membership,
+  engine,
+  report
+}: ProverParts): Prover {
+  const closing = new AbortController()
+  let queue: Promise<unknown> = Promise.resolve()
+
+  /** Runs one task at a time, so that a call that is aborted while it waits costs no id. */
+  function enqueue<T>(
+    caller: AbortSignal | undefined,
+    task: (signal: AbortSignal) => Promise<T>
+  ): Promise<T> {
+    const signal = AbortSignal.any(caller ? [caller, closing.signal] : [closing.signal])
+    const result = queue.then(() => {
+      signal.throwIfAborted()
+      return task(signal)
+    })
+    queue = result.catch(() => {})
+    return untilAborted(result, signal)
+  }
+
+  async function prove(...[message, , context]: Parameters<Prover>): ReturnType<Prover> {
+    assertMessage(message)
+    const { timestamp } = message
+    const x = hashToField(toSignal(message))
+    const epoch = toEpoch(timestamp, epochSeconds)
+    return enqueue(context?.signal, async (signal) => {
+      if (context?.isRenewal) {
+        membership.markRefused()
+      }
+      await engine.warmUp()
+      const { limit, index, path } = await membership.get(signal)
+      signal.throwIfAborted()
+      const messageId = await counter.take(timestamp, limit)
+      report({ step: 'proving' })
+      closing.signal.throwIfAborted()
+      const externalNullifier = toExternalNullifier(epoch)
+      const proof = await engine.prove({
+        secret,
+        limit,
+        index,
+        path,
+        messageId,
+        x,
+        externalNullifier
+      })
+      report({ step: 'ready' })
+      return encodeRateLimitProof(proof, epoch)
+    })
+  }
+
+  /** Answers for the time at which the slow steps are over. */
+  async function getQuota(
+    nowMs: number,
+    caller?: AbortSignal,
+    first?: () => Promise<void>
+  ): Promise<Quota> {
+    assertArgument(Number.isFinite(nowMs) && nowMs > 0, 'nowMs must be Unix milliseconds')
+    const startMs = performance.now()
+    return enqueue(caller, async (signal) => {
+      await first?.()
+      const { limit } = await membership.get(signal)
+      return counter.quota(
+        BigInt(Math.floor(nowMs + performance.now() - startMs)) * 1_000_000n,
+        limit
+      )
+    })
+  }
+
+  const methods: Pick<Prover, keyof Prover> = {
+    async prepare({ signal, nowMs = Date.now() } = {}) {
+      const { waitUntilMs } = await getQuota(nowMs, signal, () => engine.warmUp())
+      return waitUntilMs === undefined ? undefined : { waitUntilMs }
+    },
+    quota: (nowMs = Date.now()) => getQuota(nowMs),
+    close() {
+      closing.abort(new RlnError('ERR_RLN_CLOSED', 'the prover is closed'))
+      engine.stop(closing.signal.reason)
+    }
+  }
+  return Object.assign(prove, methods)
+}
+
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error)
+    signal.addEventListener('abort', abort)
+    work.finally(() => signal.removeEventListener('abort', abort)).then(resolve, reject)
+    if (signal.aborted) {
+      abort()
+    }
+  })
+}
+
+function assertMessage(
+  message: Partial<ProvedMessage> | undefined
+): asserts message is ProvedMessage & { timestamp: bigint } {
+  const { payload, contentTopic, timestamp } = message ?? {}
+  assertArgument(isBytes(payload), 'message.payload must be a Uint8Array')
+  assertArgument(typeof contentTopic === 'string', 'message.contentTopic must be a string')
+  assertArgument(
+    typeof timestamp === 'bigint' && timestamp > 0n && timestamp < 2n ** 63n,
+    'message.timestamp must be Unix nanoseconds, as a bigint'
+  )
+}
