@@ -2,7 +2,7 @@ import type { CounterStore } from './counter.ts'
 import type { ProvingWorker, WorkerAnswer } from './engine.ts'
 
 /** Not the name of the package alone, which an app might give to its storage and then delete. */
-export const DATABASE = 'waku-light-rln/message-ids'
+const DATABASE = 'waku-light-rln/message-ids'
 const STORE = 'counters'
 
 export function toUrl(location: string): URL {
