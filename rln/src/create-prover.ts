@@ -42,7 +42,8 @@ export async function createProver(options: ProverOptions): Promise<Prover> {
     try {
       onProgress?.(progress)
     } catch (error) {
-      console.error(error) // A listener that throws changes nothing.
+      // eslint-disable-next-line no-console -- a listener that throws must not fail the proof
+      console.error(error)
     }
   }
 

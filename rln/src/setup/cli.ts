@@ -29,19 +29,19 @@ export async function main(args: string[]): Promise<number> {
     })
     const [folder] = positionals
     if (values.help) {
-      console.log(USAGE)
+      process.stdout.write(`${USAGE}\n`)
       return 0
     }
     if (!folder || positionals.length > 1) {
       throw new Error(USAGE)
     }
     await writeFiles(folder, values.crate ?? (await fetchCrate()))
-    console.log(
-      `Wrote the prover's files to ${folder}. Pass that folder to createProver as "files".`
+    process.stdout.write(
+      `Wrote the prover's files to ${folder}. Pass that folder to createProver as "files".\n`
     )
     return 0
   } catch (error) {
-    console.error(messageOf(error))
+    process.stderr.write(`${messageOf(error)}\n`)
     return 1
   }
 }

@@ -1,0 +1,48 @@
+import { type ChildProcessByStdio, execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import type { Readable, Writable } from 'node:stream'
+import { promisify } from 'node:util'
+
+const PROJECT = join(import.meta.dirname, '../rln-native')
+const TARGET = join(import.meta.dirname, '../../../.cache/rln-native')
+
+/** The crate that logos-delivery uses, in a process of its own. */
+export class Native {
+  readonly #process: ChildProcessByStdio<Writable, Readable, null> = spawn(
+    join(TARGET, 'release/rln-native'),
+    { stdio: ['pipe', 'pipe', 'inherit'] }
+  )
+  readonly #lines: AsyncIterator<string, undefined> = createInterface(this.#process.stdout)[
+    Symbol.asyncIterator
+  ]()
+
+  static async start(): Promise<Native> {
+    await promisify(execFile)(
+      'cargo',
+      ['build', '--release', '--locked', '--quiet', '--target-dir', TARGET],
+      { cwd: PROJECT }
+    )
+    return new Native()
+  }
+
+  get pid(): number {
+    return this.#process.pid!
+  }
+
+  /** See main.rs for the commands. */
+  async ask(line: string): Promise<string> {
+    this.#process.stdin.write(`${line}\n`)
+    const { value } = await this.#lines.next()
+    if (value === undefined) {
+      throw new Error('the native verifier has ended')
+    }
+    return value
+  }
+
+  async close(): Promise<void> {
+    this.#process.stdin.end()
+    await once(this.#process, 'close')
+  }
+}
