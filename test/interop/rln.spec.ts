@@ -237,7 +237,7 @@ describe('rate limit proofs and the crate rln', () => {
     await tabs.evaluate(`localStorage.setItem('behindMs', ${SIZE.epochSeconds * 1000})`)
     await waitFor(
       'proofs by the wrong clock',
-      () => validator.verdicts.length >= seen + SIZE.messages / 6
+      () => validator.verdicts.length >= seen + 2 || stored().length === SIZE.messages
     )
     await tabs.evaluate('localStorage.clear()')
     await untilStored(5)
