@@ -79,6 +79,6 @@ export function toProofHint(
     : 'this network wants a rate limit proof: pass the option proof'
 }
 
-function namesProof({ statusDesc = '' }: PushOutcome): boolean {
+export function namesProof({ statusDesc = '' }: PushOutcome): boolean {
   return /\brln\b/i.test(statusDesc)
 }

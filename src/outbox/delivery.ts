@@ -6,13 +6,8 @@ import type { PresenceStore } from '../light-push/options.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
 import type { LookUps } from './look-ups.ts'
-import {
-  isProvedTooLate,
-  isRejected,
-  MAX_RESEND_AGE_MS,
-  pushEntry,
-  toDetails
-} from './push-entry.ts'
+import { ProofRounds } from './proof-rounds.ts'
+import { MAX_RESEND_AGE_MS, pushEntry, toDetails } from './push-entry.ts'
 import { type EntryChange, finishEntry, type OutboxSession, saveEntry } from './session.ts'
 
 /**
@@ -26,8 +21,6 @@ const MAX_RESTAMPS = 5
 const MAX_FAILED_LOOKUPS = 5
 /** Pause before the first look-up of a message that was just sent. Doubles with each further one. */
 const CONFIRM_PAUSE_MS = 1_000
-/** The first proof may be slow because the prover warms up. Further ones would only use up the quota. */
-const MAX_LATE_PROOFS = 2
 const ABSENT: EntryChange = {
   reason: 'absent',
   detail: 'no store node has the message; check that the clock of this device is less than 20 s off'
@@ -40,8 +33,8 @@ export class Delivery {
   readonly #id: string
   /** Lets the next entry of the content topic start. */
   readonly #unblock: () => void
+  readonly #rounds = new ProofRounds()
   #failures = 0
-  #lateProofs = 0
   /** Look-ups since the message was last sent. */
   #lookups = 0
   /** Failed look-ups in a row. */
@@ -185,15 +178,14 @@ export class Delivery {
       ...toDetails(result),
       ...(result.status === 'failed' && { state, sent, isRetried }) // Nothing was sent.
     }
-    this.#lateProofs = session.settings.proof && isProvedTooLate(result) ? this.#lateProofs + 1 : 0
-    const isHopeless = isRejected(result) || this.#lateProofs >= MAX_LATE_PROOFS
-    if (result.status === 'failed' && previous === undefined && isHopeless) {
+    const nowMs = session.settings.clock()
+    const verdict = this.#rounds.judge(result, session.settings.proof, nowMs)
+    if (result.status === 'failed' && previous === undefined && verdict.isHopeless) {
       return await this.#giveUp(saved, change)
     }
-    const quotaMs = (result.waitingUntilMs ?? -Infinity) - session.settings.clock()
-    const pauseMs = quotaMs > 0 ? quotaMs : this.#backOffMs()
-    const nextAttemptAtMs = session.settings.clock() + pauseMs
-    await saveEntry(session, saved, { ...change, nextAttemptAtMs })
+    const pauseMs = verdict.pauseMs > 0 ? verdict.pauseMs : this.#backOffMs()
+    const { needsProof } = verdict
+    await saveEntry(session, saved, { ...change, needsProof, nextAttemptAtMs: nowMs + pauseMs })
     return pauseMs
   }
 

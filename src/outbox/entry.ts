@@ -83,6 +83,8 @@ export interface OutboxEntry {
   readonly nextAttemptAtMs?: number | undefined
   /** Set while the quota of rate limit proofs is used up: when there is a new one. */
   readonly waitingUntilMs?: number | undefined
+  /** Set while the entry waits because the prover fails, or nodes refuse its proofs. `detail` says more. */
+  readonly needsProof?: true | undefined
   /** Set when the state is final. */
   readonly finishedAtMs?: number | undefined
 }

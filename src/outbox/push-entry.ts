@@ -1,8 +1,7 @@
 import { hasErrorCode, StorageError } from '../errors.ts'
 import { compareBytes, copyBytes } from '../lib/bytes.ts'
 import { toDate } from '../lib/time.ts'
-import { MAX_AGE_MS } from '../light-push/prepare.ts'
-import type { RateLimitProver } from '../light-push/proof.ts'
+import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
 import type { PushAttempt, PushResult } from '../light-push/result.ts'
 import { messageHash } from '../message/message.ts'
 import type { OutboxEntry, OutboxMessage, SentMessage } from './entry.ts'
@@ -112,7 +111,8 @@ export function toDetails({
   if (waitingUntilMs !== undefined) {
     return { reason: 'no-quota', waitingUntilMs, detail: (error as Error).message }
   }
-  const last = attempts.findLast((attempt) => attempt.status === status)
+  const deciding = attempts.filter((attempt) => attempt.status === status)
+  const last = deciding.findLast(namesProof) ?? deciding.at(-1)
   const detail = last?.statusDesc ?? (error instanceof Error ? error.message : error)
   return {
     reason: last?.reason ?? (isInvalid(error) ? 'invalid' : 'not-sent'),
@@ -122,11 +122,4 @@ export function toDetails({
         ? detail.slice(0, MAX_DETAIL_LENGTH) + (hint ? `; ${hint}` : '')
         : undefined
   }
-}
-
-/** Whether the message was too old for its first attempt. */
-export function isProvedTooLate({ attempts, error }: PushResult): boolean {
-  return (
-    attempts.length === 0 && hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === MAX_AGE_MS
-  )
 }

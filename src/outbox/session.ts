@@ -19,6 +19,7 @@ export type EntryChange = Partial<
     | 'detail'
     | 'nextAttemptAtMs'
     | 'waitingUntilMs'
+    | 'needsProof'
     | 'finishedAtMs'
   >
 >
@@ -28,7 +29,8 @@ const NO_DETAILS: EntryChange = {
   statusCode: undefined,
   detail: undefined,
   nextAttemptAtMs: undefined,
-  waitingUntilMs: undefined
+  waitingUntilMs: undefined,
+  needsProof: undefined
 }
 
 /** The time during which this tab is the one that sends. Only a session changes unfinished entries. */

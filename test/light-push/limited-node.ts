@@ -33,6 +33,8 @@ export class LimitedNode {
   roundTripMs = 150
   dialMs = 0
   lostAnswers = 0
+  /** The answer to a valid push. */
+  statusCode = 200
   checkProof: (message: WakuMessage) => boolean = () => true
   readonly #archive = new Archive()
   #bucket = { second: 0, used: 0 }
@@ -99,6 +101,9 @@ export class LimitedNode {
     const message = decodeWakuMessage(request.message)
     if (!this.checkProof(message)) {
       return { statusCode: 420, statusDesc: 'RLN validation failed' }
+    }
+    if (this.statusCode !== 200) {
+      return { statusCode: this.statusCode }
     }
     if (Math.abs(this.time.nowMs - toDate(message.timestamp ?? 0n).getTime()) <= 20_000) {
       this.stored.push(message)

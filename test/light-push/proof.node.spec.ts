@@ -113,6 +113,53 @@ describe('the option proof', () => {
     })
   }
 
+  describe('with prepare', () => {
+    const proof = Object.assign(taking(1), { prepare: async () => undefined })
+
+    for (const aheadMs of [-60_000, 40_000]) {
+      it(`keeps messages queued for an hour with a clock that is ${aheadMs} ms ahead, and says why`, async () => {
+        let offsetMs = aheadMs
+        node.checkProof = () => offsetMs === 0
+        const outbox = await node.openOutbox({ proof, clock: () => node.time.nowMs + offsetMs })
+        await Promise.all([outbox.enqueue(text('a')), outbox.enqueue(text('b'))])
+        await node.pass(3_600_000)
+        expect(outbox.list()[0]).to.include({ state: 'queued', needsProof: true })
+        expect(outbox.list()[0]?.detail).to.contain('clock')
+        offsetMs = 0
+        await node.pass(660_000)
+        expect(outbox.list().map(({ state }) => state)).to.deep.equal(['stored', 'stored'])
+        expect(outbox.list()[0]).not.to.have.property('needsProof')
+        await outbox.close()
+      })
+    }
+
+    it('keeps some of the smallest quota while one node refuses proofs and another is down', async () => {
+      node = new LimitedNode(1)
+      node.checkProof = () => false
+      expect((await enqueue(proof)).at(-1)?.detail).to.contain('clock')
+      expect(proofs).to.be.within(2, 12)
+    })
+
+    for (const statusCode of [429, 500, 505]) {
+      it(`keeps some of the smallest quota at a node that answers ${statusCode}`, async () => {
+        const seen = new Set<string>()
+        node.checkProof = ({ rateLimitProof }) =>
+          statusCode !== 505 || seen.size < seen.add(String(rateLimitProof)).size
+        node.statusCode = statusCode
+        await enqueue(proof)
+        expect(proofs).to.be.within(1, 6)
+      })
+    }
+
+    it('reports the error of the prover, and tries again', async () => {
+      const prepare = async (): Promise<undefined> =>
+        node.time.nowMs < waitUntilMs ? Promise.reject(new Error('expired')) : undefined
+      const revisions = await enqueue(Object.assign(taking(1), { prepare }))
+      expect(revisions[1]).to.include({ state: 'queued', needsProof: true, detail: 'expired' })
+      expect(revisions.at(-1)?.state).to.equal('stored')
+    })
+  })
+
   it('is named if the network wants it, and the clock if proofs are refused', async () => {
     node.checkProof = () => false
     expect((await enqueue()).at(-1)?.detail).to.contain('wants a rate limit proof')

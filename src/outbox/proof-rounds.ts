@@ -1,0 +1,61 @@
+import { hasErrorCode, isWakuLightError } from '../errors.ts'
+import { MAX_AGE_MS } from '../light-push/prepare.ts'
+import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
+import type { PushResult } from '../light-push/result.ts'
+import { isRejected } from './push-entry.ts'
+
+/** The first proof may be slow because the prover warms up. Further ones would only use up the quota. */
+const MAX_LATE_PROOFS = 2
+/** Doubles with each refused round. At two proofs a round, that leaves 8 of the smallest quota, which is 20 in ten minutes. */
+const MIN_PAUSE_MS = 15_000
+const MAX_PAUSE_MS = 600_000
+
+/** What follows from a push that was not published. */
+interface Verdict {
+  /** Whether a new message would fail in the same way. */
+  readonly isHopeless: boolean
+  readonly needsProof?: true | undefined
+  /** Replaces the usual back-off if it is positive. */
+  readonly pauseMs: number
+}
+
+/** Decides whether and when to push an entry again, since each push uses up some of the quota of proofs. */
+export class ProofRounds {
+  #late = 0
+  #refused = 0
+
+  judge(result: PushResult, prover: RateLimitProver | undefined, nowMs: number): Verdict {
+    const { status, attempts, error, waitingUntilMs } = result
+    this.#late = prover && isProvedTooLate(result) ? this.#late + 1 : 0
+    if (waitingUntilMs !== undefined) {
+      return { isHopeless: false, pauseMs: waitingUntilMs - nowMs }
+    }
+    // A refused proof says nothing against the message: the clock may be set, or the node may learn the root. Only a prover
+    // with `prepare` is known to keep to its quota meanwhile.
+    if (prover?.prepare && attempts.some(namesProof)) {
+      return {
+        isHopeless: false,
+        needsProof: status === 'failed' || undefined,
+        pauseMs: this.#nextPauseMs()
+      }
+    }
+    const isRefused = status === 'failed' && attempts.some(({ reason }) => reason !== 'not-sent')
+    const hasProverFailed = prover !== undefined && error !== undefined && !isWakuLightError(error)
+    return {
+      isHopeless: isRejected(result) || this.#late >= MAX_LATE_PROOFS,
+      needsProof: hasProverFailed || undefined,
+      pauseMs: prover?.prepare && isRefused ? this.#nextPauseMs() : 0
+    }
+  }
+
+  #nextPauseMs(): number {
+    return Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** this.#refused++)
+  }
+}
+
+/** Whether the message was too old for its first attempt. */
+function isProvedTooLate({ attempts, error }: PushResult): boolean {
+  return (
+    attempts.length === 0 && hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === MAX_AGE_MS
+  )
+}
