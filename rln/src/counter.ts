@@ -1,3 +1,10 @@
+import {
+  type CounterRecord,
+  findUnused,
+  type Ledger,
+  markUsed,
+  parseRecord
+} from './counter-record.ts'
 import { assertArgument, messageOf, RlnError } from './errors.ts'
 import { toEpoch } from './values.ts'
 
@@ -17,28 +24,11 @@ export interface Quota {
   readonly waitUntilMs?: number | undefined
 }
 
-/** Replaces a record while no other tab or process can. Resolves once the change is on the disk. */
+/** Replaces a record while no other tab or process can. Resolves once the change is on the disk. May call `change` again. */
 export type CounterStore = <T>(
   key: string,
   change: (saved: string | undefined) => readonly [text: string, result: T]
 ) => Promise<T>
-
-interface Ledger {
-  readonly version: 1
-  /** For each range of ids, since when we know its use. */
-  readonly starts: Record<string, Start>
-  /** For each recent epoch, a bit for each used id, in hex. */
-  used: Record<number, string>
-  /** Earlier epochs have been forgotten, and are refused. */
-  oldestEpoch: number
-}
-
-interface Start {
-  /** On the clock of the device. */
-  readonly atMs: number
-  /** Set at the first use, when the clock that stamps the messages is known. */
-  firstEpoch?: number
-}
 
 interface CounterSettings {
   readonly commitment: bigint
@@ -46,13 +36,13 @@ interface CounterSettings {
   readonly messageIds?: MessageIdRange | undefined
 }
 
-export const KEPT_EPOCHS = 144
-
-/** Gives out each message id once in an epoch: two proofs with the same id reveal the member's secret. It keeps nothing in memory. */
+/** Gives out each message id once in an epoch: two proofs with the same id reveal the member's secret. */
 export class Counter {
   readonly #store: CounterStore
   readonly #settings: CounterSettings
   readonly #now: () => number
+  /** The ids that this counter gave out, in case the record is lost or replaced by an older one. */
+  readonly #own: Ledger = { used: {} }
 
   constructor(
     store: CounterStore,
@@ -84,6 +74,7 @@ export class Counter {
         { waitUntilMs }
       )
     }
+    markUsed(this.#own, toEpoch(timestamp, this.#settings.epochSeconds), free[0])
     return free[0]
   }
 
@@ -106,33 +97,36 @@ export class Counter {
     const epochMs = epochSeconds * 1000
     const epoch = toEpoch(timestamp, epochSeconds)
     const ids = this.ids(limit)
+    // An app may correct a clock that is behind, and may have done so before the record began.
     const aheadMs = Math.max(0, Number(timestamp / 1_000_000n) - this.#now())
-    return this.#update((ledger, start) => {
-      start.firstEpoch ??= Math.floor((start.atMs + aheadMs) / epochMs) + 1
-      let next = Math.max(epoch, start.firstEpoch, ledger.oldestEpoch)
-      let free = unused(ledger, next, ids)
-      while (free[0] === undefined) {
-        free = unused(ledger, ++next, ids)
+    return this.#update(({ ledgers }, startedAtMs) => {
+      const firstEpoch = Math.floor((startedAtMs + aheadMs) / epochMs) + 1
+      // A proof has the number of its epoch and not the length, so the ledgers of all lengths count.
+      const next = findUnused(
+        [this.#own, ...Object.values(ledgers)],
+        Math.max(epoch, firstEpoch),
+        ids
+      )
+      if (next.epoch > epoch) {
+        return { free: [], waitUntilMs: next.epoch * epochMs }
       }
-      if (next > epoch) {
-        return { free: [], waitUntilMs: next * epochMs }
+      if (isTaking && next.unused[0] !== undefined) {
+        ledgers[epochSeconds] ??= { used: {} }
+        markUsed(ledgers[epochSeconds], epoch, next.unused[0])
       }
-      if (isTaking) {
-        markUsed(ledger, epoch, free[0])
-      }
-      return { free }
+      return { free: next.unused }
     })
   }
 
-  async #update<T>(change: (ledger: Ledger, start: Start) => T): Promise<T> {
-    const { commitment, epochSeconds, messageIds } = this.#settings
+  async #update<T>(change: (record: CounterRecord, startedAtMs: number) => T): Promise<T> {
+    const { commitment, messageIds } = this.#settings
     const range = messageIds === undefined ? 'all' : `${messageIds.first}-${messageIds.last}`
     try {
-      return await this.#store(`${commitment}/${epochSeconds}`, (saved) => {
-        const ledger = parseLedger(saved)
-        ledger.starts[range] ??= { atMs: this.#now() }
-        const result = change(ledger, ledger.starts[range])
-        return [JSON.stringify(ledger), result]
+      return await this.#store(String(commitment), (saved) => {
+        const record = parseRecord(saved)
+        record.startedAtMs[range] ??= this.#now()
+        const result = change(record, record.startedAtMs[range])
+        return [JSON.stringify(record), result]
       })
     } catch (cause) {
       throw new RlnError(
@@ -141,45 +135,5 @@ export class Counter {
         { cause }
       )
     }
-  }
-}
-
-function parseLedger(saved: string | undefined): Ledger {
-  if (saved === undefined) {
-    return { version: 1, starts: {}, used: {}, oldestEpoch: 0 }
-  }
-  const { version, starts, used, oldestEpoch } = JSON.parse(saved) as Partial<Ledger>
-  if (
-    version !== 1 ||
-    !starts ||
-    !used ||
-    typeof oldestEpoch !== 'number' ||
-    !Object.values(starts).every(
-      ({ atMs, firstEpoch = 0 }) => Number.isFinite(atMs) && Number.isInteger(firstEpoch)
-    )
-  ) {
-    throw new Error('the record is damaged, or from a newer version')
-  }
-  return { version, starts, used, oldestEpoch }
-}
-
-function usedBits(ledger: Ledger, epoch: number): bigint {
-  return BigInt(`0x${ledger.used[epoch] ?? 0}`)
-}
-
-function unused(ledger: Ledger, epoch: number, ids: readonly number[]): number[] {
-  const bits = usedBits(ledger, epoch)
-  return ids.filter((id) => ((bits >> BigInt(id)) & 1n) === 0n)
-}
-
-/** Forgets epochs by their count and not their age, so that one message with a date far ahead does not lock out the present. */
-function markUsed(ledger: Ledger, epoch: number, id: number): void {
-  ledger.used[epoch] = (usedBits(ledger, epoch) | (1n << BigInt(id))).toString(16)
-  const epochs = Object.keys(ledger.used).map(Number)
-  if (epochs.length > KEPT_EPOCHS) {
-    ledger.oldestEpoch = Math.min(...epochs) + 1
-    ledger.used = Object.fromEntries(
-      Object.entries(ledger.used).filter(([kept]) => Number(kept) >= ledger.oldestEpoch)
-    )
   }
 }

@@ -1,7 +1,8 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { runs, seed } from '../../test/helpers/property.ts'
-import { Counter, type CounterStore, KEPT_EPOCHS, type MessageIdRange } from '../src/counter.ts'
+import { Counter, type CounterStore, type MessageIdRange } from '../src/counter.ts'
+import { KEPT_EPOCHS } from '../src/counter-record.ts'
 import { isRlnError } from '../src/errors.ts'
 import { expectCode, memoryStore, toNs } from './helpers/member.ts'
 
@@ -38,6 +39,51 @@ describe('RLN counter', () => {
     expect(await nextEpoch(open().take(toNs(1060.5 * EPOCH_MS), 3))).to.equal(1061)
   })
 
+  it('waits by the corrected clock if the correction comes after the first call', async () => {
+    await open().quota(toNs(nowMs), 3)
+    expect(await nextEpoch(open().take(toNs(1060.5 * EPOCH_MS), 3))).to.equal(1061)
+  })
+
+  it('remembers its ids if a backup is restored, or the record is lost while the clock is behind', async () => {
+    const [running, backup] = [open(), new Map(records)]
+    const takeAt = (epoch: number): Promise<number> => {
+      nowMs = epoch * EPOCH_MS
+      return running.take(toNs(nowMs), 3)
+    }
+    expect(await takeAt(1001)).to.equal(0)
+    for (const [key, record] of backup) {
+      records.set(key, record)
+    }
+    expect(await takeAt(1001)).to.equal(1)
+    records.clear()
+    await nextEpoch(takeAt(1000))
+    expect(await takeAt(1001)).to.equal(2)
+  })
+
+  it('counts epochs of different lengths together, since a proof has only their number', async () => {
+    const longer = new Counter(
+      memoryStore(records),
+      { commitment: 1n, epochSeconds: 61 },
+      () => nowMs
+    )
+    const takeLonger = (epoch: number): Promise<number> => {
+      nowMs = epoch * 61_000
+      return longer.take(toNs(nowMs), 3)
+    }
+    await longer.start()
+    for (let epoch = 1001; epoch <= 1001 + KEPT_EPOCHS; epoch++) {
+      await take(epoch)
+    }
+    expect([await takeLonger(1000), await takeLonger(1002)]).to.eql([0, 1])
+    await expectCode(takeLonger(1001), 'ERR_RLN_NO_QUOTA')
+  })
+
+  it('keeps used ids when the limit changes', async () => {
+    await take(1001)
+    expect(await nextEpoch(open().take(toNs(nowMs), 1))).to.equal(1002)
+    expect(await open().take(toNs(nowMs), 600)).to.equal(1)
+  })
+
   it('continues an epoch when the clock returns to it, and refuses forgotten ones', async () => {
     expect([await take(1001), await take(900_000), await take(1001)]).to.eql([0, 0, 1])
     for (let epoch = 1002; epoch <= 1000 + KEPT_EPOCHS; epoch++) {
@@ -56,18 +102,31 @@ describe('RLN counter', () => {
     await expectCode(take(1002, { first: 0, last: 3 }), 'ERR_RLN_ARGUMENT')
   })
 
+  it('opens a record of version 1', async () => {
+    records.set(
+      '1',
+      '{"version":1,"startedAtMs":{"all":0},"ledgers":{"60":{"used":{"1001":"5"},"forgotten":[7,1000]}}}'
+    )
+    expect(await nextEpoch(take(900))).to.equal(1001)
+    expect(await take(1001)).to.equal(1)
+    expect(await nextEpoch(take(1001))).to.equal(1002)
+  })
+
   it('refuses a damaged or newer record, and leaves it as it is', async () => {
-    const good = records.get('1/60')!
+    await take(1001)
+    const good = records.get('1')!
     for (const record of [
       '',
       'null',
       '{"version":1}',
       good.replace('"version":1', '"version":2'),
-      good.replace('atMs', 'at')
+      good.replace(/"all":\d+/, '"all":null'),
+      good.replace('"1001":"1"', '"1001":null'),
+      good.replace('{"1001":"1"}', '"x"')
     ]) {
-      records.set('1/60', record)
+      records.set('1', record)
       await expectCode(take(1001), 'ERR_RLN_COUNTER')
-      expect(records.get('1/60')).to.equal(record)
+      expect(records.get('1')).to.equal(record)
     }
   })
 
