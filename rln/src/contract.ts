@@ -79,20 +79,27 @@ async function request(
       await response.body?.cancel()
       throw new Error(`HTTP status ${response.status}`)
     }
-    const { result, error } = (await response.json()) as {
+    const { result, error } = ((await response.json().catch(() => null)) ?? {}) as {
       result?: unknown
       error?: { message?: string }
     }
     if (typeof result !== 'string' || !/^0x[\da-f]{0,4096}$/i.test(result)) {
-      throw new Error(error?.message ?? 'the answer has no valid result')
+      throw new Error(error?.message ?? 'the answer is no JSON-RPC result')
     }
     return result.slice(2)
-  } catch (cause) {
+  } catch (error) {
     signal.throwIfAborted()
+    // No cause, which could quote the URL.
     throw new RlnError(
       'ERR_RLN_RPC',
-      `${method} failed at ${url.host}: ${messageOf(cause).slice(0, 200)}`,
-      { cause }
+      `${method} failed at ${url.host}: ${hideKey(messageOf(error), url).slice(0, 200)}`
     )
   }
+}
+
+/** Providers quote the key that they refuse. Any longer part of the path or query may be one. */
+function hideKey(text: string, { pathname, search, searchParams }: URL): string {
+  return [...(pathname + search).split(/[/?&=]/), ...searchParams.values()]
+    .filter((part) => part.length > 4)
+    .reduce((hidden, part) => hidden.replaceAll(part, '…'), text)
 }

@@ -6,7 +6,8 @@ import { openKeystore } from './keystore.ts'
 import { MembershipCache } from './membership.ts'
 import { assertOptions, type ProverOptions, type ProverProgress } from './options.ts'
 import { createCounterStore, startWorker, toUrl } from './platform.ts'
-import { assembleProver, type Prover, untilAborted } from './prover.ts'
+import { assembleProver, type Prover } from './prover.ts'
+import { untilAborted } from './until-aborted.ts'
 import { toCommitment } from './values.ts'
 
 /**

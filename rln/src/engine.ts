@@ -1,4 +1,4 @@
-import { RlnError, type RlnErrorCode } from './errors.ts'
+import { messageOf, RlnError, type RlnErrorCode } from './errors.ts'
 import type { ProverProgress } from './options.ts'
 import { type Proof, TREE_DEPTH } from './values.ts'
 import type { CircuitInputs } from './witness.ts'
@@ -54,7 +54,13 @@ export class Engine {
   prove(inputs: CircuitInputs): Promise<Proof> {
     return new Promise((resolve, reject) => {
       this.#pending = { resolve, reject }
-      this.#worker ??= this.#startWorker()
+      try {
+        this.#worker ??= this.#startWorker()
+      } catch (cause) {
+        throw new RlnError('ERR_RLN_WORKER', `the worker did not start: ${messageOf(cause)}`, {
+          cause
+        })
+      }
       this.#worker.postMessage({ folder: this.#folder, inputs })
     })
   }

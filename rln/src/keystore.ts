@@ -60,11 +60,20 @@ export async function openKeystore(
   return credential
 }
 
+/** Returns text for files and bytes, and anything else as it is. Windows PowerShell saves text as UTF-16. */
+async function toContent(keystore: string | object): Promise<string | object> {
+  if (
+    !(keystore instanceof Blob || keystore instanceof ArrayBuffer || ArrayBuffer.isView(keystore))
+  ) {
+    return keystore
+  }
+  const bytes = new Uint8Array(await new Blob([keystore as BlobPart]).arrayBuffer())
+  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytesToHex(bytes.subarray(0, 2))]
+  return new TextDecoder(encoding).decode(bytes)
+}
+
 async function decryptAll(keystore: string | object, password: string): Promise<Credential[]> {
-  const content =
-    ArrayBuffer.isView(keystore) || keystore instanceof ArrayBuffer
-      ? new TextDecoder().decode(keystore)
-      : keystore
+  const content = await toContent(keystore)
   const { credentials } = (typeof content === 'string' ? JSON.parse(content.trim()) : content) as {
     credentials: Record<string, { crypto: Encrypted }>
   }
@@ -74,10 +83,14 @@ async function decryptAll(keystore: string | object, password: string): Promise<
   }
   const opened: Credential[] = []
   for (const { crypto: encrypted } of entries) {
-    const key = await deriveKey(encrypted, password)
-    const mac = keccak_256(concatBytes(key.subarray(16), hexToBytes(encrypted.ciphertext)))
-    if (bytesToHex(mac) === encrypted.mac.toLowerCase()) {
-      opened.push(await decrypt(encrypted, key))
+    // A password from a file ends with a line break, and accents have two encodings.
+    for (const spelling of new Set([password, password.trim(), password.trim().normalize()])) {
+      const key = await deriveKey(encrypted, spelling)
+      const mac = keccak_256(concatBytes(key.subarray(16), hexToBytes(encrypted.ciphertext)))
+      if (bytesToHex(mac) === encrypted.mac.toLowerCase()) {
+        opened.push(await decrypt(encrypted, key))
+        break
+      }
     }
   }
   return opened

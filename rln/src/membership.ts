@@ -1,4 +1,5 @@
 import { RlnError } from './errors.ts'
+import { untilAborted } from './until-aborted.ts'
 import { TREE_DEPTH, toRoot } from './values.ts'
 
 /** A member's place in the tree of all members. */
@@ -13,7 +14,7 @@ export interface Membership {
   readonly expiresAtMs?: number | undefined
 }
 
-/** Where memberships come from. The prover caches the answers. Both methods must end when their signal is aborted. */
+/** Where memberships come from. The prover caches the answers. */
 export interface MembershipSource {
   /** Resolves with undefined for a stranger. */
   getMembership(commitment: bigint, signal: AbortSignal): Promise<Membership | undefined>
@@ -23,6 +24,8 @@ export interface MembershipSource {
 
 const CHECK_AFTER_MS = 30_000
 const TIMEOUT_MS = 15_000
+/** For the routine check of a path, which may hold up a message that has its timestamp. */
+const CHECK_TIMEOUT_MS = 5_000
 /** Nodes know five roots. Two are left for members that register before the next check. */
 const FRESH_ROOTS = 3
 /** The circuit compares ids and limits in 16 bits. */
@@ -53,33 +56,20 @@ export class MembershipCache {
     if (known && !this.#isRefused && Math.abs(this.#now() - this.#checkedAtMs) < CHECK_AFTER_MS) {
       return known
     }
-    const deadline = new AbortController()
-    const timer = setTimeout(
-      () =>
-        deadline.abort(
-          new RlnError(
-            'ERR_RLN_RPC',
-            `the source of memberships did not answer within ${TIMEOUT_MS} ms`
-          )
-        ),
-      TIMEOUT_MS
-    )
-    const signal = AbortSignal.any([caller, deadline.signal])
-    try {
-      this.#known =
-        known && (await this.#isFresh(known.root, signal)) ? known : await this.#fetch(signal)
-      caller.throwIfAborted()
-      this.#checkedAtMs = this.#now()
-      this.#isRefused = false
-      return this.#known
-    } finally {
-      clearTimeout(timer)
-    }
+    this.#known =
+      known && (await this.#isFresh(known.root, caller))
+        ? known
+        : await withTimeout(TIMEOUT_MS, caller, (signal) => this.#fetch(signal))
+    caller.throwIfAborted()
+    this.#checkedAtMs = this.#now()
+    this.#isRefused = false
+    return this.#known
   }
 
-  async #isFresh(root: bigint, signal: AbortSignal): Promise<boolean> {
+  async #isFresh(root: bigint, caller: AbortSignal): Promise<boolean> {
     try {
-      const roots = await this.#source.getRoots(signal)
+      const timeoutMs = this.#isRefused ? TIMEOUT_MS : CHECK_TIMEOUT_MS
+      const roots = await withTimeout(timeoutMs, caller, (signal) => this.#source.getRoots(signal))
       return roots.slice(0, this.#isRefused ? 1 : FRESH_ROOTS).includes(root)
     } catch (error) {
       if (this.#isRefused) {
@@ -119,5 +109,21 @@ export class MembershipCache {
 
   #isExpired({ expiresAtMs = Infinity }: Membership): boolean {
     return expiresAtMs <= this.#now()
+  }
+}
+
+async function withTimeout<T>(
+  ms: number,
+  caller: AbortSignal,
+  ask: (signal: AbortSignal) => Promise<T>
+): Promise<T> {
+  const deadline = new AbortController()
+  const problem = `the source of memberships did not answer within ${ms} ms`
+  const timer = setTimeout(() => deadline.abort(new RlnError('ERR_RLN_RPC', problem)), ms)
+  const signal = AbortSignal.any([caller, deadline.signal])
+  try {
+    return await untilAborted(Promise.resolve(ask(signal)), signal)
+  } finally {
+    clearTimeout(timer)
   }
 }

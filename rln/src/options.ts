@@ -9,7 +9,7 @@ export type ProverProgress =
 
 /** Options of {@link createProver}. */
 export interface ProverOptions {
-  /** The content of logos-delivery's keystore file: text, bytes or parsed JSON. */
+  /** The content of logos-delivery's keystore file: text, bytes, a `File` or parsed JSON. */
   readonly keystore: string | object
   /** The password of the keystore. */
   readonly password: string
@@ -47,7 +47,10 @@ const REQUIRED = ['keystore', 'password', 'files']
 const RULES: Readonly<Record<keyof ProverOptions, Rule>> = {
   keystore: [(value) => isText(value) || isObject(value), 'the content of a keystore file'],
   password: [(value) => typeof value === 'string', 'a string'],
-  files: [(value) => isText(value) || value instanceof URL, 'the URL or path of a folder'],
+  files: [
+    (value) => (isText(value) || value instanceof URL) && URL.canParse(String(value), 'file:///'),
+    'the URL or path of a folder'
+  ],
   rpcUrl: [isRpcUrl, 'an http: or https: URL without a user name'],
   membership: [
     (value) => isObject(value) && 'getMembership' in value && 'getRoots' in value,
@@ -66,7 +69,11 @@ const RULES: Readonly<Record<keyof ProverOptions, Rule>> = {
     (value) => isCount(value) && value > 0 && value <= 86_400,
     'an integer from 1 to 86400'
   ],
-  counterFile: [isText, 'a path'],
+  // Only shells expand a tilde. Each working directory would get its own counters.
+  counterFile: [
+    (value) => isText(value) && !String(value).startsWith('~'),
+    'a path that does not start with ~'
+  ],
   lazy: [(value) => typeof value === 'boolean', 'true or false'],
   onProgress: [(value) => typeof value === 'function', 'a function'],
   signal: [(value) => isObject(value) && 'aborted' in value, 'an AbortSignal']

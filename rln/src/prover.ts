@@ -4,6 +4,7 @@ import type { Engine } from './engine.ts'
 import { assertArgument, RlnError } from './errors.ts'
 import type { MembershipCache } from './membership.ts'
 import type { ProverProgress } from './options.ts'
+import { untilAborted } from './until-aborted.ts'
 import {
   encodeRateLimitProof,
   hashToField,
@@ -129,17 +130,6 @@ export function assembleProver({
     }
   }
   return Object.assign(prove, methods)
-}
-
-export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason as Error)
-    signal.addEventListener('abort', abort)
-    work.finally(() => signal.removeEventListener('abort', abort)).then(resolve, reject)
-    if (signal.aborted) {
-      abort()
-    }
-  })
 }
 
 function assertMessage(

@@ -42,6 +42,9 @@ async function load(
     let length = 0
     try {
       for await (const chunk of read(url)) {
+        if (length === 0 && /^\s*</.test(new TextDecoder().decode(chunk.subarray(0, 64)))) {
+          throw new Error('it is a web page, which many servers send for a missing file')
+        }
         if (length + chunk.length > file.bytes) {
           throw new Error(`it has more than ${file.bytes} bytes`)
         }

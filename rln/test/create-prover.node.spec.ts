@@ -1,11 +1,17 @@
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
+import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { createProver, type ProverOptions } from 'waku-light-rln'
 import { FILES } from '../src/files.ts'
+import { createCounterStore } from '../src/platform.ts'
 import { writeFiles } from '../src/setup/cli.ts'
 import { Chain, KEYSTORE } from './helpers/chain.ts'
 import { expectCode } from './helpers/member.ts'
@@ -34,7 +40,8 @@ describe('createProver in Node', () => {
       password: undefined,
       rpcUrl: 'ws://127.0.0.1',
       epochSeconds: '60',
-      files: ''
+      files: 'http://',
+      counterFile: '~/counters'
     }
     for (const [name, value] of Object.entries(wrong)) {
       expect(
@@ -53,6 +60,39 @@ describe('createProver in Node', () => {
       )
     )
     expect((await expectCode(proof.prepare(), 'ERR_RLN_FILES')).message).to.include('SHA-256')
+  })
+
+  it("says that it got the app's page instead of a file, with or without a slash after the folder", async () => {
+    const server = createServer((_, response) => response.end('<!DOCTYPE html><title>App</title>'))
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/base/rln`
+    try {
+      for (const files of [url, `${url}/`]) {
+        const { message } = await expectCode(createProver({ ...options, files }), 'ERR_RLN_FILES')
+        expect(message).to.match(/\/base\/rln\/\w+\.\w+: it is a web page/)
+      }
+    } finally {
+      server.close().closeAllConnections()
+    }
+  })
+
+  it('names a damaged counter file, and waits for the next epoch once it is deleted', async () => {
+    const proof = await createProver({ ...options, lazy: true })
+    await writeFile(options.counterFile!, 'damaged'.repeat(100))
+    expect((await expectCode(proof.quota(), 'ERR_RLN_COUNTER')).message).to.include(
+      options.counterFile
+    )
+    await rm(options.counterFile!)
+    expect(await proof.quota()).to.include({ remaining: 0 })
+  })
+
+  it('lets the process run on while the counter file is locked', async () => {
+    const other = new DatabaseSync(options.counterFile!)
+    other.exec('BEGIN EXCLUSIVE')
+    const saving = createCounterStore(options.counterFile)('key', () => ['text', 'saved'])
+    await setTimeout(200)
+    other.close()
+    expect(await saving).to.equal('saved')
   })
 
   it('has a command that writes nothing from a wrong crate', async () => {

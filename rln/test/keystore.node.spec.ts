@@ -44,6 +44,16 @@ describe('RLN keystore', () => {
     await expectCode(openKeystore(saved, 'password'), 'ERR_RLN_PASSWORD')
   })
 
+  it('reads a picked file, also in UTF-16, and a password as files and keyboards give it', async () => {
+    const saved = `\uFEFF${JSON.stringify({ credentials: { a: encrypt(1) } })}`
+    const utf16 = (): Buffer => Buffer.from(saved, 'utf16le')
+    for (const keystore of [new Blob([saved]), utf16(), utf16().swap16()]) {
+      for (const password of ['\uFEFFpässword\r\n', 'pässword'.normalize('NFD')]) {
+        expect(await openKeystore(keystore, password)).to.include({ treeIndex: 1 })
+      }
+    }
+  })
+
   it('does not blame the password for what is no keystore', async () => {
     for (const wrong of [
       './keystore.json',

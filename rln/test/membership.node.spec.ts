@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from 'node:util'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
 import { createContractSource } from '../src/contract.ts'
 import type { RlnErrorCode } from '../src/errors.ts'
@@ -47,12 +47,17 @@ describe('RLN membership', () => {
     ],
     ['an outage', { status: 503 }, 'ERR_RLN_RPC'],
     ['an answer that is not JSON-RPC', { answer: () => null }, 'ERR_RLN_RPC'],
+    [
+      'a refusal that quotes the key',
+      { answer: () => ({ error: { message: 'unknown project api-key' } }) },
+      'ERR_RLN_RPC'
+    ],
     ['a short path', { path: [1n] }, 'ERR_RLN_RPC']
   ]
   for (const [name, fault, code] of faults) {
     it(`reports ${name}, without the key in the URL`, async () => {
       Object.assign(chain, fault)
-      expect((await expectCode(open().get(signal), code)).message).not.to.include('api-key')
+      expect(inspect(await expectCode(open().get(signal), code))).not.to.include('api-key')
     })
   }
 
@@ -84,6 +89,16 @@ describe('RLN membership', () => {
     expect(await cache.get(signal)).to.equal(known)
     cache.markRefused()
     await expectCode(cache.get(signal), 'ERR_RLN_RPC')
+  })
+
+  it('can be aborted, and keeps its path, while a source ignores its signal', async () => {
+    const source = { getMembership: async () => MEMBER, getRoots: async () => [MEMBER.root] }
+    const cache = new MembershipCache(source, MEMBER.commitment, () => nowMs)
+    const known = await cache.get(signal)
+    source.getRoots = () => new Promise(() => {})
+    nowMs += 60_000
+    expect(await cache.get(AbortSignal.abort('stop')).catch(String)).to.equal('stop')
+    expect(await cache.get(signal)).to.equal(known)
   })
 
   it('notices when the membership expires, and when it was extended', async () => {
