@@ -6,7 +6,7 @@ import { isRejected } from './push-entry.ts'
 
 /** The first proof may be slow because the prover warms up. Further ones would only use up the quota. */
 const MAX_LATE_PROOFS = 2
-/** Doubles with each refused round. At two proofs a round, that leaves 8 of the smallest quota, which is 20 in ten minutes. */
+/** Doubles with each round that wastes proofs. At two proofs a round, that leaves 8 of the smallest quota, which is 20 in ten minutes. */
 const MIN_PAUSE_MS = 15_000
 const MAX_PAUSE_MS = 600_000
 
@@ -22,7 +22,7 @@ interface Verdict {
 /** Decides whether and when to push an entry again, since each push uses up some of the quota of proofs. */
 export class ProofRounds {
   #late = 0
-  #refused = 0
+  #wasted = 0
 
   judge(result: PushResult, prover: RateLimitProver | undefined, nowMs: number): Verdict {
     const { status, attempts, error, waitingUntilMs } = result
@@ -30,9 +30,9 @@ export class ProofRounds {
     if (waitingUntilMs !== undefined) {
       return { isHopeless: false, pauseMs: waitingUntilMs - nowMs }
     }
-    // A refused proof says nothing against the message: the clock may be set, or the node may learn the root. Only a prover
-    // with `prepare` is known to keep to its quota meanwhile.
-    if (prover?.prepare && attempts.some(namesProof)) {
+    // A refused or late proof says nothing against the message: the clock may be set, the node may learn the root, or the device
+    // may get less busy. Only a prover with `prepare` is known to keep to its quota meanwhile.
+    if (prover?.prepare && (attempts.some(namesProof) || this.#late > 0)) {
       return {
         isHopeless: false,
         needsProof: status === 'failed' || undefined,
@@ -49,7 +49,7 @@ export class ProofRounds {
   }
 
   #nextPauseMs(): number {
-    return Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** this.#refused++)
+    return Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** this.#wasted++)
   }
 }
 

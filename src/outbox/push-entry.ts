@@ -1,4 +1,4 @@
-import { hasErrorCode, StorageError } from '../errors.ts'
+import { hasErrorCode, isWakuLightError, StorageError } from '../errors.ts'
 import { compareBytes, copyBytes } from '../lib/bytes.ts'
 import { toDate } from '../lib/time.ts'
 import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
@@ -114,12 +114,17 @@ export function toDetails({
   const deciding = attempts.filter((attempt) => attempt.status === status)
   const last = deciding.findLast(namesProof) ?? deciding.at(-1)
   const detail = last?.statusDesc ?? (error instanceof Error ? error.message : error)
+  // A prover that could not renew its proof knows more than the hint.
+  const cause =
+    error instanceof Error && !isWakuLightError(error)
+      ? error.message.slice(0, MAX_DETAIL_LENGTH)
+      : hint
   return {
     reason: last?.reason ?? (isInvalid(error) ? 'invalid' : 'not-sent'),
     statusCode: last?.statusCode,
     detail:
       typeof detail === 'string'
-        ? detail.slice(0, MAX_DETAIL_LENGTH) + (hint ? `; ${hint}` : '')
+        ? detail.slice(0, MAX_DETAIL_LENGTH) + (hint ? `; ${cause}` : '')
         : undefined
   }
 }

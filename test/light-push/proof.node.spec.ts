@@ -151,6 +151,22 @@ describe('the option proof', () => {
       })
     }
 
+    it('keeps a message while the device is too busy to prove in time', async () => {
+      const slow: RateLimitProver = (...args) =>
+        taking(node.time.nowMs < START + 120_000 ? 25_000 : 1)(...args)
+      const revisions = await enqueue(Object.assign(slow, { prepare: proof.prepare }))
+      expect(revisions.find(({ needsProof }) => needsProof)?.detail).to.contain('too old')
+      expect([revisions.at(-1)?.state, proofs]).to.deep.equal(['stored', 4])
+    })
+
+    it('reports why a refused proof was not renewed', async () => {
+      node.checkProof = () => false
+      const once: RateLimitProver = (...args) =>
+        args[2]?.isRenewal ? Promise.reject(new Error('expired')) : proof(...args)
+      const revisions = await enqueue(Object.assign(once, { prepare: proof.prepare }))
+      expect(revisions.at(-1)?.detail).to.equal('RLN validation failed; expired')
+    })
+
     it('reports the error of the prover, and tries again', async () => {
       const prepare = async (): Promise<undefined> =>
         node.time.nowMs < waitUntilMs ? Promise.reject(new Error('expired')) : undefined
