@@ -24,11 +24,10 @@ export interface Quota {
   readonly waitUntilMs?: number | undefined
 }
 
+export type Change<T> = (saved: string | undefined) => readonly [text: string, result: T]
+
 /** Replaces a record while no other tab or process can. Resolves once the change is on the disk. May call `change` again. */
-export type CounterStore = <T>(
-  key: string,
-  change: (saved: string | undefined) => readonly [text: string, result: T]
-) => Promise<T>
+export type CounterStore = <T>(key: string, change: Change<T>) => Promise<T>
 
 interface CounterSettings {
   readonly commitment: bigint

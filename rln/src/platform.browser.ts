@@ -1,4 +1,4 @@
-import type { CounterStore } from './counter.ts'
+import type { Change, CounterStore } from './counter.ts'
 import type { ProvingWorker, WorkerAnswer } from './engine.ts'
 
 /** Not the name of the package alone, which an app might give to its storage and then delete. */
@@ -21,29 +21,56 @@ export function startWorker(onAnswer: (answer: WorkerAnswer) => void): ProvingWo
   return worker
 }
 
-/** Each change opens the database again, so there is no connection for the browser to drop. */
+/** A frozen page gets no results from IndexedDB, so its transaction would block all tabs. It starts again when the page resumes. */
 export function createCounterStore(): CounterStore {
+  const page = globalThis.document as Document | undefined
   return async (key, change) => {
-    const opening = indexedDB.open(DATABASE, 1)
-    opening.onupgradeneeded = () => opening.result.createObjectStore(STORE)
-    const database = await resultOf(opening)
-    try {
-      const transaction = database.transaction(STORE, 'readwrite', { durability: 'strict' })
-      const store = transaction.objectStore(STORE)
-      const saved = (await resultOf(store.get(key))) as string | undefined
-      const [text, result] = change(saved)
-      if (text !== saved) {
-        store.put(text, key)
+    for (;;) {
+      const frozen = new AbortController()
+      const onFreeze = (): void => frozen.abort()
+      page?.addEventListener('freeze', onFreeze)
+      try {
+        return await changeRecord(key, change, frozen.signal)
+      } catch (error) {
+        if (!frozen.signal.aborted) {
+          throw error
+        }
+      } finally {
+        page?.removeEventListener('freeze', onFreeze)
       }
-      await new Promise((resolve, reject) => {
-        transaction.oncomplete = resolve
-        transaction.onabort = () =>
-          reject(transaction.error ?? new Error('the transaction was aborted'))
-      })
-      return result
-    } finally {
-      database.close()
     }
+  }
+}
+
+/** Each change opens the database again, so there is no connection for the browser to drop. */
+async function changeRecord<T>(key: string, change: Change<T>, signal: AbortSignal): Promise<T> {
+  const opening = indexedDB.open(DATABASE, 1)
+  opening.onupgradeneeded = () => opening.result.createObjectStore(STORE)
+  const database = await resultOf(opening)
+  try {
+    signal.throwIfAborted()
+    const transaction = database.transaction(STORE, 'readwrite', { durability: 'strict' })
+    signal.addEventListener('abort', () => {
+      try {
+        transaction.abort()
+      } catch {
+        // It is being committed, for which it does not need the page.
+      }
+    })
+    const store = transaction.objectStore(STORE)
+    const saved = (await resultOf(store.get(key))) as string | undefined
+    const [text, result] = change(saved)
+    if (text !== saved) {
+      store.put(text, key)
+    }
+    await new Promise((resolve, reject) => {
+      transaction.oncomplete = resolve
+      transaction.onabort = () =>
+        reject(transaction.error ?? new Error('the transaction was aborted'))
+    })
+    return result
+  } finally {
+    database.close()
   }
 }
 

@@ -6,7 +6,7 @@ import type { DatabaseSync } from 'node:sqlite'
 import { setTimeout } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
-import type { CounterStore } from './counter.ts'
+import type { Change, CounterStore } from './counter.ts'
 import type { ProvingWorker, WorkerAnswer } from './engine.ts'
 import { messageOf } from './errors.ts'
 
@@ -67,11 +67,7 @@ export function createCounterStore(
   }
 }
 
-function changeAndClose<T>(
-  database: DatabaseSync,
-  key: string,
-  change: (saved: string | undefined) => readonly [string, T]
-): T {
+function changeAndClose<T>(database: DatabaseSync, key: string, change: Change<T>): T {
   try {
     database.exec(`PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON;
       BEGIN EXCLUSIVE;

@@ -11,4 +11,19 @@ describe('RLN counters in IndexedDB', () => {
     await deleteStorage('waku-light-rln')
     expect(await raise()).to.equal(10)
   })
+
+  it('are strictly durable, and give no result if the commit fails', async () => {
+    const put = Reflect.get(IDBObjectStore.prototype, 'put')
+    IDBObjectStore.prototype.put = function (...args) {
+      expect(this.transaction.durability).to.equal('strict')
+      const request = put.apply(this, args)
+      request.onsuccess = () => this.transaction.abort() // As on a full disk.
+      return request
+    }
+    const outcome = await createCounterStore()(crypto.randomUUID(), () => ['text', 'saved']).catch(
+      String
+    )
+    IDBObjectStore.prototype.put = put
+    expect(outcome).to.include('aborted')
+  })
 })
