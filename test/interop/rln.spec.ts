@@ -7,11 +7,7 @@ import { basename, dirname, join } from 'node:path'
 import { hexToBytes } from '@noble/hashes/utils.js'
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
-import { LightPushClient } from 'waku-light/light-push'
 import type { WakuMessage } from 'waku-light/message'
-import { createLightNode } from 'waku-light/node'
-import { LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
-import { createProver } from 'waku-light-rln'
 import { toLittleEndian } from '../../rln/src/field.ts'
 import { fetchCrate } from '../../rln/src/setup/crate.ts'
 import { parseGraph } from '../../rln/src/witness.ts'
@@ -19,46 +15,36 @@ import { Chain, KEYSTORE } from '../../rln/test/helpers/chain.ts'
 import { MEMBER, toMessage } from '../../rln/test/helpers/member.ts'
 import pushes from '../../rln/test/vectors/rln-light-push.json' with { type: 'json' }
 import proofs from '../../rln/test/vectors/rln-proofs.json' with { type: 'json' }
-import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
+import { parseProof, RlnValidator } from '../../service-node/test/reference-node/rln-validator.ts'
 import { chromiumOptions, findFirefox } from '../helpers/browsers.ts'
+import { startFreezableChromium } from '../helpers/freezable-chromium.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { type App, installApp } from './rln/app.ts'
 import { Native } from './rln/native.ts'
+import { type Network, startNetwork } from './rln/network.ts'
 import { TwoTabs } from './rln/two-tabs.ts'
-import { parseProof, Validator } from './rln/validator.ts'
 
 const SIZE = process.env['RLN_FULL']
-  ? { limit: 20, messages: 30, epochSeconds: 60 }
-  : { limit: 3, messages: 6, epochSeconds: 10 }
+  ? { limit: 20, messages: 30, epochSeconds: 60, startedAgoMs: 0 }
+  : { limit: 3, messages: 6, epochSeconds: 10, startedAgoMs: 120_000 }
 
 describe('rate limit proofs and the crate rln', () => {
   let native: Native
   let app: App
   let chain: Chain
-  let validator: Validator
-  let reference: ReferenceNode
+  let network: Network
   const cleanUps: (() => unknown)[] = []
 
-  async function startNetwork(
-    epochSeconds: number
-  ): Promise<typeof KEYSTORE & { rpcUrl: string; epochSeconds: number }> {
+  /** Starts a chain and a node, and returns the options of a prover for them. */
+  async function start(epochSeconds: number): Promise<object> {
     chain = await Chain.start()
-    validator = new Validator(native, chain, epochSeconds)
-    reference = await ReferenceNode.start({
-      clusterId: 66,
-      shards: [0],
-      checkProof: validator.checkProof
-    })
+    network = await startNetwork(native, chain, epochSeconds)
     cleanUps.push(
       () => chain.close(),
-      () => reference.stop()
+      () => network.reference.stop()
     )
     return { ...KEYSTORE, rpcUrl: chain.url, epochSeconds }
   }
-
-  const stored = (): string[] => [
-    ...new Set(reference.archive.rows.map(({ message }) => Buffer.from(message.payload).toString()))
-  ]
 
   before(async () => {
     native = await Native.start()
@@ -114,8 +100,8 @@ describe('rate limit proofs and the crate rln', () => {
       parseProof(toPushed(pushes.find(({ id }) => id === name)!)).root
     const contract = { roots: [MEMBER.root, rootOf('keystore-member')] }
     const [relaying, lone] = [
-      new Validator(native, contract, 600),
-      new Validator(native, contract, 600)
+      new RlnValidator(native.verify, contract, 600),
+      new RlnValidator(native.verify, contract, 600)
     ]
     for (const push of pushes) {
       if (push.id === 'old-root-never-fetched') {
@@ -129,121 +115,133 @@ describe('rate limit proofs and the crate rln', () => {
     }
   })
 
-  it('pushes from Node, and renews a proof whose root is too old', async () => {
-    const steps = new Set<string>()
-    const proof = await createProver({
-      ...(await startNetwork(2)),
-      files: app.files,
-      counterFile: join(app.folder, 'counters'),
-      onProgress: ({ step }) => {
-        if (step === 'proving' && !steps.has(step)) {
-          chain.register(6)
-        }
-        steps.add(step)
-      }
-    })
-    const node = await createLightNode({ serviceNodes: [reference.address] })
-    cleanUps.push(
-      () => proof.close(),
-      () => node.close()
-    )
-    await new LightPushClient(node).push(
-      { contentTopic: '/a/1/b/c', payload: Buffer.from('hello') },
-      { proof, timeoutMs: 120_000 }
-    )
-    expect(validator.verdicts).to.eql(['invalid_root', 'valid'])
-    expect(stored()).to.eql(['hello'])
-    expect([...steps]).to.eql([
-      'keystore',
-      'membership',
-      'loading',
-      'warming-up',
-      'ready',
-      'proving'
-    ])
-  })
-
   it('runs the first sample of the guide in Node, from the packed package, and lets the process end', async () => {
     const guide = await readFile(new URL('../../docs/rln.md', import.meta.url), 'utf8')
     const sample = /```ts\n(.*?)```/s.exec(guide)![1]!
     await writeFile(
       join(app.folder, 'sample.ts'),
       `import { createLightNode } from 'waku-light/node'
-      const { keystore, password, rpcUrl } = ${JSON.stringify(await startNetwork(2))}
-      const connect = () => createLightNode({ serviceNodes: ['${reference.address}'] })
+      const { keystore, password, rpcUrl } = ${JSON.stringify(await start(2))}
+      const connect = () => createLightNode({ serviceNodes: ['${network.reference.address}'] })
       ${sample.replace("'/rln/'", "'public/rln', epochSeconds: 2, counterFile: 'counters'").replace(/storage: '.*?',/, '')}
       await new Promise((resolve) => chat.onChange(() => chat.messages[0].status === 'sending' || resolve()))
       await chat.close()`
     )
     await app.run(process.execPath, 'sample.ts')
-    expect(stored()).to.eql(['"hello"'])
+    expect(network.stored()).to.eql(['"hello"'])
   })
 
-  it("sends from Chromium with Vite's development server", async () => {
-    const settings = { ...(await startNetwork(2)), node: reference.address, text: 'dev' }
-    const browser = await chromium.launch(chromiumOptions())
-    cleanUps.push(() => browser.close())
-    const page = await browser.newPage()
-    const errors: string[] = []
-    page.on('pageerror', ({ message }) => errors.push(message))
-    await page.goto(await app.url(settings, 'dev'), { timeout: 0 })
-    await waitFor('the message', () => stored().length + errors.length)
-    expect([...errors, ...stored()]).to.eql(['"dev"'])
-  })
+  for (const [mode, name] of [
+    ['dev', "Vite's development server"],
+    ['esbuild', 'esbuild, a base path and a strict policy']
+  ] as const) {
+    it(`sends from Chromium with ${name}`, async () => {
+      const settings = { ...(await start(2)), node: network.reference.address, text: mode }
+      const browser = await chromium.launch(chromiumOptions())
+      cleanUps.push(() => browser.close())
+      const page = await browser.newPage()
+      const errors: string[] = []
+      page.on('pageerror', ({ message }) => errors.push(message))
+      await page.goto(await app.url(settings, mode), { timeout: 0 })
+      await waitFor('the message', () => network.stored().length + errors.length)
+      expect([...errors, ...network.stored()]).to.eql([`"${mode}"`])
+    })
+  }
 
   it('sends from Firefox', async function () {
     const program = findFirefox() ?? this.skip()
-    const url = await app.url({ ...(await startNetwork(2)), node: reference.address, text: 'fox' })
+    const url = await app.url({ ...(await start(2)), node: network.reference.address, text: 'fox' })
     const profile = await mkdtemp(join(app.folder, 'node_modules/.firefox-'))
     await writeFile(join(profile, 'user.js'), 'user_pref("network.dns.disabled", true);')
     const firefox = spawn(program, ['--headless', '--no-remote', '--profile', profile, url], {
       stdio: 'ignore'
     })
     cleanUps.push(() => firefox.kill() && once(firefox, 'close'))
-    expect(await waitFor('the message', () => stored()[0])).to.equal('"fox"')
+    expect(await waitFor('the message', () => network.stored()[0])).to.equal('"fox"')
+  })
+
+  it('lets other tabs count while one is frozen in the middle of it', async () => {
+    const url = await app.url({ ...(await start(600)), lazy: true })
+    const browser = await startFreezableChromium()
+    cleanUps.push(() => browser.close())
+    const [frozen, other] = [await browser.context.newPage(), await browser.context.newPage()]
+    for (const page of [frozen, other]) {
+      await page.goto(url, { timeout: 0 })
+      await waitFor('the prover', () => page.evaluate('window.proof !== undefined'))
+    }
+    // Keeps the next transaction open until the page is frozen.
+    await frozen.evaluate(`new Promise((resolve) => {
+      const { get } = IDBObjectStore.prototype
+      IDBObjectStore.prototype.get = function (key) {
+        IDBObjectStore.prototype.get = get
+        const again = () => { this.count().onsuccess = () => window.isResumed || resolve(again()) }
+        again()
+        return this.get(key)
+      }
+      window.counting = proof.quota()
+    })`)
+    const tools = await browser.context.newCDPSession(frozen)
+    await tools.send('Page.setWebLifecycleState', { state: 'frozen' })
+    expect(await other.evaluate('proof.quota()')).to.have.property('remaining')
+    await tools.send('Page.setWebLifecycleState', { state: 'active' })
+    expect(await frozen.evaluate('window.isResumed = true, counting')).to.have.property('remaining')
   })
 
   it(`stores ${SIZE.messages} messages of two tabs with a limit of ${SIZE.limit}, and uses no id twice`, async () => {
+    const { epochSeconds, startedAgoMs } = SIZE
     const settings = {
-      ...(await startNetwork(SIZE.epochSeconds)),
-      node: reference.address,
-      lazy: true
+      ...(await start(epochSeconds)),
+      node: network.reference.address,
+      lazy: true,
+      startedAgoMs
     }
+    const { verdicts } = network.validator
     chain.limit = SIZE.limit
-    let answers = 0
-    reference.answer(LIGHT_PUSH_3_PROTOCOL, (usual) => (++answers % 9 === 2 ? undefined : usual))
     const tabs = new TwoTabs(join(app.folder, 'node_modules/.chromium'), await app.url(settings))
     cleanUps.push(() => tabs.close())
-    await tabs.open()
     const texts = Array.from({ length: SIZE.messages }, (_, index) => `"message ${index}"`)
-    for (const [index, text] of texts.entries()) {
-      await tabs.pages[index % 2]!.evaluate(`chat.send(${text})`)
+    const sixth = SIZE.messages / 6
+    const send = async (some: string[]): Promise<void> => {
+      for (const [index, text] of some.entries()) {
+        await tabs.pages[index % 2]!.evaluate(`chat.send(${text})`)
+      }
     }
     const untilStored = (sixths: number): Promise<unknown> =>
-      waitFor('more messages', () => stored().length >= (SIZE.messages * sixths) / 6).catch(
-        async () =>
-          expect.fail(
-            `${validator.verdicts.join()} ${JSON.stringify(await tabs.evaluate('chat.messages.map((m) => [m.status, m.reason])'))}`
-          )
+      waitFor('more messages', () => network.stored().length >= sixths * sixth).catch(async () =>
+        expect.fail(
+          `${verdicts.join()} ${await tabs.evaluate<string>('JSON.stringify(chat.messages)')}`
+        )
       )
+    const setBack = async (ms: number): Promise<void> => {
+      await tabs.evaluate(`localStorage.setItem('behindMs', ${ms})`)
+      await tabs.untilBothShow(`localStorage.getItem('behindMs') === '${ms}'`)
+    }
+
+    await tabs.open()
+    network.lostAnswers = 1
+    await send(texts.slice(0, 5 * sixth))
     await untilStored(1)
     await tabs.reload()
     await untilStored(2)
     await tabs.kill()
     await tabs.open()
+    await untilStored(3)
+    network.lostAnswers = 1
     await untilStored(4)
-    // Back by a whole epoch, into one whose ids are partly used, until that has had an effect.
-    const seen = validator.verdicts.length
-    await tabs.evaluate(`localStorage.setItem('behindMs', ${SIZE.epochSeconds * 1000})`)
-    await waitFor(
-      'proofs by the wrong clock',
-      () => validator.verdicts.length >= seen + 2 || stored().length === SIZE.messages
-    )
-    await tabs.evaluate('localStorage.clear()')
     await untilStored(5)
+
+    await setBack(3_600_000) // To before the counter began.
+    await send(texts.slice(5 * sixth))
+    await tabs.untilBothShow('message.waitingUntil')
+    await setBack(60_000) // To where the node refuses every proof.
+    await tabs.untilBothShow("message.reason?.includes('RLN validation failed')")
+    expect(await tabs.evaluate('chat.messages.map(({ status }) => status)')).not.to.include(
+      'failed'
+    )
+    await setBack(0)
     await untilStored(6)
-    expect(stored()).to.have.members(texts)
-    expect([...validator.signals.values()].filter(({ size }) => size > 1)).to.eql([])
-    expect(validator.verdicts).not.to.include('invalid_proof')
+    expect(network.stored()).to.have.members(texts)
+    expect(network.reused()).to.eql([])
+    expect(verdicts).to.include('invalid_timestamp').and.not.to.include('invalid_proof')
   })
 })

@@ -47,7 +47,7 @@ export interface ReferenceNodeOptions {
   readonly limits?: Partial<Limits> | undefined
   /** @default 153600 */
   readonly maxMessageBytes?: number | undefined
-  /** Checks the rate-limit proof of each pushed or relayed message. A push that fails is answered with 420. */
+  /** Checks the rate-limit proof of each pushed or relayed message, as rln-validator.ts does. A push that fails is answered with 420. */
   readonly checkProof?: (message: WakuMessage, pubsubTopic: string) => boolean | Promise<boolean>
   /** Whether a push is answered with 505 if the node has no relay peer. */
   readonly needsRelayPeer?: boolean | undefined

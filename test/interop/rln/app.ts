@@ -3,16 +3,19 @@ import { cp, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { build as esbuild } from 'esbuild'
 import { build, createServer, preview } from 'vite'
 
 const ROOT = join(import.meta.dirname, '../../..')
+const POLICY =
+  "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; connect-src 'self' http://127.0.0.1:* ws://127.0.0.1:*"
 
 export interface App {
   readonly folder: string
   /** What the package's command wrote. */
   readonly files: string
-  /** The address of the page: built, or from Vite's development server. */
-  url(settings: object, mode?: 'build' | 'dev'): Promise<string>
+  /** The address of the page: built by Vite, from its development server, or built by esbuild. */
+  url(settings: object, mode?: 'build' | 'dev' | 'esbuild'): Promise<string>
   run(program: string, ...args: string[]): Promise<string>
   close(): Promise<void>
 }
@@ -33,7 +36,30 @@ export async function installApp(): Promise<App> {
   const config = { root: folder, logLevel: 'error', server: address, preview: address } as const
   const start = {
     build: () => build(config).then(() => preview(config)),
-    dev: async () => (await createServer(config)).listen()
+    dev: async () => (await createServer(config)).listen(),
+    async esbuild() {
+      const outDir = join(folder, 'node_modules/.esbuild')
+      const entryPoints = {
+        main: './main.js',
+        'worker.browser': 'waku-light-rln/worker.browser.js'
+      }
+      await esbuild({
+        absWorkingDir: folder,
+        entryPoints,
+        bundle: true,
+        format: 'esm',
+        outdir: outDir
+      })
+      await cp(join(folder, 'public'), outDir, { recursive: true })
+      await cp(join(folder, 'index.html'), join(outDir, 'index.html'))
+      const headers = { 'content-security-policy': POLICY }
+      return preview({
+        ...config,
+        base: '/base/',
+        build: { outDir },
+        preview: { ...address, headers }
+      })
+    }
   }
   const servers = new Map<string, Awaited<ReturnType<(typeof start)['build' | 'dev']>>>()
   return {

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { promisify } from 'node:util'
+import type { Verify } from '../../../service-node/test/reference-node/rln-validator.ts'
 
 const PROJECT = join(import.meta.dirname, '../rln-native')
 const TARGET = join(import.meta.dirname, '../../../.cache/rln-native')
@@ -30,6 +31,9 @@ export class Native {
   get pid(): number {
     return this.#process.pid!
   }
+
+  readonly verify: Verify = async (values) =>
+    (await this.ask(`verify ${values.join(' ')}`)) === 'true'
 
   /** See main.rs for the commands. */
   async ask(line: string): Promise<string> {

@@ -41,6 +41,12 @@ export class TwoTabs {
     return this.pages[0]!.evaluate<T>(code)
   }
 
+  /** Waits until both tabs show a message like this, so also the one that does not send. */
+  async untilBothShow(condition: string): Promise<void> {
+    const code = `chat.messages.some((message) => ${condition})`
+    await Promise.all(this.pages.map((page) => waitFor(condition, () => page.evaluate(code))))
+  }
+
   async close(): Promise<void> {
     await this.#context?.close()
   }

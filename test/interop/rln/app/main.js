@@ -1,11 +1,17 @@
 // Opens a chat with the settings in the fragment of the URL. Without a node, it only makes a prover.
 import { createProver } from 'waku-light-rln'
 
-const { node, text, ...options } = JSON.parse(decodeURIComponent(location.hash.slice(1)))
+const {
+  node,
+  text,
+  startedAgoMs = 0,
+  ...options
+} = JSON.parse(decodeURIComponent(location.hash.slice(1)))
 const realNow = Date.now
+Date.now = () => realNow() - startedAgoMs // A new counter looks that old.
+window.proof = await createProver({ ...options, files: 'rln' })
 Date.now = () => realNow() - Number(localStorage.getItem('behindMs'))
 
-window.proof = await createProver({ ...options, files: '/rln/' })
 if (node !== undefined) {
   const { json, openChannel } = await import('waku-light/channel')
   const { createLightNode } = await import('waku-light/node')

@@ -1,6 +1,5 @@
 import { reader } from 'protons-runtime'
 import type { WakuMessage } from 'waku-light/message'
-import type { Native } from './native.ts'
 
 /** The causes as the reference node's metrics name them. On the wire they all look the same. */
 export type Verdict =
@@ -11,12 +10,15 @@ export type Verdict =
   | 'invalid_proof'
   | 'spam'
 
+/** A real verifier. Takes proof, root, epoch, y, nullifier, identifier and signal, in hex. */
+export type Verify = (values: readonly (string | undefined)[]) => Promise<boolean>
+
 /** Checks proofs as the reference node does, for `checkProof` of its model. It shares no code with the prover. */
-export class Validator {
+export class RlnValidator {
   readonly verdicts: Verdict[] = []
   /** The signals seen with each nullifier, in refused messages too. Two would reveal the secret. */
   readonly signals = new Map<string, Set<string>>()
-  readonly #native: Native
+  readonly #verify: Verify
   readonly #contract: { readonly roots: readonly bigint[] }
   readonly #epochSeconds: number
   readonly #spent = new Set<string>()
@@ -24,23 +26,23 @@ export class Validator {
   #fetchedAtMs = 0
 
   constructor(
-    native: Native,
+    verify: Verify,
     contract: { readonly roots: readonly bigint[] },
     epochSeconds: number
   ) {
-    this.#native = native
+    this.#verify = verify
     this.#contract = contract
     this.#epochSeconds = epochSeconds
   }
 
-  readonly checkProof = async (message: WakuMessage): Promise<boolean> => {
-    const verdict = await this.judge(message, Date.now())
+  async judge(message: WakuMessage, nowMs: number): Promise<Verdict> {
+    const verdict = await this.#check(message, nowMs)
     this.verdicts.push(verdict)
-    return verdict === 'valid'
+    return verdict
   }
 
-  async judge(message: WakuMessage, nowMs: number): Promise<Verdict> {
-    const { root, epoch, nullifier, signal, command } = parseProof(message)
+  async #check(message: WakuMessage, nowMs: number): Promise<Verdict> {
+    const { root, epoch, nullifier, signal, values } = parseProof(message)
     if (nullifier !== '') {
       this.signals.set(nullifier, (this.signals.get(nullifier) ?? new Set<string>()).add(signal))
     }
@@ -58,7 +60,7 @@ export class Validator {
     if (!this.#roots.includes(root)) {
       return 'invalid_root'
     }
-    if ((await this.#native.ask(command)) !== 'true') {
+    if (!(await this.#verify(values))) {
       return 'invalid_proof'
     }
     const isSpent = this.#spent.has(nullifier)
@@ -67,13 +69,12 @@ export class Validator {
   }
 }
 
-/** `command` makes the native crate verify the proof. */
 export function parseProof(message: WakuMessage): {
   root: bigint
   epoch: bigint
   nullifier: string
   signal: string
-  command: string
+  values: Parameters<Verify>[0]
 } {
   const input = reader(message.rateLimitProof ?? new Uint8Array(0))
   const fields: string[] = []
@@ -97,6 +98,6 @@ export function parseProof(message: WakuMessage): {
     epoch: toNumber(epoch),
     nullifier,
     signal,
-    command: ['verify', proof, root, epoch, y, nullifier, identifier, signal].join(' ')
+    values: [proof, root, epoch, y, nullifier, identifier, signal]
   }
 }
