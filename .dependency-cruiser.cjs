@@ -63,6 +63,13 @@ module.exports = {
       to: { dependencyTypes: ['core'] }
     },
     {
+      name: 'prover-in-browsers',
+      severity: 'error',
+      comment: 'only the command and the files with a browser twin need Node',
+      from: { path: '^rln/src/', pathNot: '^rln/src/(setup/|(platform|worker)\\.ts)' },
+      to: { dependencyTypes: ['core'] }
+    },
+    {
       name: 'pure-rooms',
       severity: 'error',
       comment: 'message/ and wire/ use no libp2p value, and only packages that are pure',
@@ -92,14 +99,16 @@ module.exports = {
       name: 'library-without-service-node',
       severity: 'error',
       from: { path: '^src/' },
-      to: { path: '^(service-node|sdk|examples|test|bench|scripts)/|(^|/)node_modules/waku-light' }
+      to: {
+        path: '^(rln|service-node|sdk|examples|test|bench|scripts)/|(^|/)node_modules/waku-light'
+      }
     },
     {
       name: 'users-import-by-name',
       severity: 'error',
       comment:
-        'service-node/, sdk/ and examples/ use the package as everyone does: by its public names',
-      from: { path: '^(service-node|sdk|examples)/' },
+        'the other packages and examples/ use the package as everyone does: by its public names',
+      from: { path: '^(rln|service-node|sdk|examples)/' },
       to: { path: '^src/', dependencyTypesNot: ['aliased', 'npm'] }
     },
     {

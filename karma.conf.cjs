@@ -90,6 +90,7 @@ async function bundleSpecs(patterns) {
     target: 'es2022',
     external: ['waku-light-service-node'], // runs in this process
     ignoreAnnotations: true, // package.json declares no side effects, but specs have them
+    logOverride: { 'empty-import-meta': 'silent' }, // only for the prover's worker, which test/interop runs
     define: { global: 'globalThis' }
   })
 }

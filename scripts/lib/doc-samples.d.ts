@@ -49,6 +49,9 @@ declare global {
   const payload: Uint8Array
   const sent: import('waku-light/light-push').PushResult
   const page: import('waku-light/store').MessagePage
+  const keystore: string
+  const password: string
+  const rpcUrl: string
   const draftId: string
   const signal: AbortSignal
   const retryButton: HTMLButtonElement

@@ -21,6 +21,7 @@ async function exportedNames(): Promise<Record<string, string[]>> {
       found[subpath] = Object.keys(module).sort()
     }
   }
+  found['waku-light-rln'] = Object.keys(await import('waku-light-rln')).sort()
   return found
 }
 

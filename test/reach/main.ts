@@ -77,6 +77,7 @@ const SELECTION: readonly Setup[] = [
   withSdkAlias('Vite', 'npx vite build --logLevel error --config sdk/vite.config.js'),
   withSdkAlias('webpack', 'npx webpack --stats errors-only --config sdk/webpack.config.js'),
   { name: 'waku-light-sdk, as an override', command: 'sh sdk/override.sh' },
+  { name: 'waku-light-rln in Node 22', command: 'node_modules/node22/bin/node prover.js' },
   typeCheck('6')
 ]
 
@@ -181,17 +182,15 @@ function install(): void {
   cpSync(join(root, 'test/reach/project'), project, { recursive: true })
   rmSync(join(project, 'out'), { recursive: true, force: true })
   const options = { cwd: project, encoding: 'utf8' } as const
-  const file = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', root], options).trim()
-  execFileSync('npm', ['pack', '--ignore-scripts', '--silent', join(root, 'service-node')], options)
-  const sdk = execFileSync(
-    'npm',
-    ['pack', '--ignore-scripts', '--silent', join(root, 'sdk')],
-    options
-  ).trim()
+  const pack = (folder: string): string =>
+    `./${execFileSync('npm', ['pack', '--ignore-scripts', '--silent', join(root, folder)], options).trim()}`
+  const tarballs = ['.', 'sdk', 'rln'].map(pack)
+  pack('service-node')
+  cpSync(join(root, 'rln/test/vectors/rln-keystore.json'), join(project, 'keystore.json'))
   writeFileSync(join(project, 'sdk/alias.js'), `export default { ${readSdkSample('alias')} }`)
   writeFileSync(join(project, 'sdk/override.json'), readSdkSample('overrides'))
   const others = setups.some((setup) => OTHERS.includes(setup)) ? OTHER_PACKAGES : []
-  const args = ['install', '--no-package-lock', '--silent', `./${file}`, `./${sdk}`, ...others]
+  const args = ['install', '--no-package-lock', '--silent', ...tarballs, ...others]
   execFileSync('npm', args, options)
 }
 

@@ -20,6 +20,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
     { shows: /earlier[^]*later/, isEndless: true },
     { shows: /later/, isEndless: true }
   ],
+  'docs/rln.md': [], // It needs the crate, so test/interop runs it.
   'docs/shared-state.md': [{ shows: /1 for pizza/ }],
   'docs/storage.md': [{ shows: /earlier/ }],
   'docs/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
