@@ -41,7 +41,7 @@ export async function openKeystore(
       ? error
       : new RlnError(
           'ERR_RLN_KEYSTORE',
-          'cannot read the keystore: pass the content of the JSON file that logos-delivery wrote'
+          'this is no keystore, or a damaged one: pass the unchanged content of the JSON file that logos-delivery wrote'
         )
   })
   if (opened.length === 0) {
@@ -83,6 +83,9 @@ async function decryptAll(keystore: string | object, password: string): Promise<
   }
   const opened: Credential[] = []
   for (const { crypto: encrypted } of entries) {
+    if (encrypted.mac.length !== 64 || !encrypted.ciphertext || !encrypted.kdfparams.salt) {
+      throw new RlnError('ERR_RLN_KEYSTORE', 'the keystore is damaged: a value is missing')
+    }
     // A password from a file ends with a line break, and accents have two encodings.
     for (const spelling of new Set([password, password.trim(), password.trim().normalize()])) {
       const key = await deriveKey(encrypted, spelling)

@@ -61,6 +61,7 @@ describe('RLN keystore', () => {
       {},
       { credentials: {} },
       text.slice(0, -9),
+      text.replace(/"ciphertext":"\w+/, '"ciphertext":"'),
       text.replace(':1000000', ':4000000000'),
       text.replace('-ctr', '-cbc')
     ]) {

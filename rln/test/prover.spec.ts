@@ -10,10 +10,12 @@ const MESSAGE = { payload: new Uint8Array(1), contentTopic: '/a/1/b/c', timestam
 describe('RLN prover, around a scripted worker', () => {
   let proof: Prover
   let ids: number[]
+  let rootChecks: number
   let store: CounterStore
 
   beforeEach(async () => {
     ids = []
+    rootChecks = 0
     store = memoryStore()
     const settings = { ...MEMBER, epochSeconds: 600, messageIds: { first: 0, last: 1 } }
     await new Counter(store, settings, () => 0).start()
@@ -23,9 +25,13 @@ describe('RLN prover, around a scripted worker', () => {
       membership: new MembershipCache(
         {
           getMembership: () => Promise.resolve(MEMBER),
-          getRoots: () => Promise.resolve([MEMBER.root])
+          getRoots() {
+            rootChecks++
+            return Promise.resolve([MEMBER.root])
+          }
         },
-        MEMBER.commitment
+        MEMBER.commitment,
+        () => NOW_MS
       ),
       engine: {
         warmUp: () => Promise.resolve(),
@@ -39,7 +45,7 @@ describe('RLN prover, around a scripted worker', () => {
     })
   })
 
-  it('takes a new id for a renewal, and says when the quota returns', async () => {
+  it('takes a new id and checks the root for a renewal, and says when the quota returns', async () => {
     expect(await proof.prepare({ nowMs: NOW_MS })).to.equal(undefined)
     await proof(MESSAGE)
     expect(await proof.quota(NOW_MS)).to.eql({ remaining: 1 })
@@ -47,6 +53,7 @@ describe('RLN prover, around a scripted worker', () => {
     expect(await proof.prepare({ nowMs: NOW_MS })).to.eql({ waitUntilMs: NOW_MS + 600_000 })
     await expectCode(proof(MESSAGE), 'ERR_RLN_NO_QUOTA')
     expect(ids).to.eql([0, 1])
+    expect(rootChecks).to.equal(2)
   })
 
   it('proves nothing if the id cannot be saved', async () => {
