@@ -1,8 +1,9 @@
 // A warm rate limit proof in Chromium and in Node, beside the native crate on one thread. Needs cargo and Linux.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { chromium } from 'playwright-core'
-import { createProver } from 'waku-light-rln'
+import type * as Rln from 'waku-light-rln'
 import { Chain, KEYSTORE } from '../rln/test/helpers/chain.ts'
 import { chromiumOptions } from '../test/helpers/browsers.ts'
 import { findRenderers } from '../test/helpers/renderers.ts'
@@ -59,11 +60,17 @@ await native.close()
 
 const [app, chain] = await Promise.all([installApp(), Chain.start()])
 const settings = { ...KEYSTORE, rpcUrl: chain.url, epochSeconds: 1, lazy: true }
+// The packed package, since Node loads a compiler to run a worker from TypeScript.
+const { createProver } = (await import(
+  join(app.folder, 'node_modules/waku-light-rln/dist/index.js')
+)) as typeof Rln
 const proof = await createProver({
   ...settings,
   files: app.files,
   counterFile: join(app.folder, 'counters')
 })
+await proof.quota() // The first request loads Node's HTTP client, which is no cost of a proof.
+await setTimeout(5_000) // Until that has given back the memory for its compilation.
 const inNode = await measure(
   [process.pid],
   () => proof.prepare(),

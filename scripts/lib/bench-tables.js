@@ -76,6 +76,17 @@ const TABLES = {
       pagesPerSecond: 'pages of history a second'
     }
   },
+  rln: {
+    isTurned: true,
+    columns: {
+      prover: '',
+      warmUpCpuMs: 'CPU time to load the key and warm up (ms)',
+      proofCpuMs: 'CPU time for a warm proof (ms)',
+      timesNative: 'as a multiple of the native crate',
+      addedMB: 'added memory (MB)',
+      longTasks: 'tasks over 50 ms on the page'
+    }
+  },
   'go-waku': {
     columns: {
       node: 'service node',
