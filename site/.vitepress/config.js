@@ -13,6 +13,7 @@ const BUILD = docs(
   'shared-state',
   'encryption',
   'which-node',
+  'rln',
   'connections'
 )
 const PARTS = docs('publishing', 'outbox', 'live-messages', 'history', 'resume', 'sync')

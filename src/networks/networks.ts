@@ -11,7 +11,7 @@ const EIGHT_SHARDS = [0, 1, 2, 3, 4, 5, 6, 7] as const
 const STATUS_MAX_MESSAGE_BYTES = 1023 * 1024
 
 /**
- * The Waku Network: cluster 1. Its nodes relay only messages with a rate limit proof (RLN), which the app must supply: see
+ * The Waku Network: cluster 1. Its nodes relay only messages with a rate limit proof (RLN), which `waku-light-rln` makes: see
  * {@link PushOptions.proof}. As of December 2026; never tried from a browser.
  */
 export const WAKU_NETWORK: Network = {
