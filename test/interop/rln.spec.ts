@@ -8,6 +8,8 @@ import { hexToBytes } from '@noble/hashes/utils.js'
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
 import type { WakuMessage } from 'waku-light/message'
+import { createProver, type ProverOptions } from 'waku-light-rln'
+import { createLightNode, setDefaultBootstrap } from 'waku-light-sdk'
 import { toLittleEndian } from '../../rln/src/field.ts'
 import { fetchCrate } from '../../rln/src/setup/crate.ts'
 import { parseGraph } from '../../rln/src/witness.ts'
@@ -36,7 +38,7 @@ describe('rate limit proofs and the crate rln', () => {
   const cleanUps: (() => unknown)[] = []
 
   /** Starts a chain and a node, and returns the options of a prover for them. */
-  async function start(epochSeconds: number): Promise<object> {
+  async function start(epochSeconds: number): Promise<Omit<ProverOptions, 'files'>> {
     chain = await Chain.start()
     network = await startNetwork(native, chain, epochSeconds)
     cleanUps.push(
@@ -147,6 +149,30 @@ describe('rate limit proofs and the crate rln', () => {
       expect([...errors, ...network.stored()]).to.eql([`"${mode}"`])
     })
   }
+
+  it('sends through waku-light-sdk', async () => {
+    const proof = await createProver({
+      ...(await start(2)),
+      files: app.files,
+      counterFile: join(app.folder, 'counters')
+    })
+    cleanUps.push(
+      () => proof.close(),
+      () => setDefaultBootstrap({})
+    )
+    setDefaultBootstrap({
+      serviceNodes: [network.reference.address],
+      network: { clusterId: 66, shards: [0] },
+      proof
+    })
+    const node = await createLightNode({ defaultBootstrap: true })
+    cleanUps.push(() => node.stop())
+    await node.waitForPeers()
+    const encoder = node.createEncoder({ contentTopic: '/a/1/b/c' })
+    const { successes } = await node.lightPush.send(encoder, { payload: Buffer.from('sdk') })
+    expect(successes).to.have.length(1)
+    expect(network.stored()).to.eql(['sdk'])
+  })
 
   it('sends from Firefox', async function () {
     const program = findFirefox() ?? this.skip()
