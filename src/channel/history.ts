@@ -4,6 +4,7 @@ import { backoffMs } from '../lib/backoff.ts'
 import { Semaphore } from '../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../lib/deadline.ts'
 import type { FollowerState } from '../resume/follower.ts'
+import { toScopeName } from '../resume/scope.ts'
 import type { ChannelContext } from './context.ts'
 import type { Feed } from './feed.ts'
 import { NEEDS } from './topics.ts'
@@ -111,13 +112,21 @@ export class History<T> {
       ).catch(() => signal.throwIfAborted())
       await this.#feed.update()
       await view.read(hasMore === true ? this.#state?.readSince : 0n)
-      if (hasMore !== true) {
+      if (hasMore !== true && !(hasMore === false && (await this.#isStartPruned()))) {
         const result = hasMore === false ? 'end' : 'offline'
         return view.since === 0n ? result : 'more'
       }
       empty += Number(view.list.size <= size)
     }
     return 'more'
+  }
+
+  /** Retention may remove the oldest messages after they were fetched, and before the view has read them. */
+  async #isStartPruned(): Promise<boolean> {
+    const { stores, topic } = this.#context
+    const name = toScopeName([topic.contentTopic], topic.pubsubTopic)
+    const coverage = await stores.archive.getCoverage(name)
+    return (coverage?.compared.at(-1)?.from ?? 0n) > 0n
   }
 
   /** Loads the whole history, and again whenever a part of it is missing. */
