@@ -3,6 +3,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { build } from 'esbuild'
 import { Client } from 'pg'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { LightPushClient } from 'waku-light/light-push'
@@ -14,6 +15,7 @@ import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { readQuotas } from './counters.ts'
 import type * as dataPage from './data-page.ts'
 import { finishInbox } from './inbox.ts'
 
@@ -22,6 +24,18 @@ declare const page: typeof dataPage
 const HISTORY = '/release/1/history/plain'
 const THREE_DAYS_MS = 3 * 24 * 3_600_000
 const countTo = (length: number) => Array.from({ length }, (_, index) => String(index))
+
+/** The prover needs a module, which the script of the page is not. */
+async function readQuotasInPage(tab: Page, times: object): Promise<unknown> {
+  const entryPoints = ['test/releases/counters.ts']
+  const { outputFiles } = await build({ entryPoints, bundle: true, format: 'esm', write: false })
+  await tab.route('**/counters.js', (route) =>
+    route.fulfill({ contentType: 'text/javascript', body: outputFiles[0]?.text })
+  )
+  return await tab.evaluate(
+    `import('/counters.js').then(({ readQuotas }) => readQuotas(${JSON.stringify(times)}))`
+  )
+}
 
 describe('data that was stored', () => {
   let site: TestPage
@@ -37,7 +51,7 @@ describe('data that was stored', () => {
     site?.close()
   })
 
-  for (const release of ['9615d23', 'e4b5b28', '1ee0cee']) {
+  for (const release of ['9615d23', 'e4b5b28', '1ee0cee', '3108709']) {
     describe(`by ${release}`, () => {
       const data = `test/releases/${release}/data`
       const facts = JSON.parse(readFileSync(`${data}/facts.json`, 'utf8'))
@@ -203,6 +217,20 @@ describe('data that was stored', () => {
             consumed: ['unread', 'mine', 'offline']
           })
           expect(await read(topic)).to.deep.equal(['read', 'unread', 'mine', 'offline'])
+        })
+      }
+
+      for (const kind of facts.counters ? ['IndexedDB', 'SQLite'] : []) {
+        it(`has the used message ids of a prover in ${kind}`, async () => {
+          const quotas =
+            kind === 'SQLite'
+              ? await readQuotas(facts.counters, join(folder, 'counters.db'))
+              : await readQuotasInPage(await visit(), facts.counters)
+          const forgotten = { remaining: 0, waitUntilMs: facts.counters.firstEpochMs + 600_000 }
+          expect(quotas).to.deep.equal([
+            { first: forgotten, last: { remaining: 16 } },
+            { first: forgotten, last: { remaining: 4 } }
+          ])
         })
       }
     })

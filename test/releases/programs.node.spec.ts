@@ -57,20 +57,57 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
     'docs/sync.md:5': { append: 'show(outcome)', shows: SYNCS },
     'docs/which-node.md:13': CONNECTS,
     'docs/which-node.md:40': CONNECTS
+  },
+  '3108709': {
+    'README.md:76': { shows: /published[^]*earlier[^]*hello/ },
+    'docs/bots.md:5': { shows: /You said: earlier/, isEndless: true },
+    'docs/channel.md:107': { shows: /\d+ unread/ },
+    'docs/from-waku-sdk.md:119': {
+      prepend: "const show = console.log, onSend = (send) => send('hello')",
+      shows: /earlier[^]*hello/
+    },
+    'docs/resume.md:37': FOLLOWS
   }
+}
+
+/** These are only compiled. The first needs the crate, and the others call what another sample runs. */
+const NOT_RUN = [
+  'rln.md:15',
+  'bots.md:45',
+  'channel.md:88',
+  'channel.md:184',
+  'encryption.md:6',
+  'operating.md:69',
+  'operating.md:86',
+  'publishing.md:47',
+  'shared-state.md:5',
+  'storage.md:5',
+  'storage.md:58'
+].map((name) => `docs/${name} of 3108709`)
+
+/** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */
+function withSdk(code: string): string {
+  const sdk = /^(import .* from) '(@waku\/sdk|waku-light-sdk)'/
+  return code.replace(sdk, "import 'node:process'\n$1 'waku-light-sdk'")
 }
 
 describe('programs written against a release', () => {
   itRuns(
-    Object.entries(RELEASES).flatMap(([release, expectations]) => {
-      const text = readFileSync(`test/releases/${release}/samples.md`, 'utf8')
-      const samples = [...text.matchAll(/^## (.+)\n\n```[jt]s\n([^]*?)^```/gm)].map(
-        ([, name = '', code = '']) => ({ name, code, ...expectations[name] })
-      )
-      return [...samples, ...readExamples(`test/releases/${release}/examples`)].map((sample) => ({
-        ...sample,
-        name: `${sample.name} of ${release}`
-      }))
-    })
+    Object.entries(RELEASES)
+      .flatMap(([release, expectations]) => {
+        const text = readFileSync(`test/releases/${release}/samples.md`, 'utf8')
+        const samples = [...text.matchAll(/^## (.+)\n\n```[jt]s\n([^]*?)^```/gm)].map(
+          ([, name = '', code = '']) => ({
+            name,
+            code: withSdk(code),
+            ...expectations[name]
+          })
+        )
+        return [...samples, ...readExamples(`test/releases/${release}/examples`)].map((sample) => ({
+          ...sample,
+          name: `${sample.name} of ${release}`
+        }))
+      })
+      .filter(({ name }) => !NOT_RUN.includes(name))
   )
 })

@@ -1,4 +1,5 @@
-// Lets a release write the files in test/releases/COMMIT/data. Needs pg_dump. A release's names.json needs only the names that it added.
+// Lets a release write the files in test/releases/COMMIT/data. Needs pg_dump. A release's names.json needs only the names that it added,
+// and its samples.md and examples only the programs that are new.
 //
 //   npx node test/releases/write-data.js COMMIT FOLDER     FOLDER is a built checkout of that commit
 import { execFileSync } from 'node:child_process'
@@ -15,8 +16,11 @@ const [release, checkout] = process.argv.slice(2)
 const isFirst = release === '9615d23'
 /** It has consumers, unread counts, keys of messages, and channels in SQLite. */
 const hasInbox = !isFirst && release !== 'e4b5b28'
+/** It has waku-light-rln. */
+const hasCounters = hasInbox && release !== '1ee0cee'
 const data = `test/releases/${release}/data`
 const inCheckout = (path) => pathToFileURL(resolve(checkout, path))
+const inRln = (name) => inCheckout(`rln/dist/${name}.js`)
 const { exports } = JSON.parse(readFileSync(inCheckout('package.json'), 'utf8'))
 rmSync(data, { recursive: true, force: true })
 mkdirSync(data, { recursive: true })
@@ -51,7 +55,8 @@ const folders = [
 ]
 const site = await serveTestPage(
   new URL('indexed-db-dump.ts', import.meta.url),
-  ...folders.map((folder) => inCheckout(exports[`./${folder}`][isFirst ? 'import' : 'default']))
+  ...folders.map((folder) => inCheckout(exports[`./${folder}`][isFirst ? 'import' : 'default'])),
+  ...(hasCounters ? ['counter', 'platform.browser'].map(inRln) : [])
 )
 const browser = await chromium.launch(chromiumOptions())
 const tab = await browser.newPage()
@@ -60,6 +65,7 @@ const inboxIds = hasInbox ? await writeInboxes() : undefined
 const facts = {
   peerId: node.peerId,
   inboxIds,
+  counters: hasCounters ? await writeCounters() : undefined,
   ...(await tab.evaluate(writeArchive, node.multiaddrs)),
   ...(!isFirst && (await tab.evaluate(writeChannel, node.multiaddrs))),
   ...(await tab.evaluate(writeOutbox, [node.multiaddrs, isFirst])),
@@ -164,6 +170,37 @@ async function writeInbox([topic, serviceNodes, storage]) {
   ids.push(await offline.send('offline'))
   await offline.close()
   return ids
+}
+
+async function writeCounters() {
+  const { member } = JSON.parse(readFileSync('rln/test/vectors/rln-keystore.json', 'utf8'))
+  Object.assign(page, await import(inRln('counter')), await import(inRln('platform')))
+  await tab.evaluate(useMessageIds, [member.commitment])
+  return await useMessageIds([member.commitment, `${data}/counters.db`])
+}
+
+/**
+ * Uses one message id in each of 145 epochs, so that the first epoch is forgotten. In the last one, it uses the ids 0 to 2, and
+ * id 10 of the range from 10 to 14. It calls the prover's counter, because a proof needs the crate.
+ */
+async function useMessageIds([commitment, file]) {
+  const epochMs = 600_000
+  const firstEpochMs = 1_700_000_400_000
+  const lastEpochMs = firstEpochMs + 144 * epochMs
+  let nowMs = firstEpochMs - epochMs
+  const [all, range] = [undefined, { first: 10, last: 14 }].map((messageIds) => {
+    const settings = { commitment: BigInt(commitment), epochSeconds: 600, messageIds }
+    return new page.Counter(page.createCounterStore(file), settings, () => nowMs)
+  })
+  const take = (counter) => counter.take(BigInt(nowMs) * 1_000_000n, 20)
+  await all.start()
+  await range.start()
+  while (nowMs < lastEpochMs) {
+    nowMs += epochMs
+    await take(all)
+  }
+  for (const counter of [all, all, range]) await take(counter)
+  return { firstEpochMs, lastEpochMs }
 }
 
 /** Leaves an entry for each thing that can happen to a message. Its id and its payload say which. */
