@@ -1,7 +1,9 @@
 /** The limits of logos-delivery as it is deployed. `Infinity` lifts a limit. */
 export const DEFAULT_LIMITS = {
-  /** For all clients together. More are answered with 429. */
+  /** The rate of light push, which limiter.ts applies. More pushes are answered with 429. */
   pushesPerSecond: 5,
+  /** The same for store requests. */
+  queriesPerSecond: Infinity,
   /** One more peer from the same IP address evicts the oldest. */
   peersPerAddress: 5,
   connections: 150,

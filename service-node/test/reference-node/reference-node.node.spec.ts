@@ -1,3 +1,4 @@
+import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
 import { LightPushClient } from 'waku-light/light-push'
@@ -6,6 +7,8 @@ import { createLightNode, type LightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
 import { createSync } from 'waku-light/sync'
 import {
+  decodeLightPushResponse,
+  decodeStoreQueryResponse,
   encodeStoreQueryRequest,
   LIGHT_PUSH_3_PROTOCOL,
   RECONCILIATION_PROTOCOL,
@@ -98,6 +101,76 @@ describe('the scripted reference node', () => {
     }
     expect(statuses).to.deep.equal([200, 200, 200, 200, 200, 429])
     expect(node.archive.rows).to.have.length(3)
+  })
+
+  it('accepts 37 pushes of one client in ten seconds if it has run for a while', async () => {
+    let nowMs = Date.now()
+    const node = await start({ startsFull: true, now: () => nowMs })
+    const client = await resources.client()
+    const pushMany = async (count: number): Promise<void> => {
+      for (let index = 0; index < count; index++) {
+        await push(client, node.address, encodeMessage())
+      }
+    }
+    await pushMany(40)
+    nowMs += 9_999
+    await pushMany(1)
+    expect(node.limiters.lightPush.counts).to.deep.equal({ answers: 37, refusals: 4 })
+    nowMs += 1
+    await pushMany(1)
+    expect(node.archive.rows).to.have.length(38)
+  })
+
+  for (const [service, protocol, decode] of [
+    ['lightPush', LIGHT_PUSH_3_PROTOCOL, decodeLightPushResponse],
+    ['store', STORE_QUERY_3_PROTOCOL, decodeStoreQueryResponse]
+  ] as const) {
+    it(`takes a token when a stream opens, and refuses without reading a request: ${service}`, async () => {
+      const limits = { pushesPerSecond: 1, queriesPerSecond: 1 }
+      const { address, limiters } = await start({ limits, now: () => 0 })
+      const client = await resources.client()
+      await client.open(address, protocol)
+      await waitFor('the first token to be taken', () => limiters[service].counts.answers === 1)
+      const refusal = await lpStream(await client.open(address, protocol)).read()
+      expect(decode(refusal.subarray(), 100)).to.include({ statusCode: 429, requestId: 'N/A' })
+      expect(limiters[service].counts).to.deep.equal({ answers: 1, refusals: 1 })
+    })
+  }
+
+  it('keeps answering after more refusals than it allows open streams', async () => {
+    const node = await start({ now: () => 0 })
+    const client = await resources.client()
+    for (let index = 0; index < 300; index++) {
+      await push(client, node.address, encodeMessage())
+    }
+    expect(node.limiters.lightPush.counts).to.deep.equal({ answers: 5, refusals: 295 })
+  })
+
+  it('answers 505 without relay peers, but stores the message and pushes it to filter clients', async () => {
+    const node = await start({ needsRelayPeer: true })
+    const client = await resources.client()
+    const received = await takePushes(client)
+    await askFilter(client, node.address)
+    const message = encodeMessage()
+    expect(await push(client, node.address, message)).to.include({ statusCode: 505 })
+    await waitFor('the filter push', () => received.messages.length === 1)
+    expect(await push(client, node.address, message)).to.include({ statusCode: 505 })
+    expect(node.archive.rows).to.have.length(1)
+  })
+
+  it('answers 420 to a proof that it has seen, also after a 505', async () => {
+    const node = await start({ needsRelayPeer: true, checkProof: () => true })
+    const client = await resources.client()
+    const message = makeMessage()
+    const pushWith = (proof: number) =>
+      push(
+        client,
+        node.address,
+        encodeMessage({ ...message, rateLimitProof: Uint8Array.of(proof) })
+      )
+    expect(await pushWith(1)).to.include({ statusCode: 505 })
+    expect(await pushWith(1)).to.include({ statusCode: 420, statusDesc: 'RLN validation failed' })
+    expect(await pushWith(2)).to.include({ statusCode: 505 })
   })
 
   it('answers 420 if a message is too large or its proof fails, also after a restart', async () => {

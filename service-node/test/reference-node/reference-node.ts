@@ -2,7 +2,7 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import type { Connection, PeerId, PrivateKey } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
-import { formatPubsubTopic, toPubsubTopic, type WakuMessage } from 'waku-light/message'
+import { formatPubsubTopic, toHex, toPubsubTopic, type WakuMessage } from 'waku-light/message'
 import {
   decodeLightPushRequest,
   decodeMetadata,
@@ -19,10 +19,10 @@ import {
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import { Archive } from '../../../test/helpers/archive.ts'
-import { RateLimiter } from '../../src/limits/rate-limiter.ts'
 import { Relay } from '../../src/relay/relay.ts'
 import { ReferenceFilter } from './filter.ts'
 import { createReferenceLibp2p, MAX_MESSAGE_BYTES, type ReferenceLibp2p } from './libp2p.ts'
+import { ReferenceLimiter } from './limiter.ts'
 import { DEFAULT_LIMITS, type Limits } from './limits.ts'
 import { penaliseRejoining } from './mesh-penalty.ts'
 import { type Nested, omitDefaults } from './proto3.ts'
@@ -45,13 +45,15 @@ export interface ReferenceNodeOptions {
   readonly services?: readonly ('light-push' | 'store' | 'filter')[] | undefined
   /** @default {@link DEFAULT_LIMITS} */
   readonly limits?: Partial<Limits> | undefined
+  /** Whether the node's buckets of rate limit tokens start full, as at a node that has run for a while. */
+  readonly startsFull?: boolean | undefined
   /** @default 153600 */
   readonly maxMessageBytes?: number | undefined
-  /** Checks the rate-limit proof of each pushed or relayed message, as rln-validator.ts does. A push that fails is answered with 420. */
+  /** Checks the rate-limit proof of each pushed or relayed message, as rln-validator.ts does. A push that fails, or repeats a proof, is answered with 420. */
   readonly checkProof?: (message: WakuMessage, pubsubTopic: string) => boolean | Promise<boolean>
-  /** Whether a push is answered with 505 if the node has no relay peer. */
+  /** Whether a push is answered with 505 if the node has no relay peer. The node stores the message and pushes it to its filter clients all the same. */
   readonly needsRelayPeer?: boolean | undefined
-  /** The node's clock, in milliseconds. @default Date.now */
+  /** The node's clock, in milliseconds. @default Date.now, and performance.now for rate limits */
   readonly now?: (() => number) | undefined
 }
 
@@ -60,6 +62,21 @@ export type ChangeAnswer = (usual: Uint8Array) => Uint8Array | undefined
 
 /** The fields of an answer that contain nested messages: the entries of a store page, and the Waku message of each. */
 const NESTED: Readonly<Record<string, Nested>> = { [STORE_QUERY_3_PROTOCOL]: { 20: { 2: {} } } }
+
+/** The answers to requests that exceed a rate limit. The node has not read the request, so it does not know its id. */
+const REFUSALS: Readonly<Record<string, Uint8Array>> = {
+  [LIGHT_PUSH_3_PROTOCOL]: encodeLightPushResponse({
+    requestId: 'N/A',
+    statusCode: 429,
+    statusDesc: 'Request rejected due to too many requests'
+  }),
+  [STORE_QUERY_3_PROTOCOL]: encodeStoreQueryResponse({
+    requestId: 'N/A',
+    statusCode: 429,
+    statusDesc: 'TOO_MANY_REQUESTS',
+    messages: []
+  })
+}
 
 /** Protocols that the reference node lists, and that no test uses. */
 const UNUSED_PROTOCOLS = [
@@ -82,8 +99,11 @@ export class ReferenceNode {
   readonly limits: Limits
   readonly maxMessageBytes: number
   readonly filter: ReferenceFilter
-  readonly counts = { connections: 0, evictions: 0, pushes: 0, rateLimited: 0, penalties: 0 }
-  readonly #pushLimiter: RateLimiter
+  readonly counts = { connections: 0, evictions: 0, penalties: 0 }
+  /** The rate limiter of each service, with its counts of answers and refusals. */
+  readonly limiters: Readonly<Record<'lightPush' | 'store', ReferenceLimiter>>
+  /** The valid proofs that the node has seen, in hex. */
+  readonly #proofs = new Set<string>()
   #address = ''
   readonly #relay: Relay
   readonly #changes = new Map<string, ChangeAnswer>()
@@ -101,9 +121,13 @@ export class ReferenceNode {
     this.limits = { ...DEFAULT_LIMITS, ...options.limits }
     this.maxMessageBytes = options.maxMessageBytes ?? MAX_MESSAGE_BYTES
     this.filter = new ReferenceFilter(libp2p)
-    const count = this.limits.pushesPerSecond
-    const rate = count === Infinity ? {} : { perService: { count, periodMs: 1000 } }
-    this.#pushLimiter = new RateLimiter(rate, () => this.now())
+    const { startsFull, now = () => performance.now() } = options
+    const perSecond = (count: number): ReferenceLimiter =>
+      new ReferenceLimiter({ count, periodMs: 1000, startsFull }, now)
+    this.limiters = {
+      lightPush: perSecond(this.limits.pushesPerSecond),
+      store: perSecond(this.limits.queriesPerSecond)
+    }
     this.#relay = new Relay(libp2p.services.pubsub, pubsubTopics, this.maxMessageBytes)
   }
 
@@ -182,10 +206,18 @@ export class ReferenceNode {
     }
     await this.#serve(METADATA_PROTOCOL, () => encodeMetadata({ clusterId, shards }))
     if (services.includes('light-push')) {
-      await this.#serve(LIGHT_PUSH_3_PROTOCOL, (request) => this.#push(request))
+      await this.#serve(
+        LIGHT_PUSH_3_PROTOCOL,
+        (request) => this.#push(request),
+        this.limiters.lightPush
+      )
     }
     if (services.includes('store')) {
-      await this.#serve(STORE_QUERY_3_PROTOCOL, (request) => this.#query(request))
+      await this.#serve(
+        STORE_QUERY_3_PROTOCOL,
+        (request) => this.#query(request),
+        this.limiters.store
+      )
     }
     if (services.includes('filter')) {
       await this.#serve(FILTER_SUBSCRIBE_PROTOCOL, (request, peer) =>
@@ -196,13 +228,16 @@ export class ReferenceNode {
 
   async #serve(
     protocol: string,
-    respond: (request: Uint8Array, peer: PeerId) => Uint8Array | Promise<Uint8Array>
+    respond: (request: Uint8Array, peer: PeerId) => Uint8Array | Promise<Uint8Array>,
+    limiter?: ReferenceLimiter
   ): Promise<void> {
     await this.libp2p.handle(
       protocol,
       async (stream, { remotePeer }) => {
         const frames = lpStream(stream)
-        const usual = await respond((await frames.read()).subarray(), remotePeer)
+        const refusal =
+          limiter?.admit(remotePeer.toString()) === false ? REFUSALS[protocol] : undefined
+        const usual = refusal ?? (await respond((await frames.read()).subarray(), remotePeer))
         const answer = this.habits.omitsDefaults ? omitDefaults(usual, NESTED[protocol]) : usual
         const changed = (this.#changes.get(protocol) ?? ((same) => same))(answer)
         if (changed !== undefined) {
@@ -215,12 +250,6 @@ export class ReferenceNode {
   }
 
   async #push(request: Uint8Array): Promise<Uint8Array> {
-    this.counts.pushes++
-    if (!this.#pushLimiter.admit('', '')) {
-      this.counts.rateLimited++
-      const statusDesc = 'Request rejected due to too many requests'
-      return encodeLightPushResponse({ requestId: 'N/A', statusCode: 429, statusDesc })
-    }
     let decoded: LightPushRequest
     let message: WakuMessage
     try {
@@ -245,17 +274,33 @@ export class ReferenceNode {
     }
     const result = await this.#relay.publish(pubsubTopic, encoded)
     const isAlone = result.status === 'no-peers' && this.options.needsRelayPeer
-    if (isAlone || result.status === 'duplicate' || !this.pubsubTopics.includes(pubsubTopic)) {
+    const isAccepted = result.status !== 'duplicate' && this.pubsubTopics.includes(pubsubTopic)
+    if (isAccepted) {
+      this.#accept(pubsubTopic, message, encoded)
+    }
+    if (isAlone || !isAccepted) {
       const statusDesc = 'No peers for topic, skipping publish'
       return encodeLightPushResponse({ requestId, statusCode: 505, statusDesc })
     }
-    this.#accept(pubsubTopic, message, encoded)
     const relayPeerCount = result.status === 'relayed' ? result.relayPeerCount : 1
     return encodeLightPushResponse({ requestId, statusCode: 200, relayPeerCount })
   }
 
   async #isValid(message: WakuMessage, pubsubTopic: string): Promise<boolean> {
-    return (await this.options.checkProof?.(message, pubsubTopic)) ?? true
+    const { checkProof } = this.options
+    if (checkProof === undefined) {
+      return true
+    }
+    if (!(await checkProof(message, pubsubTopic))) {
+      return false
+    }
+    if (message.rateLimitProof === undefined) {
+      return true
+    }
+    const proof = toHex(message.rateLimitProof)
+    const isNew = !this.#proofs.has(proof)
+    this.#proofs.add(proof)
+    return isNew
   }
 
   #accept(pubsubTopic: string, message: WakuMessage, encoded: Uint8Array): void {
