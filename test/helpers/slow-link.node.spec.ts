@@ -120,6 +120,10 @@ describe('a slow link', () => {
       await once(gone.client.socket, 'data')
       cut(gone.client.socket)
       await waitFor('the node to notice', () => gone.node.socket.destroyed)
+      // The link learns of a closed socket as TCP does: a write to it fails.
+      for (let segment = 0; segment < 5; segment++) {
+        await sleep(300)
+      }
       // With a clock that the test sets, the other connection must get the whole bandwidth.
       let nowMs = performance.now()
       performance.now = () => nowMs
