@@ -1,4 +1,4 @@
-import { RlnError } from './errors.ts'
+import { isRlnError, RlnError } from './errors.ts'
 import { untilAborted } from './until-aborted.ts'
 import { TREE_DEPTH, toRoot } from './values.ts'
 
@@ -10,7 +10,7 @@ export interface Membership {
   readonly index: number
   /** The 20 siblings, from the leaf up. */
   readonly path: readonly bigint[]
-  /** When the membership ends, in Unix milliseconds. */
+  /** When the membership expires, in Unix milliseconds. It can still send until it is erased. */
   readonly expiresAtMs?: number | undefined
 }
 
@@ -21,6 +21,8 @@ export interface MembershipSource {
   /** Lists the roots that nodes accept, newest first. */
   getRoots(signal: AbortSignal): Promise<readonly bigint[]>
 }
+
+type KnownMembership = Membership & { readonly root: bigint }
 
 const CHECK_AFTER_MS = 30_000
 const TIMEOUT_MS = 15_000
@@ -36,9 +38,11 @@ export class MembershipCache {
   readonly #source: MembershipSource
   readonly #commitment: bigint
   readonly #now: () => number
-  #known: (Membership & { readonly root: bigint }) | undefined
+  #known: KnownMembership | undefined
   #checkedAtMs = 0
   #isRefused = false
+  /** The expiry that the last warning was about. */
+  #warnedOfMs: number | undefined
 
   constructor(source: MembershipSource, commitment: bigint, now: () => number = () => Date.now()) {
     this.#source = source
@@ -52,18 +56,34 @@ export class MembershipCache {
   }
 
   async get(caller: AbortSignal): Promise<Membership> {
-    const known = this.#known && !this.#isExpired(this.#known) ? this.#known : undefined
-    if (known && !this.#isRefused && Math.abs(this.#now() - this.#checkedAtMs) < CHECK_AFTER_MS) {
+    const known = this.#known
+    const needsWarning = known !== undefined && this.#needsWarning(known)
+    const isChecked = Math.abs(this.#now() - this.#checkedAtMs) < CHECK_AFTER_MS
+    if (known && !this.#isRefused && !needsWarning && isChecked) {
       return known
     }
-    this.#known =
-      known && (await this.#isFresh(known.root, caller))
-        ? known
-        : await withTimeout(TIMEOUT_MS, caller, (signal) => this.#fetch(signal))
+    if (known === undefined || !(await this.#isFresh(known.root, caller))) {
+      this.#known = await withTimeout(TIMEOUT_MS, caller, (signal) => this.#fetch(signal))
+    } else {
+      this.#known = needsWarning ? await this.#checkExpiry(known, caller) : known
+    }
     caller.throwIfAborted()
     this.#checkedAtMs = this.#now()
     this.#isRefused = false
+    this.#warnIfExpired(this.#known)
     return this.#known
+  }
+
+  /** The membership may have been extended or erased since it was read. During an outage, it stays as it is. */
+  async #checkExpiry(known: KnownMembership, caller: AbortSignal): Promise<KnownMembership> {
+    try {
+      return await withTimeout(CHECK_TIMEOUT_MS, caller, (signal) => this.#fetch(signal))
+    } catch (error) {
+      if (isRlnError(error, 'ERR_RLN_NOT_A_MEMBER')) {
+        throw error
+      }
+      return known
+    }
   }
 
   async #isFresh(root: bigint, caller: AbortSignal): Promise<boolean> {
@@ -79,21 +99,16 @@ export class MembershipCache {
     }
   }
 
-  async #fetch(signal: AbortSignal): Promise<Membership & { root: bigint }> {
+  async #fetch(signal: AbortSignal): Promise<KnownMembership> {
     const found = await this.#source.getMembership(this.#commitment, signal)
     if (found === undefined) {
+      this.#known = undefined
       throw new RlnError(
         'ERR_RLN_NOT_A_MEMBER',
         'the identity in the keystore is not a member: it was never registered, or has been erased'
       )
     }
     const { limit, index, expiresAtMs } = found
-    if (this.#isExpired(found)) {
-      throw new RlnError(
-        'ERR_RLN_EXPIRED',
-        `the membership expired at ${new Date(expiresAtMs ?? 0).toISOString()}: register again`
-      )
-    }
     const path = [...found.path]
     const isWellFormed =
       path.length === TREE_DEPTH && Number.isInteger(limit) && limit > 0 && limit <= MAX_LIMIT
@@ -107,8 +122,20 @@ export class MembershipCache {
     return { limit, index, path, expiresAtMs, root }
   }
 
-  #isExpired({ expiresAtMs = Infinity }: Membership): boolean {
-    return expiresAtMs <= this.#now()
+  #needsWarning({ expiresAtMs = Infinity }: Membership): boolean {
+    return expiresAtMs <= this.#now() && expiresAtMs !== this.#warnedOfMs
+  }
+
+  /** An expired member stays in the tree, so nodes accept its proofs until somebody erases it. */
+  #warnIfExpired(membership: Membership): void {
+    if (this.#needsWarning(membership)) {
+      this.#warnedOfMs = membership.expiresAtMs
+      const time = new Date(membership.expiresAtMs ?? 0).toISOString()
+      // eslint-disable-next-line no-console -- the proof succeeds, so no error can say this
+      console.warn(
+        `waku-light-rln: the membership expired at ${time}. It works until somebody erases it: register a new one`
+      )
+    }
   }
 }
 

@@ -1,5 +1,6 @@
 import { inspect, isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
+import { warningsOf } from '../../test/helpers/warnings.ts'
 import { createContractSource } from '../src/contract.ts'
 import type { RlnErrorCode } from '../src/errors.ts'
 import { MembershipCache } from '../src/membership.ts'
@@ -38,7 +39,7 @@ describe('RLN membership', () => {
 
   const faults: [string, Partial<Chain>, RlnErrorCode][] = [
     ['a stranger', { limit: 0 }, 'ERR_RLN_NOT_A_MEMBER'],
-    ['an expired member', { expiresAt: 1000 }, 'ERR_RLN_EXPIRED'],
+    ['an erased member', { limit: 0, expiresAt: 1000 }, 'ERR_RLN_NOT_A_MEMBER'],
     ['another chain', { id: 1 }, 'ERR_RLN_WRONG_CHAIN'],
     [
       'a chain without the contract',
@@ -101,12 +102,66 @@ describe('RLN membership', () => {
     expect(await cache.get(signal)).to.equal(known)
   })
 
-  it('notices when the membership expires, and when it was extended', async () => {
-    const cache = open()
-    await cache.get(signal)
-    nowMs = chain.expiresAt * 1000
-    await expectCode(cache.get(signal), 'ERR_RLN_EXPIRED')
-    chain.expiresAt++
-    expect(await cache.get(signal)).to.include({ expiresAtMs: nowMs + 1000 })
+  describe('that has expired', () => {
+    /** Reads the membership, and lets it expire. */
+    async function expire(): Promise<MembershipCache> {
+      const cache = open()
+      expect(await warningsOf(() => cache.get(signal))).to.eql([])
+      nowMs = chain.expiresAt * 1000
+      return cache
+    }
+
+    it('gives its path with one warning, and does not name the member again', async () => {
+      chain.expiresAt = 1000
+      const cache = open()
+      const warnings = await warningsOf(async () => {
+        expect((await cache.get(signal)).path).to.eql(chain.path)
+        chain.calls.length = 0
+        for (const laterMs of [0, 30_000]) {
+          nowMs += laterMs
+          await cache.get(signal)
+        }
+      })
+      expect(warnings).to.have.length(1)
+      expect(warnings[0]).to.include('expired at 1970-01-01T00:16:40.000Z')
+      expect(chain.calls).to.eql(['e63337c3'])
+    })
+
+    for (const status of [200, 503]) {
+      it(`stays in use with a warning while the endpoint answers ${status}`, async () => {
+        const cache = await expire()
+        chain.status = status
+        const warnings = await warningsOf(async () => {
+          expect((await cache.get(signal)).path).to.eql(chain.path)
+        })
+        expect(warnings).to.have.length(1)
+      })
+    }
+
+    it('causes no warning if it was extended', async () => {
+      const cache = await expire()
+      chain.expiresAt++
+      const warnings = await warningsOf(async () => {
+        expect(await cache.get(signal)).to.include({ expiresAtMs: nowMs + 1000 })
+      })
+      expect(warnings).to.eql([])
+    })
+
+    it('is refused if it was erased, and is not used in a later outage', async () => {
+      const cache = await expire()
+      chain.limit = 0
+      await expectCode(cache.get(signal), 'ERR_RLN_NOT_A_MEMBER')
+      chain.status = 503
+      await expectCode(cache.get(signal), 'ERR_RLN_RPC')
+    })
+
+    it('is refused once it is erased and a node has refused its proof', async () => {
+      const cache = await expire()
+      await warningsOf(() => cache.get(signal))
+      chain.register(1) // Erasing changes the root, too.
+      chain.limit = 0
+      cache.markRefused()
+      await expectCode(cache.get(signal), 'ERR_RLN_NOT_A_MEMBER')
+    })
   })
 })
