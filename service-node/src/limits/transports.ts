@@ -12,7 +12,7 @@ const MAX_HANDSHAKE_BYTES = 256 * 1024
 
 /** The internals of a connection of @libp2p/websockets, and of its socket of `ws`. */
 interface WebSocketConnection {
-  readonly websocket?: { readonly _receiver: { _maxPayload: number } }
+  readonly websocket?: { readonly _receiver: { _maxPayload: number }; terminate(): void }
 }
 
 /** Creates a transport from the components of a libp2p node. */
@@ -65,11 +65,15 @@ function applyLimits(
     transport.createListener = (options) => {
       const { upgrader } = options
       const upgradeInbound: typeof upgrader.upgradeInbound = async (connection, init) => {
+        const { websocket } = connection as WebSocketConnection
+        if (websocket !== undefined) {
+          // libp2p aborts with the close code 1006, which `ws` refuses. The socket and its buffers would stay.
+          Object.assign(connection, { sendReset: () => websocket.terminate() })
+        }
         await upgrader.upgradeInbound(connection, init).catch((error: unknown) => {
           limits.recordHit('handshake')
           throw error
         })
-        const { websocket } = connection as WebSocketConnection
         if (websocket !== undefined) {
           websocket._receiver._maxPayload = limits.maxWebSocketBytes
         }
