@@ -8,6 +8,7 @@ import {
   withDeprecatedDefaults
 } from './deprecated.ts'
 import type { FilterLimits, FilterOptions } from './filter/subscriptions.ts'
+import type { TimeLimit } from './limits/link.ts'
 import type { RateLimits } from './limits/rate-limiter.ts'
 import type { Logger } from './logger.ts'
 
@@ -86,11 +87,23 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly maxStreams?: number
   /** Total size of the responses that clients have not read yet, in bytes. Above this limit, the oldest responses are dropped. */
   readonly maxUnreadBytes?: number
-  /** Time limit for a client to read the response to a request, counted from the start of the request, in milliseconds. */
+  /**
+   * Time limit for a client to read the response to a request, counted from the start of the request, in milliseconds.
+   *
+   * @default 30000, and more for a client that is slow but keeps up 3 kB/s
+   */
   readonly requestTimeoutMs?: number
-  /** Time limit for each step of a new connection: websocket, encryption, and the exchange of metadata; in milliseconds. */
+  /**
+   * Time limit for each step of a new connection: websocket, encryption, and the exchange of metadata; in milliseconds.
+   *
+   * @default 30000, and more for metadata that waits behind other data on a slow link
+   */
   readonly handshakeTimeoutMs?: number
-  /** Connections end when the client has not answered for this long, in milliseconds. */
+  /**
+   * Connections end when the client has not answered for this long, in milliseconds.
+   *
+   * @default 80000, and more for an answer that waits behind other data on a slow link
+   */
   readonly idleTimeoutMs?: number
   /** The node's clock, for tests. */
   readonly now?: Clock
@@ -189,6 +202,8 @@ export interface ResolvedOptions
     >,
     Pick<ServiceNodeOptions, 'shardCount' | 'privateKey' | 'keyFile' | 'tls' | 'admin'> {
   readonly retention: Retention
+  /** A limit is fixed if the operator gave it. */
+  readonly timeLimits: Readonly<Record<'request' | 'metadata' | 'idle', TimeLimit>>
   readonly filter: FilterLimits
   readonly resume: Required<Omit<ResumeOptions, 'markIntervalMs'>> | undefined
   readonly pubsubTopics: readonly string[]

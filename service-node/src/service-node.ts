@@ -127,7 +127,7 @@ class RunningNode implements ServiceNode {
     node: RelayNode,
     limits: ConnectionLimits
   ) {
-    const { clusterId, shards, logger, metadataTimeoutMs: deadlineMs } = options
+    const { clusterId, shards, logger } = options
     this.#options = options
     this.#archive = archive
     this.#node = node
@@ -152,7 +152,7 @@ class RunningNode implements ServiceNode {
     this.#guard = new MetadataGuard({
       clusterId,
       shards,
-      deadlineMs,
+      timeLimit: options.timeLimits.metadata,
       hangUp: (peerId) => node.hangUp(peerId)
     })
     this.#storePeers = new StorePeers({

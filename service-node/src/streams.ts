@@ -24,23 +24,27 @@ export function toFrame(body: Uint8Array): Uint8Array {
 /**
  * Writes a frame in chunks. Resolves when the stream can accept more data.
  *
- * @param getSignal - only called if the write has to wait
- * @throws the error of the stream, or the abort reason of the signal
+ * @param drain - calls {@link waitForDrain} with a time limit; only called if the write has to wait
+ * @param onWrite - gets the size of each chunk
+ * @throws the error of the stream or of `drain`
  */
 export async function writeFrame(
   stream: Stream,
   frame: Uint8Array,
-  getSignal: () => AbortSignal
+  drain: () => Promise<void>,
+  onWrite?: (bytes: number) => void
 ): Promise<void> {
   for (let offset = 0; offset < frame.length; offset += PIECE_BYTES) {
-    if (!stream.send(frame.subarray(offset, offset + PIECE_BYTES))) {
-      await waitForDrain(stream, getSignal())
+    const piece = frame.subarray(offset, offset + PIECE_BYTES)
+    onWrite?.(piece.length)
+    if (!stream.send(piece)) {
+      await drain()
     }
   }
 }
 
 /** Waits until a stream can accept more data. `stream.onDrain()` of @libp2p/utils 7.4.1 only works once per stream. */
-async function waitForDrain(stream: Stream, signal: AbortSignal): Promise<void> {
+export async function waitForDrain(stream: Stream, signal: AbortSignal): Promise<void> {
   const done = new AbortController()
   const options = { signal: AbortSignal.any([signal, done.signal]) }
   try {

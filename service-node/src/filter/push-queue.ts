@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
 import { FILTER_PUSH_PROTOCOL } from 'waku-light/wire'
-import { closeGracefully, discard, writeFrame } from '../streams.ts'
+import { type Link, linkOf, type TimeLimit } from '../limits/link.ts'
+import { closeGracefully, discard, waitForDrain, writeFrame } from '../streams.ts'
 
 /** Why a message was not delivered to a subscriber. */
 export type DropReason =
@@ -35,10 +36,13 @@ interface PushStream {
   first?: Push
 }
 
-/** The reference node's timeout for a subscriber that reads nothing. */
-const STALL_TIMEOUT_MS = 20_000
+/** The reference node's timeout for a subscriber that reads nothing. Here, it grows on a slow link. */
+const STALL_LIMIT: TimeLimit = { ms: 20_000, isFixed: false }
 
-/** A frame counts as delivered once its stream has outlived it by the idle timeout, and this margin for late timers. */
+/**
+ * A frame counts as delivered once its stream has outlived it by the idle timeout, and this margin for late timers. On a slow link,
+ * it also takes the answer to a later ping.
+ */
 const IN_FLIGHT_MARGIN_MS = 10_000
 
 /** How long a client that closed an earlier stream may take to close the next one. */
@@ -64,6 +68,8 @@ export class PushQueue {
   readonly #pushes: Push[] = []
   /** Number of frames in flight. */
   #inFlight = 0
+  /** The link that they were written to. */
+  #link: Link | undefined
   #bytes = 0
   #current: PushStream | undefined
   /** The connection on which the subscriber closed a stream. */
@@ -97,7 +103,8 @@ export class PushQueue {
 
   /** Forgets frames that have arrived. */
   prune(): void {
-    const sinceMs = this.#init.nowMs() - this.#init.idleTimeoutMs - IN_FLIGHT_MARGIN_MS
+    const ageMs = Math.max(this.#init.idleTimeoutMs, this.#link?.unconfirmedMs ?? 0)
+    const sinceMs = this.#init.nowMs() - ageMs - IN_FLIGHT_MARGIN_MS
     while (this.#inFlight > 0 && (this.#pushes[0]?.writtenAtMs ?? 0) < sinceMs) {
       this.#removeOldest()
     }
@@ -146,18 +153,17 @@ export class PushQueue {
 
   /** Returns undefined if the subscriber cannot be reached now. The frames stay queued, unless it has no push handler. */
   async #open(): Promise<PushStream | undefined> {
+    if (this.#pauseMs > 0) {
+      await delay(this.#pauseMs, undefined, { ref: false }) // The client may reconnect meanwhile.
+    }
     const connection = this.#init.connection()
     if (connection === undefined) {
       return undefined
     }
     try {
-      if (this.#pauseMs > 0) {
-        await delay(this.#pauseMs, undefined, { ref: false })
-      }
-      const stream = await connection.newStream([FILTER_PUSH_PROTOCOL], {
-        signal: AbortSignal.timeout(STALL_TIMEOUT_MS),
-        maxOutboundStreams: MAX_STREAMS
-      })
+      const stream = await linkOf(connection).within(STALL_LIMIT, (signal) =>
+        connection.newStream([FILTER_PUSH_PROTOCOL], { signal, maxOutboundStreams: MAX_STREAMS })
+      )
       const current = { stream, connection, ended: Promise.withResolvers<void>() }
       stream.addEventListener('message', discard)
       stream.addEventListener('remoteCloseWrite', () => this.#onEnd(current, true))
@@ -180,8 +186,12 @@ export class PushQueue {
     push.attempts++
     push.writtenAtMs = this.#init.nowMs()
     current.first ??= push
+    const link = linkOf(current.connection)
+    this.#link = link
     try {
-      await writeFrame(current.stream, push.frame, () => AbortSignal.timeout(STALL_TIMEOUT_MS))
+      await writeFrame(current.stream, push.frame, () =>
+        link.within(STALL_LIMIT, (signal) => waitForDrain(current.stream, signal))
+      )
       this.#init.onPushed()
     } catch (error) {
       current.stream.abort(error as Error)

@@ -2,6 +2,7 @@ import { InvalidArgumentError } from 'waku-light/errors'
 import { assertNetworkConfig, formatPubsubTopic } from 'waku-light/message'
 import { systemClock } from '../clock.ts'
 import { fromDeprecatedOptions } from '../deprecated.ts'
+import type { TimeLimit } from '../limits/link.ts'
 import { SILENT_LOGGER } from '../logger.ts'
 import { DEFAULT_OPTIONS, type ResolvedOptions, type ServiceNodeOptions } from '../options.ts'
 import { toListenAddresses, toPeerAddresses } from './addresses.ts'
@@ -41,14 +42,19 @@ export function resolveOptions(given: ServiceNodeOptions): ResolvedOptions {
   warnAboutSwitches(given)
   const { database, keyFile, admin, listen } = options
   const tls = options.tls && toCertificate(options.tls)
+  const metadataTimeoutMs = options.metadataTimeoutMs ?? options.handshakeTimeoutMs
   const resolved: ResolvedOptions = {
     standalone: false,
     now: systemClock,
     logger: SILENT_LOGGER,
     ...DEFAULT_OPTIONS,
     ...options,
-    metadataTimeoutMs:
-      options.metadataTimeoutMs ?? options.handshakeTimeoutMs ?? DEFAULT_OPTIONS.handshakeTimeoutMs,
+    metadataTimeoutMs: metadataTimeoutMs ?? DEFAULT_OPTIONS.handshakeTimeoutMs,
+    timeLimits: {
+      request: toTimeLimit(options.requestTimeoutMs, DEFAULT_OPTIONS.requestTimeoutMs),
+      metadata: toTimeLimit(metadataTimeoutMs, DEFAULT_OPTIONS.handshakeTimeoutMs),
+      idle: toTimeLimit(options.idleTimeoutMs, DEFAULT_OPTIONS.idleTimeoutMs)
+    },
     ...toSharding(options),
     tls,
     listen: toListenAddresses(listen ?? defaultListen(tls !== undefined), tls !== undefined),
@@ -67,6 +73,10 @@ export function resolveOptions(given: ServiceNodeOptions): ResolvedOptions {
   checkLimits(resolved)
   checkRetention(resolved)
   return resolved
+}
+
+function toTimeLimit(givenMs: number | undefined, defaultMs: number): TimeLimit {
+  return { ms: givenMs ?? defaultMs, isFixed: givenMs !== undefined }
 }
 
 function toSharding({

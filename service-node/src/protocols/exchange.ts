@@ -1,13 +1,23 @@
-import type { Connection, Stream } from '@libp2p/interface'
+import type { Connection, Stream, StreamMessageEvent } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { ConnectionError, LimitExceededError, UnsupportedError } from 'waku-light/errors'
-import { closeGracefully, discard, toFrame, waitForClose, writeFrame } from '../streams.ts'
+import type { Link, TimeLimit } from '../limits/link.ts'
+import {
+  closeGracefully,
+  discard,
+  toFrame,
+  waitForClose,
+  waitForDrain,
+  writeFrame
+} from '../streams.ts'
 
 export interface ExchangeOptions {
   /** Largest request, in bytes, not counting the length prefix. */
   readonly maxRequestBytes: number
   /** Time from the first byte of the request until the stream must be closed. After it, the stream is reset. */
-  readonly deadlineMs: number
+  readonly timeLimit: TimeLimit
+  /** The link that the stream runs on. */
+  readonly link: Link
   /** Send this response without reading the request, for example because of a rate limit. */
   readonly refusal?: Uint8Array
   /** The response to a request larger than `maxRequestBytes`. If absent, the stream is reset. */
@@ -33,18 +43,34 @@ export async function serveExchange(
 ): Promise<Error | undefined> {
   const deadline = new AbortController()
   const expire = (): void => deadline.abort(new Error('the request timed out'))
-  let timer = setTimeout(expire, options.refusal === undefined ? MAX_IDLE_MS : options.deadlineMs)
-  const onStart = (): void => {
-    clearTimeout(timer)
-    timer = setTimeout(expire, options.deadlineMs)
+  let [readBytes, writtenBytes] = [0, 0]
+  // Data after the largest request earns no time.
+  const movedBytes = (): number => Math.min(readBytes, options.maxRequestBytes) + writtenBytes
+  const idleTimer = setTimeout(expire, MAX_IDLE_MS)
+  let endLimit: (() => void) | undefined
+  const start = (): void => {
+    clearTimeout(idleTimer)
+    endLimit ??= options.link.limit(options.timeLimit, expire, movedBytes)
   }
-  stream.addEventListener('message', onStart, { once: true })
+  const onData = ({ data }: StreamMessageEvent): void => {
+    readBytes += data.byteLength
+    start()
+  }
+  if (options.refusal !== undefined) {
+    start()
+  }
+  stream.addEventListener('message', onData)
   try {
     const answer = options.refusal ?? (await answerRequest(stream, options, deadline.signal))
     // Without a listener, libp2p buffers unread data and finally resets the stream, which may lose the response.
     stream.addEventListener('message', discard)
     deadline.signal.throwIfAborted()
-    await writeFrame(stream, toFrame(answer), () => deadline.signal)
+    await writeFrame(
+      stream,
+      toFrame(answer),
+      () => waitForDrain(stream, deadline.signal),
+      (bytes) => (writtenBytes += bytes)
+    )
     await stream.close({ signal: deadline.signal })
     await waitForClose(stream, deadline.signal)
     return undefined
@@ -53,8 +79,9 @@ export async function serveExchange(
     stream.abort(error)
     return error
   } finally {
-    stream.removeEventListener('message', onStart)
-    clearTimeout(timer)
+    stream.removeEventListener('message', onData)
+    clearTimeout(idleTimer)
+    endLimit?.()
   }
 }
 

@@ -7,6 +7,7 @@ import {
   MAX_METADATA_BYTES,
   METADATA_PROTOCOL
 } from 'waku-light/wire'
+import { linkOf, type TimeLimit } from '../limits/link.ts'
 import { ask } from './exchange.ts'
 import type { Service } from './service.ts'
 
@@ -25,7 +26,7 @@ export function metadata(clusterId: number, shards: readonly number[]): Service 
 export interface MetadataGuardInit {
   readonly clusterId: number
   readonly shards: readonly number[]
-  readonly deadlineMs: number
+  readonly timeLimit: TimeLimit
   /** Ends all connections to a peer. */
   hangUp(peerId: PeerId): Promise<void>
 }
@@ -76,15 +77,17 @@ export class MetadataGuard {
   }
 
   async #ask(connection: Connection): Promise<number | undefined> {
-    const { clusterId, shards, deadlineMs } = this.#init
-    const { bytes } = await ask(
-      connection,
-      {
-        protocols: [METADATA_PROTOCOL],
-        maxResponseBytes: MAX_METADATA_BYTES,
-        encode: () => encodeMetadata({ clusterId, shards })
-      },
-      AbortSignal.timeout(deadlineMs)
+    const { clusterId, shards, timeLimit } = this.#init
+    const { bytes } = await linkOf(connection).within(timeLimit, (signal) =>
+      ask(
+        connection,
+        {
+          protocols: [METADATA_PROTOCOL],
+          maxResponseBytes: MAX_METADATA_BYTES,
+          encode: () => encodeMetadata({ clusterId, shards })
+        },
+        signal
+      )
     )
     return decodeMetadata(bytes).clusterId
   }

@@ -1,6 +1,7 @@
-import type { Connection, PeerId, Stream } from '@libp2p/interface'
+import type { Connection, Stream } from '@libp2p/interface'
 import type { Metrics } from '../admin/metrics.ts'
 import { toNetwork } from '../limits/connection-limits.ts'
+import { linkOf } from '../limits/link.ts'
 import { RateLimiter } from '../limits/rate-limiter.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
@@ -10,10 +11,7 @@ import type { Service } from './service.ts'
 export interface ServiceHostInit {
   readonly node: Pick<RelayNode, 'handle'>
   readonly metrics: Metrics
-  readonly options: Pick<
-    ResolvedOptions,
-    'logger' | 'requestTimeoutMs' | 'maxStreams' | 'maxUnreadBytes'
-  >
+  readonly options: Pick<ResolvedOptions, 'logger' | 'timeLimits' | 'maxStreams' | 'maxUnreadBytes'>
   readonly nowMs: () => number
 }
 
@@ -62,22 +60,27 @@ export class ServiceHost {
       stream.abort(new Error('too many streams'))
       status = 'too-many-streams'
     } else if (limiter.admit(connection.remotePeer.toString(), networkOf(connection))) {
-      status = await this.#answer(service, stream, connection.remotePeer)
+      status = await this.#answer(service, stream, connection)
     } else if (refusal === undefined) {
       stream.abort(new Error('too many requests'))
     } else {
-      await serveExchange(stream, { ...this.#exchange(service), refusal, respond: () => undefined })
+      await serveExchange(stream, {
+        ...this.#exchange(service, connection),
+        refusal,
+        respond: () => undefined
+      })
     }
     metrics.requests.inc({ protocol, status })
   }
 
   /** @returns the status for the metrics */
-  async #answer(service: Service, stream: Stream, peer: PeerId): Promise<string> {
+  async #answer(service: Service, stream: Stream, connection: Connection): Promise<string> {
+    const peer = connection.remotePeer
     const { metrics, options } = this.#init
     const { protocol } = service
     let status: string | undefined
     const failure = await serveExchange(stream, {
-      ...this.#exchange(service),
+      ...this.#exchange(service, connection),
       respond: async (request) => {
         const stop = metrics.requestSeconds.startTimer({ protocol })
         const answer = await service.respond(request, options.logger, peer)
@@ -99,8 +102,13 @@ export class ServiceHost {
     return status === undefined ? 'reset' : 'unread'
   }
 
-  #exchange({ maxRequestBytes, tooLarge }: Service) {
-    return { maxRequestBytes, tooLarge, deadlineMs: this.#init.options.requestTimeoutMs }
+  #exchange({ maxRequestBytes, tooLarge }: Service, connection: Connection) {
+    return {
+      maxRequestBytes,
+      tooLarge,
+      link: linkOf(connection),
+      timeLimit: this.#init.options.timeLimits.request
+    }
   }
 
   /** Counts an unread response. Above `maxUnreadBytes`, drops the oldest ones, which belong to the slowest clients. */

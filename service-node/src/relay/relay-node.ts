@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import { noise } from '@chainsafe/libp2p-noise'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { GossipSub } from '@libp2p/gossipsub'
@@ -15,10 +14,10 @@ import type {
 import { defaultLogger } from '@libp2p/logger'
 import { mplex } from '@libp2p/mplex'
 import { ping } from '@libp2p/ping'
-import { byteStream } from '@libp2p/utils'
 import { createLibp2p } from 'libp2p'
 import { adaptWindows, batchWrites } from 'waku-light'
 import { ConnectionLimits } from '../limits/connection-limits.ts'
+import { linkOf, type TimeLimit } from '../limits/link.ts'
 import { createTransports } from '../limits/transports.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { delayRejoining, USER_AGENT } from './rejoin-delay.ts'
@@ -35,19 +34,11 @@ interface Components {
   }
 }
 
-/** The muxer that libp2p hides in a connection. */
-interface MuxedConnection {
-  readonly muxer: { ping?(options: { readonly signal: AbortSignal }): Promise<unknown> }
-}
-
 /** Turns off a limit of libp2p. `connection-limits.ts` limits connections instead. */
 const UNLIMITED = Number.MAX_SAFE_INTEGER
 
 /** The longest time that a timer can wait. */
 const MAX_TIMER_MS = 2 ** 31 - 1
-
-const PING_PROTOCOL = '/ipfs/ping/1.0.0'
-const PING_BYTES = 32
 
 /** For mplex, which has no other limit. The rate limits of the services are stricter. */
 const MAX_NEW_STREAMS_PER_SECOND = 10_000
@@ -102,7 +93,7 @@ export async function createRelayNode(
   prepareForManyClients(node)
   delayRejoining(node, options)
   node.addEventListener('connection:open', ({ detail }: CustomEvent<Connection>) => {
-    closeWhenIdle(detail, options.idleTimeoutMs, () => limits.recordHit('idle'))
+    closeWhenIdle(detail, options.timeLimits.idle, () => limits.recordHit('idle'))
   })
   return node
 }
@@ -119,33 +110,21 @@ function createSharedLogger(): ComponentLogger {
 }
 
 /** Pings a connection at an interval, and closes it if the other side does not answer. */
-function closeWhenIdle(connection: Connection, timeoutMs: number, onIdle: () => void): void {
+function closeWhenIdle(connection: Connection, limit: TimeLimit, onIdle: () => void): void {
+  const link = linkOf(connection)
   // Ping rarely: pings are the main cost of an idle client.
   const timer = setInterval(() => {
-    const signal = AbortSignal.timeout(timeoutMs / 4)
-    sendPing(connection, signal).catch((error: Error) => {
-      // A peer that resets the stream or does not support the protocol is still alive.
-      if (signal.aborted && connection.status === 'open') {
-        onIdle()
-        connection.abort(error)
-      }
-    })
-  }, timeoutMs * 0.75)
+    link
+      .isAlive({ ...limit, ms: limit.ms / 4 })
+      .then((isAlive) => {
+        if (!isAlive && connection.status === 'open') {
+          onIdle()
+          connection.abort(new Error('the peer did not answer a ping'))
+        }
+      })
+      .catch((error: Error) => connection.abort(error))
+  }, limit.ms * 0.75)
   connection.addEventListener('close', () => clearInterval(timer))
-}
-
-/** Prefers a yamux ping, which takes a fifth of the bytes of the ping protocol. Mplex has no pings. */
-async function sendPing(connection: Connection, signal: AbortSignal): Promise<void> {
-  const { muxer } = connection as unknown as MuxedConnection
-  if (muxer.ping !== undefined) {
-    await muxer.ping({ signal })
-    return
-  }
-  const stream = await connection.newStream(PING_PROTOCOL, { signal })
-  const bytes = byteStream(stream)
-  await bytes.write(randomBytes(PING_BYTES), { signal })
-  await bytes.read({ bytes: PING_BYTES, signal })
-  await stream.close({ signal })
 }
 
 /**
