@@ -16,6 +16,11 @@ const STATUS_LABELS = {
   failed: 'This was not sent.'
 }
 
+const LABELS_WITH_REASON: Partial<typeof STATUS_LABELS> = {
+  published: 'Sent, but store nodes do not keep it',
+  stored: 'Stored, but people at other nodes may not get it'
+}
+
 const template = find('#message', HTMLTemplateElement)
 const clock = new Intl.DateTimeFormat(undefined, { hour: 'numeric', minute: '2-digit' })
 const calendar = new Intl.DateTimeFormat(undefined, { dateStyle: 'full' })
@@ -69,8 +74,7 @@ export class MessageView {
     time.title = sentAt.toLocaleString()
     time.textContent = `${isLate ? 'Arrived late · ' : ''}${clock.format(sentAt)}`
     if (status !== undefined) {
-      const isLost = status === 'published' && reason !== undefined
-      const label = isLost ? 'Sent, but store nodes do not keep it' : STATUS_LABELS[status]
+      const label = (reason !== undefined && LABELS_WITH_REASON[status]) || STATUS_LABELS[status]
       this.element.dataset['status'] = status
       find('.status title', SVGTitleElement, this.element).textContent = label
       this.#find('.problem').hidden = status !== 'unknown' && status !== 'failed'

@@ -24,6 +24,9 @@ import { warn } from './unsupported.ts'
 const MAX_WAIT_MS = 60_000
 /** How long one timestamp is used: store nodes drop a message that is 20 s old. */
 const FRESH_MS = 15_000
+/** On a slow link, a large message may use the rest of those 20 s. */
+const MAX_UPLOAD_MS = 5_000
+const MIN_BYTES_PER_MS = 3
 const PAUSE_MS = 1_000
 
 /** `node.lightPush`. */
@@ -102,6 +105,7 @@ export class LightPush implements ILightPush {
       const proof = rateLimitProof ? () => rateLimitProof : this.#settings.proof
       // A prover may take long, so the client sets the timestamp, unless `meta` may depend on it.
       const isStampedLate = proof && mayRestamp && !outgoing.meta
+      const uploadMs = Math.min(outgoing.payload.length / MIN_BYTES_PER_MS, MAX_UPLOAD_MS)
       const result = await client.push(
         isStampedLate ? { ...outgoing, timestamp: undefined } : outgoing,
         {
@@ -110,7 +114,10 @@ export class LightPush implements ILightPush {
           retry: autoRetry,
           maxAttempts,
           redundancy: numPeersToUse,
-          timeoutMs: Math.max(1, Math.min(endMs - Date.now(), isStampedLate ? Infinity : FRESH_MS))
+          timeoutMs: Math.max(
+            1,
+            Math.min(endMs - Date.now(), isStampedLate ? Infinity : FRESH_MS) + uploadMs
+          )
         }
       )
       if (!autoRetry || !session.mayConnect || !mayWork(result, endMs)) {

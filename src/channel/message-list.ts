@@ -31,7 +31,7 @@ export interface ChannelMessage<T> {
   readonly signer?: Uint8Array | undefined
   /** Only set for messages that were written in this browser. */
   readonly status?: MessageStatus | undefined
-  /** Why the status is `unknown` or `failed`, why a `published` message is not stored, or why one that is `sending` has no valid proof. */
+  /** Why the status is `unknown` or `failed`, why a `published` message is not stored, why a `stored` one may not reach other nodes, or why one that is `sending` has no valid proof. */
   readonly reason?: string | undefined
   /** Set while the message waits because the quota of rate limit proofs is used up. */
   readonly waitingUntil?: Date | undefined
@@ -229,7 +229,10 @@ function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
   const time = toTime(facts) ?? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
   const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_DELAY
   const status = isOwn ? toStatus(entry, copy) : undefined
-  const isFine = (status === 'sending' && !entry?.needsProof) || status === 'stored'
+  const isFine =
+    status === 'stored'
+      ? entry?.reason !== 'not-relayed'
+      : status === 'sending' && !entry?.needsProof
   return definedOnly({
     id,
     data: content.data,

@@ -3,6 +3,7 @@ import { createRequestId } from '../lib/bytes.ts'
 import { delay, until, withSignals } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
 import type { Locks, TabLocks } from '../lib/locks.ts'
+import { markProgress, watchProgress } from '../lib/progress.ts'
 import { answerOldTab } from './deprecated.ts'
 import { runElection } from './leader.ts'
 import type { Stores } from './stores.ts'
@@ -95,6 +96,8 @@ export class TabGroup {
       if (message.type === 'result' && message.id === id) {
         resolve(message.error === undefined ? message.value : Promise.reject(message.error))
         remove()
+      } else if (message.type === 'progress' && message.id === id) {
+        markProgress(signal)
       } else if (leader !== this.leader && call.name === 'push') {
         reject(new ConnectionError('the tab with the connection has gone'))
       } else if (leader !== this.leader) {
@@ -161,7 +164,9 @@ export class TabGroup {
         this.#post({ type: 'result', id, ...result })
       }
     }
-    this.#init.work.answer(call, signal).then(
+    const watched = AbortSignal.any([signal])
+    watchProgress(watched, () => this.#post({ type: 'progress', id }))
+    this.#init.work.answer(call, watched).then(
       (value) => reply({ value }),
       (error: unknown) => reply({ error: toError(error) })
     )

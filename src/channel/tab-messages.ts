@@ -40,6 +40,8 @@ export type TabEvent =
 /** A message between tabs. */
 export type TabMessage =
   | TabEvent
+  /** The requests of a call are slow, but moving. */
+  | { readonly type: 'progress'; readonly id: string }
   | { readonly type: 'ping' }
   | {
       readonly type: 'leader'

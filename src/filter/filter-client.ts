@@ -7,6 +7,7 @@ import {
   assertText
 } from '../lib/checks.ts'
 import { delay, until, withDeadline } from '../lib/deadline.ts'
+import { markProgress } from '../lib/progress.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toContentTopics, toPubsubTopic } from '../message/topics.ts'
 import { FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
@@ -76,7 +77,7 @@ export class FilterClient {
    * fail are replaced, and subscriptions that nodes forget are renewed.
    *
    * @param onMessage - called with each message. Errors that it throws are ignored
-   * @param options - `timeoutMs` is 10 s by default; `onProgress` is called as long as the subscription is open
+   * @param options - `timeoutMs` is 10 s without progress by default; `onProgress` is called as long as the subscription is open
    * @returns once each topic has been accepted by one node or refused by all, or at the timeout. Topics without a node are listed
    * in `state.missingTopics` and retried in the background
    * @throws {@link InvalidArgumentError} before any request
@@ -99,8 +100,10 @@ export class FilterClient {
     const { servicePeers } = this.#components
     const subscription = new Subscription(this.#nodes, onMessage, { redundancy, onProgress })
     let failure: Error | undefined
+    let removeListener: (() => void) | undefined
     try {
       await withDeadline('subscribe', options, FILTER_DEFAULTS.timeoutMs, async (signal) => {
+        removeListener = this.#nodes.moves.add(() => markProgress(signal))
         const network = pubsubTopic === undefined ? await servicePeers.network(signal) : undefined
         if (servicePeers.candidates().length === 0) {
           await servicePeers.waitForConnection?.(signal)
@@ -127,6 +130,7 @@ export class FilterClient {
     } catch (error) {
       failure = error as Error
     }
+    removeListener?.()
     const isTimeout = hasErrorCode(failure, 'ERR_TIMEOUT')
     if ((failure === undefined || isTimeout) && subscription.isAccepted) {
       return subscription

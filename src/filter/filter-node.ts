@@ -3,6 +3,7 @@ import { type PauseSettings, Pauses } from '../lib/backoff.ts'
 import { createRequestId } from '../lib/bytes.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { parsePubsubTopic } from '../message/topics.ts'
+import type { Pace, PaceOf, Turn } from '../peers/pace.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import {
   decodeFilterSubscribeResponse,
@@ -57,6 +58,7 @@ export interface FilterPlatform extends PauseSettings {
 
 export interface FilterNodeInit extends FilterPlatform {
   readonly servicePeers: ServicePeers
+  readonly paceOf: PaceOf
   readonly emit: (event: FilterProgress) => void
   /** Called when the node accepts, refuses or loses topics, and when it becomes idle. */
   readonly onChange: () => void
@@ -82,6 +84,7 @@ export class FilterNode {
   invalidPushes = 0
   readonly #init: FilterNodeInit
   readonly #peer: ServicePeer
+  readonly #pace: Pace
   readonly #pauses: Pauses
   readonly #refused = new Map<string, { readonly untilMs: number; readonly error: Error }>()
   #wanted: ReadonlyMap<string, Topic> = new Map()
@@ -89,7 +92,6 @@ export class FilterNode {
   #pingMs = PING_MS
   #sentAtMs = -Infinity
   #answeredAtMs = -Infinity
-  #requestIntervalMs = 0
   #rateLimits = 0
   #failures = 0
   #retryAtMs = 0
@@ -97,6 +99,7 @@ export class FilterNode {
   constructor(peer: ServicePeer, init: FilterNodeInit) {
     this.#peer = peer
     this.#init = init
+    this.#pace = init.paceOf(peer)
     this.#pauses = new Pauses(init)
   }
 
@@ -217,7 +220,7 @@ export class FilterNode {
   }
 
   #nextRequestAtMs(): number {
-    const allowedAtMs = Math.max(this.#retryAtMs, this.#sentAtMs + this.#requestIntervalMs)
+    const allowedAtMs = this.#retryAtMs
     if (this.#nextChange() !== undefined) {
       return allowedAtMs
     }
@@ -229,11 +232,11 @@ export class FilterNode {
   }
 
   async #sendNext(): Promise<void> {
+    const turn = await this.#pace.enter({ gapMs: REQUEST_INTERVAL_MS }, this.#init.signal)
     const { type, topics } = this.#nextChange() ?? { type: 'ping', topics: [] }
     const sinceAnswerMs = this.#init.now() - this.#answeredAtMs
-    const error = await this.#request(type, topics)
+    const error = await this.#request(type, topics, turn).finally(() => turn.cancel())
     if (error?.statusCode === 429 && this.#rateLimits++ < MAX_RATE_LIMITS) {
-      this.#requestIntervalMs = REQUEST_INTERVAL_MS
       return // the same request is sent again
     }
     this.#rateLimits = 0
@@ -305,7 +308,8 @@ export class FilterNode {
    */
   async #request(
     type: FilterRequestType,
-    topics: readonly Topic[]
+    topics: readonly Topic[],
+    turn: Turn
   ): Promise<RemoteStatusError | undefined> {
     const { servicePeers, signal, now } = this.#init
     const requestId = createRequestId(4)
@@ -327,14 +331,18 @@ export class FilterNode {
             protocols: [FILTER_SUBSCRIBE_PROTOCOL],
             encode: () => encodeFilterSubscribeRequest(request),
             maxResponseBytes: MAX_RESPONSE_BYTES,
-            isIdempotent: true
+            isIdempotent: true,
+            turn
           },
           inner
         )
     )
     const { statusCode, statusDesc = '' } = decodeFilterSubscribeResponse(bytes)
-    return statusCode >= 200 && statusCode < 300
-      ? undefined
-      : new RemoteStatusError({ statusCode, statusDesc, requestId, peerId })
+    const refusal =
+      statusCode >= 200 && statusCode < 300
+        ? undefined
+        : new RemoteStatusError({ statusCode, statusDesc, requestId, peerId })
+    turn.end(statusCode === 429 ? refusal : undefined)
+    return refusal
   }
 }

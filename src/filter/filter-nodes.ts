@@ -8,7 +8,9 @@ import {
 import { toHex } from '../lib/bytes.ts'
 import { until, withDeadline } from '../lib/deadline.ts'
 import { Listeners, onOnline } from '../lib/listeners.ts'
+import { watchProgress } from '../lib/progress.ts'
 import { messageHash, type StoredMessage } from '../message/message.ts'
+import { createPaces, type PaceOf } from '../peers/pace.ts'
 import { hasId, type PushReceiver } from '../peers/service-peers.ts'
 import { decodeMessagePush, FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
 import { decodeWakuMessage } from '../wire/message.ts'
@@ -50,6 +52,9 @@ export interface Subscriber {
 export class FilterNodes implements PushReceiver {
   readonly #components: FilterComponents
   readonly #platform: FilterPlatform
+  readonly #paceOf: PaceOf
+  /** Called while a request waits for a busy link. */
+  readonly moves = new Listeners<void>()
   readonly #changes = new Listeners<void>()
   readonly #subscribers = new Set<Subscriber>()
   #nodes: FilterNode[] = []
@@ -68,6 +73,7 @@ export class FilterNodes implements PushReceiver {
   constructor(components: FilterComponents, platform: FilterPlatform) {
     this.#components = components
     this.#platform = platform
+    this.#paceOf = createPaces(platform)
   }
 
   /** Calls a listener when nodes accept, refuse or lose topics. Returns a function that removes it. */
@@ -193,6 +199,7 @@ export class FilterNodes implements PushReceiver {
     this.#running = new AbortController()
     this.#nodes = []
     const { signal } = this.#running
+    watchProgress(signal, () => this.moves.emit())
     onOnline(() => this.#nodes.forEach((node) => node.check()), signal)
     const { servicePeers } = this.#components
     const removePeerListener = servicePeers.onChange?.(() => {
@@ -272,6 +279,7 @@ export class FilterNodes implements PushReceiver {
         const node: FilterNode = new FilterNode(peer, {
           ...this.#platform,
           servicePeers,
+          paceOf: this.#paceOf,
           signal,
           emit: (event) => this.#emit(event),
           onChange: () => this.#onNodeChange(node)

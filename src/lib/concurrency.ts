@@ -1,5 +1,5 @@
 import { ConnectionError, LimitExceededError } from '../errors.ts'
-import { delay, withSignals } from './deadline.ts'
+import { withSignals } from './deadline.ts'
 
 /** Limits how many tasks run at a time. Others wait in a queue, first come, first served. */
 export class Semaphore {
@@ -197,66 +197,5 @@ export async function race<T>(
     clearTimeout(timer)
     isOver = true
     ended.abort(signal.aborted ? signal.reason : new ConnectionError('another attempt was faster'))
-  }
-}
-
-/** How long a node may be silent before {@link hedge} asks a second one, in milliseconds. */
-const MAX_SILENCE_MS = 1_000
-
-/** Options of {@link hedge}. */
-export interface HedgeOptions<T> {
-  readonly signal: AbortSignal
-  /** True if a result should wait up to a second for a better one from the other attempt. */
-  readonly isWeak?: (result: T) => boolean
-  readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
-}
-
-/**
- * Asks a node. If it is silent for a second, asks another one as well ("hedged request"). The first result aborts the other
- * attempt.
- *
- * @param ask - resolves with undefined if the node fails
- * @param askSecond - undefined if no other node may be asked
- * @returns undefined if each node that was asked has failed
- * @throws the signal's own reason, or what an attempt throws
- */
-export async function hedge<T>(
-  ask: Attempt<T | undefined>,
-  askSecond: Attempt<T | undefined> | undefined,
-  { signal, isWeak = () => false, sleep = delay }: HedgeOptions<T>
-): Promise<T | undefined> {
-  if (askSecond === undefined) {
-    return await ask(signal)
-  }
-  const firstEnded = new AbortController()
-  const ended = new AbortController()
-  const pause = (): Promise<unknown> => sleep(MAX_SILENCE_MS, ended.signal).catch(() => undefined)
-  const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
-  let pending = 0
-  let weak: T | undefined
-  const start = async (attempt: Attempt<T | undefined>, { signal: end }: AbortController) => {
-    pending++
-    const result = await withSignals([signal, end], attempt)
-    pending--
-    const isGood = result !== undefined && !isWeak(result)
-    weak ??= result
-    if (!isGood && pending > 0) {
-      if (result === undefined) {
-        return // the other attempt decides
-      }
-      await pause()
-    }
-    resolve(isGood ? result : weak)
-  }
-  try {
-    start(ask, firstEnded).catch(reject)
-    await Promise.race([promise, pause()])
-    if (pending > 0) {
-      start(askSecond, ended).catch(reject)
-    }
-    return await promise
-  } finally {
-    firstEnded.abort(new ConnectionError('another node was faster'))
-    ended.abort() // a plain abort, so that it does not count against the second node
   }
 }

@@ -1,4 +1,5 @@
 import { InvalidArgumentError, TimeoutError } from '../errors.ts'
+import { markProgress, watchProgress } from './progress.ts'
 
 /** The signal and timeout of a call. */
 export interface DeadlineOptions {
@@ -13,7 +14,7 @@ export const MAX_TIMER_MS = 2 ** 31 - 1
  * Runs a task until one of the signals is aborted. Rejects in the same turn of the event loop, even if the task goes on, and
  * leaves no listener behind.
  *
- * @param run - gets a signal that is aborted with the same reason
+ * @param run - gets a signal that is aborted with the same reason, and passes progress on to the given ones
  * @throws the signal's own reason, or what `run` throws
  */
 export async function withSignals<T>(
@@ -34,6 +35,7 @@ export async function withSignals<T>(
   for (const signal of given) {
     signal.addEventListener('abort', onAbort)
   }
+  watchProgress(controller.signal, () => given.forEach(markProgress))
   try {
     run(controller.signal).then(resolve, reject)
     return await promise
@@ -48,7 +50,7 @@ export async function withSignals<T>(
  * Runs a task until the caller's signal is aborted or the timeout has passed. See {@link withSignals}.
  *
  * @param operation - named in the {@link TimeoutError}
- * @param defaultTimeoutMs - used if the options have no `timeoutMs`
+ * @param defaultTimeoutMs - used if the options have no `timeoutMs`. It starts again whenever the task makes progress
  * @throws the signal's own reason, {@link TimeoutError}, what `run` throws, or {@link InvalidArgumentError} for invalid options
  */
 export async function withDeadline<T>(
@@ -62,11 +64,18 @@ export async function withDeadline<T>(
   assertSignal(signal)
   const deadline = new AbortController()
   const expire = (): void => deadline.abort(new TimeoutError(operation, timeoutMs))
-  const timer = timeoutMs <= MAX_TIMER_MS ? setTimeout(expire, timeoutMs) : undefined
+  let timer = timeoutMs <= MAX_TIMER_MS ? setTimeout(expire, timeoutMs) : undefined
+  if (options.timeoutMs === undefined) {
+    watchProgress(deadline.signal, () => {
+      clearTimeout(timer)
+      timer &&= setTimeout(expire, timeoutMs)
+    })
+  }
   try {
     return await withSignals([signal, deadline.signal], run)
   } finally {
     clearTimeout(timer)
+    timer = undefined
   }
 }
 

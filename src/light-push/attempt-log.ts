@@ -9,6 +9,8 @@ export class AttemptLog {
   readonly outdated = new Set<PushAttempt>()
   /** Attempts that have not ended, by the node that is asked. */
   readonly running = new Map<ServicePeer, Promise<PushAttempt>>()
+  /** Nodes that are about to be asked. */
+  readonly waiting = new Set<ServicePeer>()
   readonly #max: number
   /** "Too many requests" only uses up time, unless the app has limited the attempts. */
   readonly #countsAll: boolean
@@ -16,12 +18,12 @@ export class AttemptLog {
   constructor({ retry, redundancy = 1, maxAttempts }: PushOptions, settings: PushSettings) {
     const max = retry === false ? redundancy : maxAttempts
     this.#max = max ?? settings.maxAttempts
-    this.#countsAll = max !== undefined || settings.isMaxAttemptsGiven
+    this.#countsAll = max !== undefined || settings.given.maxAttempts !== undefined
   }
 
   get left(): number {
     const counted = this.ended.filter((attempt) => this.#countsAll || !isRateLimited(attempt))
-    return this.#max - counted.length - this.running.size
+    return this.#max - counted.length - this.running.size - this.waiting.size
   }
 
   at(peer: ServicePeer): readonly PushAttempt[] {
@@ -35,7 +37,7 @@ export class AttemptLog {
     if (this.left <= 0) {
       return undefined
     }
-    const running = Array.from(this.running.keys(), ({ peerId }) => peerId)
+    const running = [...this.running.keys(), ...this.waiting].map(({ peerId }) => peerId)
     const peers = candidates.filter((peer) => {
       const attempts = this.at(peer)
       return (

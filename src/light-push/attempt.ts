@@ -1,6 +1,7 @@
 import { hasErrorCode, type PeerFailure, RemoteStatusError } from '../errors.ts'
 import { createRequestId } from '../lib/bytes.ts'
 import { withDeadline } from '../lib/deadline.ts'
+import type { Turn } from '../peers/pace.ts'
 import type {
   PeerRequest,
   PeerResponse,
@@ -21,6 +22,12 @@ const ALREADY_SEEN = /already[- ](seen|known|received)|duplicate message/i
 /** Status codes of refusals that may be temporary. */
 const TEMPORARY_REFUSALS: readonly unknown[] = [500, 504]
 
+/** A turn at a node. */
+export interface Slot {
+  readonly peer: ServicePeer
+  readonly turn: Turn
+}
+
 export interface AttemptContext {
   readonly servicePeers: ServicePeers
   readonly settings: PushSettings
@@ -29,9 +36,9 @@ export interface AttemptContext {
   readonly mayBeKnown: () => boolean
 }
 
-/** Asks a node to publish a message. Never rejects. */
+/** Asks a node to publish a message, and ends the turn. Never rejects. */
 export async function askNode(
-  peer: ServicePeer,
+  { peer, turn }: Slot,
   { bytes, info, checkAge }: EncodedMessage,
   { servicePeers, settings, signal, mayBeKnown }: AttemptContext
 ): Promise<PushAttempt> {
@@ -56,6 +63,7 @@ export async function askNode(
       protocol = negotiated
       return versionOf(negotiated).encode(requestId, info.pubsubTopic, bytes)
     },
+    turn,
     maxResponseBytes: MAX_RESPONSE_BYTES,
     isIdempotent: true, // all copies are one message to the network
     onDelivery: (state) => {
@@ -64,15 +72,19 @@ export async function askNode(
     }
   }
   try {
-    response = await withDeadline('push', { signal }, attemptTimeoutMs, (inner) =>
+    const limit = { signal, timeoutMs: settings.given.attemptTimeoutMs }
+    response = await withDeadline('push', limit, attemptTimeoutMs, (inner) =>
       servicePeers.request(peer, request, inner)
     )
     const { isRepeated = false, peerId } = response
     const answer = versionOf(response.protocol).decode(response.bytes, requestId, peerId)
     outcome = correctOutcome(answer, isRepeated, isRepeated || mayBeKnown())
-    servicePeers.reportResult?.(peer, protocols, toFault(outcome, peerId))
+    const fault = canRetry(outcome) ? toStatusError(outcome, peerId) : undefined
+    servicePeers.reportResult?.(peer, protocols, fault)
+    turn.end(fault)
   } catch (reason) {
     error = reason
+    turn.cancel()
     outcome = toOutcome(isSent ? 'no-answer' : 'not-sent')
     if (response !== undefined) {
       servicePeers.reportResult?.(peer, protocols, reason as Error)
@@ -105,7 +117,7 @@ function correctOutcome(
   if (answer.status !== 'published' && mayBeKnown && isAlreadySeen(answer)) {
     return { ...answer, ...toOutcome('already-seen') }
   }
-  return isRepeated && answer.status === 'failed'
+  return isRepeated && answer.status !== 'published'
     ? { ...answer, ...toOutcome('no-answer') }
     : answer
 }
@@ -115,17 +127,21 @@ export function isAlreadySeen({ statusDesc = '' }: PushOutcome): boolean {
   return ALREADY_SEEN.test(statusDesc)
 }
 
-/** Returns the error to count against the node, or undefined if the message was accepted or is itself at fault. */
-function toFault(outcome: PushOutcome, peerId: string): Error | undefined {
+function toStatusError(outcome: PushOutcome, peerId: string): Error {
   const { reason, statusCode = 0, statusDesc = '' } = outcome
-  return canRetry(outcome)
-    ? new RemoteStatusError({
-        statusCode: reason === 'rate-limited' ? 429 : statusCode, // light push 2 has no codes
-        statusDesc,
-        requestId: '',
-        peerId
-      })
-    : undefined
+  return new RemoteStatusError({
+    statusCode: reason === 'rate-limited' ? 429 : statusCode, // light push 2 has no codes
+    statusDesc,
+    requestId: '',
+    peerId
+  })
+}
+
+/** Returns the error of the attempt that decided why a message was not published. A node's answer says more than a failed dial. */
+export function toCause(attempts: readonly PushAttempt[]): unknown {
+  const deciding = attempts.filter(({ status }) => status === toStatus(attempts))
+  const last = deciding.findLast(({ reason }) => reason !== 'not-sent') ?? deciding.at(-1)
+  return last && (last.error ?? toStatusError(last, last.peerId))
 }
 
 /** Returns the best status of the attempts: `failed` only if all of them failed. */

@@ -50,7 +50,7 @@ export class LightPushClient {
    * Publishes a message through the first service node that accepts it. If a node fails, others are asked, and after a pause the
    * same ones again. All attempts send identical bytes, so the network sees one message. A node that may have the message already
    * is asked at most once more, and only if no other node is left. Many pushes at once wait for their turn, and get their
-   * timestamps then.
+   * timestamps then. A message that grows too old gets a new timestamp only if no node has read it.
    *
    * @returns the outcome with all attempts. A timeout, and nodes that cannot be reached or break the protocol, are outcomes too, as
    * is an abort after something was sent
@@ -59,6 +59,7 @@ export class LightPushClient {
    */
   async push(message: OutgoingMessage, options: PushOptions = {}): Promise<PushResult> {
     const draft = checkMessage(message, options, this.#components, this.#settings)
-    return await new Push(this.#components, this.#settings, options).run(draft)
+    const push = new Push(this.#components, this.#settings, options, draft)
+    return await this.#settings.queue.during(() => push.run())
   }
 }

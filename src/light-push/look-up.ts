@@ -1,16 +1,22 @@
 import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
+import { withDeadline } from '../lib/deadline.ts'
 import type { PresenceStore } from './options.ts'
 import type { PreparedMessage } from './result.ts'
 
 /** Allowed clock skew of store nodes that search by time, in nanoseconds. */
 const CLOCK_TOLERANCE = 30_000_000_000n
 
+/** How long a look-up may take that is slow but moving, in milliseconds. */
+const MAX_LOOKUP_MS = 300_000
+
 /** Options of {@link findInStore}. */
 export interface LookUpOptions {
   /** Peer ids of the nodes that the message was pushed to. */
   readonly pushedTo: readonly string[]
   /** Time limit for a look-up, in milliseconds. */
-  readonly timeoutMs: number
+  readonly timeoutMs?: number | undefined
+  /** Otherwise, how long it may go without progress. */
+  readonly defaultTimeoutMs: number
   readonly signal: AbortSignal
 }
 
@@ -25,7 +31,7 @@ export async function findInStore(
   store: PresenceStore,
   contentTopics: readonly string[],
   messages: readonly PreparedMessage[],
-  { pushedTo, ...options }: LookUpOptions
+  { pushedTo, defaultTimeoutMs, ...options }: LookUpOptions
 ): Promise<ReadonlySet<Uint8Array>> {
   const times = messages.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
   const [first = 0n] = times
@@ -37,7 +43,10 @@ export async function findInStore(
   }
   const find = async (exceptPeerIds: readonly string[]): Promise<Set<Uint8Array>> => {
     const hashes = messages.map(({ messageHash }) => messageHash)
-    const has = await store.has(hashes, { within, exceptPeerIds, ...options })
+    const { timeoutMs = MAX_LOOKUP_MS } = options
+    const has = await withDeadline('look-up', options, defaultTimeoutMs, (signal) =>
+      store.has(hashes, { within, exceptPeerIds, signal, timeoutMs })
+    )
     if (has.length < hashes.length) {
       throw new InvalidArgumentError('store.has', 'must return an answer for each hash')
     }

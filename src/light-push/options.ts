@@ -1,15 +1,14 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
-import { Semaphore } from '../lib/concurrency.ts'
 import { delay } from '../lib/deadline.ts'
 import { distinctTimes, type TimeInput } from '../lib/time.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
 import type { DeprecatedPushOptions, DeprecatedPushProgress } from './deprecated-types.ts'
-import { Pacer } from './pacer.ts'
 import type { RateLimitProver } from './proof.ts'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
+import { PushQueue } from './push-queue.ts'
 import type { PreparedMessage, PushAttempt } from './result.ts'
 
 /** Default options of {@link LightPushClient}; times in milliseconds. */
@@ -65,7 +64,7 @@ export interface LightPushComponents extends ClientComponents {
   readonly store?: PresenceStore | undefined
 }
 
-/** `light-push:prepared` comes before anything is sent, `light-push:pause` before another attempt. */
+/** `light-push:prepared` comes before anything is sent, and again if the message gets a new timestamp; `light-push:pause` before another attempt. */
 export type PushProgress =
   | ProgressEvent<'light-push:prepared', PreparedMessage>
   | ProgressEvent<'light-push:attempt', { readonly peerId: string }>
@@ -91,7 +90,8 @@ export interface PushOptions extends CallOptions<PushProgress> {
    */
   readonly confirm?: 'published' | 'stored' | undefined
   /**
-   * Set by an outbox, which has its own clock, and waits for a new quota of proofs by itself. Its timestamp replaces the message's.
+   * Set by an outbox, which has its own clock, and waits for a new quota of proofs by itself. Its timestamp replaces the message's,
+   * and its `timeoutMs` starts again with progress, like the default.
    *
    * @internal
    */
@@ -104,11 +104,11 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
   readonly protocols?: readonly LightPushProtocol[] | undefined
   /** Maximum size of the encoded message, in bytes. @default the network's limit, or 152576 (149 KiB) */
   readonly maxMessageBytes?: number | undefined
-  /** Time limit of a push, in milliseconds. @default 30000 */
+  /** Time limit of a push, in milliseconds. @default 30000 without progress of the push or its queue */
   readonly timeoutMs?: number | undefined
   /** Maximum number of attempts across all nodes. @default 5, not counting those that a node answers with "too many requests" */
   readonly maxAttempts?: number | undefined
-  /** Time limit of one attempt, in milliseconds. @default 10000 */
+  /** Time limit of one attempt, in milliseconds. @default 10000 without progress */
   readonly attemptTimeoutMs?: number | undefined
   /** First pause before nodes are asked again, in milliseconds. Doubles after each pause. @default 500 */
   readonly minBackoffMs?: number | undefined
@@ -137,10 +137,9 @@ export type PushSettings = LightPushPlatform & {
   readonly protocols: readonly LightPushProtocol[]
   /** Returns the current time in nanoseconds, never the same twice. */
   readonly createTimestamp: () => bigint
-  readonly isMaxAttemptsGiven: boolean
-  readonly pacer: Pacer
-  /** Keeps timestamps from ageing in the queue of a prover. */
-  readonly proving: Semaphore
+  /** The limits that the app has set, which are stricter than the same numbers as defaults. */
+  readonly given: Pick<LightPushClientInit, 'timeoutMs' | 'attemptTimeoutMs' | 'maxAttempts'>
+  readonly queue: PushQueue
 }
 
 /** Checks the arguments of {@link LightPushClient}, and fills in defaults. */
@@ -160,9 +159,8 @@ export function toSettings(
     random: Math.random,
     sleep: delay,
     createTimestamp: distinctTimes(now),
-    isMaxAttemptsGiven: options.maxAttempts !== undefined,
-    pacer: new Pacer(now),
-    proving: new Semaphore(1, Infinity),
+    given: options,
+    queue: new PushQueue({ now, sleep: platform?.sleep ?? delay }),
     ...platform
   }
   if (settings.protocols.length === 0) {

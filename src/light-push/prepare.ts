@@ -7,10 +7,13 @@ import { type NetworkConfig, parseContentTopic, toPubsubTopic } from '../message
 import { encodeWakuMessage } from '../wire/message.ts'
 import type { LightPushComponents, OutgoingMessage, PushOptions, PushSettings } from './options.ts'
 import { assertProver } from './proof.ts'
-import type { PreparedMessage } from './result.ts'
+import type { PreparedMessage, PushAttempt } from './result.ts'
 import { warnAboutKeys, warnAboutMessage, warnAboutSwitch } from './slips.ts'
 
-/** Store nodes drop a message that is 20 s old when it arrives. */
+/** Store nodes drop a message that is this old when it arrives, in milliseconds. */
+export const MAX_ARRIVAL_MS = 20_000
+
+/** A message is not sent later than this. */
 export const MAX_AGE_MS = 18_000
 
 const PUSH_OPTIONS = [
@@ -34,6 +37,10 @@ export interface EncodedMessage {
   readonly hasProof: boolean
   /** Returns an error if it is too late to send the message. */
   readonly checkAge: () => Error | undefined
+  /** Returns an error if an attempt that has just ended came so late that stores may drop the message. */
+  readonly checkArrival: (attempt: PushAttempt) => Error | undefined
+  /** Encodes the message again with a new timestamp and proof. */
+  readonly restamp: () => Promise<EncodedMessage>
   /** Encodes the same message with a new rate limit proof, which is not part of the hash. */
   readonly renewProof: () => Promise<EncodedMessage>
 }
@@ -111,13 +118,23 @@ export async function encodeMessage(
   const timestamp = chosen ?? createTimestamp()
   const pubsubTopic =
     options.pubsubTopic ?? toPubsubTopic(contentTopic, network, 'message.contentTopic')
+  const ageMs = (): number => now() - toDate(timestamp).getTime()
   const checkAge = (): Error | undefined =>
-    chosen === undefined && !message.ephemeral && now() - toDate(timestamp).getTime() > MAX_AGE_MS
+    chosen === undefined && !message.ephemeral && ageMs() > MAX_AGE_MS
       ? new LimitExceededError(
           'the message became too old to be stored while it waited for a node or a proof',
           MAX_AGE_MS
         )
       : undefined
+  const checkArrival = ({ status, durationMs }: PushAttempt): Error | undefined => {
+    const ms = chosen === undefined && status === 'published' ? ageMs() : durationMs
+    return ms > MAX_ARRIVAL_MS && !message.ephemeral
+      ? new LimitExceededError(
+          `the link may be too slow for this message: sending it took ${Math.round(ms / 1000)} s, and stores drop one that arrives after 20 s`,
+          MAX_ARRIVAL_MS
+        )
+      : undefined
+  }
   const encode = async (isRenewal: boolean): Promise<EncodedMessage> => {
     signal.throwIfAborted()
     let final: WakuMessage = { ...message, timestamp }
@@ -134,6 +151,8 @@ export async function encodeMessage(
       bytes: encodeWakuMessage(final),
       hasProof: Boolean(final.rateLimitProof?.length),
       checkAge,
+      checkArrival,
+      restamp: () => encodeMessage(message, network, options, settings, signal),
       renewProof: () => encode(true)
     }
   }

@@ -66,12 +66,17 @@ export function isProofRefused(outcome: PushOutcome): boolean {
   return outcome.reason === 'refused' && (outcome.statusCode === 420 || namesProof(outcome))
 }
 
+/** True if a node has let a proof pass. It refuses the same proof from then on, which says nothing against the membership. */
+export function isProofTaken({ reason }: PushOutcome): boolean {
+  return reason === 'not-relayed'
+}
+
 /** Names the likely causes of a refusal, because nodes have one text for all that can be wrong with a proof. */
 export function toProofHint(
   attempts: readonly PushOutcome[],
   hasProof: boolean
 ): string | undefined {
-  if (!attempts.some(namesProof)) {
+  if (!attempts.some(namesProof) || attempts.some(isProofTaken)) {
     return undefined
   }
   return hasProof

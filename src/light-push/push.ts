@@ -1,20 +1,20 @@
-import { hasErrorCode, NoUsablePeerError, type PeerFailure } from '../errors.ts'
+import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
 import { definedOnly } from '../lib/checks.ts'
-import { hedge } from '../lib/concurrency.ts'
-import { withDeadline, withSignals } from '../lib/deadline.ts'
+import { withDeadline } from '../lib/deadline.ts'
+import { hedge } from '../lib/hedge.ts'
 import { report } from '../lib/listeners.ts'
+import { markProgress, watchProgress } from '../lib/progress.ts'
 import type { WakuMessage } from '../message/message.ts'
-import type { NetworkConfig } from '../message/topics.ts'
-import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
-import { askNode, isPermanent, toStatus, toUnsent } from './attempt.ts'
+import { askNode, type Slot, toCause, toStatus } from './attempt.ts'
 import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
 import { toDeprecatedProgress } from './deprecated.ts'
 import { findInStore } from './look-up.ts'
 import type { LightPushComponents, PushOptions, PushSettings } from './options.ts'
-import { type EncodedMessage, encodeMessage } from './prepare.ts'
-import { isProofRefused, prepareProver, toProofHint, toWaitUntilMs } from './proof.ts'
-import type { PushAttempt, PushResult } from './result.ts'
+import type { EncodedMessage } from './prepare.ts'
+import { isProofRefused, isProofTaken, toProofHint, toWaitUntilMs } from './proof.ts'
+import type { PushResult } from './result.ts'
+import { Turns } from './turns.ts'
 
 /** How often a message must be missing in the store before it counts as not stored. */
 const MAX_LOOKUPS = 4
@@ -24,189 +24,195 @@ export class Push {
   readonly #components: LightPushComponents
   readonly #settings: PushSettings
   readonly #options: PushOptions
-  readonly #protocols: readonly string[]
   readonly #timeoutMs: number
-  readonly #startedAtMs: number
   /** Aborted when the push ends. */
   readonly #ended = new AbortController()
   /** Aborted when a node has published the message. */
   readonly #published = new AbortController()
-  /** Nodes that failed before there was a message to send. */
-  readonly #failures: PushAttempt[] = []
   readonly #log: AttemptLog
+  readonly #turns: Turns
   #mayAskSecond = true
-  #isLearningNetwork = false
+  #pauses = 0
+  /** Why the message is, or may be, too old for stores. */
   #tooOld: Error | undefined
   #message: EncodedMessage | undefined
   /** The message with a new proof, once the first one was refused. */
   #renewed: Promise<EncodedMessage> | undefined
+  /** The message with a new timestamp, and how many attempts came before it. */
+  #restamped: { readonly message: Promise<EncodedMessage>; readonly after: number } | undefined
   #isStored: boolean | undefined
 
-  constructor(components: LightPushComponents, settings: PushSettings, options: PushOptions) {
+  constructor(
+    components: LightPushComponents,
+    settings: PushSettings,
+    options: PushOptions,
+    draft: WakuMessage
+  ) {
     this.#components = components
     this.#settings = settings
     this.#options = options
-    this.#protocols = settings.protocols.map(({ protocol }) => protocol)
     this.#timeoutMs = options.timeoutMs ?? settings.timeoutMs
-    this.#startedAtMs = settings.now()
     this.#log = new AttemptLog(options, settings)
+    this.#turns = new Turns({
+      servicePeers: components.servicePeers,
+      settings,
+      options,
+      draft,
+      log: this.#log,
+      timeoutMs: this.#timeoutMs,
+      signal: this.#ended.signal,
+      published: this.#published.signal
+    })
   }
 
   /** See {@link LightPushClient.push}. */
-  async run(draft: WakuMessage): Promise<PushResult> {
+  async run(): Promise<PushResult> {
+    const { signal, outbox, timeoutMs = this.#settings.given.timeoutMs } = this.#options
+    const given = { signal, timeoutMs: outbox ? undefined : timeoutMs }
     let error: unknown
     try {
-      await withDeadline('push', this.#options, this.#timeoutMs, async (signal) => {
-        signal.addEventListener('abort', () => this.#ended.abort(signal.reason))
-        await this.#run(draft)
+      await withDeadline('push', given, this.#timeoutMs, async (inner) => {
+        inner.addEventListener('abort', () => this.#ended.abort(inner.reason))
+        watchProgress(this.#ended.signal, () => {
+          if (given.timeoutMs === undefined) {
+            this.#turns.sinceMs = this.#settings.now()
+          }
+          markProgress(inner)
+          this.#settings.queue.moved()
+        })
+        await this.#run()
       })
     } catch (reason) {
       this.#ended.abort(reason)
-      this.#settings.pacer.leave(this)
       await Promise.all(this.#log.running.values())
       const isSent = this.#log.ended.some((attempt) => attempt.reason !== 'not-sent')
       const isOutcome =
         (hasErrorCode(reason, 'ERR_TIMEOUT', 'ERR_NO_USABLE_PEER') ||
           toWaitUntilMs(reason) !== undefined) &&
-        !this.#options.signal?.aborted
+        !signal?.aborted
       if (!isSent && !isOutcome) {
         throw reason
       }
       error = reason
-      this.#addFailures(this.#failuresOf(reason))
+      this.#turns.addFailuresOf(reason)
+    } finally {
+      this.#turns.release()
     }
-    return this.#toResult(error ?? this.#tooOld)
+    return this.#toResult(error)
   }
 
-  async #run(draft: WakuMessage): Promise<void> {
-    const { confirm, onProgress, redundancy = 1 } = this.#options
-    const message = await this.#prepare(draft)
-    this.#ended.signal.throwIfAborted()
-    this.#message = message
-    report(onProgress, { type: 'light-push:prepared', detail: message.info })
-    report(onProgress, toDeprecatedProgress(message.info))
-    const peers = this.#candidates()
+  async #run(): Promise<void> {
+    const { confirm, redundancy = 1 } = this.#options
+    const { message, slot } = await this.#turns.prepare()
+    this.#announce(message)
+    const peers = this.#turns.candidates
     if (peers.length === 0) {
       throw new NoUsablePeerError([])
     }
     const count = Math.min(peers.length, Math.ceil(redundancy))
     await Promise.all(
-      Array.from({ length: count }, (_, index) => this.#askNodes(message, index === 0))
+      Array.from({ length: count }, (_, index) => this.#askNodes(index === 0 ? slot : undefined))
     )
     await Promise.all(this.#log.running.values())
-    this.#settings.pacer.leave(this)
     if (confirm === 'stored' && toStatus(this.#log.ended) !== 'failed') {
-      await this.#confirm(message)
+      await this.#confirm()
     }
   }
 
-  /** Sets timestamp and proof as late as possible: when a node can take the message, and the prover is ready. */
-  async #prepare(draft: WakuMessage): Promise<EncodedMessage> {
-    const { proof, outbox } = this.#options
-    const { pacer, proving, minBackoffMs, maxBackoffMs } = this.#settings
-    const { now } = outbox ?? this.#settings
-    const { signal } = this.#ended
-    for (;;) {
-      await pacer.wait(this, signal)
-      const network = await this.#connect()
-      const busyMs = pacer.pauseMs(this.#candidates()[0], maxBackoffMs)
-      if (busyMs > 0) {
-        await this.#pause(busyMs)
-        await pacer.wait(this, signal)
-      }
-      const encode = (): Promise<EncodedMessage> =>
-        encodeMessage(draft, network, this.#options, this.#settings, signal)
-      try {
-        return await (proof?.prepare
-          ? proving.run(() => prepareProver(proof, signal, now()).then(encode), signal)
-          : encode())
-      } catch (error) {
-        const pauseMs = Math.max(minBackoffMs, (toWaitUntilMs(error) ?? Infinity) - now())
-        if (outbox || !this.#hasTimeFor(pauseMs)) {
-          throw error
-        }
-        pacer.leave(this)
-        await this.#pause(pauseMs)
-      }
-    }
-  }
-
-  /** Waits for a node, and returns the network in use. Retries after a pause if no node can be reached. */
-  async #connect(): Promise<NetworkConfig> {
-    const peers: ServicePeers & Partial<ManagedServicePeers> = this.#components.servicePeers
-    const { signal } = this.#ended
-    for (let pauses = 0; ; pauses++) {
-      try {
-        this.#isLearningNetwork = true
-        const network = await peers.network(signal)
-        this.#isLearningNetwork = false
-        await peers.waitForConnection?.(signal, this.#protocols)
-        if (this.#options.proof !== undefined && peers.isConnected === false) {
-          await peers.connect?.(signal) // Each proof uses up quota, sent or not.
-        }
-        return network
-      } catch (error) {
-        const pauseMs = backoffMs(this.#settings, pauses)
-        const canHelp =
-          hasErrorCode(error, 'ERR_NO_USABLE_PEER') &&
-          error.failures.some((failure) => !isPermanent(failure.error)) &&
-          pauses + 1 < this.#log.left
-        if (!canHelp || !this.#hasTimeFor(pauseMs)) {
-          throw error
-        }
-        this.#addFailures(error.failures)
-        await this.#pause(pauseMs)
-      }
-    }
+  #announce(message: EncodedMessage): EncodedMessage {
+    this.#ended.signal.throwIfAborted()
+    this.#message = message
+    report(this.#options.onProgress, { type: 'light-push:prepared', detail: message.info })
+    report(this.#options.onProgress, toDeprecatedProgress(message.info))
+    return message
   }
 
   /** Asks one node after the other until one accepts the message or nothing is left to try. */
-  async #askNodes(first: EncodedMessage, isFirst: boolean): Promise<void> {
-    const published = this.#published.signal
-    let hasPaused = isFirst // `#prepare` has waited for the best node.
-    for (let pauses = 0; ; ) {
-      await this.#settings.pacer.wait(this, this.#ended.signal)
-      await this.#components.servicePeers.waitForConnection?.(this.#ended.signal, this.#protocols)
-      if (this.#log.outdated.size > 0 && this.#log.left > 0 && !first.checkAge()) {
-        this.#renewed ??= first.renewProof()
-      }
-      const message = (await this.#renewed) ?? first
-      this.#ended.signal.throwIfAborted()
-      const peer = this.#log.next(this.#candidates())
-      this.#tooOld = peer && message.checkAge()
-      if (peer === undefined || this.#tooOld !== undefined) {
+  async #askNodes(first: Slot | undefined): Promise<void> {
+    const log = this.#log
+    const { signal } = this.#ended
+    for (let slot = first ?? (await this.#nextSlot()); slot !== undefined; ) {
+      const current = slot
+      const message = await this.#toCurrent()
+      signal.throwIfAborted()
+      const tooOld = message.checkAge()
+      if (tooOld !== undefined) {
+        this.#tooOld ??= tooOld
+        current.turn.cancel()
         return
       }
+      const isPublished = await hedge(
+        (inner) => this.#ask(current, message, inner),
+        this.#mayAskSecond ? (inner) => this.#askSecond(message, inner) : undefined,
+        { signal }
+      )
+      // after a success elsewhere, "unknown" often means that the node has the message already
+      if (isPublished || (this.#published.signal.aborted && log.at(current.peer).some(isUnknown))) {
+        return
+      }
+      slot = await this.#nextSlot()
+    }
+  }
+
+  /** Chooses the next node and waits for it. Returns undefined if nothing is left to try. */
+  async #nextSlot(): Promise<Slot | undefined> {
+    const turns = this.#turns
+    const published = this.#published.signal
+    for (let hasPaused = false; ; ) {
+      await this.#components.servicePeers.waitForConnection?.(this.#ended.signal, turns.protocols)
+      this.#ended.signal.throwIfAborted()
+      const peer = this.#log.next(turns.candidates)
+      const tooOld = peer && !this.#mayRestamp && this.#message?.checkAge()
+      this.#tooOld ??= tooOld || undefined
+      if (peer === undefined || tooOld) {
+        return undefined
+      }
       const attempts = this.#log.at(peer)
-      const waitMs = this.#settings.pacer.pauseMs(peer, this.#settings.maxBackoffMs)
-      if (!hasPaused && (attempts.length > 0 || waitMs > 0)) {
-        const isOnlyBusy = waitMs > 0 && attempts.every(isRateLimited)
-        const pauseMs = waitMs + (isOnlyBusy ? 0 : backoffMs(this.#settings, pauses++))
-        if (published.aborted || !this.#hasTimeFor(pauseMs)) {
-          return
-        }
-        await this.#pause(pauseMs)
-        if (published.aborted || (attempts.some(isUnknown) && (await this.#lookUp(message)))) {
-          return
+      const mustPause = !hasPaused && !attempts.every(isRateLimited)
+      const pauseMs = mustPause ? backoffMs(this.#settings, this.#pauses++) : 0
+      const waitMs = Math.max(pauseMs, turns.waitMs(peer))
+      if (waitMs > 0 && (published.aborted || !turns.hasTimeFor(waitMs))) {
+        return undefined
+      }
+      if (mustPause) {
+        await turns.pause(pauseMs)
+        if (published.aborted || (attempts.some(isUnknown) && (await this.#lookUp()))) {
+          return undefined
         }
         hasPaused = true
         continue // another node may be the best one now
       }
-      hasPaused = false
-      const isPublished = await hedge(
-        (signal) => this.#ask(peer, message, signal),
-        this.#mayAskSecond ? (signal) => this.#askSecond(message, signal) : undefined,
-        { signal: this.#ended.signal }
-      )
-      // after a success elsewhere, "unknown" often means that the node has the message already
-      if (isPublished || (published.aborted && this.#log.at(peer).some(isUnknown))) {
-        return
+      const slot = await turns.take(peer)
+      if (slot !== undefined) {
+        return slot
       }
     }
   }
 
-  #candidates(): readonly ServicePeer[] {
-    return this.#settings.pacer.select(this.#components.servicePeers.candidates(this.#protocols))
+  /** A message that no node has read may get a new timestamp. With a proof, that is done once. */
+  get #mayRestamp(): boolean {
+    const { ended, running } = this.#log
+    const { outbox, proof } = this.#options
+    return (
+      outbox === undefined &&
+      !(proof && this.#restamped) &&
+      running.size === 0 &&
+      ended.every((attempt) => isRateLimited(attempt) || attempt.reason === 'not-sent') &&
+      ended.length > (this.#restamped?.after ?? 0)
+    )
+  }
+
+  /** Returns the message to send now, with a new timestamp or proof if it needs one. */
+  async #toCurrent(): Promise<EncodedMessage> {
+    const first = this.#message as EncodedMessage
+    if (first.checkAge() && this.#mayRestamp) {
+      const message = first.restamp().then((fresh) => this.#announce(fresh))
+      this.#restamped = { message, after: this.#log.ended.length }
+      this.#renewed &&= message
+    } else if (this.#log.outdated.size > 0 && !first.checkAge()) {
+      this.#renewed ??= first.renewProof()
+    }
+    return await (this.#renewed ?? this.#restamped?.message ?? first)
   }
 
   /**
@@ -215,70 +221,58 @@ export class Push {
    * @returns true if the node published the message, otherwise undefined
    * @throws {@link ClosedError}
    */
-  async #ask(
-    peer: ServicePeer,
-    message: EncodedMessage,
-    signal: AbortSignal
-  ): Promise<true | undefined> {
+  async #ask(slot: Slot, message: EncodedMessage, signal: AbortSignal): Promise<true | undefined> {
+    const { peer } = slot
     const { onProgress } = this.#options
+    const log = this.#log
     report(onProgress, { type: 'light-push:attempt', detail: { peerId: peer.peerId } })
-    const asking = askNode(peer, message, {
+    const asking = askNode(slot, message, {
       servicePeers: this.#components.servicePeers,
       settings: this.#settings,
       signal,
-      mayBeKnown: () => toStatus(this.#log.ended) !== 'failed'
+      mayBeKnown: () => toStatus(log.ended) !== 'failed'
     }).then((ended) => {
-      this.#log.running.delete(peer)
-      this.#log.ended.push(ended)
-      this.#settings.pacer.report(ended)
+      log.running.delete(peer)
+      log.ended.push(ended)
+      this.#settings.queue.report(ended)
+      if (ended.status !== 'failed' && !this.#published.signal.aborted) {
+        this.#tooOld = message.checkArrival(ended)
+      }
       report(onProgress, { type: 'light-push:attempted', detail: ended })
       return ended
     })
-    this.#log.running.set(peer, asking)
+    log.waiting.delete(peer)
+    log.running.set(peer, asking)
     const attempt = await asking
     if (hasErrorCode(attempt.error, 'ERR_CLOSED')) {
       throw attempt.error
     }
-    if (message === this.#message && message.hasProof && isProofRefused(attempt)) {
-      this.#log.outdated.add(attempt)
+    const isFirstProof = message.hasProof && this.#renewed === undefined
+    if (isFirstProof && isProofRefused(attempt) && !log.at(peer).some(isProofTaken)) {
+      log.outdated.add(attempt)
     }
     if (attempt.status !== 'published') {
       return undefined
     }
-    this.#published.abort()
+    this.#published.abort(attempt) // Without a reason, it would create a costly error.
     return true
   }
 
   /** Asks a second node while the first is silent. Later attempts of this push are not hedged. */
   async #askSecond(message: EncodedMessage, signal: AbortSignal): Promise<true | undefined> {
     this.#mayAskSecond = false
-    const peer = this.#log.next(this.#candidates())
-    return peer && !peer.retryAfterMs ? await this.#ask(peer, message, signal) : undefined
-  }
-
-  #hasTimeFor(ms: number): boolean {
-    return this.#settings.now() + ms < this.#startedAtMs + this.#timeoutMs
-  }
-
-  /** Waits, at most until a node has published the message. */
-  async #pause(pauseMs: number): Promise<void> {
-    const ended = this.#ended.signal
-    report(this.#options.onProgress, { type: 'light-push:pause', detail: { pauseMs } })
-    try {
-      await withSignals([ended, this.#published.signal], (signal) =>
-        this.#settings.sleep(pauseMs, signal)
-      )
-    } catch {
-      ended.throwIfAborted()
-    }
+    const peer = this.#log.next(this.#turns.candidates)
+    const slot =
+      peer && this.#turns.waitMs(peer) === 0 ? await this.#turns.take(peer, signal) : undefined
+    return slot && (await this.#ask(slot, message, signal))
   }
 
   /** Looks the message up several times, with growing pauses, until the store has it. */
-  async #confirm(message: EncodedMessage): Promise<void> {
+  async #confirm(): Promise<void> {
     let absences = 0
     for (let count = 0; count < MAX_LOOKUPS && this.#isStored !== true; count++) {
       await this.#settings.sleep(backoffMs(this.#settings, count), this.#ended.signal)
-      absences += (await this.#lookUp(message)) === false ? 1 : 0
+      absences += (await this.#lookUp()) === false ? 1 : 0
     }
     if (absences === MAX_LOOKUPS) {
       this.#isStored = false
@@ -286,18 +280,20 @@ export class Push {
   }
 
   /** Returns whether a store node has the message, or undefined if no node answers or no confirmation was requested. */
-  async #lookUp(message: EncodedMessage): Promise<boolean | undefined> {
+  async #lookUp(): Promise<boolean | undefined> {
     const { store } = this.#components
     if (store === undefined || this.#options.confirm !== 'stored') {
       return undefined
     }
+    const { contentTopic, info } = this.#message as EncodedMessage
     const { signal } = this.#ended
     try {
-      const found = await findInStore(store, [message.contentTopic], [message.info], {
+      const found = await findInStore(store, [contentTopic], [info], {
         pushedTo: this.#log.ended.flatMap(({ status, peerId }) =>
           status === 'failed' ? [] : peerId
         ),
-        timeoutMs: this.#settings.attemptTimeoutMs,
+        timeoutMs: this.#settings.given.attemptTimeoutMs,
+        defaultTimeoutMs: this.#settings.attemptTimeoutMs,
         signal
       })
       if (found.size > 0) {
@@ -313,36 +309,21 @@ export class Push {
     }
   }
 
-  /** Returns the nodes that were not asked because of an error that ended the push. */
-  #failuresOf(error: unknown): readonly PeerFailure[] {
-    if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
-      return error.failures
-    }
-    return this.#isLearningNetwork
-      ? this.#components.servicePeers
-          .candidates()
-          .map(({ peerId }) => ({ peerId, error: error as Error }))
-      : []
-  }
-
-  #addFailures(failures: readonly PeerFailure[]): void {
-    this.#failures.push(...failures.map((failure) => toUnsent(failure, this.#startedAtMs)))
-  }
-
-  #toResult(error: unknown): PushResult {
-    const status = this.#isStored === true ? 'published' : toStatus(this.#log.ended)
-    const counts = this.#log.ended.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
-    const hint =
-      status === 'published'
-        ? undefined
-        : toProofHint(this.#log.ended, this.#message?.hasProof === true)
+  #toResult(ending: unknown): PushResult {
+    const { ended } = this.#log
+    const status = this.#isStored === true ? 'published' : toStatus(ended)
+    const counts = ended.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
+    const isPublished = status === 'published'
+    const hint = isPublished ? undefined : toProofHint(ended, this.#message?.hasProof === true)
+    const tooOld = this.#isStored ? undefined : this.#tooOld
+    const error = ending ?? tooOld ?? (isPublished ? undefined : toCause(ended))
     const isLookedUp = this.#options.confirm === 'stored' && status !== 'failed'
     return {
       status,
       ...this.#message?.info,
       ...(counts.length > 0 && { relayPeerCount: Math.max(...counts) }),
       ...(isLookedUp && { stored: this.#isStored ?? 'unknown' }),
-      attempts: [...this.#failures, ...this.#log.ended],
+      attempts: [...this.#turns.failures, ...ended],
       ...definedOnly({ error, hint, waitingUntilMs: toWaitUntilMs(error) })
     }
   }

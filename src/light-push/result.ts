@@ -75,7 +75,10 @@ export interface PushResult extends Partial<PreparedMessage> {
   readonly relayPeerCount?: number | undefined
   /** All attempts in the order in which they ended. */
   readonly attempts: readonly PushAttempt[]
-  /** Why the push ended early: it timed out, was aborted, found no usable node, or its message became too old to be stored. */
+  /**
+   * Why the message was not published: the push timed out, was aborted, found no usable node, its message became too old to be stored,
+   * or a node's answer. A published message has one if the push ended early, or if the link was so slow that stores may drop it.
+   */
   readonly error?: unknown
   /** The likely cause of a refusal, if the node's own text does not name it. */
   readonly hint?: string | undefined

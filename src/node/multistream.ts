@@ -4,6 +4,9 @@ import { ProtocolViolationError } from '../errors.ts'
 import type { NegotiationState } from '../peers/connection-hooks.ts'
 import { encodeLength } from '../peers/frames.ts'
 
+/** On a slow link, a peer would give up waiting for a negotiation that shares its frame with more bytes than this. */
+const MAX_JOINED_BYTES = 4_096
+
 /** The method with which libp2p's streams receive data. */
 type ReceivingStream = MessageStream & { onData(data: Uint8Array | Uint8ArrayList): void }
 
@@ -107,6 +110,10 @@ export class Negotiation {
     const send = this.#stream.send
     this.#stream.send = (data) => {
       this.#stream.send = send
+      if (data.byteLength > MAX_JOINED_BYTES) {
+        this.send()
+        return this.#stream.send(data)
+      }
       const canSendMore = this.#stream.send(new Uint8ArrayList(this.#proposal, data))
       this.markSent()
       return canSendMore

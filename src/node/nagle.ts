@@ -1,5 +1,6 @@
 import type { Connection, StreamMuxer } from '@libp2p/interface'
-import { heardAtMs, onRequest } from '../peers/connection-hooks.ts'
+import { onRequest } from '../peers/connection-hooks.ts'
+import { linkOf } from '../peers/link.ts'
 import { releaseStream } from '../peers/streams.ts'
 import { encodeListRequests } from './multistream.ts'
 
@@ -35,9 +36,9 @@ export function releaseAnswers(
     await stream.close()
     await releaseStream(connection, stream) // nobody needs the lists
   }
-  onRequest(connection, (_bytes, isStreamNew) => {
-    const silentMs = performance.now() - heardAtMs(connection)
-    if (isStreamNew || silentMs < roundTripMs + DELAYED_ACK_MS) {
+  onRequest(connection, (isPreceded) => {
+    const silentMs = performance.now() - linkOf(connection).heardAtMs
+    if (isPreceded || silentMs < roundTripMs + DELAYED_ACK_MS) {
       timer ??= setTimeout(() => {
         fillSegment().catch(() => undefined) // the connection broke
       }, ANSWERED_AFTER_MS)

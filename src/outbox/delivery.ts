@@ -4,10 +4,18 @@ import { toDate } from '../lib/time.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
 import type { PresenceStore } from '../light-push/options.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { LARGE_BYTES } from '../peers/link.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
 import type { LookUps } from './look-ups.ts'
 import { ProofRounds } from './proof-rounds.ts'
-import { MAX_RESEND_AGE_MS, pushEntry, toDetails } from './push-entry.ts'
+import {
+  isTooLargeForLink,
+  MAX_RESEND_AGE_MS,
+  pushEntry,
+  toTooSlow,
+  toUnpublished,
+  toUnrelayed
+} from './push-entry.ts'
 import { type EntryChange, finishEntry, type OutboxSession, saveEntry } from './session.ts'
 
 /**
@@ -39,6 +47,9 @@ export class Delivery {
   #lookups = 0
   /** Failed look-ups in a row. */
   #failedLookups = 0
+  /** Set once the link has proved too slow for the message, so that a new timestamp would not help. */
+  #tooSlow: EntryChange | undefined
+  #slowUploads = 0
 
   constructor(session: OutboxSession, batches: LookUps, id: string, unblock: () => void) {
     this.#session = session
@@ -85,7 +96,7 @@ export class Delivery {
     const found = store === undefined ? undefined : await this.#lookUp(entry, store)
     if (typeof found === 'object') {
       const copies = sent.map((copy) => (copy === found ? { ...copy, isStored: true } : copy))
-      return await this.#finish(entry, { state: 'stored', sent: copies })
+      return await this.#finish(entry, { ...toUnrelayed(entry), state: 'stored', sent: copies })
     }
     const nowMs = settings.clock()
     if (nowMs - entry.enqueuedAtMs > settings.maxAgeMs) {
@@ -106,6 +117,9 @@ export class Delivery {
     }
     const isLost =
       found === false || (state === 'sending' && this.#failedLookups >= MAX_FAILED_LOOKUPS)
+    if (isLost && this.#tooSlow !== undefined) {
+      return await this.#giveUp(entry, this.#tooSlow)
+    }
     if (isLost && entry.restamp && sent.length <= MAX_RESTAMPS) {
       return await this.#send(entry)
     }
@@ -157,13 +171,16 @@ export class Delivery {
     const acceptedBy = result.attempts
       .filter((one) => one.status === 'published' || (previous && isAlreadySeen(one)))
       .map(({ peerId }) => peerId)
+    const tooSlow = entry.sizeBytes >= LARGE_BYTES ? toTooSlow(result) : undefined
+    const isProved = tooSlow && (++this.#slowUploads > 1 || isTooLargeForLink(entry, result))
+    this.#tooSlow = isProved ? tooSlow : undefined
     if (result.status === 'published' || acceptedBy.length > 0) {
       this.#lookups = 0
       const sent = saved.sent.map((copy, index) =>
         index === saved.sent.length - 1 ? { ...copy, acceptedBy } : copy
       )
       if (saved.confirm === 'published') {
-        return await this.#finish(saved, { state: 'published', sent })
+        return await this.#finish(saved, { ...tooSlow, state: 'published', sent })
       }
       await saveEntry(session, saved, {
         state: 'published',
@@ -175,7 +192,7 @@ export class Delivery {
     }
     const { state, sent, isRetried } = entry
     const change = {
-      ...toDetails(result),
+      ...toUnpublished(result, previous && entry),
       ...(result.status === 'failed' && { state, sent, isRetried }) // Nothing was sent.
     }
     const nowMs = session.settings.clock()

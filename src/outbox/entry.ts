@@ -24,6 +24,8 @@ export type OutboxReason =
   | 'absent'
   /** No store node could confirm the message. */
   | 'unconfirmed'
+  /** The link took longer to send the message than the 20 s that stores allow. It is not sent again by itself. */
+  | 'too-slow'
   /** The quota of rate limit proofs is used up. See {@link OutboxEntry.waitingUntilMs}. */
   | 'no-quota'
   /** The entry is older than `maxAgeMs`. */

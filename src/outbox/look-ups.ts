@@ -58,7 +58,7 @@ export class LookUps {
         store,
         topics,
         batch.flatMap(({ sent }) => sent),
-        { pushedTo, signal, timeoutMs: TIMEOUT_MS }
+        { pushedTo, signal, defaultTimeoutMs: TIMEOUT_MS }
       )
     }, signal)
   }

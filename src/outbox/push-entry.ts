@@ -1,9 +1,11 @@
 import { hasErrorCode, isWakuLightError, StorageError } from '../errors.ts'
 import { compareBytes, copyBytes } from '../lib/bytes.ts'
 import { toDate } from '../lib/time.ts'
+import { MAX_ARRIVAL_MS } from '../light-push/prepare.ts'
 import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
 import type { PushAttempt, PushResult } from '../light-push/result.ts'
 import { messageHash } from '../message/message.ts'
+import { MIN_BYTES_PER_MS } from '../peers/link.ts'
 import type { OutboxEntry, OutboxMessage, SentMessage } from './entry.ts'
 import { type EntryChange, type OutboxSession, writeEntry } from './session.ts'
 
@@ -15,6 +17,7 @@ const MIN_PUSH_TIMEOUT_MS = 1_000
 /** Status codes of a permanent refusal. The older protocol has no codes. */
 const PERMANENT_REFUSALS: readonly (number | undefined)[] = [400, 413, 420, 421, undefined]
 const MAX_DETAIL_LENGTH = 500
+const UNRELAYED = 'the node has no relay peers, so readers at other nodes may not get the message'
 
 /**
  * Pushes the content of an entry: as the `previous` message, or with a new timestamp.
@@ -87,10 +90,46 @@ export async function pushEntry(
 
 /** Whether sending the message again would fail again. */
 export function isRejected({ attempts, error }: PushResult): boolean {
+  const isAnswer = error === undefined || hasErrorCode(error, 'ERR_REMOTE_STATUS')
+  return isInvalid(error) || (isAnswer && attempts.length > 0 && attempts.every(isPermanentRefusal))
+}
+
+/** Returns the details to save if the link was too slow for the message. */
+export function toTooSlow({ error }: PushResult): EntryChange | undefined {
+  return hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === MAX_ARRIVAL_MS
+    ? { reason: 'too-slow', detail: error.message }
+    : undefined
+}
+
+/** Whether one late upload settles it. Otherwise an outage or other uploads may have held the message up. */
+export function isTooLargeForLink(entry: OutboxEntry, { attempts }: PushResult): boolean {
   return (
-    isInvalid(error) ||
-    (error === undefined && attempts.length > 0 && attempts.every(isPermanentRefusal))
+    entry.ordered !== false &&
+    entry.sizeBytes > MAX_ARRIVAL_MS * MIN_BYTES_PER_MS &&
+    attempts.some(({ status, durationMs }) => status === 'published' && durationMs > MAX_ARRIVAL_MS)
   )
+}
+
+/**
+ * Returns the details to save after a push that was not published. logos-delivery answers "no relay peers" for a message that it
+ * knows too, so only the first answer to a timestamp tells whether the node is alone.
+ *
+ * @param repeated - the entry before the push, if that sent identical bytes again
+ */
+export function toUnpublished(result: PushResult, repeated: OutboxEntry | undefined): EntryChange {
+  const details = toDetails(result)
+  const first = repeated ?? result.attempts.find(({ status }) => status !== 'failed')
+  return (
+    toUnrelayed(first) ?? (toUnrelayed(details) ? { ...details, reason: 'no-answer' } : details)
+  )
+}
+
+/** Returns the details to keep if a node without relay peers has taken the message. */
+export function toUnrelayed({
+  reason,
+  statusCode
+}: Pick<EntryChange, 'reason' | 'statusCode'> = {}): EntryChange | undefined {
+  return reason === 'not-relayed' ? { reason, statusCode, detail: UNRELAYED } : undefined
 }
 
 function isPermanentRefusal({ reason, statusCode }: PushAttempt): boolean {
@@ -101,13 +140,7 @@ function isInvalid(error: unknown): boolean {
   return hasErrorCode(error, 'ERR_INVALID_ARGUMENT', 'ERR_MESSAGE_TOO_LARGE')
 }
 
-export function toDetails({
-  status,
-  attempts,
-  error,
-  hint,
-  waitingUntilMs
-}: PushResult): EntryChange {
+function toDetails({ status, attempts, error, hint, waitingUntilMs }: PushResult): EntryChange {
   if (waitingUntilMs !== undefined) {
     return { reason: 'no-quota', waitingUntilMs, detail: (error as Error).message }
   }

@@ -87,6 +87,9 @@ function batchPerTurn<Secured extends { readonly connection: MessageStream }>(
     if (!isWatched) {
       flushWhenQuiet().catch(() => undefined) // it never rejects
     }
+    if (data.byteLength >= MAX_BATCH_BYTES) {
+      flush() // On a slow link, a ping or a short answer would wait until the whole frame has arrived.
+    }
     batch.append(data)
     quietMicrotasks = 0
     if (batch.byteLength >= MAX_BATCH_BYTES) {

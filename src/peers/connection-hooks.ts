@@ -1,4 +1,5 @@
 import type { Connection, MessageStream, Stream } from '@libp2p/interface'
+import { linkOf } from './link.ts'
 
 /**
  * A connection may be dead after this long without receiving anything, in milliseconds. Requests on it then wait for the negotiation
@@ -31,13 +32,12 @@ export interface OptimisticStreams {
   disable(): void
 }
 
-/** Called after a request was sent, with its length, and whether its stream was opened for it without waiting. */
-export type RequestListener = (bytes: number, isStreamNew: boolean) => void
+/** Called after a request was sent. `isPreceded`: the node sends something else before the response, such as the negotiation. */
+export type RequestListener = (isPreceded: boolean) => void
 
 /** State that the light node attaches to its connections. It stays empty if the app brings its own libp2p. */
 interface Hooks {
   optimisticStreams?: OptimisticStreams
-  heardAtMs?: number
   readonly requestListeners: RequestListener[]
 }
 
@@ -62,17 +62,9 @@ export function optimisticStreamsOf(connection: Connection): OptimisticStreams |
 
 /** Records when data arrives on a connection. */
 export function watchTraffic(connection: Connection, wire: MessageStream): void {
-  const hooks = hooksOf(connection)
-  const onMessage = (): void => {
-    hooks.heardAtMs = performance.now()
-  }
-  onMessage()
-  wire.addEventListener('message', onMessage)
-}
-
-/** Returns when data last arrived, on the clock of `performance.now`, or 0 if the connection is not watched. */
-export function heardAtMs(connection: Connection): number {
-  return hooksOf(connection).heardAtMs ?? 0
+  const link = linkOf(connection)
+  link.hear(0)
+  wire.addEventListener('message', ({ data }) => link.hear(data.byteLength))
 }
 
 /** Calls a listener after each request on a connection. */
@@ -81,8 +73,8 @@ export function onRequest(connection: Connection, listener: RequestListener): vo
 }
 
 /** Reports that a request was sent, which the peer should answer. */
-export function reportRequest(connection: Connection, bytes: number, isStreamNew = false): void {
+export function reportRequest(connection: Connection, isPreceded = false): void {
   for (const listener of hooksOf(connection).requestListeners) {
-    listener(bytes, isStreamNew)
+    listener(isPreceded)
   }
 }

@@ -7,6 +7,7 @@ import {
   UnsupportedError
 } from '../errors.ts'
 import { delay, until, withSignals } from '../lib/deadline.ts'
+import type { Transfer } from './link.ts'
 
 /** A varint of four bytes reaches 256 MiB; no protocol here has larger frames. */
 const MAX_LENGTH_BYTES = 4
@@ -89,7 +90,7 @@ export class PacedWriter {
    *
    * @throws what the stream throws if it is broken, or the signal's own reason
    */
-  async write(body: Uint8Array, signal?: AbortSignal): Promise<void> {
+  async write(body: Uint8Array, signal?: AbortSignal, transfer?: Transfer): Promise<void> {
     const prefix = encodeLength(body.length)
     const frame = new Uint8Array(prefix.length + body.length)
     frame.set(prefix)
@@ -101,6 +102,7 @@ export class PacedWriter {
       }
       signal?.throwIfAborted()
       const end = Math.min(offset + this.#pieceBytes - this.#sinceTurn, frame.byteLength)
+      transfer?.send(end - offset)
       if (!this.#stream.send(frame.subarray(offset, end))) {
         await untilSent(this.#stream, signal)
       }

@@ -198,10 +198,10 @@ export class PeerList {
   /** See {@link ManagedServicePeers.queues}. */
   get queues(): readonly RequestQueue[] {
     return this.#peers.flatMap(({ peerId, services }) =>
-      Array.from(services, ([service, { semaphore }]) => {
-        const { running, waiting } = semaphore
-        return { peerId, service, running, waiting }
-      }).filter(({ running }) => running > 0)
+      Array.from(services, ([service, { pace, semaphore }]) => {
+        const waiting = semaphore.waiting + pace.waiting
+        return { peerId, service, running: semaphore.running, waiting }
+      }).filter(({ running, waiting }) => running + waiting > 0)
     )
   }
 
@@ -257,7 +257,7 @@ export function rank(
       (peer.refusal === undefined ? 0 : REFUSED) +
       (peer.mayOffer(protocols) ? 0 : UNSUPPORTED) +
       (peer.drops.areFrequent ? DROPPING : 0) +
-      (retryAfterMs > 0 ? RATE_LIMITED : 0) -
+      (retryAfterMs > 0 ? RATE_LIMITED + Math.min(retryAfterMs / 50, RATE_LIMITED / 2) : 0) -
       (reachability + score.value)
     )
   }

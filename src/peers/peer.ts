@@ -10,6 +10,7 @@ import {
 import { Semaphore } from '../lib/concurrency.ts'
 import { type AddressPolicy, parseServiceAddress } from './addresses.ts'
 import { Drops } from './drops.ts'
+import { Pace } from './pace.ts'
 
 /** What a service node may do for a client, whatever the version of the protocol. */
 export type Service = 'light-push' | 'store' | 'filter' | 'sync'
@@ -54,18 +55,11 @@ const FAILURE_COST = 2
 /** Lowest score: after some minutes, a node that always failed is as good as one that nobody has tried. */
 const MIN_SCORE = -8
 
-/** First pause after "too many requests", in milliseconds. Each further one in a row is twice as long. */
-const MIN_RETRY_AFTER_MS = 1_000
-
-const MAX_RETRY_AFTER_MS = 30_000
-
 /** Recent reliability of a node, decaying with a half-life of one minute. */
 export class PeerScore {
   readonly #now: () => number
   #value = 0
   #scoredAtMs = 0
-  #pauseMs = 0
-  #pausedUntilMs = 0
 
   constructor(now: () => number) {
     this.#now = now
@@ -77,27 +71,12 @@ export class PeerScore {
     return this.#value * 2 ** (-ageMs / HALF_LIFE_MS)
   }
 
-  /** See {@link ServicePeer.retryAfterMs}. */
-  get retryAfterMs(): number {
-    // at most the whole pause: the clock may have been set back
-    return Math.max(0, Math.min(this.#pauseMs, this.#pausedUntilMs - this.#now()))
-  }
-
   succeeded(): void {
     this.#set(1)
-    this.#pauseMs = 0
   }
 
   failed(): void {
     this.#set(Math.max(MIN_SCORE, Math.min(this.value, 0) - FAILURE_COST))
-  }
-
-  /** Starts a pause, longer each time in a row. Several refusals during one pause count once. */
-  rateLimited(): void {
-    if (this.retryAfterMs === 0) {
-      this.#pauseMs = Math.min(MAX_RETRY_AFTER_MS, Math.max(MIN_RETRY_AFTER_MS, 2 * this.#pauseMs))
-      this.#pausedUntilMs = this.#now() + this.#pauseMs
-    }
   }
 
   #set(value: number): void {
@@ -116,6 +95,9 @@ export interface RequestLimits {
 
 /** One service of one node: the queue of requests for it, and how well the node served them. */
 export class PeerService {
+  /** Where the clients wait before they send a request. */
+  readonly pace: Pace
+  /** Limits all requests, also those that an app sends by itself. */
   readonly semaphore: Semaphore
   readonly score = new PeerScore(Date.now)
   readonly #peer: Peer
@@ -123,6 +105,7 @@ export class PeerService {
   constructor(peer: Peer, limits: RequestLimits) {
     this.#peer = peer
     this.semaphore = new Semaphore(limits.maxRequestsPerPeer, limits.maxWaitingRequestsPerPeer)
+    this.pace = new Pace(limits.maxRequestsPerPeer, limits.maxWaitingRequestsPerPeer)
   }
 
   get peerId(): string {
@@ -130,7 +113,7 @@ export class PeerService {
   }
 
   get retryAfterMs(): number {
-    return this.score.retryAfterMs
+    return this.pace.retryAfterMs
   }
 
   get dropError(): Error | undefined {

@@ -2,8 +2,10 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { hasErrorCode } from '../errors.ts'
 import { withSignals } from '../lib/deadline.ts'
+import { markProgress } from '../lib/progress.ts'
 import { type OptimisticStreams, optimisticStreamsOf, reportRequest } from './connection-hooks.ts'
 import { createTooLongError, PacedWriter, readLength } from './frames.ts'
+import { linkOf, type Transfer } from './link.ts'
 import type { DeliveryState, PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
 import { openSpareStream, takeSpareStream } from './spare-streams.ts'
 import {
@@ -56,7 +58,10 @@ export async function sendRequest(
     }
     try {
       const response = await exchange(connection, { ...request, onDelivery }, signal)
-      openSpareStream(connection, response.protocol).catch(() => undefined)
+      // logos-delivery counts a stream as a request as soon as it is open.
+      if (request.turn?.pace.isLimited !== true) {
+        openSpareStream(connection, response.protocol).catch(() => undefined)
+      }
       await checked
       return { ...response, peerId: connection.remotePeer.toString(), isRepeated }
     } catch (error) {
@@ -150,15 +155,48 @@ async function exchangeOnStream(
     discardStream(stream)
     throw error
   }
+  const { maxResponseBytes, onReceive, turn } = request
+  const startedAtMs = performance.now()
+  const link = linkOf(connection)
+  const isLarge = request.isResponseLarge === true
+  // Only a sign of life earns the long wait for a large response. On other streams, the negotiation gives it.
+  const isAlive = state === 'negotiated' || (request.isContinued === true && link.isFlowing)
+  const needsPing = isLarge && state === 'spare' && !isAlive
+  let responseBytes = 0
+  let refusal: unknown
+  const onProgress = (): void => {
+    markProgress(signal)
+    turn?.pace.moved()
+  }
+  const run = async (transfer: Transfer): Promise<Uint8Array<ArrayBuffer>> => {
+    const onLength = (length: number): void => {
+      responseBytes = length
+    }
+    const frames = lpStream(stream, frameLimits(maxResponseBytes, onLength))
+    stream.addEventListener('message', ({ data }) => {
+      transfer.receive(data.byteLength)
+      try {
+        onReceive?.(transfer.receivedBytes, responseBytes, transfer.receivingMs)
+      } catch (error) {
+        refusal = error
+        discardStream(stream)
+      }
+    })
+    if (needsPing) {
+      link.ping()
+    }
+    write(stream, body, transfer)
+    reportRequest(connection, state === 'new' || needsPing)
+    const bytes = await readFrame(frames, maxResponseBytes, signal)
+    turn?.measure(body.length + bytes.length, performance.now() - startedAtMs, transfer.isSlow)
+    return bytes
+  }
   try {
-    const frames = lpStream(stream, frameLimits(request.maxResponseBytes))
-    write(stream, body)
-    reportRequest(connection, body.length, state === 'new')
-    const bytes = await readFrame(frames, request.maxResponseBytes, signal)
+    const bytes = await link.carry(onProgress, run, { isLarge, isAlive })
     await releaseStream(connection, stream)
     return { protocol: stream.protocol, bytes }
   } catch (error) {
-    throw failStream(stream, error, signal)
+    throw failStream(stream, refusal ?? error, signal)
   }
 }
 
@@ -189,9 +227,9 @@ export async function answer(
  * Writes the request and closes our side. If that fails, reading the response fails too. It takes no signal, which would
  * leave listeners behind: resetting the stream ends it.
  */
-function write(stream: Stream, body: Uint8Array): void {
+function write(stream: Stream, body: Uint8Array, transfer: Transfer): void {
   new PacedWriter(stream, UNPACED_BYTES)
-    .write(body)
+    .write(body, undefined, transfer)
     .then(() => stream.close())
     .catch((error: unknown) => stream.log.trace('the request broke - %e', error))
 }
@@ -214,7 +252,10 @@ async function readFrame(
 }
 
 /** Buffers little more than one frame, so that a node that keeps sending is cut off. */
-function frameLimits(maxBytes: number): Parameters<typeof lpStream>[1] {
+function frameLimits(
+  maxBytes: number,
+  onLength?: (length: number) => void
+): Parameters<typeof lpStream>[1] {
   return {
     maxDataLength: maxBytes,
     maxBufferSize: maxBytes + BUFFER_MARGIN_BYTES,
@@ -223,6 +264,7 @@ function frameLimits(maxBytes: number): Parameters<typeof lpStream>[1] {
       if (read === undefined) {
         throw new RangeError('incomplete') // makes lpStream wait for more
       }
+      onLength?.(read.length)
       return read.length
     }
   }

@@ -2,14 +2,17 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { PeerFailure } from '../errors.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { DeprecatedPeerRequest, DeprecatedServicePeers } from './deprecated-types.ts'
+import type { Pace, Turn } from './pace.ts'
 import type { Service } from './peer.ts'
 
 /** A service node as a client sees it. */
 export interface ServicePeer {
   /** Peer id, or the address as long as no peer id is known. */
   readonly peerId: string
-  /** How long to leave the node alone after it answered that there were too many requests, in milliseconds. @default 0 */
+  /** How long the next request has to wait because the node has answered that there were too many, in milliseconds. @default 0 */
   readonly retryAfterMs?: number | undefined
+  /** The queue that all clients share. @internal */
+  readonly pace?: Pace | undefined
   /** The shards that the node says it serves. Undefined or empty: it does not say. */
   readonly shards?: readonly number[] | undefined
   /** The likely cause, while the node keeps ending its connections. */
@@ -43,6 +46,14 @@ export interface PeerRequest extends DeprecatedPeerRequest {
    * Called whenever the state changes. It starts at `not-sent`, and returns to it if the node turns out to have read nothing.
    */
   readonly onDelivery?: ((state: DeliveryState) => void) | undefined
+  /** Learns how the link carries the request. @internal */
+  readonly turn?: Turn | undefined
+  /** True if the response may take long on a slow link. @internal */
+  readonly isResponseLarge?: boolean | undefined
+  /** True if the request continues the one before, such as for the next page. @internal */
+  readonly isContinued?: boolean | undefined
+  /** Called for each part of the response, with the time since the first. `totalBytes` is 0 until it is known. Throw to end the request. @internal */
+  readonly onReceive?: ((bytes: number, totalBytes: number, ms: number) => void) | undefined
 }
 
 /** The response to a {@link PeerRequest}. */
@@ -157,7 +168,7 @@ export interface RequestQueue {
   readonly service: string
   /** Running requests. */
   readonly running: number
-  /** Waiting requests, at most 4096; further ones reject with {@link LimitExceededError}. */
+  /** Waiting requests, at most 4096; further ones reject with {@link LimitExceededError}. Of a client's new pushes, only the oldest 16 are counted. */
   readonly waiting: number
 }
 

@@ -1,5 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface'
-import { heardAtMs, MAX_SILENCE_MS, optimisticStreamsOf } from './connection-hooks.ts'
+import { MAX_SILENCE_MS, optimisticStreamsOf } from './connection-hooks.ts'
+import { linkOf } from './link.ts'
 import { serviceOf } from './peer.ts'
 import { discardStream, openStream } from './streams.ts'
 
@@ -76,6 +77,6 @@ export function takeSpareStream(
 
 /** True if the connection may be dead, or if its traffic is not monitored. */
 function isSilent(connection: Connection): boolean {
-  const heardMs = heardAtMs(connection)
+  const heardMs = linkOf(connection).heardAtMs
   return heardMs === 0 || performance.now() - heardMs > MAX_SILENCE_MS
 }

@@ -10,6 +10,8 @@ import { isUnsupported, type NodeRequest } from './store-nodes.ts'
 
 /** Hashes in one look-up; more would take several requests. */
 const MAX_LOOKUP_HASHES = 99
+/** On a slow link, more fetched messages than this would take long to appear, and to fetch again after a failure. */
+const MAX_UNSAVED_BYTES = 64 * 1024
 /** Gives up on a message that a node lists but fails to deliver in this many look-ups. */
 const MAX_LOOKUPS = 3
 /** A node that lists more messages than this without delivering them is not honest. */
@@ -193,9 +195,15 @@ async function fetchMissing(
   )
   for (let lookups = 0; missing.size > 0 && lookups < MAX_LOOKUPS; lookups++) {
     const found: StoredMessage[] = []
+    let bytes = 0
     for await (const message of store.lookup([...missing.values()], request)) {
       missing.delete(toHex(message.messageHash))
       found.push(message)
+      bytes += message.payload.length
+      if (bytes > MAX_UNSAVED_BYTES) {
+        bytes = 0
+        await put(found.splice(0))
+      }
     }
     await put(found)
   }

@@ -1,6 +1,7 @@
 import type { ChannelArchive } from '../archive/channel-archive.ts'
 import { spanRanges } from '../lib/ranges.ts'
 import type { StoreCriteria } from '../store/criteria.ts'
+import type { WalkOptions } from '../store/options.ts'
 import { ClockSkew } from './clock-skew.ts'
 import { NetworkTime } from './network-time.ts'
 import type { ResumeComponents, ResumeSettings } from './options.ts'
@@ -38,6 +39,21 @@ export function createContext<Components extends ResumeComponents>(
     time: new NetworkTime(settings),
     skew: new ClockSkew(settings, 2 * settings.intervalMs),
     updater: new ArchiveUpdater(components.archive, settings.windowMs, hooks.onChange)
+  }
+}
+
+/** The same context for work that nobody waits for. Its requests let others go first. */
+export function toBackground(context: StoreContext): StoreContext {
+  const { store } = context
+  const priority = 'low'
+  return {
+    ...context,
+    store: {
+      queryPages: (criteria: StoreCriteria, options?: WalkOptions) =>
+        store.queryPages(criteria, { ...options, priority }),
+      queryHashes: (criteria, options) => store.queryHashes(criteria, { ...options, priority }),
+      lookup: (hashes, options) => store.lookup(hashes, { ...options, priority })
+    } as StoreContext['store']
   }
 }
 

@@ -45,7 +45,7 @@ export interface Follower {
   setTopics(topics: readonly (Topic & { readonly maxMessages: number })[]): void
   /** Returns the same object until the state changes. */
   stateOf(topic: Topic): FollowerState | undefined
-  /** Reads at least `count` messages before `readSince`. Returns false if no reachable node has older ones. */
+  /** Reads at least `count` messages before `readSince`, or the first page. Returns false if no reachable node has older ones. */
   loadOlder(topic: Topic, count: number, signal: AbortSignal): Promise<boolean>
   /** Fetches what any reachable node has now. Rejects if none answers. */
   sync(topic: Topic, signal: AbortSignal): Promise<void>
@@ -127,9 +127,13 @@ export function createFollower(
       shard,
       group,
       stop,
-      readOlder: shareCalls(pause, (wanted, signal) =>
-        group.readOlder(new Map(wanted.toSorted(([, a], [, b]) => a - b)), signal)
-      ),
+      readOlder: shareCalls(pause, async (wanted, signal) => {
+        const counts = new Map(wanted.toSorted(([, a], [, b]) => a - b))
+        for (const scope of await group.readFirst([...counts.keys()], signal)) {
+          counts.delete(scope)
+        }
+        await group.readOlder(counts, signal)
+      }),
       sync: shareCalls(pause, (scopes, signal) => group.sync([...new Set(scopes)], signal))
     }
   }
@@ -199,7 +203,7 @@ export function createFollower(
         if (scope.newest?.from === 0n) {
           await group.verify(ended)
         } else {
-          group.verify(stop.signal).catch(() => {}) // The group tries again.
+          group.verifyLater(stop.signal)
         }
         return scope.newest?.from !== 0n
       }),

@@ -56,14 +56,21 @@ export function needsFilling({ gaps, reachedLimit, maxMessages }: Scope): boolea
   return gaps.length > 0 && reachedLimit !== maxMessages
 }
 
-/** Fills gaps, oldest messages first, because nodes delete those first. Leaves out what exceeds a scope's `maxMessages`. */
+/**
+ * Fills gaps, oldest messages first, because nodes delete those first. Leaves out what exceeds a scope's `maxMessages`.
+ *
+ * @param isFirst - false when it continues after it has stopped
+ * @param mustYield - asked after each page whether to stop
+ */
 export async function fillGaps(
   context: StoreContext,
   scopes: readonly Scope[],
-  request: NodeRequest
+  request: NodeRequest,
+  isFirst: boolean,
+  mustYield: () => boolean
 ): Promise<void> {
   const isLimited = scopes.some(({ maxMessages }) => maxMessages < Infinity)
-  for (let isForward = true; scopes.some(needsFilling); isForward = !isLimited) {
+  for (let isForward = isFirst || !isLimited; scopes.some(needsFilling); isForward = !isLimited) {
     const wanted: Wanted[] = []
     for (const scope of scopes.filter(needsFilling)) {
       const { maxMessages } = scope
@@ -81,7 +88,10 @@ export async function fillGaps(
         })
       }
     }
-    await read(context, wanted, isForward ? 'forward' : 'backward', request)
+    await read(context, wanted, isForward ? 'forward' : 'backward', request, mustYield)
+    if (mustYield()) {
+      return
+    }
   }
 }
 
@@ -108,7 +118,8 @@ export async function read(
   context: StoreContext,
   wanted: readonly Wanted[],
   direction: 'forward' | 'backward',
-  request: NodeRequest
+  request: NodeRequest,
+  mustYield?: () => boolean
 ): Promise<void> {
   const { store, time, updater, nodes } = context
   const isForward = direction === 'forward'
@@ -159,13 +170,16 @@ export async function read(
       const isPruned = one.source === 'missed' && one.to <= (scope.coverage?.since ?? 0n)
       return isLast || one.from >= one.to || isPruned || (hasMoved && one.count <= 0) ? [] : one
     })
+    if (steps.some(({ from, to }) => from < to) && mustYield?.()) {
+      return
+    }
     if (open.length === 0 || (received.size > 1 && [...received.keys()].some(isBusy))) {
       break
     }
   }
   if (received.size > 1) {
     const walks = [open.filter((one) => !isBusy(one)), ...open.filter(isBusy).map((one) => [one])]
-    await Promise.all(walks.map((some) => read(context, some, direction, request)))
+    await Promise.all(walks.map((some) => read(context, some, direction, request, mustYield)))
   }
 }
 

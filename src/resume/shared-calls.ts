@@ -1,4 +1,5 @@
 import { withSignals } from '../lib/deadline.ts'
+import { markProgress, watchProgress } from '../lib/progress.ts'
 
 /**
  * Joins calls that are made at about the same time into one. Its work begins after the last of them, and is aborted when nobody waits
@@ -14,7 +15,8 @@ export function shareCalls<Input>(
     readonly inputs: Input[]
     readonly stop: AbortController
     readonly done: Promise<void>
-    waiting: number
+    /** The signals of the calls that wait. */
+    readonly waiting: AbortSignal[]
   }
   let next: Batch | undefined
 
@@ -26,19 +28,22 @@ export function shareCalls<Input>(
       next = undefined
       return work(inputs, stop.signal)
     })
-    return { inputs, stop, done, waiting: 0 }
+    const waiting: AbortSignal[] = []
+    watchProgress(stop.signal, () => waiting.forEach(markProgress))
+    return { inputs, stop, done, waiting }
   }
 
   return async (input, signal) => {
     signal.throwIfAborted()
-    const batch = next?.waiting ? next : begin()
+    const batch = next?.waiting.length ? next : begin()
     next = batch
     batch.inputs.push(input)
-    batch.waiting++
+    batch.waiting.push(signal)
     try {
       await withSignals([signal], () => batch.done)
     } finally {
-      if (--batch.waiting === 0) {
+      batch.waiting.splice(batch.waiting.indexOf(signal), 1)
+      if (batch.waiting.length === 0) {
         batch.stop.abort()
       }
     }

@@ -6,6 +6,7 @@ import {
   TimeoutError
 } from '../errors.ts'
 import { withSignals } from '../lib/deadline.ts'
+import { markProgress, watchProgress } from '../lib/progress.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../wire/store-query-3.ts'
 import type { ResumeNode, ResumeSettings } from './options.ts'
 
@@ -109,6 +110,10 @@ export class StoreNodes {
         () => {}
       )
     }
+    watchProgress(ended.signal, () => {
+      this.#unanswered.delete(request)
+      markProgress(outer)
+    })
     limit(NODE_TIMEOUT_MS, () => true)
     if (isUrgent) {
       this.#unanswered.add(request)

@@ -1,8 +1,9 @@
 import type { Pauses } from '../lib/backoff.ts'
 import { Semaphore } from '../lib/concurrency.ts'
 import { onOnline } from '../lib/listeners.ts'
+import { markProgress, watchProgress } from '../lib/progress.ts'
 import { compareTails, type ListedKey, toBatches } from './comparing.ts'
-import type { StoreContext } from './context.ts'
+import { type StoreContext, toBackground } from './context.ts'
 import { compareUnsettled, settle, verify } from './cross-check.ts'
 import type { FollowedTopic } from './followed-topic.ts'
 import { createPauses } from './options.ts'
@@ -18,19 +19,30 @@ const MAX_SETTLE_RETRIES = 10
 export class TopicGroup {
   readonly topics = new Set<FollowedTopic>()
   readonly #context: StoreContext
+  readonly #background: StoreContext
   readonly #latest: Pauses
   readonly #older: Pauses
   // Calls do the same work as the loops, and take turns with them so that nothing is read twice.
   readonly #updating = new Semaphore(1, Infinity)
   readonly #filling = new Semaphore(1, Infinity)
   readonly #verifying = new Semaphore(1, Infinity)
+  /** The calls of `readOlder` for which filling gaps has to give up its turn. */
+  #olderReads = 0
+  /** The signals of everything that has or waits for a turn. */
+  readonly #inTurn = new Set<AbortSignal>()
   /** Rotates the nodes, so that a message that one of them lacks is found soon. */
   #turn = 0
 
   constructor(context: StoreContext) {
     this.#context = context
+    this.#background = toBackground(context)
     this.#latest = createPauses(context.settings)
     this.#older = createPauses(context.settings)
+  }
+
+  /** Starts {@link TopicGroup.verify} for nobody to wait for. If it fails, the loop for older messages tries again. */
+  verifyLater(signal: AbortSignal): void {
+    this.verify(signal, this.#background).catch(() => {})
   }
 
   /** Compares the newest messages now. */
@@ -77,18 +89,39 @@ export class TopicGroup {
     await Promise.all([this.verify(signal), compareUnsettled(this.#context, scopes, signal)])
   }
 
+  /** Reads the newest page of the scopes that have none yet, or waits while the loop does. Returns those scopes. */
+  async readFirst(scopes: readonly Scope[], signal: AbortSignal): Promise<readonly Scope[]> {
+    await this.#load(scopes, signal)
+    const unread = scopes.filter(({ newest }) => newest === undefined)
+    if (unread.length > 0) {
+      await this.#update(signal, ({ scope }) => unread.includes(scope) && !scope.newest)
+    }
+    return unread
+  }
+
   /** Reads a number of older messages for each scope, from one node. */
   async readOlder(counts: ReadonlyMap<Scope, number>, signal: AbortSignal): Promise<void> {
-    await this.#load([...counts.keys()], signal)
-    await this.#askAny((request) => readOlder(this.#context, counts, request), signal)
+    const scopes = [...counts.keys()]
+    await this.#load(scopes, signal)
+    const read = (inner: AbortSignal): Promise<void> =>
+      this.#askAny((request) => readOlder(this.#context, counts, request), inner)
+    if (!scopes.some(needsFilling)) {
+      return await read(signal)
+    }
+    this.#olderReads++
+    await this.#takeTurn(this.#filling, read, signal).finally(() => this.#olderReads--)
   }
 
   /** Resolves when every node has been asked about what was read from one. */
-  async verify(signal: AbortSignal): Promise<void> {
+  async verify(signal: AbortSignal, context = this.#context): Promise<void> {
     const scopes = [...this.topics].map(({ scope }) => scope)
     // A walk that runs at the same time may add ranges. The limit keeps a long one from holding the caller up.
     for (let round = 0; round < 3 && scopes.some(({ untried }) => untried.length > 0); round++) {
-      await this.#verifying.run(() => verify(this.#context, scopes, 'first', signal), signal)
+      await this.#takeTurn(
+        this.#verifying,
+        (inner) => verify(context, scopes, 'first', inner),
+        signal
+      )
     }
   }
 
@@ -102,7 +135,7 @@ export class TopicGroup {
         await this.#update(signal, () => true)
         failures = 0
         pauseMs = [...this.topics].every(({ isLive }) => isLive) ? intervalMs : pollIntervalMs
-        this.verify(signal).catch(() => {}) // The other loop tries again.
+        this.verifyLater(signal)
       } catch (error) {
         this.#tolerate(error, signal)
         pauseMs = this.#latest.backoffMs(failures++)
@@ -116,7 +149,7 @@ export class TopicGroup {
 
   /** Fills gaps, asks nodes again that have failed, and settles ranges in which no message can still arrive late. */
   async #followOlder(signal: AbortSignal): Promise<never> {
-    const context = this.#context
+    const context = this.#background
     const { monotonicNow, settleMs } = context.settings
     const tolerate = (error: unknown): false => this.#tolerate(error, signal)
     const settled = new WeakSet<Scope>()
@@ -131,7 +164,7 @@ export class TopicGroup {
         scope.reachedLimit = undefined
       }
       await this.#fillGaps(scopes, signal).catch(tolerate)
-      await this.verify(signal).catch(tolerate)
+      await this.verify(signal, context).catch(tolerate)
       await verify(context, scopes, 'again', signal).catch(tolerate)
       const isDue = monotonicNow() >= settleAtMs
       const due = scopes.filter((scope) => isDue || !settled.has(scope))
@@ -163,23 +196,25 @@ export class TopicGroup {
         topic.reportChecked(listed, interruptions, signal)
       }
     }
-    await this.#updating.run(async () => {
+    const update = async (inner: AbortSignal): Promise<void> => {
       const topics = [...this.topics].filter(isWanted)
       const behind = topics.filter(({ isBehind }) => isBehind)
       const current = topics.filter((topic) => !behind.includes(topic))
       if (behind.length > 0) {
         const scopes = behind.map(({ scope }) => scope)
-        await check(behind, () => this.#catchUp(scopes, signal).then(() => []))
+        await check(behind, () => this.#catchUp(scopes, inner).then(() => []))
         this.#older.wake()
       }
       for (const tails of toBatches(current.map(({ scope }) => scope.tail))) {
         const batch = current.filter((topic) => tails.some(({ scope }) => scope === topic.scope))
         const absent = tails.filter((_, index) => batch[index]?.wasAbsent)
+        const asking = absent.length > 0 ? context : this.#background
         await check(batch, () =>
-          this.#askAny((request) => compareTails(context, tails, absent, request), signal)
+          this.#askAny((request) => compareTails(asking, tails, absent, request), inner)
         )
       }
-    }, signal)
+    }
+    await this.#takeTurn(this.#updating, update, signal)
   }
 
   async #catchUp(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
@@ -191,10 +226,24 @@ export class TopicGroup {
   }
 
   async #fillGaps(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
-    if (scopes.some(needsFilling)) {
-      const fill = (request: NodeRequest): Promise<void> => fillGaps(this.#context, scopes, request)
-      await this.#filling.run(() => this.#askAny(fill, signal), signal)
+    const mustYield = (): boolean => this.#olderReads > 0
+    for (let isFirst = true; scopes.some(needsFilling); isFirst = false) {
+      const fill = (request: NodeRequest): Promise<void> =>
+        fillGaps(this.#context, scopes, request, isFirst, mustYield)
+      await this.#takeTurn(this.#filling, (inner) => this.#askAny(fill, inner), signal)
     }
+  }
+
+  /** Runs a task in its turn. Its progress counts for the calls that wait for it. */
+  async #takeTurn(
+    turns: Semaphore,
+    task: (signal: AbortSignal) => Promise<void>,
+    signal: AbortSignal
+  ): Promise<void> {
+    const watched = AbortSignal.any([signal])
+    watchProgress(watched, () => this.#inTurn.forEach(markProgress))
+    this.#inTurn.add(signal)
+    await turns.run(() => task(watched), signal).finally(() => this.#inTurn.delete(signal))
   }
 
   async #load(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {

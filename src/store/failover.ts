@@ -6,24 +6,19 @@ import {
   type PeerFailure,
   UnsupportedError
 } from '../errors.ts'
-import { backoffMs } from '../lib/backoff.ts'
 import { report } from '../lib/listeners.ts'
+import { isRateLimit } from '../peers/pace.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import type { LastDelivered, NodePosition, WalkPosition } from './position.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { findVersion, type RequestContext, toProtocolIds } from './session.ts'
 
-/** Pauses while every node refuses requests because of its rate limit. */
-const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: Infinity, random: (): number => Math.random() }
-
-/** Consecutive rate-limit pauses before the call fails. */
-const MAX_PAUSES = 3
-
 export interface FailuresInit extends RequestContext {
   /** Resolves after a number of milliseconds; rejects when the signal is aborted. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
-  /** Time limit from now on, in milliseconds. @default Infinity */
-  readonly pageTimeoutMs?: number
+  /** Time limit for each page, including retries, in milliseconds. Undefined: the default, which starts again with progress. */
+  readonly timeoutMs?: number | undefined
 }
 
 /** Collects the errors of each node while one page is being fetched. */
@@ -32,7 +27,9 @@ export class Failures {
   all: readonly PeerFailure[] = []
   readonly #init: FailuresInit
   readonly #startedAtMs = performance.now()
-  #pauses = 0
+  /** The shortest wait at a node that has refused because of its rate limit, in milliseconds. */
+  #pauseMs = Infinity
+  #pausedMs = 0
 
   constructor(init: FailuresInit) {
     this.#init = init
@@ -50,6 +47,9 @@ export class Failures {
     }
     const failure = { peerId: peer.peerId, error }
     this.all = [...this.all, failure]
+    if (isRateLimit(error)) {
+      this.#pauseMs = Math.min(this.#pauseMs, this.#init.paceOf(peer).retryAfterMs)
+    }
     reportFault(this.#init, peer, error)
     report(this.#init.onProgress, { type: 'store:peer-failed', detail: failure })
   }
@@ -77,23 +77,23 @@ export class Failures {
   }
 
   /**
-   * Waits if nodes only refuse because of their rate limits, and forgets the failures. The pause doubles each time.
+   * Forgets the failures if a node only refuses because of its rate limit. The next request then waits for that node's pace.
    *
    * @param error - why no node can be asked now
-   * @throws the error, if waiting does not help or takes too long; the signal's own reason
+   * @throws the error, if waiting does not help or takes too long
    */
-  async backOff(error: unknown, signal: AbortSignal): Promise<void> {
-    const { sleep, onProgress, pageTimeoutMs = Infinity } = this.#init
-    const pauseMs = backoffMs(BACKOFF, this.#pauses)
-    const isLate = performance.now() + pauseMs >= this.#startedAtMs + pageTimeoutMs
-    const isBusy = this.all.some((failure) => isRateLimit(failure.error))
-    if (!isBusy || isLate || this.#pauses === MAX_PAUSES) {
+  backOff(error: unknown): void {
+    const { onProgress, timeoutMs = Infinity } = this.#init
+    const pauseMs = this.#pauseMs
+    this.#pausedMs += pauseMs
+    const isLate = performance.now() + pauseMs >= this.#startedAtMs + timeoutMs
+    const maxPausedMs = timeoutMs < Infinity ? timeoutMs : STORE_DEFAULTS.timeoutMs
+    if (isLate || this.#pausedMs >= maxPausedMs) {
       throw error
     }
-    this.#pauses++
     report(onProgress, { type: 'store:pause', detail: { pauseMs } })
-    await sleep(pauseMs, signal)
     this.all = []
+    this.#pauseMs = Infinity
   }
 }
 
@@ -208,10 +208,6 @@ function isTransient(error: Error): boolean {
 
 function isBroken(error: Error): boolean {
   return hasErrorCode(error, 'ERR_CONNECTION')
-}
-
-function isRateLimit(error: Error): boolean {
-  return hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 429
 }
 
 function isRefusedCursor(error: Error): boolean {

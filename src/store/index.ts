@@ -6,6 +6,7 @@
 export type { StoredMessage } from '../message/message.ts'
 export type { SortKey } from '../message/order.ts'
 export type { StoreCriteria } from './criteria.ts'
+export { STORE_DEFAULTS } from './defaults.ts'
 export type { OrderKey, StoreGeneration, Walker } from './deprecated.ts'
 export type { FollowProgress } from './follow.ts'
 export {
@@ -13,7 +14,6 @@ export {
   type LastOptions,
   type LookupOptions,
   type PagesOptions,
-  STORE_DEFAULTS,
   type StoreClientInit,
   type WalkOptions
 } from './options.ts'

@@ -6,13 +6,14 @@ import {
 } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { isBytes } from '../lib/checks.ts'
-import { type Attempt, hedge } from '../lib/concurrency.ts'
 import { assertTimeoutMs, withDeadline } from '../lib/deadline.ts'
+import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import { Failures, type FailuresInit } from './failover.ts'
-import { STORE_DEFAULTS } from './options.ts'
+import { pageSizeAt } from './page-size.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { StoreSession, toProtocolIds } from './session.ts'
 import { verifyEntries } from './verification.ts'
@@ -31,8 +32,6 @@ export interface LookUpInit extends FailuresInit {
   /** False: messages have a hash and nothing else. */
   readonly includeData: boolean
   readonly signal?: AbortSignal
-  /** Time limit for each request, in milliseconds. */
-  readonly timeoutMs?: number
   /** Messages to search if no node can look up hashes. Sends no request until it is iterated. */
   readonly within: AsyncIterable<StoredMessage> | undefined
 }
@@ -68,8 +67,11 @@ async function* lookUpBatches(
   init: LookUpInit,
   hashes: readonly Hash[]
 ): AsyncGenerator<StoredMessage> {
-  for (let index = 0; index < hashes.length; index += MAX_HASHES_PER_REQUEST) {
-    const batch = hashes.slice(index, index + MAX_HASHES_PER_REQUEST)
+  for (let index = 0; index < hashes.length; ) {
+    const batch = hashes.slice(
+      index,
+      index + (init.includeData ? toBatchSize(init) : MAX_HASHES_PER_REQUEST)
+    )
     let messages: readonly StoredMessage[]
     try {
       messages = await withDeadline('look-up', init, STORE_DEFAULTS.timeoutMs, async (signal) => {
@@ -87,7 +89,16 @@ async function* lookUpBatches(
       init.signal?.throwIfAborted()
       yield message
     }
+    index += batch.length
   }
+}
+
+/** A batch that fits into one page is not lost if a later one fails. */
+function toBatchSize({ servicePeers, protocols, paceOf, peerId }: LookUpInit): number {
+  const peer = servicePeers
+    .candidates(toProtocolIds(protocols))
+    .find((one) => peerId === undefined || hasId(one, peerId))
+  return peer ? pageSizeAt(paceOf(peer)).fit(MAX_HASHES_PER_REQUEST) : MAX_HASHES_PER_REQUEST
 }
 
 /**
@@ -109,10 +120,11 @@ async function lookUpBatch(
     const peers = init.servicePeers
       .candidates(toProtocolIds(protocols))
       .filter((peer) => init.peerId === undefined || hasId(peer, init.peerId))
-    const askNext: Attempt<StoredMessage[] | undefined> = async (inner) => {
+    const askNext: HedgedAttempt<StoredMessage[]> = async (inner, claim) => {
       const peer = peers.shift() as ServicePeer
       const session = new StoreSession(context, peer)
       session.signal = inner
+      session.onLargePage = claim
       try {
         return await request(session, hashes, init.includeData)
       } catch (error) {
@@ -120,9 +132,9 @@ async function lookUpBatch(
         return undefined
       }
     }
-    const askSecond: typeof askNext = (inner) => {
+    const askSecond: typeof askNext = (...args) => {
       mayAskSecond = false
-      return askNext(inner)
+      return askNext(...args)
     }
     while (peers.length > 0) {
       const found = await hedge(askNext, mayAskSecond && peers.length > 1 ? askSecond : undefined, {
@@ -134,7 +146,7 @@ async function lookUpBatch(
         return found
       }
     }
-    await failures.backOff(toError(failures), signal)
+    failures.backOff(toError(failures))
   }
 }
 

@@ -6,25 +6,25 @@ import type { MessagePage, StoreProgress } from './page.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import type { WalkStrategy } from './strategy.ts'
 
-/** Defaults of {@link StoreClient}; times in milliseconds. */
-export const STORE_DEFAULTS = {
-  /** For each page, including retries at other nodes. */
-  timeoutMs: 30_000,
-  requestTimeoutMs: 15_000,
-  pageLimit: 100,
-  intervalMs: 3_000,
-  overlapMs: 30_000,
-  maxBackoffMs: 30_000
-} as const
-
 /** The options that all calls have in common. */
-export const CALL_OPTIONS: readonly string[] = ['signal', 'timeoutMs', 'onProgress', 'peerId']
+export const CALL_OPTIONS: readonly string[] = [
+  'signal',
+  'timeoutMs',
+  'onProgress',
+  'peerId',
+  'priority'
+]
+
+interface StoreCallOptions extends CallOptions<StoreProgress> {
+  /** `low`: other calls go first if the node or the link is busy. For work that nobody waits for. @default 'auto' */
+  readonly priority?: 'auto' | 'low' | undefined
+}
 
 /** Options of the calls that read history. */
-export interface WalkOptions extends CallOptions<StoreProgress> {
+export interface WalkOptions extends StoreCallOptions {
   /** `forward`: oldest message first; `backward`: newest first. @default 'forward' */
   readonly direction?: 'forward' | 'backward' | undefined
-  /** Largest number of messages in a page, 1 to 1000. Most nodes send 100 at most. @default 100 */
+  /** Largest number of messages in a page, 1 to 1000. Most nodes send 100 at most, and pages are smaller on a slow link. @default 100 */
   readonly pageLimit?: number | undefined
   /** Continue from here: a {@link MessagePage.position} of the same criteria and direction. */
   readonly position?: string | undefined
@@ -59,7 +59,7 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
 }
 
 /** Options of {@link StoreClient.lookup} and {@link StoreClient.has}. */
-export interface LookupOptions extends CallOptions<StoreProgress> {
+export interface LookupOptions extends StoreCallOptions {
   /** Peer id of the only node to ask. */
   readonly peerId?: string | undefined
   /** Peer ids of nodes not to ask. */
@@ -72,7 +72,7 @@ export interface LookupOptions extends CallOptions<StoreProgress> {
 export interface StoreClientInit extends DeprecatedStoreInit {
   /** Versions of the protocol, preferred one first. @default store-query 3.0.0, then store 2.0.0-beta4 */
   readonly protocols?: readonly StoreProtocol[] | undefined
-  /** Time limit for one request to one node, in milliseconds. @default 15000 */
+  /** Time limit for one request to one node, in milliseconds. @default 15000 without progress */
   readonly requestTimeoutMs?: number | undefined
   /** Replaces the clock and timers in tests. @internal */
   readonly platform?: Partial<StorePlatform> | undefined

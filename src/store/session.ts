@@ -1,9 +1,19 @@
-import { ClosedError, hasErrorCode, ProtocolViolationError, UnsupportedError } from '../errors.ts'
+import {
+  ClosedError,
+  hasErrorCode,
+  LimitExceededError,
+  ProtocolViolationError,
+  UnsupportedError
+} from '../errors.ts'
 import { createRequestId, isSame } from '../lib/bytes.ts'
 import { withDeadline, withSignals } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
-import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import { LARGE_BYTES } from '../peers/link.ts'
+import type { PaceOf, Turn } from '../peers/pace.ts'
+import type { PeerRequest, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import type { RejectedEntry, StoreProgress } from './page.ts'
+import { isWorthSplitting, type PageSize, pageSizeAt } from './page-size.ts'
 import type { PageQuery, RawPage, StoreProtocol } from './protocol-version.ts'
 
 /** Room in an answer for hashes and topics. */
@@ -12,15 +22,18 @@ const OVERHEAD_BYTES = 64 * 1024
 /** How many bytes of messages an answer may have: 100 of the usual largest size. A network with even larger messages gets room for one. */
 const MAX_PAGE_BYTES = 100 * 153_600
 
-/** After a page that was too large, ask for this many times fewer messages. */
-const SHRINK_FACTOR = 10
+/** A request that breaks after this long may have been too slow for the node, in milliseconds. */
+const SLOW_MS = 10_000
 
 /** Dependencies and settings shared by all store requests. */
 export interface RequestContext {
   readonly servicePeers: ServicePeers
   /** Versions to offer, preferred one first. */
   readonly protocols: readonly StoreProtocol[]
-  readonly requestTimeoutMs: number
+  readonly paceOf: PaceOf
+  /** Undefined: the default, which starts again with progress. */
+  readonly requestTimeoutMs: number | undefined
+  readonly priority?: 'auto' | 'low' | undefined
   readonly onProgress?: ((event: StoreProgress) => void) | undefined
 }
 
@@ -34,20 +47,22 @@ export interface FetchedPage {
 export class StoreSession {
   /** The abort signal for subsequent requests. */
   signal: AbortSignal = AbortSignal.abort()
+  /** Called while a large page arrives. */
+  onLargePage: (() => void) | undefined
   /** The peer id, or the address until the node has answered. */
   peerId: string
   readonly peer: ServicePeer
   readonly #context: RequestContext
   readonly #ended = new AbortController()
+  readonly #size: PageSize
   #protocols: readonly StoreProtocol[]
-  /** Limits the messages in a page while they are large. */
-  #limit = Infinity
 
   constructor(context: RequestContext, peer: ServicePeer, protocols = context.protocols) {
     this.#context = context
     this.peer = peer
     this.#protocols = protocols
     this.peerId = peer.peerId
+    this.#size = pageSizeAt(context.paceOf(peer))
   }
 
   /** The version in use; the preferred one until the node has answered. */
@@ -55,46 +70,105 @@ export class StoreSession {
     return this.#protocols[0] as StoreProtocol
   }
 
-  /** Requests one page. Nodes limit pages by count only, so if it is too large, this asks for fewer messages. */
+  /** Requests one page, with fewer messages than the query's limit if they are too large for an answer or for the link. */
   async ask(query: PageQuery): Promise<RawPage> {
-    const { maxMessageBytes = 0 } = this.#context.servicePeers
-    const maxBytes = Math.max(MAX_PAGE_BYTES, maxMessageBytes) + OVERHEAD_BYTES
-    for (;;) {
-      const limit = Math.min(query.limit, this.#limit)
-      try {
-        return await this.#request({ ...query, limit }, maxBytes)
-      } catch (error) {
-        if (!hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') || error.limit !== maxBytes || limit <= 1) {
+    const { servicePeers, paceOf, priority } = this.#context
+    const maxBytes = Math.max(MAX_PAGE_BYTES, servicePeers.maxMessageBytes ?? 0) + OVERHEAD_BYTES
+    return await withSignals([this.signal, this.#ended.signal], async (signal) => {
+      for (;;) {
+        const bytes = (): number => (query.includeData ? this.#size.bytesOf(query.limit) : 0)
+        const ticket = { bytes, isBackground: priority === 'low' }
+        const turn = await paceOf(this.peer).enter(ticket, signal)
+        try {
+          const page = await this.#request(query, maxBytes, turn, signal)
+          if (page !== undefined) {
+            turn.end()
+            return page
+          }
+        } catch (error) {
+          turn.end(error)
           throw error
+        } finally {
+          turn.cancel()
         }
-        // Well below the limit, so that the page also arrives in time on a slow link.
-        this.#limit = Math.ceil(limit / SHRINK_FACTOR)
       }
-    }
+    })
   }
 
-  async #request(query: PageQuery, maxResponseBytes: number): Promise<RawPage> {
+  #fit(query: PageQuery): PageQuery {
+    return query.includeData ? { ...query, limit: this.#size.fit(query.limit) } : query
+  }
+
+  /** Returns undefined if the page is too large, and a smaller one can be requested. */
+  async #request(
+    wanted: PageQuery,
+    maxResponseBytes: number,
+    turn: Turn,
+    signal: AbortSignal
+  ): Promise<RawPage | undefined> {
     const { servicePeers, requestTimeoutMs, onProgress } = this.#context
     const requestId = createRequestId(4)
-    const request = {
+    let query = this.#fit(wanted)
+    let sentAtMs = Infinity
+    const isSlow = (): boolean => performance.now() - sentAtMs > SLOW_MS
+    const shrink = (): void => {
+      if (query.includeData) {
+        this.#size.shrink(query.limit)
+      }
+    }
+    const request: PeerRequest = {
       protocols: toProtocolIds(this.#protocols),
-      encode: (protocol: string) => this.#find(protocol).encode(query, requestId),
+      encode: (protocol) => {
+        if (isSlow()) {
+          shrink() // The request is repeated.
+          query = this.#fit(wanted)
+        }
+        sentAtMs = performance.now()
+        return this.#find(protocol).encode(query, requestId)
+      },
       maxResponseBytes,
-      isIdempotent: true
+      isIdempotent: true,
+      turn,
+      isResponseLarge: query.includeData,
+      isContinued: query.includeData && query.cursor !== undefined,
+      onReceive: (bytes, totalBytes, ms) => {
+        if (bytes >= LARGE_BYTES) {
+          this.onLargePage?.()
+        }
+        if (query.limit > 1 && isWorthSplitting(bytes, totalBytes, ms)) {
+          turn.measure(bytes, performance.now() - sentAtMs, true)
+          this.#size.add(query.limit, totalBytes, 0)
+          throw new LimitExceededError('the page is too large', maxResponseBytes)
+        }
+      }
     }
-    const { peerId, protocol, bytes } = await withSignals(
-      [this.signal, this.#ended.signal],
-      (signal) =>
-        withDeadline('store query', { signal }, requestTimeoutMs, (inner) =>
-          servicePeers.request(this.peer, request, inner)
-        )
-    )
-    if (bytes.length < maxResponseBytes / SHRINK_FACTOR) {
-      this.#limit *= 2
+    const limit = { signal, timeoutMs: requestTimeoutMs }
+    const response = await withDeadline(
+      'store query',
+      limit,
+      STORE_DEFAULTS.requestTimeoutMs,
+      (inner) => servicePeers.request(this.peer, request, inner)
+    ).catch((error: unknown) => {
+      const isTooLarge =
+        hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === maxResponseBytes
+      const isOverdue = hasErrorCode(error, 'ERR_TIMEOUT') && sentAtMs < Infinity
+      if (isTooLarge || isOverdue || (isSlow() && !signal.aborted)) {
+        shrink()
+      }
+      if (!isTooLarge || !query.includeData || query.limit <= 1) {
+        throw error
+      }
+    })
+    if (response === undefined) {
+      return undefined
     }
+    const { peerId, protocol, bytes } = response
     this.peerId = peerId
     this.#protocols = [this.#find(protocol)]
     const page = this.version.decode(bytes, { query, requestId, peerId })
+    if (query.includeData) {
+      this.#size.add(page.entries.length, bytes.length, maxResponseBytes)
+    }
     servicePeers.reportResult?.(this.peer, request.protocols)
     report(onProgress, {
       type: 'store:page',

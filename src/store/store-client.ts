@@ -5,8 +5,10 @@ import { assertTimeoutMs, delay } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { upgradePeers } from '../peers/deprecated.ts'
+import { createPaces } from '../peers/pace.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
 import { assertStoreKeys, digestCriteria, type StoreCriteria, toCriteria } from './criteria.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
 import { lookUp, selectLookUpVersions } from './look-up.ts'
@@ -16,7 +18,6 @@ import {
   type LastOptions,
   type LookupOptions,
   type PagesOptions,
-  STORE_DEFAULTS,
   type StoreClientInit,
   type StorePlatform,
   type WalkOptions
@@ -47,7 +48,7 @@ const MAX_PAGE_LIMIT = 1_000
  * ```
  */
 export class StoreClient {
-  readonly #context: RequestContext
+  #context: RequestContext
   readonly #platform: StorePlatform
 
   /**
@@ -59,21 +60,19 @@ export class StoreClient {
   constructor(components: ClientComponents, options: StoreClientInit = {}) {
     const init = upgradeInit(options)
     assertKnownKeys(init, ['protocols', 'requestTimeoutMs', 'platform'])
-    const {
-      protocols = [STORE_QUERY_3, STORE_BETA4],
-      requestTimeoutMs = STORE_DEFAULTS.requestTimeoutMs
-    } = init
+    const { protocols = [STORE_QUERY_3, STORE_BETA4], requestTimeoutMs, platform } = init
     if (protocols.length === 0) {
       throw new InvalidArgumentError('protocols', 'must not be empty')
     }
-    assertTimeoutMs(requestTimeoutMs, 'requestTimeoutMs')
+    assertTimeoutMs(requestTimeoutMs === undefined ? 1 : requestTimeoutMs, 'requestTimeoutMs')
     assertMethod('components.servicePeers', components?.servicePeers, 'request')
+    this.#platform = { now: Date.now, sleep: delay, ...platform }
     this.#context = {
       servicePeers: upgradePeers(components.servicePeers),
+      paceOf: createPaces(this.#platform),
       protocols,
       requestTimeoutMs
     }
-    this.#platform = { now: Date.now, sleep: delay, ...init.platform }
   }
 
   /** Keeps Vue from wrapping the client in a proxy, which cannot reach private fields. */
@@ -260,6 +259,7 @@ export class StoreClient {
     }
     assertInteger('pageLimit', pageLimit, 1, MAX_PAGE_LIMIT)
     assertTimeoutMs(timeoutMs)
+    assertPriority(options)
     const forward = direction === 'forward'
     const digest = digestCriteria(checked, forward, includeData)
     const { protocols } = this.#context
@@ -276,8 +276,7 @@ export class StoreClient {
       forward,
       pageLimit,
       position:
-        options.position === undefined ? { digest } : decodePosition(options.position, digest),
-      pageTimeoutMs: timeoutMs
+        options.position === undefined ? { digest } : decodePosition(options.position, digest)
     })
   }
 
@@ -287,16 +286,14 @@ export class StoreClient {
     options: LookupOptions
   ): AsyncGenerator<StoredMessage> {
     assertKnownKeys(options, [...CALL_OPTIONS, 'within', 'exceptPeerIds'])
+    assertPriority(options)
     const { within, exceptPeerIds, ...rest } = options
     if (exceptPeerIds !== undefined) {
       const servicePeers = withCandidates(this.#context.servicePeers, (peers) =>
         peers.filter(({ peerId }) => !exceptPeerIds.includes(peerId))
       )
-      const { protocols, requestTimeoutMs } = this.#context
-      const others = new StoreClient(
-        { servicePeers },
-        { protocols, requestTimeoutMs, platform: this.#platform }
-      )
+      const others = new StoreClient({ servicePeers }, { platform: this.#platform })
+      others.#context = { ...this.#context, servicePeers }
       return others.#lookUp(hashes, includeData, { ...rest, within })
     }
     return lookUp(
@@ -309,6 +306,12 @@ export class StoreClient {
       },
       hashes
     )
+  }
+}
+
+function assertPriority({ priority = 'auto' }: LookupOptions): void {
+  if (priority !== 'auto' && priority !== 'low') {
+    throw new InvalidArgumentError('priority', "must be 'auto' or 'low'")
   }
 }
 

@@ -1,4 +1,5 @@
 import { ClosedError } from '../errors.ts'
+import { markProgress, watchProgress } from '../lib/progress.ts'
 import type { Criteria } from './criteria.ts'
 import type { FailuresInit } from './failover.ts'
 import type { MessagePage } from './page.ts'
@@ -17,8 +18,6 @@ export interface WalkInit extends FailuresInit {
   readonly peerId?: string
   /** False: does not ask a second node if the first one is silent. @default true */
   readonly mayAskSecond?: boolean
-  /** Time limit for each page, including retries, in milliseconds. */
-  readonly pageTimeoutMs: number
   readonly signal?: AbortSignal
 }
 
@@ -47,6 +46,7 @@ export class RunningWalk<Page extends MessagePage> {
     const onAbort = (): void => this.#stop.abort(signal?.reason)
     signal?.addEventListener('abort', onAbort)
     this.#unlink = () => signal?.removeEventListener('abort', onAbort)
+    watchProgress(this.#stop.signal, () => markProgress(signal))
     if (signal?.aborted === true) {
       onAbort()
     }

@@ -1,12 +1,13 @@
 import { rawPipe } from 'it-pipe'
 import { hasErrorCode, IncompleteHistoryError } from '../errors.ts'
-import { hedge } from '../lib/concurrency.ts'
 import { withDeadline } from '../lib/deadline.ts'
+import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
 import { digestSplit, type SubQuery, toSubQueries } from './criteria.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import { canContinueByTime, chooseNode, Failures } from './failover.ts'
 import { MessageQueue, mergeQueues } from './merge.ts'
 import type { MessagePage, RejectedEntry } from './page.ts'
@@ -88,10 +89,10 @@ class SerialWalk implements Walk<MessagePage> {
   }
 
   async next(): Promise<MessagePage> {
-    const { signal, pageTimeoutMs } = this.#init
+    const { signal } = this.#init
     const failures = new Failures(this.#init)
     try {
-      return await withDeadline('query', { signal }, pageTimeoutMs, (inner) =>
+      return await withDeadline('query', this.#init, STORE_DEFAULTS.timeoutMs, (inner) =>
         this.#fetch(failures, inner)
       )
     } catch (error) {
@@ -162,7 +163,7 @@ class SerialWalk implements Walk<MessagePage> {
       try {
         return this.#startAt(network, failures)
       } catch (error) {
-        await failures.backOff(error, signal)
+        failures.backOff(error)
       }
     }
   }
@@ -175,8 +176,13 @@ class SerialWalk implements Walk<MessagePage> {
     signal: AbortSignal
   ): Promise<Answer | undefined> {
     const { servicePeers, protocols, sleep } = this.#init
-    const next = async (asked: NodeWalk, inner: AbortSignal): Promise<Answer | undefined> => {
+    const next = async (
+      asked: NodeWalk,
+      inner: AbortSignal,
+      claim: () => void
+    ): Promise<Answer | undefined> => {
       asked.session.signal = inner
+      asked.session.onLargePage = claim
       try {
         const { value } = (await asked.pages.next()) as IteratorYieldResult<NodePage>
         return { walk: asked, page: value }
@@ -185,7 +191,7 @@ class SerialWalk implements Walk<MessagePage> {
         return undefined
       }
     }
-    const askSecond = async (inner: AbortSignal): Promise<Answer | undefined> => {
+    const askSecond: HedgedAttempt<Answer> = async (inner, claim) => {
       this.#mayAskSecond = false
       let second: NodeWalk
       try {
@@ -193,15 +199,19 @@ class SerialWalk implements Walk<MessagePage> {
       } catch {
         return undefined
       }
-      return await next(second, inner)
+      return await next(second, inner, claim)
     }
     const hasSecond =
       this.#mayAskSecond && servicePeers.candidates(toProtocolIds(protocols)).length > 1
-    const answer = await hedge((inner) => next(walk, inner), hasSecond ? askSecond : undefined, {
-      signal,
-      sleep,
-      isWeak: ({ page }) => page.messages.length === 0
-    })
+    const answer = await hedge(
+      (...args) => next(walk, ...args),
+      hasSecond ? askSecond : undefined,
+      {
+        signal,
+        sleep,
+        isWeak: ({ page }) => page.messages.length === 0
+      }
+    )
     this.#mayAskSecond &&= answer === undefined
     return answer
   }

@@ -1,7 +1,9 @@
 import { Pauses } from '../lib/backoff.ts'
 import { isSame, toHex } from '../lib/bytes.ts'
 import { withSignals } from '../lib/deadline.ts'
+import { markProgress } from '../lib/progress.ts'
 import { messageHash, type StoredMessage, type WakuMessage } from '../message/message.ts'
+import type { Link } from '../peers/link.ts'
 import { assertLimit } from '../wire/sync-bytes.ts'
 import type { SyncId } from '../wire/sync-payload.ts'
 import { filterMatcher, type SyncTopics } from './engine/sync-index.ts'
@@ -9,6 +11,7 @@ import type { SyncWindow } from './engine/sync-session.ts'
 import type { LocalIndex } from './local-index.ts'
 import type { SyncArchive, SyncSettings } from './options.ts'
 import type { Emit, SyncRejection } from './progress.ts'
+import { SESSION_STEP } from './watched-frames.ts'
 
 /** Where a message comes from. */
 export type Source = 'transfer' | 'store'
@@ -20,6 +23,8 @@ export interface IncomingMessagesInit {
   readonly peerId: string
   readonly window: SyncWindow
   readonly emit: Emit
+  /** Returns the link to the peer, which knows whether a large message is on its way. */
+  readonly link?: () => Link | undefined
 }
 
 /**
@@ -165,13 +170,23 @@ export class IncomingMessages {
    * @throws the archive's error if a write failed, or the signal's reason
    */
   async wait(signal: AbortSignal): Promise<void> {
-    const { transferIdleMs } = this.#init.settings
-    for (let isIdle = false; !isIdle; ) {
-      const { waking } = this.#pauses
-      await this.untilStored(signal)
-      isIdle =
-        this.#missing.size === 0 || !(await this.#pauses.wait(transferIdleMs, waking, signal))
+    const { settings, link } = this.#init
+    const { transferIdleMs, given } = settings
+    const run = async (): Promise<void> => {
+      for (let isIdle = false; !isIdle; ) {
+        const { waking } = this.#pauses
+        await this.untilStored(signal)
+        isIdle =
+          this.#missing.size === 0 || !(await this.#pauses.wait(transferIdleMs, waking, signal))
+      }
     }
+    const onProgress = (): void => {
+      markProgress(signal)
+      if (given.transferIdleMs === undefined) {
+        this.#pauses.wake()
+      }
+    }
+    await (link?.()?.carry(onProgress, run, SESSION_STEP) ?? run())
   }
 
   /**

@@ -7,7 +7,7 @@ import {
   assertText,
   definedOnly
 } from '../lib/checks.ts'
-import { delay } from '../lib/deadline.ts'
+import { delay, withDeadline } from '../lib/deadline.ts'
 import type { Locks } from '../lib/locks.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { warnAboutTopic } from '../message/topics.ts'
@@ -105,11 +105,11 @@ export interface SyncOptions {
   readonly jitterMs?: number | undefined
   /** How far back sessions of peers may go. @default 21600000, six hours */
   readonly servedRangeMs?: number | undefined
-  /** Timeout for a session with all of its transfers. @default 120000 */
+  /** Timeout for a session with all of its transfers. @default 120000 without progress */
   readonly timeoutMs?: number | undefined
-  /** Timeout for each payload of the peer. @default 15000 */
+  /** Timeout for each payload of the peer. @default 15000 without progress */
   readonly replyTimeoutMs?: number | undefined
-  /** How long to wait for the next transferred message before asking store nodes. @default 3000 */
+  /** How long to wait for the next transferred message before asking store nodes. @default 3000 without progress */
   readonly transferIdleMs?: number | undefined
   /** How long after a session to accept messages that it found missing. @default 60000 */
   readonly lateTransferMs?: number | undefined
@@ -160,6 +160,9 @@ export type PageVisibility = Pick<
 /** Options with all defaults filled in. */
 export type SyncSettings = SyncPlatform & {
   readonly [Name in keyof Omit<SyncOptions, 'platform'>]-?: NonNullable<SyncOptions[Name]>
+} & {
+  /** The time limits that the app has set. Unlike the defaults, they do not start again with progress. */
+  readonly given: Pick<SyncOptions, 'timeoutMs' | 'replyTimeoutMs' | 'transferIdleMs'>
 }
 
 /** @throws {@link InvalidArgumentError} naming the invalid option */
@@ -185,6 +188,7 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
   const settings = {
     ...defaults,
     ...definedOnly(given),
+    given,
     now: Date.now,
     random: Math.random,
     sleep: delay,
@@ -207,6 +211,21 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     'maxTransferBytes'
   ])
   return settings
+}
+
+/** Waits for a peer within `replyTimeoutMs`. */
+export async function withReplyTimeout<T>(
+  operation: string,
+  { given, replyTimeoutMs }: SyncSettings,
+  signal: AbortSignal,
+  run: (signal: AbortSignal) => Promise<T>
+): Promise<T> {
+  return await withDeadline(
+    operation,
+    { signal, timeoutMs: given.replyTimeoutMs },
+    replyTimeoutMs,
+    run
+  )
 }
 
 /** @throws {@link InvalidArgumentError} naming the component that is missing */

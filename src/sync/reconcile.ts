@@ -1,5 +1,4 @@
 import { hasErrorCode, ProtocolViolationError } from '../errors.ts'
-import { withDeadline } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { Frames } from '../peers/frames.ts'
 import { RECONCILIATION_PROTOCOL } from '../wire/sync.ts'
@@ -16,7 +15,7 @@ import {
   toScope
 } from './engine/sync-session.ts'
 import type { IncomingMessages } from './incoming-messages.ts'
-import type { SyncSettings } from './options.ts'
+import { type SyncSettings, withReplyTimeout } from './options.ts'
 import { findComparedSince, type ProbeStream, requestSample } from './probes.ts'
 import type { SyncResult } from './progress.ts'
 import { agentOf, isReferenceAgent, openFrames, waitForAgent } from './sync-peers.ts'
@@ -241,12 +240,10 @@ async function exchangePayloads(
 /** Reads a payload. Resolves with undefined if the peer closed the stream. */
 export async function readPayload(
   frames: Frames,
-  { replyTimeoutMs }: SyncSettings,
+  settings: SyncSettings,
   signal: AbortSignal
 ): Promise<Uint8Array | undefined> {
-  return await withDeadline('sync reply', { signal }, replyTimeoutMs, (within) =>
-    frames.read(within)
-  )
+  return await withReplyTimeout('sync reply', settings, signal, (within) => frames.read(within))
 }
 
 /** Ends a stream after an error. If the peer violated the protocol, it closes the stream, as the reference node does. */

@@ -1,6 +1,7 @@
 import { withDeadline } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { Frames } from '../peers/frames.ts'
+import type { Link } from '../peers/link.ts'
 import type { SyncContext } from './context.ts'
 import { type SyncWindow, toServedWindow } from './engine/sync-session.ts'
 import { IncomingMessages } from './incoming-messages.ts'
@@ -12,7 +13,7 @@ import {
   reconcile,
   sessionOptions
 } from './reconcile.ts'
-import { connectTo } from './sync-peers.ts'
+import { connectTo, findLink } from './sync-peers.ts'
 import { fetchMessages, sendMessages } from './transfer.ts'
 
 /** Options for one session. */
@@ -43,10 +44,12 @@ export async function runSession(
   const { emit } = call
   const peerId = opened ? idOrAddress : await connectTo(context.node, idOrAddress, call.signal)
   const role = opened === undefined ? 'initiator' : 'responder'
-  const incoming = new IncomingMessages({ settings, archive, index, peerId, window, emit })
+  const link = (): Link | undefined => findLink(context.node, peerId)
+  const incoming = new IncomingMessages({ settings, archive, index, peerId, window, emit, link })
   sessions.add(incoming)
   try {
-    return await withDeadline('sync', call, settings.timeoutMs, async (signal) => {
+    const limit = { signal: call.signal, timeoutMs: call.timeoutMs ?? settings.given.timeoutMs }
+    return await withDeadline('sync', limit, settings.timeoutMs, async (signal) => {
       emit({ type: 'sync:start', detail: { peerId, role, window } })
       const found = await reconcile(context, incoming, opened, signal)
       const { toSend, comparedSince, rounds, sentBytes, receivedBytes } = found

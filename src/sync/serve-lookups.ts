@@ -1,5 +1,4 @@
 import { isSame } from '../lib/bytes.ts'
-import { withDeadline } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import type { Frames } from '../peers/frames.ts'
@@ -11,7 +10,7 @@ import {
   type StoreQueryResponse
 } from '../wire/store-query-3.ts'
 import type { SyncContext } from './context.ts'
-import type { SyncArchive } from './options.ts'
+import { type SyncArchive, withReplyTimeout } from './options.ts'
 
 /** The largest request to read. 256 hashes take 9 kB. */
 export const MAX_LOOKUP_BYTES = 16 * 1024
@@ -28,7 +27,7 @@ export async function serveLookup(
   frames: Frames,
   peerId: string
 ): Promise<void> {
-  await withDeadline('lookup', { signal }, settings.replyTimeoutMs, async (within) => {
+  await withReplyTimeout('lookup', settings, signal, async (within) => {
     const request = await frames.read(within)
     const hasSession = sessions.forPeer(peerId).length > 0
     if (request !== undefined) {

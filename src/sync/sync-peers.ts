@@ -1,12 +1,14 @@
 import type { Connection, Peer } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode, isWakuLightError, type WakuLightError } from '../errors.ts'
 import { delay } from '../lib/deadline.ts'
-import { createFrames, type Frames } from '../peers/frames.ts'
+import type { Frames } from '../peers/frames.ts'
+import { type Link, linkOf } from '../peers/link.ts'
 import { hasId } from '../peers/service-peers.ts'
 import { openStream } from '../peers/streams.ts'
 import { RECONCILIATION_PROTOCOL } from '../wire/sync.ts'
 import { connectByRequest } from './deprecated.ts'
 import type { SyncNode } from './options.ts'
+import { watchFrames } from './watched-frames.ts'
 
 /** Returns the service nodes, or all connected peers if the node has no list of service nodes. */
 export function listKnownPeers({ servicePeers, streamHost }: SyncNode): ReadonlySet<string> {
@@ -98,7 +100,13 @@ export async function openFrames(
   if (stream === undefined) {
     throw new ConnectionError('the peer is not connected')
   }
-  return createFrames(stream, maxBytes)
+  return watchFrames(stream, maxBytes, findLink(node, peerId))
+}
+
+/** Returns the link to a peer that is connected. */
+export function findLink(node: SyncNode, peerId: string): Link | undefined {
+  const connection = findConnection(node, peerId)
+  return connection && linkOf(connection)
 }
 
 function findConnection({ streamHost }: SyncNode, peerId: string): Connection | undefined {

@@ -1,11 +1,12 @@
 import type { StreamHandler } from '@libp2p/interface'
 import { ClosedError, hasErrorCode } from '../errors.ts'
+import { definedOnly } from '../lib/checks.ts'
 import { withDeadline, withSignals } from '../lib/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
 import { Listeners, report } from '../lib/listeners.ts'
 import { fromMilliseconds, type TimeInput } from '../lib/time.ts'
 import type { CallOptions } from '../options.ts'
-import { createFrames } from '../peers/frames.ts'
+import { linkOf } from '../peers/link.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../wire/store-query-3.ts'
 import { RECONCILIATION_PROTOCOL } from '../wire/sync.ts'
 import { TRANSFER_PROTOCOL } from '../wire/sync-transfer.ts'
@@ -25,6 +26,7 @@ import { answerSession, runSession } from './run-session.ts'
 import { Scheduler, toWindow } from './scheduler.ts'
 import { MAX_LOOKUP_BYTES, serveLookup } from './serve-lookups.ts'
 import { receiveMessages } from './transfer.ts'
+import { watchFrames } from './watched-frames.ts'
 
 const CALL_OPTIONS: readonly string[] = ['peer', 'from', 'to', 'signal', 'timeoutMs', 'onProgress']
 
@@ -135,13 +137,17 @@ export async function createSync(
         emit(event)
         report(onProgress, event)
       }
-      return await withDeadline('sync', call, timeoutMs, (within) =>
-        withSignals([signal, within], async (linked) => {
-          const session = { signal: linked, timeoutMs: Infinity, emit: emitToAll }
-          return peer === undefined
-            ? await scheduler.syncWithAny(window, session)
-            : await runSession(context, peer, window, session)
-        })
+      return await withDeadline(
+        'sync',
+        { ...settings.given, ...definedOnly(call) },
+        timeoutMs,
+        (within) =>
+          withSignals([signal, within], async (linked) => {
+            const session = { signal: linked, timeoutMs: Infinity, emit: emitToAll }
+            return peer === undefined
+              ? await scheduler.syncWithAny(window, session)
+              : await runSession(context, peer, window, session)
+          })
       )
     },
 
@@ -171,9 +177,11 @@ async function handleStreams(context: SyncContext, handled: string[]): Promise<v
     [STORE_QUERY_3_PROTOCOL, MAX_LOOKUP_BYTES, serveLookup, settings.serveLookups]
   ] as const
   for (const [protocol, maxBytes, handler, isServed] of handlers) {
-    const handle: StreamHandler = async (stream, { remotePeer }) => {
-      const peerId = remotePeer.toString()
-      const frames = createFrames(stream, maxBytes)
+    const handle: StreamHandler = async (stream, connection) => {
+      const peerId = connection.remotePeer.toString()
+      // A peer may keep its stream of transfers open between sessions.
+      const link = handler === receiveMessages ? undefined : linkOf(connection)
+      const frames = watchFrames(stream, maxBytes, link)
       try {
         await handler(context, frames, peerId)
         await frames.close(signal)

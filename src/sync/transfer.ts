@@ -1,5 +1,4 @@
 import { ProtocolViolationError } from '../errors.ts'
-import { withDeadline } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { Frames } from '../peers/frames.ts'
 import { assertLimit } from '../wire/sync-bytes.ts'
@@ -14,6 +13,7 @@ import {
 import type { SyncContext } from './context.ts'
 import type { SyncLayout } from './engine/sync-session.ts'
 import type { IncomingMessages } from './incoming-messages.ts'
+import { withReplyTimeout } from './options.ts'
 import type { SyncProgress, SyncRejection } from './progress.ts'
 import { agentOf, isPeerError, isReferenceAgent, listKnownPeers, openFrames } from './sync-peers.ts'
 
@@ -55,7 +55,7 @@ export async function sendMessages(
         }
       }
     }
-    await withDeadline('sync transfer', { signal }, settings.replyTimeoutMs, async (within) =>
+    await withReplyTimeout('sync transfer', settings, signal, async (within) =>
       frames?.finish(within)
     )
     return sent

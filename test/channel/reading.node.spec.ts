@@ -56,8 +56,8 @@ inBothRoles('the history of a channel', (it) => {
 
   it('is synced when it is empty, and again with what no node has pushed', async (world, open) => {
     const poll = await open({ history: 'all' })
-    await world.finish(poll.synced())
-    expect(poll.status.completeSince).to.deep.equal(new Date(0))
+    const status = await world.finish(poll.synced().then(() => poll.status))
+    expect(status.completeSince).to.deep.equal(new Date(0))
     world.store(['silent'], 0, world.network.nodes.slice(1))
     await world.finish(poll.synced())
     expect(textsOf(poll)).to.deep.equal(['silent'])

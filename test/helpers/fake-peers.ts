@@ -6,8 +6,6 @@ import {
   type WakuLightError
 } from 'waku-light/errors'
 
-import { PeerScore } from '../../src/peers/peer.ts'
-
 type ExchangeRequest = Parameters<ServicePeers['request']>[1]
 type ExchangeReply = Awaited<ReturnType<ServicePeers['request']>>
 
@@ -46,7 +44,9 @@ export class FakePeers implements ServicePeers, ClientComponents {
   pending = 0
   networkCalls = 0
   readonly #peers: readonly FakePeer[]
-  readonly #scores = new Map<string, PeerScore>()
+  /** When each peer last answered "too many requests". It is then left alone for a second. */
+  readonly #refusedAtMs = new Map<string, number>()
+  readonly #now: () => number
   readonly #network: (signal: AbortSignal) => NetworkConfig | Promise<NetworkConfig>
 
   constructor(
@@ -57,9 +57,7 @@ export class FakePeers implements ServicePeers, ClientComponents {
     now: () => number = Date.now
   ) {
     this.#peers = peers
-    for (const { peerId } of peers) {
-      this.#scores.set(peerId, new PeerScore(now))
-    }
+    this.#now = now
     this.#network = typeof network === 'function' ? network : () => network
   }
 
@@ -81,7 +79,10 @@ export class FakePeers implements ServicePeers, ClientComponents {
         get shards() {
           return peer.shards
         },
-        retryAfterMs: this.#scores.get(peer.peerId)?.retryAfterMs ?? 0
+        retryAfterMs: Math.max(
+          0,
+          Math.min(1000, (this.#refusedAtMs.get(peer.peerId) ?? -Infinity) + 1000 - this.#now())
+        )
       }))
       .sort((a, b) => Number(a.retryAfterMs > 0) - Number(b.retryAfterMs > 0))
   }
@@ -91,9 +92,9 @@ export class FakePeers implements ServicePeers, ClientComponents {
     const verdict = error === undefined ? 'good' : `${(error as WakuLightError).code}${status}`
     this.notes.push(`${peerId}: ${verdict}`)
     if (error === undefined) {
-      this.#scores.get(peerId)?.succeeded()
+      this.#refusedAtMs.delete(peerId)
     } else if (status === ' 429') {
-      this.#scores.get(peerId)?.rateLimited()
+      this.#refusedAtMs.set(peerId, this.#now())
     }
     if (protocols.length === 0) {
       throw new Error('a note for nothing')

@@ -58,7 +58,7 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
     expect(store.asked).to.have.length(2)
     const [[hashes, { within, timeoutMs }]] = store.asked as [Asked]
     expect(hashes).to.deep.equal([messageHash])
-    expect(timeoutMs).to.equal(10_000)
+    expect(timeoutMs).to.equal(300_000) // the signal ends a look-up that makes no progress
     expect(timestamp).to.equal(BigInt(NOW) * 1_000_000n)
     expect(within).to.deep.equal({
       contentTopics: [outgoing.contentTopic],

@@ -9,6 +9,7 @@ import {
   LIGHT_PUSH_3_PROTOCOL,
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
+import { ReferenceLimiter } from '../../service-node/test/reference-node/limiter.ts'
 import { toDate } from '../../src/lib/time.ts'
 import { Archive } from '../helpers/archive.ts'
 import { FakePeers, type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
@@ -30,6 +31,8 @@ export class LimitedNode {
   readonly stored: WakuMessage[] = []
   readonly counts = { pushes: 0, lookUps: 0 }
   perSecond = 5
+  /** False for a node that has just started. */
+  startsFull = true
   roundTripMs = 150
   dialMs = 0
   lostAnswers = 0
@@ -37,7 +40,7 @@ export class LimitedNode {
   statusCode = 200
   checkProof: (message: WakuMessage) => boolean = () => true
   readonly #archive = new Archive()
-  #bucket = { second: 0, used: 0 }
+  #limiter: { readonly perSecond: number; readonly limiter: ReferenceLimiter } | undefined
 
   /** @param deadNodes - how many other nodes the clients know that cannot be reached */
   constructor(deadNodes = 0) {
@@ -92,9 +95,12 @@ export class LimitedNode {
 
   #push(bytes: Uint8Array): { statusCode: number; statusDesc?: string } {
     this.counts.pushes++
-    const second = Math.floor(this.time.nowMs / 1000)
-    this.#bucket = { second, used: this.#bucket.second === second ? this.#bucket.used + 1 : 1 }
-    if (this.#bucket.used > this.perSecond) {
+    const { perSecond, startsFull } = this
+    if (this.#limiter?.perSecond !== perSecond) {
+      const rate = { count: perSecond, periodMs: 1000, startsFull }
+      this.#limiter = { perSecond, limiter: new ReferenceLimiter(rate, this.platform.now) }
+    }
+    if (!this.#limiter.limiter.admit('client')) {
       return { statusCode: 429 }
     }
     const request = decodeLightPushRequest(bytes)

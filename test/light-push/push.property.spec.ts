@@ -127,9 +127,15 @@ describe(`LightPushClient.push, with random nodes (seed ${seed})`, () => {
           const bound = retry ? maxAttempts : redundancy
           const tries = nodes.reduce((sum, { shown }) => sum + shown.length, 0)
           expect(tries).to.equal(attempts.length).and.at.most(bound)
-          for (const request of peers.requests) {
+          // Only a message that no node has read may get a new timestamp.
+          const sent = attempts.filter(({ reason }) => reason !== 'not-sent')
+          const unread = sent.findIndex(({ reason }) => reason !== 'rate-limited')
+          const read = unread < 0 ? [] : peers.requests.slice(unread)
+          const isYoung = clock.now() - new PushClock().now() <= 18_000
+          const same = isYoung ? peers.requests : read
+          for (const request of same) {
             expect(hashOf(request)).to.deep.equal(result.messageHash)
-            expect(messageOf(request)).to.deep.equal(messageOf(peers.requests[0] as FakeRequest))
+            expect(messageOf(request)).to.deep.equal(messageOf(same[0] as FakeRequest))
           }
 
           const shown = nodes.flatMap((node) => node.shown)

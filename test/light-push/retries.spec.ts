@@ -88,12 +88,16 @@ describe('LightPushClient.push, retries', () => {
 
   it('stops early if a pause would exceed the deadline', async () => {
     const { status, tries, waits, error } = await push([node('a', DOWN)], { timeoutMs: 1400 })
-    expect({ status, tries, waits, error }).to.deep.equal({
-      status: 'failed',
-      tries: 'a a',
-      waits: [500],
-      error: undefined
-    })
+    expect({ status, tries, waits }).to.deep.equal({ status: 'failed', tries: 'a a', waits: [500] })
+    expect(error).to.include({ code: 'ERR_CONNECTION', message: 'down' })
+  })
+
+  it('says why a message was not published, preferring an answer to a failed dial', async () => {
+    for (const statusCode of [420, 429, 500, 505]) {
+      const { error } = await push([node('a', code(statusCode, 'no')), node('b', DOWN)])
+      expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode, statusDesc: 'no' })
+    }
+    expect(await push([node('a', DOWN), node('b', GOOD)])).to.not.have.property('error')
   })
 
   for (const statusCode of [400, 413, 420, 421]) {
@@ -269,7 +273,7 @@ describe('LightPushClient.push, rate limits', () => {
   it('waits for the only node, and longer after each 429 [RE-8]', async () => {
     const { tries, waits, status } = await push([node('a', BUSY, BUSY, GOOD)])
     expect({ tries, status }).to.deep.equal({ tries: 'a a a', status: 'published' })
-    expect(waits).to.deep.equal([1000, 2000])
+    expect(waits).to.deep.equal([1000, 1200])
   })
 
   it('remembers a rate limit across pushes until it expires', async () => {

@@ -1,16 +1,14 @@
 import type { Connection, StreamCloseEvent } from '@libp2p/interface'
 import { byteStream, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
-import { answerPing, KeepAlive, PING_PROTOCOL, ping } from '../../src/node/keep-alive.ts'
-import { reportRequest } from '../../src/peers/connection-hooks.ts'
+import { answerPing, KeepAlive, PING_PROTOCOL } from '../../src/node/keep-alive.ts'
+import { linkOf, type Transfer } from '../../src/peers/link.ts'
 import { useFastTime } from '../helpers/fast-time.ts'
-import { caught, countedSignal, withCountedTimers } from './helpers/caught.ts'
+import { withCountedTimers } from './helpers/caught.ts'
 import { closeMemoryConnections, connectInMemory } from './helpers/memory-connection.ts'
 
 /** Monitors a connection whose traffic and answers to pings are controlled by the test. */
-function setUp(intervalMs: number) {
-  let heardAt = 0
-  let hearsAlways = false
+function setUp(intervalMs: number, timeoutMs = 60_000) {
   let pings = 0
   let asked = Promise.withResolvers<PromiseWithResolvers<void>>()
   const aborted = Promise.withResolvers<Error>()
@@ -21,28 +19,34 @@ function setUp(intervalMs: number) {
       target.dispatchEvent(new Event('close'))
     }
   }) as unknown as Connection
-  const keepAlive = new KeepAlive({
-    intervalMs,
-    timeoutMs: 60_000,
-    heardAtMs: () => (hearsAlways ? performance.now() : heardAt),
-    ping: async () => {
-      pings++
-      const answer = Promise.withResolvers<void>()
-      asked.resolve(answer)
-      await answer.promise
-    }
-  })
+  const ping = async () => {
+    pings++
+    const answer = Promise.withResolvers<void>()
+    asked.resolve(answer)
+    await answer.promise
+  }
+  Object.assign(connection, { muxer: { ping } })
+  const keepAlive = new KeepAlive({ intervalMs, timeoutMs })
+  const link = linkOf(connection)
+  const closed = new Promise((resolve) => target.addEventListener('close', resolve))
   keepAlive.watch(connection)
   return {
     keepAlive,
     connection,
     aborted: aborted.promise,
     pings: () => pings,
-    hear: () => {
-      heardAt = Math.max(heardAt + 1, performance.now())
-    },
+    hear: () => link.hear(100),
     hearAlways: (value: boolean) => {
-      hearsAlways = value
+      const get = () => (value ? performance.now() : 0)
+      Object.defineProperty(link, 'heardAtMs', { get, configurable: true })
+    },
+    /** Sends a request that is never answered. */
+    request(bytes: number) {
+      const run = async (transfer: Transfer) => {
+        transfer.send(bytes)
+        await closed
+      }
+      link.carry(() => {}, run, {}).catch(expect.fail)
     },
     /** Waits for a ping; returns the promise that answers it. */
     async asked(): Promise<PromiseWithResolvers<void>> {
@@ -83,13 +87,13 @@ describe('KeepAlive', () => {
   })
 
   it('keeps a connection that does not answer a ping but sends something else [RE-2]', async () => {
-    const test = setUp(1)
-    const answer = await test.asked()
-    test.hear()
-    answer.reject(new Error('it stands in line behind a large answer'))
-    ;(await test.asked()).reject(new Error('no answer'))
-    await test.aborted
-    test.connection.dispatchEvent(new Event('close'))
+    const test = setUp(1, 200)
+    await test.asked()
+    test.hearAlways(true)
+    const wait = new Promise((resolve) => setTimeout(() => resolve('open'), 2_000))
+    expect(await Promise.race([test.aborted, wait])).to.equal('open')
+    test.hearAlways(false)
+    expect(await test.aborted).to.include({ code: 'ERR_TIMEOUT', operation: 'ping' })
   })
 
   it('pings at once on check(), one ping at a time, even if the interval is Infinity', async () => {
@@ -130,39 +134,32 @@ describe('KeepAlive', () => {
     )
   })
 
-  it('pings after a second if a request is not answered', async () => {
+  it('pings if a request is not answered', async () => {
     const never = setUp(Infinity)
-    reportRequest(never.connection, 300)
+    never.request(300)
     const test = setUp(20_000)
-    reportRequest(test.connection, 300)
-    test.hear()
-    reportRequest(test.connection, 300)
+    test.request(300)
     const startedAt = performance.now()
     ;(await test.asked()).resolve()
-    expect(performance.now() - startedAt).to.be.above(500)
+    expect(performance.now() - startedAt).to.be.above(300)
     expect(test.pings()).to.equal(1)
-    // a response arrives after each request
-    test.hear()
-    reportRequest(test.connection, 300)
     ;(await test.asked()).reject(new Error('no answer'))
     await test.aborted
-    reportRequest(test.connection, 300)
     expect(never.pings()).to.equal(0)
+    never.connection.dispatchEvent(new Event('close'))
   })
 
-  it('waits longer for the answer to a large request', async () => {
-    const large = setUp(20_000)
-    const small = setUp(20_000)
-    large.hear()
-    reportRequest(large.connection, 150_000)
-    reportRequest(large.connection, 300) // a small request behind the large one
-    small.hear()
-    reportRequest(small.connection, 300)
-    ;(await small.asked()).resolve()
-    expect(large.pings()).to.equal(0)
-    for (const test of [small, large]) {
-      test.connection.dispatchEvent(new Event('close'))
-    }
+  it('waits longer for a ping behind a large request, but not for the one before it', async () => {
+    const [slow, dead] = [setUp(20_000, 5_000), setUp(20_000, 5_000)]
+    const startedAt = performance.now()
+    slow.request(150_000)
+    dead.request(150_000)
+    expect([slow.pings(), dead.pings()]).to.deep.equal([1, 1])
+    ;(await slow.asked()).resolve()
+    const first = await Promise.race([slow, dead].map((test) => test.aborted.then(() => test)))
+    expect(first).to.equal(dead)
+    await slow.aborted
+    expect(performance.now() - startedAt).to.be.above(50_000)
   })
 
   it('stops when the connection closes', async () => {
@@ -181,27 +178,17 @@ describe('KeepAlive', () => {
   })
 })
 
-describe('ping', () => {
+describe('the ping of a link', () => {
   afterEach(closeMemoryConnections)
 
-  it('resolves when the peer answers', async () => {
-    const { connection } = connectInMemory(() => undefined)
-    const counted = countedSignal()
-    await ping(connection, counted.signal)
-    await ping(connection, counted.signal)
-    expect(counted.listeners()).to.equal(0)
-  })
-
-  it('keeps the connection if the answer comes after the signal was aborted', async () => {
-    const { connection } = connectInMemory(() => undefined)
-    const counted = countedSignal()
-    const reason = new Error('mine')
-    const asking = ping(connection, counted.signal)
-    counted.abort(reason)
-    expect(await caught(asking)).to.equal(reason)
-    const { signal } = new AbortController()
-    await ping(connection, signal) // gets the answer to the first one
-    await ping(connection, signal)
+  it('is answered by a real muxer', async () => {
+    const link = linkOf(connectInMemory(() => undefined).connection)
+    link.ping()
+    expect(link.isPinging).to.equal(true)
+    const error = await new Promise((resolve) => {
+      link.onPing = resolve
+    })
+    expect([error, link.isPinging]).to.deep.equal([undefined, false])
   })
 })
 

@@ -27,17 +27,17 @@ describe('releaseAnswers', () => {
 
   it('asks for lists of protocols after a request whose answer would wait', async () => {
     const { connection, received } = connect()
-    reportRequest(connection, 100, true)
+    reportRequest(connection, true)
     await waitFor('the last request for a list', () => received[0]?.length === 40)
     expect(received).to.deep.equal([`\x13/multistream/1.0.0\n${'\x03ls\n'.repeat(5)}`])
   })
 
   it('asks only if the stream is new or the node has just sent something', async () => {
     const quiet = connect()
-    reportRequest(quiet.connection, 100)
+    reportRequest(quiet.connection)
     const busy = connect()
     watchTraffic(busy.connection, new EventTarget() as Stream)
-    reportRequest(busy.connection, 100)
+    reportRequest(busy.connection)
     await waitFor('a request for lists', () => busy.received.length === 1)
     expect(quiet.received).to.deep.equal([])
   })
@@ -45,7 +45,7 @@ describe('releaseAnswers', () => {
   it('keeps few streams that the node does not end', async () => {
     const { connection, received, streams } = connect()
     for (let count = 1; count <= MAX_LINGERING_STREAMS + 3; count++) {
-      reportRequest(connection, 100, true)
+      reportRequest(connection, true)
       await waitFor('a request for lists', () => received.length === count)
     }
     await waitFor('the oldest streams to end', () => streams().ours <= MAX_LINGERING_STREAMS)

@@ -1,9 +1,10 @@
 import { expect } from 'chai'
-import { ConnectionError } from '../../src/errors.ts'
+import { ConnectionError, RemoteStatusError } from '../../src/errors.ts'
 import { PEER_DEFAULTS } from '../../src/peers/options.ts'
 import { Peer, type PeerScore } from '../../src/peers/peer.ts'
 import { rank } from '../../src/peers/peer-list.ts'
 
+const BUSY = new RemoteStatusError({ statusCode: 429, statusDesc: '', requestId: '', peerId: '' })
 const WANTED = ['/vac/waku/store-query/3.0.0']
 
 /** Creates a peer, and applies its history. */
@@ -28,9 +29,9 @@ describe('rank', () => {
         fail(one.dialScore)
         fail(one.forService(WANTED).score)
       }),
-      peer('rate limited', (one) => one.forService(WANTED).score.rateLimited()),
+      peer('rate limited', (one) => one.forService(WANTED).pace.report(BUSY)),
       peer('rate limited and failing', (one) => {
-        one.forService(WANTED).score.rateLimited()
+        one.forService(WANTED).pace.report(BUSY)
         fail(one.dialScore)
       }),
       peer('unsupported', (one) => {
@@ -39,7 +40,7 @@ describe('rank', () => {
       }),
       peer('unsupported and rate limited', (one) => {
         one.protocols = ['/other/1']
-        one.forService(WANTED).score.rateLimited()
+        one.forService(WANTED).pace.report(BUSY)
       }),
       peer('refused', (one) => {
         one.refusal = new ConnectionError('no')

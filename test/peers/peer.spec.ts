@@ -92,32 +92,10 @@ describe('PeerScore', () => {
     expect(score.value).to.equal(values[0])
   })
 
-  it('pauses longer after each 429 in a row, and counts several during one pause only once [RE-8]', () => {
-    const score = create()
-    expect(score.retryAfterMs).to.equal(0)
-    const pauses = Array.from({ length: 8 }, () => {
-      score.rateLimited()
-      const { retryAfterMs } = score
-      score.rateLimited()
-      score.rateLimited()
-      expect(score.retryAfterMs).to.equal(retryAfterMs)
-      nowMs += retryAfterMs
-      expect(score.retryAfterMs).to.equal(0)
-      return retryAfterMs
-    })
-    expect(pauses.slice(0, 3)).to.deep.equal([1000, 2000, 4000])
-    expect(pauses.at(-1)).to.equal(30_000)
-    score.succeeded()
-    score.rateLimited()
-    expect(score.retryAfterMs).to.equal(1000)
-  })
-
   it('handles a clock that is set back [RE-9]', () => {
     const score = create()
     score.failed()
-    score.rateLimited()
     nowMs -= 1000 * MINUTE_MS
     expect(score.value).to.equal(-2)
-    expect(score.retryAfterMs).to.equal(1000)
   })
 })

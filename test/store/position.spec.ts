@@ -262,7 +262,7 @@ describe('StoreClient, if a node fails during a walk', () => {
   it('keeps a valid cursor in the position of the error', async () => {
     for (const fault of [broken, expired, status(429)]) {
       const twice = fault === broken || fault === expired
-      const times = twice ? [1, 2] : [1, 2, 3, 4]
+      const times = twice ? [1, 2] : [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11] // 30 s of pauses
       const faults = Object.fromEntries(times.map((time) => [time, fault]))
       const peers = new FakePeers([failing(archivePeer(filled()), faults)])
       const client = new StoreClient(peers, { platform: { sleep: async () => undefined } })
@@ -286,6 +286,7 @@ describe('StoreClient, if a node fails during a walk', () => {
     const waits: number[] = []
     const client = new StoreClient(peers, {
       platform: {
+        now: () => 0,
         sleep: async (ms) => {
           waits.push(ms)
         }
@@ -300,10 +301,7 @@ describe('StoreClient, if a node fails during a walk', () => {
     const pages = await collect(client.queryPages(CRITERIA, { pageLimit: 2, onProgress }))
     expect(textsOf(pages)).to.deep.equal(['0', '1', '2', '3', '4', '5'])
     expect(pauses).to.deep.equal(waits)
-    for (const [index, longestMs] of [1000, 2000, 4000, 1000].entries()) {
-      expect(waits[index]).to.be.within(longestMs / 2, longestMs)
-    }
-    expect(waits).to.have.length(4)
+    expect(waits).to.deep.equal([1000, 1200, 1440, 1000])
     const asked = peers.requests.slice(1, 5).map((request) => query(request).paginationCursor)
     expect(asked.every((cursor) => cursor?.length === 32)).to.equal(true)
   })

@@ -21,18 +21,18 @@ describe('StoreClient, if every node is rate limited', () => {
     expect(error.cause).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 429 })
   })
 
-  it('retries a lookup three times', async () => {
-    let pauses = 0
+  it('retries a lookup for half a minute', async () => {
+    let pausedMs = 0
     const busy = {
       ...archivePeer(new Archive(), 'busy'),
       answer: () => encodeStoreQueryResponse({ requestId: 'N/A', statusCode: 429, messages: [] })
     }
-    const sleep = async (): Promise<void> => {
-      expect(++pauses).to.be.at.most(3)
+    const sleep = async (ms: number): Promise<void> => {
+      pausedMs += ms
     }
     const client = new StoreClient(new FakePeers([busy]), { platform: { sleep } })
     const error = await caught(client.has([new Uint8Array(32)]))
     expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 429 })
-    expect(pauses).to.equal(3)
+    expect(pausedMs).to.be.within(20_000, 30_000)
   })
 })

@@ -104,6 +104,8 @@ export class ReferenceNode {
   readonly limiters: Readonly<Record<'lightPush' | 'store', ReferenceLimiter>>
   /** The valid proofs that the node has seen, in hex. */
   readonly #proofs = new Set<string>()
+  /** How long the node takes for each answer, as with a slow database. */
+  answerAfterMs = 0
   #address = ''
   readonly #relay: Relay
   readonly #changes = new Map<string, ChangeAnswer>()
@@ -240,6 +242,9 @@ export class ReferenceNode {
         const usual = refusal ?? (await respond((await frames.read()).subarray(), remotePeer))
         const answer = this.habits.omitsDefaults ? omitDefaults(usual, NESTED[protocol]) : usual
         const changed = (this.#changes.get(protocol) ?? ((same) => same))(answer)
+        if (this.answerAfterMs > 0) {
+          await new Promise((resolve) => setTimeout(resolve, this.answerAfterMs))
+        }
         if (changed !== undefined) {
           await frames.write(changed)
           await stream.close()

@@ -6,10 +6,12 @@ import {
   NoUsablePeerError,
   UnsupportedError
 } from '../../errors.ts'
-import { assertInteger, assertKnownKeys, assertPositive } from '../../lib/checks.ts'
+import { assertInteger, assertKnownKeys, assertPositive, definedOnly } from '../../lib/checks.ts'
 import { withDeadline } from '../../lib/deadline.ts'
+import { markProgress, watchProgress } from '../../lib/progress.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { compareMessages } from '../../message/order.ts'
+import { STORE_DEFAULTS } from '../defaults.ts'
 import { upgradeSourcesOptions } from '../deprecated.ts'
 import { reportFault } from '../failover.ts'
 import { MessageQueue, mergeQueues } from '../merge.ts'
@@ -42,7 +44,7 @@ export interface SourcesOptions {
    * How long to wait for a slow node once another node is ready, in milliseconds. The slow node is then replaced by one
    * that was not asked yet, or dropped.
    *
-   * @default 5000
+   * @default 5000 without progress
    */
   readonly nodeTimeoutMs?: number | undefined
   /** The strategy for reading each node. @default page by page */
@@ -105,11 +107,11 @@ export function sources(
 ): WalkStrategy<SourcesPage> {
   const current = upgradeSourcesOptions(options)
   assertKnownKeys(current, ['nodeTimeoutMs', 'strategy'])
-  const { nodeTimeoutMs = SOURCES_DEFAULTS.nodeTimeoutMs, strategy = { begin: walk } } = current
+  const { nodeTimeoutMs, strategy = { begin: walk } } = current
   if (count !== 'all') {
     assertInteger('count', count, 1, MAX_SOURCES)
   }
-  assertPositive({ nodeTimeoutMs }, ['nodeTimeoutMs'])
+  assertPositive({ ...SOURCES_DEFAULTS, ...definedOnly({ nodeTimeoutMs }) }, ['nodeTimeoutMs'])
   const wanted = count === 'all' ? MAX_SOURCES : count
   return {
     begin(given) {
@@ -135,13 +137,20 @@ function toComparable(init: WalkInit): WalkInit {
 class MergedWalk implements Walk<SourcesPage> {
   readonly #init: WalkInit
   readonly #wanted: number
-  readonly #nodeTimeoutMs: number
+  readonly #nodeTimeoutMs: number | undefined
   readonly #strategy: WalkStrategy
   /** All nodes that were asked, by peer id. */
   readonly #sources = new Map<string, Source>()
   #last: LastDelivered | undefined
+  /** The signal of the current wait for slow nodes. */
+  #waiting: AbortSignal | undefined
 
-  constructor(init: WalkInit, wanted: number, nodeTimeoutMs: number, strategy: WalkStrategy) {
+  constructor(
+    init: WalkInit,
+    wanted: number,
+    nodeTimeoutMs: number | undefined,
+    strategy: WalkStrategy
+  ) {
     this.#init = init
     this.#wanted = wanted
     this.#nodeTimeoutMs = nodeTimeoutMs
@@ -201,9 +210,9 @@ class MergedWalk implements Walk<SourcesPage> {
 
   /** Waits for the search for store nodes. Without it, a light node that has just started may know none. */
   async #waitForNodes(): Promise<void> {
-    const { servicePeers, protocols, signal, pageTimeoutMs } = this.#init
+    const { servicePeers, protocols, signal } = this.#init
     try {
-      await withDeadline('query', { signal }, pageTimeoutMs, async (inner) => {
+      await withDeadline('query', this.#init, STORE_DEFAULTS.timeoutMs, async (inner) => {
         await servicePeers.waitForConnection?.(inner, toProtocolIds(protocols))
       })
     } catch (error) {
@@ -249,17 +258,27 @@ class MergedWalk implements Walk<SourcesPage> {
         return
       }
       if (!this.#sources.has(peerId)) {
-        const init = { ...this.#init, position: this.#position }
+        const init = { ...this.#init, position: this.#position, signal: this.#watch() }
         this.#sources.set(peerId, new Source(init, this.#strategy, peerId))
       }
     }
+  }
+
+  /** Returns a signal for the requests to a node, whose progress extends the wait for it. */
+  #watch(): AbortSignal {
+    const { signal } = this.#init
+    const watched = AbortSignal.any(signal ? [signal] : [])
+    watchProgress(watched, () => markProgress(this.#waiting ?? signal))
+    return watched
   }
 
   /** Waits for the remaining nodes once others are ready. Marks a node as failed if it takes too long. */
   async #waitForSlow(awaited: readonly Promise<void>[]): Promise<void> {
     const { signal } = this.#init
     try {
-      await withDeadline('source', { signal }, this.#nodeTimeoutMs, async () => {
+      const limit = { signal, timeoutMs: this.#nodeTimeoutMs }
+      await withDeadline('source', limit, SOURCES_DEFAULTS.nodeTimeoutMs, async (inner) => {
+        this.#waiting = inner
         await Promise.all(awaited)
       })
     } catch (error) {

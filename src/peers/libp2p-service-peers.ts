@@ -1,0 +1,240 @@
+import type { Stream } from '@libp2p/interface'
+import { ClosedError, ConnectionError, type PeerFailure } from '../errors.ts'
+import { withSignals } from '../lib/deadline.ts'
+import { toLogger } from '../lib/listeners.ts'
+import type { NetworkConfig } from '../message/topics.ts'
+import { METADATA_PROTOCOL } from '../wire/metadata.ts'
+import {
+  type AddressPolicy,
+  parseServiceAddress,
+  type ServiceAddress,
+  splitAddresses
+} from './addresses.ts'
+import { Cluster, copyNetwork } from './cluster.ts'
+import { Connector } from './connector.ts'
+import { withShardCount } from './deprecated.ts'
+import { Dialer } from './dialer.ts'
+import { Discovery } from './discovery.ts'
+import type { DialingLibp2p, PeerSettings } from './options.ts'
+import { type Peer, type Service, toPeers } from './peer.ts'
+import { PeerList } from './peer-list.ts'
+import type { ReadyConnection } from './request.ts'
+import type {
+  KnownPeer,
+  ManagedServicePeers,
+  PeerRequest,
+  PeerResponse,
+  RequestQueue,
+  ServicePeer
+} from './service-peers.ts'
+import { recordResult, requestService } from './service-requests.ts'
+import { openStream } from './streams.ts'
+
+/** Service peers over a libp2p. Puts their parts together, and ends all calls when it is closed. */
+export class Libp2pServicePeers implements ManagedServicePeers {
+  readonly maxMessageBytes: number | undefined
+  readonly #libp2p: DialingLibp2p
+  readonly #peers: PeerList
+  readonly #settings: PeerSettings
+  readonly #policy: AddressPolicy
+  readonly #dialer: Dialer
+  readonly #cluster: Cluster
+  readonly #discovery: Discovery | undefined
+  readonly #connector: Connector
+  readonly #closing = new AbortController()
+
+  constructor(libp2p: DialingLibp2p, settings: PeerSettings) {
+    const { network } = settings
+    const { signal } = this.#closing
+    const logger = toLogger(settings.logger)
+    const policy = {
+      secureContextOnly: /^https:/.test(globalThis.location?.origin ?? ''),
+      allowPrivateAddresses: settings.allowPrivateAddresses ?? false
+    }
+    const { peers, skipped } = toPeers(settings.serviceNodes, policy, settings)
+    for (const { peerId, error } of skipped) {
+      logger.warn('address skipped', { peerId, reason: error.message })
+    }
+    this.#libp2p = libp2p
+    this.#settings = settings
+    this.#policy = policy
+    this.#peers = new PeerList(libp2p, peers)
+    this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs)
+    this.#cluster = new Cluster({
+      network: network && copyNetwork(network),
+      logger,
+      timeoutMs: settings.metadataTimeoutMs,
+      signal
+    })
+    this.maxMessageBytes = network?.maxMessageBytes
+    if (network?.discovery !== undefined && network.discovery.length > 0) {
+      const init = { network, settings, policy, peers: this.#peers, logger, signal }
+      this.#discovery = new Discovery(init)
+    }
+    this.#connector = new Connector({
+      libp2p,
+      peers: this.#peers,
+      dialer: this.#dialer,
+      cluster: this.#cluster,
+      discovery: this.#discovery
+    })
+  }
+
+  async open(): Promise<void> {
+    await this.#libp2p.handle(METADATA_PROTOCOL, async (stream, connection) => {
+      await this.#cluster.answer(stream, connection, this.#peers.ownerOf(connection))
+    })
+    this.#peers.listen(this.#closing.signal)
+    if (this.#peers.usable.length === 0) {
+      await this.#discovery?.readCache() // so that the first dial starts as early as with a configured node
+    }
+  }
+
+  async close(): Promise<void> {
+    if (!this.#closing.signal.aborted) {
+      this.#closing.abort(new ClosedError())
+      for (const { services } of this.#peers.all) {
+        services.forEach(({ pace }) => pace.fail(this.#closing.signal.reason))
+      }
+      await this.#libp2p.unhandle(METADATA_PROTOCOL)
+    }
+  }
+
+  get [Symbol.toStringTag](): string {
+    return 'ServicePeers'
+  }
+
+  get queues(): readonly RequestQueue[] {
+    return this.#peers.queues
+  }
+
+  get isConnected(): boolean {
+    return this.#peers.connected.length > 0
+  }
+
+  get isSettled(): boolean {
+    return this.#peers.isSettled
+  }
+
+  get services(): readonly Service[] | undefined {
+    return this.#peers.services
+  }
+
+  get refusals(): readonly PeerFailure[] | undefined {
+    return this.#discovery === undefined ? this.#peers.refusals : undefined
+  }
+
+  get peers(): readonly KnownPeer[] {
+    return this.#peers.known
+  }
+
+  get discoveryError(): Error | undefined {
+    return this.#discovery?.failures[0]?.error
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.#peers.onChange(listener)
+  }
+
+  add(address: string): readonly Peer[] {
+    this.#closing.signal.throwIfAborted()
+    return this.#parse(address).map((parsed) => this.#peers.addAddress(parsed, this.#settings))
+  }
+
+  async dial(address: string, signal: AbortSignal): Promise<ServicePeer> {
+    const known = this.#peers.usable.find((peer) => peer.hasId(address))
+    return await this.#whileOpen(signal, (linked) =>
+      this.#connector.dial(known ? [known] : this.add(address), linked)
+    )
+  }
+
+  remove(node: string): boolean {
+    const ids =
+      this.#peers.find(node) !== undefined || !String(node).includes('/')
+        ? splitAddresses(String(node))
+        : this.#parse(node).map(({ peerId, multiaddr }) => peerId ?? multiaddr.toString())
+    return ids.filter((id) => this.#peers.remove(id)).length > 0
+  }
+
+  #parse(text: string): ServiceAddress[] {
+    return splitAddresses(text).map((address) => parseServiceAddress(address, this.#policy))
+  }
+
+  redial(): void {
+    this.#discovery?.reset()
+    this.#dialer.redial(this.#peers.all)
+  }
+
+  candidates(protocols: readonly string[] = []): readonly ServicePeer[] {
+    return this.#peers.ranked(protocols).map((peer) => peer.forService(protocols))
+  }
+
+  reportResult({ peerId }: ServicePeer, protocols: readonly string[], error?: Error): void {
+    const service = this.#peers.find(peerId)?.forService(protocols)
+    if (service !== undefined) {
+      recordResult(service, error)
+    }
+  }
+
+  async request(
+    { peerId }: ServicePeer,
+    request: PeerRequest,
+    signal: AbortSignal
+  ): Promise<PeerResponse & ServicePeer> {
+    return await this.#whileOpen(signal, async (linked) => {
+      const peer = this.#find(peerId)
+      const connect = (): Promise<ReadyConnection> => this.#connector.connectTo(peer, linked)
+      return await requestService(peer.forService(request.protocols), connect, request, linked)
+    })
+  }
+
+  async openStream(
+    { peerId }: ServicePeer,
+    protocols: readonly string[],
+    signal: AbortSignal
+  ): Promise<Stream> {
+    return await this.#whileOpen(signal, async (linked) => {
+      const { connection, checked } = await this.#connector.connectTo(this.#find(peerId), linked)
+      await withSignals([linked], () => checked)
+      return await openStream(connection, protocols, linked)
+    })
+  }
+
+  async network(signal: AbortSignal): Promise<NetworkConfig> {
+    return withShardCount(
+      await this.#whileOpen(signal, (linked) => this.#connector.network(linked))
+    )
+  }
+
+  async waitForConnection(signal: AbortSignal, protocols: readonly string[] = []): Promise<void> {
+    await this.#whileOpen(signal, (linked) => this.#connector.waitForConnection(linked, protocols))
+  }
+
+  async connect(signal: AbortSignal): Promise<void> {
+    await this.network(signal)
+    await this.#whileOpen(signal, (linked) => this.#connector.settle(linked))
+  }
+
+  async find(
+    service: Service,
+    signal: AbortSignal,
+    onFailure: (failure: PeerFailure) => void
+  ): Promise<ServicePeer> {
+    return await this.#whileOpen(signal, (linked) =>
+      this.#connector.findService(service, linked, onFailure)
+    )
+  }
+
+  /** Runs a task that the caller's signal and `close()` both abort. */
+  async #whileOpen<T>(signal: AbortSignal, run: (linked: AbortSignal) => Promise<T>): Promise<T> {
+    return await withSignals([this.#closing.signal, signal], run)
+  }
+
+  #find(peerId: string): Peer {
+    const peer = this.#peers.find(peerId)
+    if (peer === undefined) {
+      throw new ConnectionError('this peer is not among the service nodes')
+    }
+    return peer
+  }
+}

@@ -1,0 +1,43 @@
+// Sends requests to one service of a node, and feeds their results to its pace and score.
+import { hasErrorCode } from '../errors.ts'
+import { isOffline } from '../lib/listeners.ts'
+import { upgradeRequest } from './deprecated.ts'
+import { isRateLimit } from './pace.ts'
+import { isFault, type PeerService } from './peer.ts'
+import { type ReadyConnection, sendRequest } from './request.ts'
+import type { PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
+
+/** See {@link ServicePeers.request}. */
+export async function requestService(
+  { pace, score, semaphore }: PeerService,
+  connect: () => Promise<ReadyConnection>,
+  request: PeerRequest,
+  signal: AbortSignal
+): Promise<PeerResponse & ServicePeer> {
+  try {
+    // Requests to a node that is down fail at once, also those that wait for a turn.
+    await connect().catch((error: unknown) => {
+      if (!signal.aborted) {
+        pace.fail(error)
+      }
+      throw error
+    })
+    return await semaphore.run(() => sendRequest(connect, upgradeRequest(request), signal), signal)
+  } catch (error) {
+    // A response that is too long may be correct: the store client then asks for a smaller page.
+    if (isFault(error) && !hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && !isOffline()) {
+      score.failed()
+    }
+    throw error
+  }
+}
+
+/** See {@link ServicePeers.reportResult}. */
+export function recordResult({ pace, score }: PeerService, error: Error | undefined): void {
+  pace.report(error)
+  if (error === undefined) {
+    score.succeeded()
+  } else if (isFault(error) && !isRateLimit(error)) {
+    score.failed()
+  }
+}

@@ -1,0 +1,41 @@
+import { markProgress } from '../lib/progress.ts'
+import { createFrames, type FrameStream, type Frames } from '../peers/frames.ts'
+import type { Expectation, Link, Transfer } from '../peers/link.ts'
+
+/** A step of a session that is under way. */
+export const SESSION_STEP: Expectation = { isLarge: true, isAlive: true }
+
+/**
+ * Like {@link createFrames}, but reads and writes mark progress while the link is busy with them.
+ *
+ * @param link - leave it out if the peer may be silent for long, because it would be pinged all that time
+ */
+export function watchFrames(stream: FrameStream, maxBytes: number, link: Link | undefined): Frames {
+  const frames = createFrames(stream, maxBytes)
+  if (link === undefined) {
+    return frames
+  }
+  const { read, write } = frames
+  let last: Transfer | undefined
+  const carry = <T>(signal: AbortSignal, run: (transfer: Transfer) => Promise<T>): Promise<T> => {
+    const begin = (transfer: Transfer): Promise<T> => {
+      transfer.position = last?.position ?? 0 // An answer has to wait for the last write.
+      last = transfer
+      return run(transfer)
+    }
+    return link.carry(() => markProgress(signal), begin, SESSION_STEP)
+  }
+  frames.read = (signal) =>
+    carry(signal, async (transfer) => {
+      const onMessage = ({ data }: { readonly data: { readonly byteLength: number } }): void =>
+        transfer.receive(data.byteLength)
+      stream.addEventListener('message', onMessage)
+      return await read(signal).finally(() => stream.removeEventListener('message', onMessage))
+    })
+  frames.write = (body, signal) =>
+    carry(signal, (transfer) => {
+      transfer.send(body.length)
+      return write(body, signal)
+    })
+  return frames
+}

@@ -1,0 +1,72 @@
+import { expect } from 'chai'
+import { delay, withDeadline } from '../../src/lib/deadline.ts'
+import { markProgress } from '../../src/lib/progress.ts'
+import { Link, type Transfer } from '../../src/peers/link.ts'
+import { useFastTime } from '../helpers/fast-time.ts'
+import { caught } from '../node/helpers/caught.ts'
+
+const LIMIT_MS = 15_000
+
+/** Waits for a node under a default time limit, or a given one. */
+function wait(
+  link: Link,
+  node: (transfer: Transfer, signal: AbortSignal) => Promise<unknown>,
+  timeoutMs?: number
+) {
+  return withDeadline('request', { timeoutMs }, LIMIT_MS, (signal) =>
+    link.carry(
+      () => markProgress(signal),
+      (transfer) => node(transfer, signal),
+      { isLarge: true, isAlive: true }
+    )
+  )
+}
+
+/** A node that sends at a rate for half a minute. */
+function sendAt(bytesPerSecond: number, hear?: Link) {
+  return async (transfer: Transfer, signal: AbortSignal) => {
+    for (let second = 0; second < 30; second++) {
+      await delay(1_000, signal)
+      hear?.hear(bytesPerSecond)
+      transfer.receive(bytesPerSecond)
+    }
+    return 'done'
+  }
+}
+
+/** A link whose pings are answered at once. */
+function createIdleLink(): Link {
+  return new Link({ ping: async () => {} })
+}
+
+describe('a default time limit', () => {
+  useFastTime()
+
+  it('waits for a slow answer, which a given limit does not', async () => {
+    const [slow, given] = await Promise.all([
+      wait(new Link(), sendAt(40_000)),
+      caught(wait(new Link(), sendAt(40_000), LIMIT_MS))
+    ])
+    expect(slow).to.equal('done')
+    expect(given).to.include({ code: 'ERR_TIMEOUT', timeoutMs: LIMIT_MS })
+  })
+
+  it('gives up an answer that trickles below 3 kB a second', async () => {
+    const link = createIdleLink()
+    expect(await caught(wait(link, sendAt(2_500, link)))).to.include({ code: 'ERR_TIMEOUT' })
+  })
+
+  it('allows for the size of an upload, until a ping shows that it has arrived', async () => {
+    const upload = async (transfer: Transfer, signal: AbortSignal) => {
+      transfer.send(150_000)
+      await delay(30_000, signal)
+      return 'done'
+    }
+    const [slow, silent] = await Promise.all([
+      wait(new Link(), upload),
+      caught(wait(createIdleLink(), upload))
+    ])
+    expect(slow).to.equal('done')
+    expect(silent).to.include({ code: 'ERR_TIMEOUT' })
+  })
+})
