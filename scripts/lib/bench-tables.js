@@ -18,6 +18,19 @@ const TABLES = {
       nextPage: 'the next page of history (ms)'
     }
   },
+  links: {
+    columns: {
+      case: 'case',
+      kbitPerSecond: 'link (kbit/s)',
+      client: 'client',
+      limitSeconds: "the link's limit (s)",
+      seconds: 'time (s)',
+      timesLimit: 'as a multiple of the limit',
+      kB: 'on the link (kB)',
+      timesPayload: 'as a multiple of the payloads',
+      result: 'result'
+    }
+  },
   throughput: {
     isTurned: true,
     columns: {
