@@ -12,10 +12,11 @@ import { findRenderers, signalProcess } from '../helpers/renderers.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { CallMonitor, formatError } from './call-monitor.ts'
+import { createCapacityRandom } from './capacity.ts'
 import type * as channelPage from './channel-page.ts'
 import type { PageInit, ShownMessage } from './channel-page.ts'
 import { type World } from './clients.ts'
-import { injectNodeFaults } from './faults.ts'
+import { injectNodeFaults, injectScarcity } from './faults.ts'
 import { Fleet, SHARDS } from './fleet.ts'
 import { checkLiveness } from './liveness.ts'
 import { Results } from './results.ts'
@@ -96,7 +97,8 @@ export async function runConversation(seed: number, messages: number): Promise<C
   const folder = mkdtempSync(join(tmpdir(), 'waku-light-conversation-'))
   const freezable = await startFreezableChromium()
   const browser = freezable.context.browser() as Browser
-  const fleet = await Fleet.start(random, folder)
+  const capacity = createCapacityRandom(seed)
+  const fleet = await Fleet.start(random, capacity, folder)
   const testPage = await serveTestPage(new URL('channel-page.ts', import.meta.url))
   const results = new Results()
   const violations: string[] = []
@@ -140,6 +142,7 @@ export async function runConversation(seed: number, messages: number): Promise<C
       }),
       disturb(browser, world, new Random(random.int(2 ** 32)), () => isOver),
       disturbTabs(writers, world, new Random(random.int(2 ** 32)), () => isOver),
+      injectScarcity(world, capacity, SHORT_MS, () => isOver),
       ...injecting
     ])
     for (const { proxy } of fleet.members) {
@@ -164,7 +167,10 @@ export async function runConversation(seed: number, messages: number): Promise<C
     await fleet.close()
     rmSync(folder, { recursive: true, force: true })
   }
-  return { violations, events: results.counts.list('') }
+  const events = results.counts
+    .list('')
+    .map(([name, times]) => [name.replace('faults: ', ''), times] as const)
+  return { violations, events }
 }
 
 /** Waits until every message is sent, as long as their number goes down. */

@@ -1,5 +1,5 @@
 // Channels on a network as it is really deployed: one to three models of the reference node, with different services, holes in their
-// stores and their default limits. Two people write while nodes restart, and a reader joins last.
+// stores and rate limits. Two people write while nodes restart, and a reader joins last. Each of them has a link with its own bandwidth.
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { fromMilliseconds } from 'waku-light/message'
@@ -7,8 +7,10 @@ import { createLightNode } from 'waku-light/node'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { RELEASES } from '../../service-node/test/reference-node/releases.ts'
 import { Random } from '../fuzz/random.ts'
+import { SlowLink } from '../helpers/slow-link.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { formatError } from './call-monitor.ts'
+import { createCapacityRandom } from './capacity.ts'
 import { shuffle } from './clients.ts'
 
 const NETWORK = { clusterId: 42, shards: [0] }
@@ -21,11 +23,20 @@ const WRITTEN = 8
 /** Runs one seed, and returns what was lost, doubled or misreported. */
 export async function runDeployment(seed: number): Promise<string[]> {
   const random = new Random(seed)
-  const nodes = await startNodes(random)
+  const capacity = createCapacityRandom(seed)
+  const nodes = await startNodes(random, capacity)
+  const links: SlowLink[] = []
   const channels: Channel<string>[] = []
   const violations: string[] = []
   const open = async (isWriter: boolean): Promise<Channel<string>> => {
-    const serviceNodes = shuffle(random, nodes).map(({ address }) => address)
+    const link = new SlowLink({
+      kbitPerSecond: capacity.pick([400, 1_600, Infinity]),
+      roundTripMs: capacity.pick([0, 20, 50])
+    })
+    links.push(link)
+    const serviceNodes = await Promise.all(
+      shuffle(random, nodes).map(({ address }) => link.relay(address))
+    )
     const channel = await openChannel(TOPIC, {
       codec: text(),
       connect: () =>
@@ -80,6 +91,7 @@ export async function runDeployment(seed: number): Promise<string[]> {
     violations.push(`${formatError(error)}: ${channels.map(describeChannel).join(' | ')}`)
   } finally {
     await Promise.allSettled(channels.map((channel) => channel.close()))
+    await Promise.all(links.map((link) => link.close()))
     await Promise.all(nodes.map((node) => node.stop()))
   }
   const deployment = nodes.map(({ options }) => options.services?.join('+')).join(', ')
@@ -87,7 +99,7 @@ export async function runDeployment(seed: number): Promise<string[]> {
 }
 
 /** Some node has light push, and some node a store. There may be no filter. */
-async function startNodes(random: Random): Promise<ReferenceNode[]> {
+async function startNodes(random: Random, capacity: Random): Promise<ReferenceNode[]> {
   const count = random.pick([1, 2, 2, 3, 3])
   const certainAt = { 'light-push': random.int(count), store: random.int(count), filter: -1 }
   return await Promise.all(
@@ -96,6 +108,11 @@ async function startNodes(random: Random): Promise<ReferenceNode[]> {
         ...NETWORK,
         release: random.pick(RELEASES),
         needsRelayPeer: count > 1,
+        limits: {
+          pushesPerSecond: capacity.pick([3, 5, 5]),
+          queriesPerSecond: capacity.pick([10, 20, Infinity])
+        },
+        startsFull: capacity.chance(0.5),
         services: SERVICES.filter((service) => random.chance(0.6) || certainAt[service] === index)
       })
     )

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Random } from '../fuzz/random.ts'
+import { Random } from '../fuzz/random.ts'
+import { varyBandwidth } from './capacity.ts'
 import { type World } from './clients.ts'
 import type { Member } from './fleet.ts'
 
@@ -19,6 +20,22 @@ export async function injectOutage({ fleet }: World, random: Random): Promise<vo
       proxy.refuseAll(false)
     }
   }
+}
+
+/** Varies the bandwidth of the link to each node until `isOver` returns true, and counts the nodes with rate limits. */
+export async function injectScarcity(
+  { fleet, results }: World,
+  capacity: Random,
+  maxPauseMs: number,
+  isOver: () => boolean
+): Promise<void> {
+  await Promise.all(
+    fleet.members.map(async ({ link, limits }) => {
+      const own = new Random(capacity.int(2 ** 32))
+      results.counts.add('faults: bandwidths', await varyBandwidth(link, own, maxPauseMs, isOver))
+      results.counts.add('faults: rate limits', Object.keys(limits).length)
+    })
+  )
 }
 
 /** Injects faults into one node and its proxy until `isOver` returns true. */

@@ -1,12 +1,15 @@
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
+import { setTimeout as delay } from 'node:timers/promises'
 import { toHex } from 'waku-light/message'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { Client } from '../../service-node/test/helpers/client.ts'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { query } from '../../service-node/test/helpers/store.ts'
 import { Random } from '../fuzz/random.ts'
+import { SlowLink } from '../helpers/slow-link.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { type PeerLimits, pickLimits } from './capacity.ts'
 import { ChaosProxy, type FaultRates } from './proxy.ts'
 import type { Archives, Hashes } from './results.ts'
 
@@ -15,12 +18,17 @@ export const SHARDS = [0, 1]
 /** Page size for reading an archive. */
 const PAGE = 100n
 
-/** A service node behind the proxy that clients connect to. */
+/** The pause after a node has refused to give a page, in milliseconds. */
+const REFUSED_MS = 20
+
+/** A service node behind a proxy, and behind the link that clients connect to. */
 export interface Member {
   readonly peerId: string
   readonly proxy: ChaosProxy
-  /** The proxy's address. */
+  readonly link: SlowLink
+  /** The link's address. */
   readonly address: string
+  readonly limits: PeerLimits
   /** Archive file. Undefined if the archive is in memory; such a node is never stopped. */
   readonly file: string | undefined
   /** Undefined while the node is stopped. */
@@ -57,23 +65,27 @@ export class Fleet {
     this.#reader = reader
   }
 
-  /** @param folder - an empty folder for archives and keys */
-  static async start(random: Random, folder: string): Promise<Fleet> {
+  /**
+   * @param capacity - draws the rate limits
+   * @param folder - an empty folder for archives and keys
+   */
+  static async start(random: Random, capacity: Random, folder: string): Promise<Fleet> {
     const count = 2 + random.int(3)
     const members: Mutable<Member>[] = []
     const reader = await Client.start({ clusterId: CLUSTER })
     const fleet = new Fleet(members, folder, reader, random.chance(0.6))
-    for (let index = 0; index < count; index++) {
+    for (const [index, limits] of pickLimits(capacity, count).entries()) {
       const file = random.chance(0.7) ? join(folder, `${index}.sqlite`) : undefined
-      const node = await fleet.#open(index, file)
+      const node = await fleet.#open(index, file, limits)
       const proxy = await ChaosProxy.start(
         () => portOf(members[index]?.node),
         new Random(random.int(2 ** 32)),
         pickFaultRates(random)
       )
       const { peerId } = node
-      const address = `/ip4/127.0.0.1/tcp/${proxy.port}/ws/p2p/${peerId}`
-      members.push({ peerId, proxy, address, file, node })
+      const link = new SlowLink({ kbitPerSecond: Infinity })
+      const address = await link.relay(`/ip4/127.0.0.1/tcp/${proxy.port}/ws/p2p/${peerId}`)
+      members.push({ peerId, proxy, link, address, limits, file, node })
     }
     await fleet.join()
     return fleet
@@ -87,9 +99,11 @@ export class Fleet {
     return this.members.map(({ peerId }) => peerId)
   }
 
-  /** Addresses of the running nodes, without the proxies. */
+  /** Addresses of the running nodes that do not limit the pushes of a peer, without the proxies. */
   get directAddresses(): readonly string[] {
-    return this.members.flatMap(({ node }) => addressOf(node) ?? [])
+    return this.members
+      .filter(({ limits }) => limits.lightPush === undefined)
+      .flatMap(({ node }) => addressOf(node) ?? [])
   }
 
   /** A client that reads the archives without faults. */
@@ -129,7 +143,7 @@ export class Fleet {
    */
   async start(member: Member, isIsolated: boolean): Promise<void> {
     const own = this.#own(member)
-    const node = await this.#open(this.members.indexOf(own), own.file)
+    const node = await this.#open(this.members.indexOf(own), own.file, own.limits)
     own.node = node
     if (!isIsolated) {
       await this.#joinWith(node).catch(() => undefined) // another node is being stopped
@@ -140,7 +154,8 @@ export class Fleet {
   async readArchives(): Promise<Archives> {
     await Promise.all(
       this.members.map(async ({ peerId, node }) => {
-        if (node !== undefined) {
+        // Reading only what has changed keeps the reader within the node's rate limit.
+        if (node !== undefined && node.messageCount() !== this.#held.get(peerId)?.size) {
           const read = await this.#read(node).catch(() => undefined) // the node is being stopped
           this.#held.set(peerId, new Set([...(this.#held.get(peerId) ?? []), ...(read ?? [])]))
         }
@@ -178,7 +193,8 @@ export class Fleet {
   async #close(): Promise<void> {
     await this.#reader.stop()
     await Promise.all(
-      this.members.map(async ({ proxy, node }) => {
+      this.members.map(async ({ link, proxy, node }) => {
+        await link.close()
         await proxy.close()
         await node?.close()
       })
@@ -189,12 +205,17 @@ export class Fleet {
     return this.members.find(({ peerId }) => peerId === member.peerId) as Mutable<Member>
   }
 
-  async #open(index: number, file: string | undefined): Promise<ServiceNode> {
+  async #open(
+    index: number,
+    file: string | undefined,
+    rateLimits: PeerLimits
+  ): Promise<ServiceNode> {
     return await createServiceNode({
       clusterId: CLUSTER,
       shardCount: SHARDS.length,
       listen: ['/ip4/127.0.0.1/tcp/0/ws'],
       keyFile: join(this.#folder, `${index}.key`),
+      rateLimits,
       ...(file !== undefined && { database: file })
     })
   }
@@ -211,11 +232,12 @@ export class Fleet {
     const all: string[] = []
     let paginationCursor: Uint8Array<ArrayBuffer> | undefined
     do {
-      const page = await query(this.#reader, addressOf(node), {
-        includeData: false,
-        paginationCursor,
-        paginationLimit: PAGE
-      })
+      const request = { includeData: false, paginationCursor, paginationLimit: PAGE }
+      let page = await query(this.#reader, addressOf(node), request)
+      while (page.statusCode === 429) {
+        await delay(REFUSED_MS)
+        page = await query(this.#reader, addressOf(node), request)
+      }
       if (page.statusCode !== 200) {
         throw new Error(`an archive answers ${page.statusCode} ${page.statusDesc ?? ''}`)
       }

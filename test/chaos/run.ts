@@ -7,9 +7,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { Random } from '../fuzz/random.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { CallMonitor, formatError } from './call-monitor.ts'
+import { createCapacityRandom } from './capacity.ts'
 import { check } from './check.ts'
 import { type ChaosClient, createClient, type World } from './clients.ts'
-import { injectNodeFaults, injectOutage } from './faults.ts'
+import { injectNodeFaults, injectOutage, injectScarcity } from './faults.ts'
 import { Fleet } from './fleet.ts'
 import { Follower } from './follower.ts'
 import { makeHistory } from './history.ts'
@@ -55,9 +56,10 @@ export async function chaos(seed: number): Promise<ChaosReport> {
   let fleet: Fleet | undefined
   try {
     const random = new Random(seed)
-    fleet = await Fleet.start(random, folder)
+    const capacity = createCapacityRandom(seed)
+    fleet = await Fleet.start(random, capacity, folder)
     const world = { fleet, results, monitor: new CallMonitor(results) }
-    await runClients(world, random)
+    await runClients(world, random, capacity)
     await waitFor(
       'archives',
       async () => check(results, await world.fleet.readArchives()).length === 0
@@ -75,7 +77,7 @@ export async function chaos(seed: number): Promise<ChaosReport> {
 }
 
 /** Runs the clients from the first message until the last socket is closed. */
-async function runClients(world: World, random: Random): Promise<void> {
+async function runClients(world: World, random: Random, capacity: Random): Promise<void> {
   const { fleet, results, monitor } = world
   const timeStart = await makeHistory(world, random)
   const clients = [
@@ -111,7 +113,12 @@ async function runClients(world: World, random: Random): Promise<void> {
       isClosed = true // closing ends the calls that are still running
       await close(world, closedEarly)
     })
-  await Promise.all([...injecting, injectOutage(world, fork()), outbox?.run(first.name)])
+  await Promise.all([
+    ...injecting,
+    injectOutage(world, fork()),
+    injectScarcity(world, capacity, FAULTS_MS, isOver),
+    outbox?.run(first.name)
+  ])
   for (const { proxy } of fleet.members) {
     proxy.stopFaults()
   }
