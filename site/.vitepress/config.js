@@ -14,7 +14,8 @@ const BUILD = docs(
   'encryption',
   'which-node',
   'rln',
-  'connections'
+  'connections',
+  'slow-links'
 )
 const PARTS = docs('publishing', 'outbox', 'live-messages', 'history', 'resume', 'sync')
 const CONTRIBUTE = docs('architecture', 'conformance', 'interop', 'round-trips')
