@@ -89,10 +89,10 @@ export class TopicGroup {
     await Promise.all([this.verify(signal), compareUnsettled(this.#context, scopes, signal)])
   }
 
-  /** Reads the newest page of the scopes that have none yet, or waits while the loop does. Returns those scopes. */
+  /** Reads the newest page of the scopes that were never read, or waits while the loop does. Returns those scopes. */
   async readFirst(scopes: readonly Scope[], signal: AbortSignal): Promise<readonly Scope[]> {
     await this.#load(scopes, signal)
-    const unread = scopes.filter(({ newest }) => newest === undefined)
+    const unread = scopes.filter(({ coverage, isEmpty }) => coverage === undefined && !isEmpty)
     if (unread.length > 0) {
       await this.#update(signal, ({ scope }) => unread.includes(scope) && !scope.newest)
     }

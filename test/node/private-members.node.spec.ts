@@ -71,7 +71,11 @@ describe('the installed libp2p packages', () => {
           first(server, 'getListeners'),
           ['server', 'onUpgrade', 'wsServer.options.maxPayload']
         ],
-        ['websocket connection', socket, ['onData', 'websocket._receiver._maxPayload']],
+        [
+          'websocket connection',
+          socket,
+          ['onData', 'sendReset', 'websocket._receiver._maxPayload', 'websocket._socket.bytesRead']
+        ],
         ['gossipsub', relay.libp2p.services.pubsub, ['mesh', 'backoff']]
       ]
       const missing = used.flatMap(([owner, value, paths]) =>
