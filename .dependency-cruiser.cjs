@@ -16,6 +16,9 @@ const LAYERS = [
   ['errors.ts']
 ]
 
+/** The same within src/channel. */
+const CHANNEL_PARTS = ['calls', 'view', 'session', 'tabs']
+
 const pattern = (entries) => `^src/(${entries.join('|').replaceAll('.', '\\.')})`
 
 const layers = LAYERS.flatMap((layer, index) =>
@@ -48,6 +51,13 @@ module.exports = {
       to: { couldNotResolve: true }
     },
     ...layers,
+    ...CHANNEL_PARTS.slice(1).map((part, index) => ({
+      name: `below-channel-${part}`,
+      severity: 'error',
+      comment: `src/channel/${part} imports only the parts below it`,
+      from: { path: `^src/channel/${part}/` },
+      to: { path: `^src/channel/(${CHANNEL_PARTS.slice(0, index + 1).join('|')})/` }
+    })),
     {
       name: 'generated-stays-in-wire',
       severity: 'error',

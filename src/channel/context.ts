@@ -1,7 +1,7 @@
-import type { Decoder } from './decoder.ts'
 import type { ChannelSettings } from './options.ts'
-import type { Session } from './session.ts'
+import type { Session } from './session/session.ts'
 import type { Topic } from './topics.ts'
+import type { Decoder } from './view/decoder.ts'
 
 /** What the parts of one channel share. */
 export interface ChannelContext<T> extends Omit<Session, 'leave'> {

@@ -12,11 +12,10 @@ export {
   json,
   text
 } from '../message/codec.ts'
-export { openChannel } from './channel.ts'
-export { deleteStorage } from './delete-storage.ts'
-export type { ChannelMessage, MessageStatus } from './message-list.ts'
+export { openChannel } from './calls/channel.ts'
+export { deleteStorage } from './calls/delete-storage.ts'
 export { CHANNEL_DEFAULTS, type ChannelOptions } from './options.ts'
-export type { ChannelStorage } from './stores.ts'
+export type { ChannelStorage } from './session/stores.ts'
 export type {
   Channel,
   ChannelStatus,
@@ -25,3 +24,4 @@ export type {
   SendOptions,
   WaitOptions
 } from './types.ts'
+export type { ChannelMessage, MessageStatus } from './view/message-list.ts'

@@ -17,8 +17,8 @@ import { parseContentTopic, warnAboutTopic } from '../message/topics.ts'
 import type { LightNode } from '../node/light-node.ts'
 import type { OutboxOptions } from '../outbox/options.ts'
 import type { ResumeOptions } from '../resume/options.ts'
-import { type SessionInit, type Sessions, tabSessions } from './session.ts'
-import { type ChannelStorage, openStorage } from './stores.ts'
+import { type SessionInit, type Sessions, tabSessions } from './session/session.ts'
+import { type ChannelStorage, openStorage } from './session/stores.ts'
 import type { SendOptions, WaitOptions } from './types.ts'
 
 const PATIENCE_MS = 60_000

@@ -1,4 +1,4 @@
-import type { ChannelMessage } from './message-list.ts'
+import type { ChannelMessage } from './view/message-list.ts'
 
 /** The state of a channel. Immutable: each change creates a new object. */
 export interface ChannelStatus {

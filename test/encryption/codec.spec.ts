@@ -10,7 +10,7 @@ import {
 } from 'waku-light/encryption'
 import { hasErrorCode } from 'waku-light/errors'
 import { createLightNode } from 'waku-light/node'
-import type { Sessions } from '../../src/channel/session.ts'
+import type { Sessions } from '../../src/channel/session/session.ts'
 import { serviceNodes } from '../browser/service-nodes.ts'
 import type { ServiceNodes } from '../browser/start-service-nodes.ts'
 import { waitFor } from '../helpers/wait-for.ts'

@@ -1,8 +1,8 @@
-import { definedOnly } from '../lib/checks.ts'
-import { fromMilliseconds, toDate } from '../lib/time.ts'
-import type { DecodedContent } from '../message/codec.ts'
-import type { Identity } from '../message/identity.ts'
-import { isFinished, type OutboxEntry } from '../outbox/entry.ts'
+import { definedOnly } from '../../lib/checks.ts'
+import { fromMilliseconds, toDate } from '../../lib/time.ts'
+import type { DecodedContent } from '../../message/codec.ts'
+import type { Identity } from '../../message/identity.ts'
+import { isFinished, type OutboxEntry } from '../../outbox/entry.ts'
 import { SortedItems } from './sorted-items.ts'
 
 /**

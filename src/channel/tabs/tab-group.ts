@@ -1,12 +1,11 @@
-import { ConnectionError, hasErrorCode } from '../errors.ts'
-import { createRequestId } from '../lib/bytes.ts'
-import { delay, until, withSignals } from '../lib/deadline.ts'
-import { Listeners } from '../lib/listeners.ts'
-import type { Locks, TabLocks } from '../lib/locks.ts'
-import { markProgress, watchProgress } from '../lib/progress.ts'
+import { ConnectionError, hasErrorCode } from '../../errors.ts'
+import { createRequestId } from '../../lib/bytes.ts'
+import { delay, until, withSignals } from '../../lib/deadline.ts'
+import { Listeners } from '../../lib/listeners.ts'
+import type { Locks, TabLocks } from '../../lib/locks.ts'
+import { markProgress, watchProgress } from '../../lib/progress.ts'
 import { answerOldTab } from './deprecated.ts'
 import { runElection } from './leader.ts'
-import type { Stores } from './stores.ts'
 import { pack, toError, unpack } from './tab-errors.ts'
 import type { Call, LeaderState, TabEvent, TabMessage } from './tab-messages.ts'
 
@@ -23,7 +22,7 @@ export interface GroupInit {
   /** Undefined if no other tab can share the storage. */
   readonly locks: TabLocks | undefined
   readonly isShared: boolean
-  readonly stores: Pick<Stores, 'check' | 'error'>
+  readonly stores: { readonly error: Error | undefined; check(): Promise<void> }
   readonly work: LeaderWork
 }
 

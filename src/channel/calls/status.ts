@@ -1,8 +1,8 @@
-import { toDate } from '../lib/time.ts'
-import type { ChannelContext } from './context.ts'
-import type { Feed } from './feed.ts'
-import type { ChannelStatus } from './types.ts'
-import type { View } from './view.ts'
+import { toDate } from '../../lib/time.ts'
+import type { ChannelContext } from '../context.ts'
+import type { ChannelStatus } from '../types.ts'
+import type { Feed } from '../view/feed.ts'
+import type { View } from '../view/view.ts'
 
 /**
  * Describes an open channel.

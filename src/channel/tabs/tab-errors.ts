@@ -17,7 +17,7 @@ import {
   TimeoutError,
   UnsupportedError,
   WakuLightError
-} from '../errors.ts'
+} from '../../errors.ts'
 
 const CLASSES: Readonly<Record<string, new (...args: never[]) => Error>> = {
   AddressError,

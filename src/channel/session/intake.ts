@@ -1,12 +1,12 @@
 import { sha256 } from '@noble/hashes/sha2.js'
-import type { Archive } from '../archive/archive.ts'
-import { firstSeen } from '../archive/arrivals.ts'
-import { hasErrorCode } from '../errors.ts'
-import { distinctTimes } from '../lib/time.ts'
-import { replayId } from '../message/identity.ts'
-import type { StoredMessage } from '../message/message.ts'
+import type { Archive } from '../../archive/archive.ts'
+import { firstSeen } from '../../archive/arrivals.ts'
+import { hasErrorCode } from '../../errors.ts'
+import { distinctTimes } from '../../lib/time.ts'
+import { replayId } from '../../message/identity.ts'
+import type { StoredMessage } from '../../message/message.ts'
+import type { TabEvent } from '../tabs/tab-messages.ts'
 import type { Stores } from './stores.ts'
-import type { TabEvent } from './tab-messages.ts'
 
 /** A message is shown without being saved if no write ends for this long, as happens while a frozen tab is in a transaction. */
 const MAX_SAVING_MS = 2_000

@@ -1,8 +1,8 @@
-import type { ArchivedMessage } from '../archive/archive.ts'
-import type { StoredMessage } from '../message/message.ts'
-import type { OutboxMessage } from '../outbox/entry.ts'
-import type { FollowerState } from '../resume/follower.ts'
-import type { Topic } from './topics.ts'
+import type { ArchivedMessage } from '../../archive/archive.ts'
+import type { StoredMessage } from '../../message/message.ts'
+import type { OutboxMessage } from '../../outbox/entry.ts'
+import type { FollowerState } from '../../resume/follower.ts'
+import type { Topic } from '../topics.ts'
 
 /** What the leading tab knows. */
 export interface LeaderState {

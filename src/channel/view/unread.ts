@@ -1,6 +1,6 @@
-import { fromMilliseconds } from '../lib/time.ts'
-import { RESUME_DEFAULTS } from '../resume/options.ts'
-import type { ChannelContext } from './context.ts'
+import { fromMilliseconds } from '../../lib/time.ts'
+import { RESUME_DEFAULTS } from '../../resume/options.ts'
+import type { ChannelContext } from '../context.ts'
 
 const READ = 'waku-light/channel/read/'
 const TALLY = 'waku-light/channel/unread/'

@@ -1,6 +1,6 @@
-import { delay, withSignals } from '../lib/deadline.ts'
-import { isHidden, onOnline } from '../lib/listeners.ts'
-import { requestLock, type TabLocks } from '../lib/locks.ts'
+import { delay, withSignals } from '../../lib/deadline.ts'
+import { isHidden, onOnline } from '../../lib/listeners.ts'
+import { requestLock, type TabLocks } from '../../lib/locks.ts'
 
 const ANSWER_TIMEOUT_MS = 1_000
 /** Pause after an answer. */

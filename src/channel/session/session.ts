@@ -1,15 +1,14 @@
-import { ClosedError, StorageError } from '../errors.ts'
-import type { Semaphore } from '../lib/concurrency.ts'
-import { warnOnce } from '../lib/input.ts'
-import { createOutbox, type Outbox } from '../outbox/outbox.ts'
+import { ClosedError, StorageError } from '../../errors.ts'
+import type { Semaphore } from '../../lib/concurrency.ts'
+import { warnOnce } from '../../lib/input.ts'
+import { type Outbox } from '../../outbox/outbox.ts'
+import { OpenTopics } from '../tabs/open-topics.ts'
+import { TabGroup } from '../tabs/tab-group.ts'
+import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
+import { createClock } from './clock.ts'
 import { Connection, type ConnectionSettings } from './connection.ts'
+import { startSending } from './sending.ts'
 import { openStores, type Stores, type StoresInit } from './stores.ts'
-import { TabGroup } from './tab-group.ts'
-import { type TabEvent, toScope } from './tab-messages.ts'
-import { OpenTopics } from './topics.ts'
-
-/** How long a message waits for a connection. */
-const MAX_WAITING_MS = 30 * 24 * 60 * 60 * 1_000
 
 /** The state shared by the channels of a tab that use the same `storage`. */
 export interface Session {
@@ -115,7 +114,7 @@ async function connectParts(
   const { locks } = init
   const scope = toScope(init.name)
   const emit = (event: TabEvent): void => tabs.emit(event)
-  const now = (): number => init.clock?.() ?? Date.now() - (tabs.state.clockSkewMs ?? 0)
+  const now = createClock(init, () => tabs.state)
   const topics = new OpenTopics(scope, locks, () => emit({ type: 'needs' }))
   const connection = new Connection({ stores, topics, emit, now }, init)
   const isShared = typeof init.storage === 'string'
@@ -127,47 +126,11 @@ async function connectParts(
       ending.abort(createDeletedError())
     }
   })
-  const outbox = await createOutbox(
-    {
-      lightPush: { push: async (...args) => await connection.clients.lightPush.push(...args) },
-      store: { has: async (...args) => await connection.clients.store.has(...args) },
-      node: connection,
-      archive: stores.archive,
-      storage: stores.outbox
-    },
-    {
-      confirm: 'stored',
-      restamp: true,
-      maxAgeMs: MAX_WAITING_MS,
-      maxMessageBytes: Infinity, // Channels check the limit of the network.
-      clock: now,
-      proof: init.proof,
-      platform: { locks: { request: tabs.whileLeading } }
+  const outbox = await startSending({ connection, stores, tabs, now }, init).catch(
+    async (error: unknown) => {
+      await tabs.close()
+      throw error
     }
-  ).catch(async (error: unknown) => {
-    await tabs.close()
-    throw error
-  })
-  keepOutboxCurrent(outbox, tabs, stores)
+  )
   return { stores, outbox, tabs, topics, consumers: new Map(), ended: ending.signal, now }
-}
-
-/** Tells the outbox when the clock is corrected, when the storage works again, and when a tab may have crashed before it reported a change. */
-function keepOutboxCurrent(outbox: Outbox, tabs: TabGroup, stores: Stores): void {
-  let { leader, state } = tabs
-  tabs.onChange(() => {
-    if (tabs.state.clockSkewMs !== state.clockSkewMs) {
-      outbox.retryNow()
-    }
-    if (tabs.leader !== leader) {
-      outbox.refresh().catch(stores.report)
-    }
-    leader = tabs.leader
-    state = tabs.state
-  })
-  stores.changes.add(() => {
-    if (stores.error === undefined) {
-      outbox.refresh().then(() => outbox.retryNow(), stores.report)
-    }
-  })
 }

@@ -1,7 +1,7 @@
-import { assertText } from '../lib/checks.ts'
-import { deleteDatabase } from '../lib/database.ts'
-import { createDeletedError, tabSessions } from './session.ts'
-import { type TabEvent, toScope } from './tab-messages.ts'
+import { assertText } from '../../lib/checks.ts'
+import { deleteDatabase } from '../../lib/database.ts'
+import { createDeletedError, tabSessions } from '../session/session.ts'
+import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
 
 /**
  * Logs out: closes the channels of a storage in all tabs, and deletes its messages, unsent ones too, and the key pair `{name}/keys`.

@@ -1,29 +1,30 @@
-import { ClosedError, hasErrorCode } from '../errors.ts'
-import { assertInteger, assertKnownKeys, assertMethod, assertText } from '../lib/checks.ts'
-import { withDeadline, withSignals } from '../lib/deadline.ts'
-import { warnOnce } from '../lib/input.ts'
-import { Listeners } from '../lib/listeners.ts'
-import { toNanoseconds } from '../lib/time.ts'
-import { consume } from './consumer.ts'
-import type { ChannelContext } from './context.ts'
-import { Decoder } from './decoder.ts'
-import { Feed } from './feed.ts'
-import { History } from './history.ts'
-import { iterateNews, receiveEphemeral } from './live.ts'
-import type { ChannelMessage } from './message-list.ts'
+import { ClosedError, hasErrorCode } from '../../errors.ts'
+import { assertInteger, assertKnownKeys, assertMethod, assertText } from '../../lib/checks.ts'
+import { withDeadline, withSignals } from '../../lib/deadline.ts'
+import { warnOnce } from '../../lib/input.ts'
+import { Listeners } from '../../lib/listeners.ts'
+import { toNanoseconds } from '../../lib/time.ts'
+import type { ChannelContext } from '../context.ts'
 import {
   type ChannelOptions,
   type ChannelSettings,
   toSendOptions,
   toSettings,
   toWaitSettings
-} from './options.ts'
+} from '../options.ts'
+import { joinSession, type Session } from '../session/session.ts'
+import { toKey } from '../topics.ts'
+import type { Channel, ChannelStatus, ConsumeOptions, SendOptions, WaitOptions } from '../types.ts'
+import { Decoder } from '../view/decoder.ts'
+import { Feed } from '../view/feed.ts'
+import type { ChannelMessage } from '../view/message-list.ts'
+import { View } from '../view/view.ts'
+import { consume } from './consumer.ts'
+import { receiveEphemeral } from './ephemeral.ts'
+import { History } from './history.ts'
+import { iterateNews } from './iterate-news.ts'
 import { Sender } from './sender.ts'
-import { joinSession, type Session } from './session.ts'
 import { isSameStatus, toStatus } from './status.ts'
-import { toKey } from './topics.ts'
-import type { Channel, ChannelStatus, ConsumeOptions, SendOptions, WaitOptions } from './types.ts'
-import { View } from './view.ts'
 
 /**
  * Opens a channel. Resolves when the messages in this browser are loaded, without waiting for the network.

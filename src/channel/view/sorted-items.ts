@@ -1,4 +1,4 @@
-import { partitionPoint } from '../lib/partition-point.ts'
+import { partitionPoint } from '../../lib/partition-point.ts'
 
 const BLOCK_ITEMS = 512
 

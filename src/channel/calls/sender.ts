@@ -1,14 +1,18 @@
-import { InvalidArgumentError, MessageTooLargeError, NotStoredError } from '../errors.ts'
-import { isBytes } from '../lib/checks.ts'
-import { Semaphore } from '../lib/concurrency.ts'
-import { until, withDeadline } from '../lib/deadline.ts'
-import { distinctTimes } from '../lib/time.ts'
-import { createIdentity } from '../message/identity.ts'
-import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES, type WakuMessage } from '../message/message.ts'
-import { isFinished, type OutboxEntry, type OutboxMessage } from '../outbox/entry.ts'
-import type { ChannelContext } from './context.ts'
-import { toKey } from './topics.ts'
-import type { View } from './view.ts'
+import { InvalidArgumentError, MessageTooLargeError, NotStoredError } from '../../errors.ts'
+import { isBytes } from '../../lib/checks.ts'
+import { Semaphore } from '../../lib/concurrency.ts'
+import { until, withDeadline } from '../../lib/deadline.ts'
+import { distinctTimes } from '../../lib/time.ts'
+import { createIdentity } from '../../message/identity.ts'
+import {
+  assertMessage,
+  DEFAULT_MAX_MESSAGE_BYTES,
+  type WakuMessage
+} from '../../message/message.ts'
+import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/entry.ts'
+import type { ChannelContext } from '../context.ts'
+import { toKey } from '../topics.ts'
+import type { View } from '../view/view.ts'
 
 const EPHEMERAL_TIMEOUT_MS = 5_000
 /** How long a channel without a storage waits for unsent messages when it is closed. */

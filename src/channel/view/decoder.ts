@@ -1,12 +1,12 @@
-import type { ArchivedMessage } from '../archive/archive.ts'
-import { InvalidArgumentError } from '../errors.ts'
-import { delay } from '../lib/deadline.ts'
-import { isHidden } from '../lib/listeners.ts'
-import type { Codec } from '../message/codec.ts'
-import { identify } from '../message/identity.ts'
-import type { WakuMessage } from '../message/message.ts'
+import type { ArchivedMessage } from '../../archive/archive.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { delay } from '../../lib/deadline.ts'
+import { isHidden } from '../../lib/listeners.ts'
+import type { Codec } from '../../message/codec.ts'
+import { identify } from '../../message/identity.ts'
+import type { WakuMessage } from '../../message/message.ts'
+import { toError } from '../tabs/tab-errors.ts'
 import type { Content, Copy } from './message-list.ts'
-import { toError } from './tab-errors.ts'
 
 /** Undecodable messages are counted up to this number. */
 const MAX_UNDECODABLE = 10_000

@@ -1,0 +1,43 @@
+import { until } from '../../lib/deadline.ts'
+import { Listeners } from '../../lib/listeners.ts'
+import { fromMilliseconds } from '../../lib/time.ts'
+import type { ChannelContext } from '../context.ts'
+import type { News } from '../view/feed.ts'
+import { type ChannelMessage } from '../view/message-list.ts'
+
+/** Yields the messages that are sent from now on, until the channel is closed. Skips the oldest if more wait than a view holds. */
+export async function* iterateNews<T>(
+  { settings, signal, now }: ChannelContext<T>,
+  news: Listeners<News<T>>
+): AsyncGenerator<ChannelMessage<T>> {
+  const startMs = Date.now()
+  const waiting: News<T>[] = []
+  let sizeBytes = 0
+  const take = (): ChannelMessage<T> | undefined => {
+    const first = waiting.shift()
+    sizeBytes -= first?.sizeBytes ?? 0
+    return first?.message
+  }
+  const remove = news.add((next) => {
+    const start = fromMilliseconds(now() - (Date.now() - startMs)) // The skew of the clock may be known only now.
+    if ((next.storedAt ?? start) >= start) {
+      while (waiting.length >= settings.maxMessages || sizeBytes > settings.maxListBytes) {
+        take()
+      }
+      waiting.push(next)
+      sizeBytes += next.sizeBytes
+    }
+  })
+  const changing = { onChange: (listener: () => void): (() => void) => news.add(listener) }
+  try {
+    while (!signal.aborted) {
+      const message = take()
+      if (message !== undefined) {
+        yield message
+      }
+      await until(changing, () => waiting.length > 0, signal).catch(() => {}) // The channel is closed.
+    }
+  } finally {
+    remove()
+  }
+}

@@ -1,0 +1,199 @@
+import { ConnectionError, NoUsablePeerError } from '../../errors.ts'
+import { FilterClient } from '../../filter/filter-client.ts'
+import { Pauses } from '../../lib/backoff.ts'
+import { assertMethod } from '../../lib/checks.ts'
+import { delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
+import { Listeners, onOnline } from '../../lib/listeners.ts'
+import { fromMilliseconds } from '../../lib/time.ts'
+import { LightPushClient } from '../../light-push/light-push-client.ts'
+import type { LightNode, NodeState } from '../../node/light-node.ts'
+import type { OutboxOptions } from '../../outbox/options.ts'
+import { StoreClient } from '../../store/store-client.ts'
+import { toError } from '../tabs/tab-errors.ts'
+import type { LeaderWork } from '../tabs/tab-group.ts'
+import type { Call, LeaderState } from '../tabs/tab-messages.ts'
+import { toSkewMs } from './clock.ts'
+import { Following, type FollowingComponents, type FollowingSettings } from './following.ts'
+
+/** How long a call waits for the app's `connect`. */
+const CONNECT_TIMEOUT_MS = 30_000
+
+export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOptions, 'proof'> {
+  readonly connect: () => Promise<LightNode>
+}
+
+interface Clients {
+  readonly node: LightNode
+  readonly lightPush: LightPushClient
+  readonly store: StoreClient
+  readonly filter: FilterClient
+}
+
+/** The work of the leading tab: it keeps a node, the follower and retention running for the channels of all tabs. */
+export class Connection implements LeaderWork {
+  readonly #components: FollowingComponents
+  readonly #settings: ConnectionSettings
+  readonly #pauses = new Pauses({
+    minBackoffMs: 1_000,
+    maxBackoffMs: 60_000,
+    random: Math.random,
+    sleep: delay
+  })
+  readonly #changes = new Listeners<void>()
+  readonly #nodeStates = new Listeners<NodeState>()
+  readonly #following: Following
+  #clients: Clients | undefined
+  /** Why the app's `connect` has failed. */
+  #error: Error | undefined
+
+  constructor(components: FollowingComponents, settings: ConnectionSettings) {
+    this.#components = components
+    this.#settings = settings
+    this.#following = new Following(components, settings, () => this.#changes.emit())
+  }
+
+  get state(): LeaderState {
+    const topics = this.#following.states
+    return {
+      topics,
+      error: this.#components.stores.error ?? this.#error,
+      clockSkewMs: toSkewMs(topics),
+      maxMessageBytes: this.#clients?.node.servicePeers.maxMessageBytes
+    }
+  }
+
+  /**
+   * The clients of the current node.
+   *
+   * @throws {@link NoUsablePeerError} if there is no node
+   */
+  get clients(): Clients {
+    if (this.#clients === undefined) {
+      throw new NoUsablePeerError([])
+    }
+    return this.#clients
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.#changes.add(listener)
+  }
+
+  /** Calls a listener when the state of the current node changes. Returns a function that removes the listener. */
+  onStateChange(listener: (state: NodeState) => void): () => void {
+    return this.#nodeStates.add(listener)
+  }
+
+  /** Looks for new topics, and connects at once if there is no connection. */
+  wake(): void {
+    this.#pauses.wake()
+    this.#following.wake()
+  }
+
+  async answer(call: Call, signal: AbortSignal): Promise<unknown> {
+    const { topic } = call
+    await withDeadline('connect', { signal }, CONNECT_TIMEOUT_MS, (ended) =>
+      until(
+        this,
+        () => (this.#following.follower?.stateOf(topic) ?? this.#error) !== undefined,
+        ended
+      )
+    )
+    const { follower } = this.#following
+    if (follower === undefined) {
+      throw new ConnectionError(this.#error?.message ?? 'there is no connection', {
+        cause: this.#error
+      })
+    }
+    switch (call.name) {
+      case 'loadOlder':
+        return await follower.loadOlder(topic, call.count, signal)
+      case 'sync':
+        return await follower.sync(topic, signal)
+      case 'push':
+        return await this.#push(call, signal)
+    }
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#stayConnected(signal), this.#following.retain(signal)])
+  }
+
+  async #push(
+    { topic, message, untilMs }: Call & { name: 'push' },
+    signal: AbortSignal
+  ): Promise<void> {
+    const timeoutMs = untilMs - Date.now()
+    const timestamp = fromMilliseconds(this.#components.now())
+    const options = {
+      pubsubTopic: topic.pubsubTopic,
+      proof: this.#settings.proof,
+      timeoutMs,
+      signal
+    }
+    const result =
+      timeoutMs > 0
+        ? await this.clients.lightPush.push({ ...message, timestamp }, options)
+        : undefined
+    if (result?.status !== 'published') {
+      throw new ConnectionError(result?.hint ?? 'no node has accepted the ephemeral message', {
+        cause: result
+      })
+    }
+  }
+
+  /** Connects, and connects again whenever there is no node, until the signal is aborted. */
+  async #stayConnected(signal: AbortSignal): Promise<void> {
+    onOnline(() => this.wake(), signal)
+    for (let failures = 0; !signal.aborted; failures++) {
+      const { waking } = this.#pauses
+      try {
+        const node = await this.#connect(signal)
+        failures = 0
+        this.#error = undefined
+        await this.#use(node, signal).finally(() => node.close())
+      } catch (error) {
+        this.#error = signal.aborted ? undefined : toError(error)
+        this.#changes.emit()
+      }
+      await this.#pauses.wait(this.#pauses.backoffMs(failures), waking, signal).catch(() => {})
+    }
+  }
+
+  async #connect(signal: AbortSignal): Promise<LightNode> {
+    const connecting = Promise.resolve().then(this.#settings.connect)
+    try {
+      const node = await withSignals([signal], () => connecting)
+      assertMethod('connect()', node, 'onStateChange')
+      return node
+    } catch (error) {
+      connecting.then((node) => node.close()).catch(() => {})
+      throw error
+    }
+  }
+
+  async #use(node: LightNode, signal: AbortSignal): Promise<void> {
+    const closed = new AbortController()
+    const ended = AbortSignal.any([signal, closed.signal])
+    const removeListener = node.onStateChange((state) => {
+      this.#nodeStates.emit(state)
+      if (state.status === 'closed') {
+        closed.abort()
+      }
+    })
+    try {
+      this.#clients = {
+        node,
+        lightPush: new LightPushClient(node),
+        store: new StoreClient(node),
+        filter: new FilterClient(node)
+      }
+      this.#nodeStates.emit(node.state)
+      await this.#following.follow(this.#clients, ended)
+    } finally {
+      closed.abort()
+      removeListener()
+      this.#clients = undefined
+      this.#changes.emit()
+    }
+  }
+}

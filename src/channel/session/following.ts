@@ -1,0 +1,152 @@
+import { MAX_NEEDED_MESSAGES, runRetention } from '../../archive/retention.ts'
+import { Pauses } from '../../lib/backoff.ts'
+import { delay, withSignals } from '../../lib/deadline.ts'
+import type { StoreContext } from '../../resume/context.ts'
+import { createFollower, type Follower } from '../../resume/follower.ts'
+import type { ResumeOptions } from '../../resume/options.ts'
+import type { OpenTopics } from '../tabs/open-topics.ts'
+import type { LeaderState, TabEvent } from '../tabs/tab-messages.ts'
+import { NEEDS, type Need, OVERFLOW, type Topic, toKey } from '../topics.ts'
+import { createIntake } from './intake.ts'
+import type { Stores } from './stores.ts'
+
+/** How often to look for topics that other tabs have opened or closed. Tabs also announce them. */
+const TOPICS_INTERVAL_MS = 30_000
+
+export interface FollowingSettings extends Pick<ResumeOptions, 'clock'> {
+  readonly maxMessages: number
+  readonly maxAgeMs: number
+  readonly maxBytes: number
+  readonly resume: Partial<ResumeOptions>
+}
+
+export interface FollowingComponents {
+  readonly stores: Stores
+  readonly topics: OpenTopics
+  readonly emit: (event: TabEvent) => void
+  /** The corrected time in milliseconds. */
+  readonly now: () => number
+}
+
+type Clients = Pick<StoreContext, 'node' | 'store' | 'filter'>
+
+/** Fills the archive with what the channels of all tabs need, and removes the rest. */
+export class Following {
+  /** Set while there is a node. */
+  follower: Follower | undefined
+  readonly #components: FollowingComponents
+  readonly #settings: FollowingSettings
+  readonly #onChange: () => void
+  readonly #pauses = new Pauses({
+    minBackoffMs: 0,
+    maxBackoffMs: 0,
+    random: Math.random,
+    sleep: delay
+  })
+  #topics: readonly Topic[] = []
+
+  constructor(components: FollowingComponents, settings: FollowingSettings, onChange: () => void) {
+    const { stores } = components
+    this.#components = components
+    this.#settings = settings
+    this.#onChange = onChange
+    stores.changes.add(() => {
+      if (stores.error === undefined) {
+        this.follower?.wake()
+      }
+      onChange()
+    })
+  }
+
+  get states(): LeaderState['topics'] {
+    return Object.fromEntries(
+      this.#topics.map((topic) => [toKey(topic), this.follower?.stateOf(topic)])
+    )
+  }
+
+  /** Looks for new topics. */
+  wake(): void {
+    this.#pauses.wake()
+  }
+
+  /** Keeps the archive within its limits until the signal is aborted. */
+  async retain(signal: AbortSignal): Promise<void> {
+    const { stores, topics, emit, now } = this.#components
+    const needs = async (): Promise<Need[]> => [
+      ...(await topics.list()),
+      ...(await this.#lastingNeeds())
+    ]
+    const onOverflow = (contentTopic: string): void => {
+      stores.archive
+        .setMark(OVERFLOW + contentTopic, true)
+        .then(() => emit({ type: 'marked', contentTopic }), stores.report)
+    }
+    const onPruned = (contentTopic: string): void => this.follower?.reload(contentTopic)
+    await runRetention(
+      stores.archive,
+      { ...this.#settings, now, needs, onOverflow, onPruned },
+      signal
+    )
+  }
+
+  /** Follows the open topics with the clients of a node until the signal is aborted. */
+  async follow(clients: Clients, ended: AbortSignal): Promise<void> {
+    try {
+      while (!ended.aborted) {
+        // What a follower knows about the archive is wrong once that was emptied.
+        const { cleared } = this.#components.stores
+        await withSignals([ended, cleared], (stopped) => this.#follow(clients, stopped)).catch(
+          (error: unknown) => {
+            if (!ended.aborted && !cleared.aborted) {
+              throw error
+            }
+          }
+        )
+      }
+    } finally {
+      this.follower = undefined
+    }
+  }
+
+  async #follow(clients: Clients, signal: AbortSignal): Promise<void> {
+    const { stores, emit, now } = this.#components
+    const { clock, resume } = this.#settings
+    const { putMany, ...listeners } = createIntake(stores, emit, now)
+    const follower = createFollower(
+      { ...clients, archive: { ...stores.archive, putMany } },
+      { clock, ...resume, ...listeners, onChange: this.#onChange }
+    )
+    this.follower = follower
+    const failed = new AbortController()
+    await Promise.all([
+      follower.run(signal).finally(() => failed.abort()),
+      this.#updateTopics(follower, AbortSignal.any([signal, failed.signal])).catch(() => {})
+    ])
+  }
+
+  /** Keeps the follower on the topics that are open in any tab. */
+  async #updateTopics(follower: Follower, signal: AbortSignal): Promise<never> {
+    for (;;) {
+      const { waking } = this.#pauses
+      const needed = new Set((await this.#lastingNeeds().catch(() => [])).map(toKey))
+      const open = new Map(
+        (await this.#components.topics.list()).map((topic) => [toKey(topic), topic])
+      )
+      const topics = [...open].map(([key, { contentTopic, pubsubTopic }]) => ({
+        contentTopic,
+        pubsubTopic,
+        maxMessages: Math.max(this.#settings.maxMessages, needed.has(key) ? MAX_NEEDED_MESSAGES : 0)
+      }))
+      signal.throwIfAborted()
+      this.#topics = topics
+      follower.setTopics(topics)
+      this.#onChange()
+      await this.#pauses.wait(TOPICS_INTERVAL_MS, waking, signal)
+    }
+  }
+
+  /** The needs of consumers, and of channels with `history: 'all'`. */
+  async #lastingNeeds(): Promise<Need[]> {
+    return [...(await this.#components.stores.archive.getMarks(NEEDS)).values()] as Need[]
+  }
+}

@@ -1,0 +1,61 @@
+import { createOutbox, type Outbox } from '../../outbox/outbox.ts'
+import type { TabGroup } from '../tabs/tab-group.ts'
+import type { Connection, ConnectionSettings } from './connection.ts'
+import type { Stores } from './stores.ts'
+
+/** How long a message waits for a connection. */
+const MAX_WAITING_MS = 30 * 24 * 60 * 60 * 1_000
+
+interface SendingComponents {
+  readonly connection: Connection
+  readonly stores: Stores
+  readonly tabs: TabGroup
+  readonly now: () => number
+}
+
+/** Creates the outbox of a session. It sends while this tab leads. */
+export async function startSending(
+  { connection, stores, tabs, now }: SendingComponents,
+  init: ConnectionSettings
+): Promise<Outbox> {
+  const outbox = await createOutbox(
+    {
+      lightPush: { push: async (...args) => await connection.clients.lightPush.push(...args) },
+      store: { has: async (...args) => await connection.clients.store.has(...args) },
+      node: connection,
+      archive: stores.archive,
+      storage: stores.outbox
+    },
+    {
+      confirm: 'stored',
+      restamp: true,
+      maxAgeMs: MAX_WAITING_MS,
+      maxMessageBytes: Infinity, // Channels check the limit of the network.
+      clock: now,
+      proof: init.proof,
+      platform: { locks: { request: tabs.whileLeading } }
+    }
+  )
+  keepOutboxCurrent(outbox, tabs, stores)
+  return outbox
+}
+
+/** Tells the outbox when the clock is corrected, when the storage works again, and when a tab may have crashed before it reported a change. */
+function keepOutboxCurrent(outbox: Outbox, tabs: TabGroup, stores: Stores): void {
+  let { leader, state } = tabs
+  tabs.onChange(() => {
+    if (tabs.state.clockSkewMs !== state.clockSkewMs) {
+      outbox.retryNow()
+    }
+    if (tabs.leader !== leader) {
+      outbox.refresh().catch(stores.report)
+    }
+    leader = tabs.leader
+    state = tabs.state
+  })
+  stores.changes.add(() => {
+    if (stores.error === undefined) {
+      outbox.refresh().then(() => outbox.retryNow(), stores.report)
+    }
+  })
+}

@@ -1,0 +1,44 @@
+import { delay } from '../../lib/deadline.ts'
+import type { TabLocks } from '../../lib/locks.ts'
+import type { Need } from '../topics.ts'
+
+/** The topics of the channels that are open in any tab. Each channel holds a lock, which the browser releases when the tab closes. */
+export class OpenTopics {
+  readonly #prefix: string
+  readonly #locks: TabLocks | undefined
+  readonly #onChange: () => void
+  readonly #own = new Set<Need>()
+
+  /** Lists only the topics of this tab if there are no locks. Calls `onChange` once other tabs can see a change by this one. */
+  constructor(scope: string, locks: TabLocks | undefined, onChange: () => void) {
+    this.#prefix = `${scope}/open/`
+    this.#locks = locks
+    this.#onChange = onChange
+  }
+
+  /** Adds a topic until the signal is aborted. */
+  add(need: Need, signal: AbortSignal): void {
+    const ended = delay(Infinity, signal).catch(() => {
+      this.#own.delete(need)
+      this.#onChange()
+    })
+    this.#own.add(need)
+    this.#onChange()
+    this.#locks
+      ?.request(this.#prefix + JSON.stringify(need), { mode: 'shared' }, async () => {
+        this.#onChange()
+        await ended
+      })
+      .then(this.#onChange, () => {})
+  }
+
+  /** May list a topic several times. */
+  async list(): Promise<Need[]> {
+    const { held = [] } = (await this.#locks?.query().catch(() => undefined)) ?? {}
+    const others = held
+      .map(({ name = '' }) => name)
+      .filter((name) => name.startsWith(`${this.#prefix}{`))
+      .map((name) => JSON.parse(name.slice(this.#prefix.length)) as Need)
+    return [...this.#own, ...others]
+  }
+}
