@@ -60,6 +60,8 @@ export class Network {
   readonly nodes: readonly ServiceNode[]
   /** By payload. */
   readonly fates = new Map<string, Fate>()
+  /** What has been relayed, in order. */
+  readonly published: WakuMessage[] = []
   /** How often something goes wrong, from 0 to 1. */
   faultRate: number
   readonly time: SimulatedTime
@@ -112,6 +114,7 @@ export class Network {
       return
     }
     this.#known.add(hash)
+    this.published.push(message)
     const sentMs = Number((message.timestamp ?? 0n) / 1_000_000n)
     const isTimely = Math.abs(sentMs - this.time.nowMs) <= MAX_SKEW_MS
     for (const node of this.nodes) {
@@ -128,6 +131,13 @@ export class Network {
       if (!isMissed) {
         this.time.after(delayMs, () => this.#push(node, message, pubsubTopic))
       }
+    }
+  }
+
+  /** Relays a message again, as nodes do once they have forgotten its hash. */
+  replay(message: WakuMessage): void {
+    for (const node of this.nodes.filter((one) => this.isUp(one))) {
+      this.#push(node, message, toPubsubTopic(message.contentTopic, NETWORK))
     }
   }
 

@@ -8,8 +8,10 @@ import {
 import { ConnectionError, hasErrorCode } from 'waku-light/errors'
 import { Random } from '../fuzz/random.ts'
 import { SimulatedTime } from '../helpers/simulated-time.ts'
+import { Bot } from './simulated-bot.ts'
 import { Browser, simulateGlobals, type Tab } from './simulated-browser.ts'
 import { Link, Network } from './simulated-network.ts'
+import { JUNK, Stranger } from './simulated-stranger.ts'
 
 const SECOND = 1_000
 const MINUTE = 60 * SECOND
@@ -19,6 +21,8 @@ const decoder = new TextDecoder()
 const encoder = new TextEncoder()
 const START_MS = 1_700_000_000_000
 const TOPIC = '/app/1/chat/text'
+/** Only the newer version of the app can read a text that starts with this. */
+const NEW_FORMAT = 'new'
 const LATE_ARRIVAL_MS = 5 * MINUTE
 /** Long enough to find every message: covers late arrivals and the next comparison, which runs every 30 minutes. */
 const CALM_MS = LATE_ARRIVAL_MS + 35 * MINUTE
@@ -27,6 +31,7 @@ const CALM_MS = LATE_ARRIVAL_MS + 35 * MINUTE
 interface View {
   readonly tab: Tab
   readonly openedAtMs: number
+  readonly isUpgraded: boolean
   channel?: Channel<string>
 }
 
@@ -63,16 +68,14 @@ class Conversation {
   readonly #log: string[] = []
   readonly #maxMessages: number
   #count = 0
-  /** Some messages take longer to decode. */
-  readonly #codec: Codec<string> = {
-    ...text(),
-    decode: async (message) => {
-      if (this.#random.chance(0.05)) {
-        await new Promise((resolve) => setTimeout(resolve, 100))
-      }
-      return await text().decode(message)
-    }
-  }
+  readonly #stranger: Stranger
+  /** Those that run the newer version of the app from their next start. */
+  readonly #upgraded = new Set<Browser>()
+  /** Runs in the first browser. */
+  readonly #bot: Bot
+  readonly #botBrowser: Browser
+  /** The texts that were published before the consumer was known to its storage. */
+  #beforeBot: ReadonlySet<string> | undefined
 
   constructor(time: SimulatedTime, random: Random) {
     this.#time = time
@@ -83,6 +86,26 @@ class Conversation {
     this.#browsers = ['ann', 'ben', 'cat']
       .slice(0, 2 + random.int(2))
       .map((name) => new Browser(name, time))
+    this.#stranger = new Stranger(this.#network, random, TOPIC)
+    this.#bot = new Bot(random, (text) => this.#problem(text))
+    this.#botBrowser = this.#browsers[0] as Browser
+  }
+
+  /** Some messages take longer to decode. Like `bytes()`, it takes broken UTF-8. */
+  #createCodec(isUpgraded: boolean): Codec<string> {
+    return {
+      ...text(),
+      decode: async ({ payload }) => {
+        if (this.#random.chance(0.05)) {
+          await new Promise((resolve) => setTimeout(resolve, 100))
+        }
+        const data = decoder.decode(payload)
+        if (data.startsWith(JUNK) || (data.startsWith(NEW_FORMAT) && !isUpgraded)) {
+          throw new Error('unknown format')
+        }
+        return { data }
+      }
+    }
   }
 
   async play(): Promise<Outcome> {
@@ -100,6 +123,7 @@ class Conversation {
       }
     }
     await this.#calmDown()
+    this.#checkBot()
     await this.#joinLast()
     await this.#check()
     await this.#close()
@@ -117,12 +141,13 @@ class Conversation {
 
   #open(browser: Browser, tab = browser.openTab()): void {
     const { name } = browser
-    const view: View = { tab, openedAtMs: this.#time.nowMs }
+    const isUpgraded = this.#upgraded.has(browser)
+    const view: View = { tab, openedAtMs: this.#time.nowMs, isUpgraded }
     this.#views.add(view)
     this.#note(`${name} opens a channel`)
     const opening = tab.run(() =>
       openChannel(TOPIC, {
-        codec: this.#codec,
+        codec: this.#createCodec(isUpgraded),
         storage: name,
         pageSize: 5,
         maxMessages: this.#maxMessages,
@@ -149,6 +174,9 @@ class Conversation {
       (channel) => {
         view.channel = channel
         this.#watch(view, channel)
+        if (browser === this.#botBrowser) {
+          tab.run(() => this.#bot.run(channel)).catch((error) => this.#problem(String(error)))
+        }
       },
       (error) => this.#problem(`${name} cannot open the channel: ${String(error)}`)
     )
@@ -223,8 +251,8 @@ class Conversation {
       }
     },
     /** Sends a message as a client without this library would. */
-    stranger: (): void => {
-      const data = `stranger-${++this.#count}`
+    foreign: (): void => {
+      const data = `${this.#random.chance(0.3) ? NEW_FORMAT : 'foreign'}-${++this.#count}`
       this.#note(`${data} is sent`)
       const timestamp = BigInt(this.#time.nowMs + this.#random.int(10_000) - 5_000) * 1_000_000n
       this.#network.publish({
@@ -232,6 +260,18 @@ class Conversation {
         payload: encoder.encode(data),
         timestamp
       })
+    },
+    stranger: (): void => {
+      this.#stranger.act().then(
+        (deed) => this.#note(`a stranger ${deed}`),
+        (error) => this.#problem(String(error))
+      )
+    },
+    upgrade: (): void => {
+      const browser = this.#random.pick(this.#browsers)
+      this.#note(`${browser.name} gets the newer version`)
+      this.#upgraded.add(browser)
+      this.#open(browser)
     },
     loadOlder: (): void => {
       const view = this.#pickView()
@@ -330,9 +370,11 @@ class Conversation {
       }
     }
     add(random.int(15), this.#events.send)
-    add(random.int(5), this.#events.stranger)
+    add(random.int(5), this.#events.foreign)
+    add(random.int(4), this.#events.stranger)
     add(random.int(2), this.#events.retry)
     for (const name of [
+      'upgrade',
       'loadOlder',
       'crash',
       'crashSoon',
@@ -348,9 +390,18 @@ class Conversation {
     }
     for (const { atMs, run } of events.sort((a, b) => a.atMs - b.atMs)) {
       await this.#time.runUntil(atMs)
+      await this.#noteStartOfBot()
       run()
     }
     await this.#time.runUntil(startMs + durationMs)
+    await this.#noteStartOfBot()
+  }
+
+  async #noteStartOfBot(): Promise<void> {
+    const marks = await this.#botBrowser.archive.getMarks('waku-light/channel/needs/')
+    if (marks.size > 0) {
+      this.#beforeBot ??= new Set(this.#network.fates.keys())
+    }
   }
 
   /** Closes all tabs, while others write. */
@@ -361,9 +412,9 @@ class Conversation {
     }
     this.#views.clear()
     const endMs = this.#time.nowMs + ms
-    for (let count = this.#random.int(30); count > 0; count--) {
-      await this.#time.runUntil(this.#time.nowMs + this.#random.int((endMs - this.#time.nowMs) / 2))
-      this.#events.stranger()
+    for (let count = this.#random.int(this.#random.pick([30, 80])); count > 0; count--) {
+      await this.#time.runUntil(this.#time.nowMs + this.#random.int((endMs - this.#time.nowMs) / 8))
+      this.#events.foreign()
     }
     await this.#time.runUntil(endMs)
   }
@@ -372,22 +423,28 @@ class Conversation {
   async #calmDown(): Promise<void> {
     this.#note('calms down')
     this.#network.faultRate = 0
+    this.#bot.isSlow = false
     await this.#time.runUntil(this.#time.nowMs + 3 * MINUTE) // Frozen tabs and dead nodes come back.
     for (const browser of this.#browsers) {
       browser.clockMs = 0
       for (const tab of browser.tabs) {
         tab.tasksLeft = Number.POSITIVE_INFINITY
       }
-      const [, ...others] = [...this.#views].filter(
+      const [first, ...others] = [...this.#views].filter(
         ({ tab }) => tab.browser === browser && !tab.isDead
       )
       others.forEach(({ tab }) => tab.crash())
+      this.#upgraded.add(browser)
+      if (first?.isUpgraded === false) {
+        first.tab.crash()
+      }
       if (![...this.#views].some(({ tab }) => tab.browser === browser && !tab.isDead)) {
         this.#open(browser)
       }
     }
     await this.#time.runUntil(this.#time.nowMs + MINUTE)
-    for (const view of this.#openViews()) {
+    // Scrolling back would fetch again what the consumer has missed.
+    for (const view of this.#openViews().filter(({ tab }) => tab.browser !== this.#botBrowser)) {
       await this.#scrollBack(view)
     }
     await this.#time.runUntil(this.#time.nowMs + CALM_MS)
@@ -397,8 +454,19 @@ class Conversation {
   async #joinLast(): Promise<void> {
     const browser = new Browser('dan', this.#time)
     this.#browsers.unshift(browser)
+    this.#upgraded.add(browser)
     this.#open(browser)
     await this.#time.runUntil(this.#time.nowMs + SECOND)
+  }
+
+  /** Each message that a node has must have reached the consumer, if it was published after its start. */
+  #checkBot(): void {
+    for (const [text, { isStored }] of this.#network.fates) {
+      const isOwed = isStored && !text.startsWith(JUNK) && this.#beforeBot?.has(text) === false
+      if (isOwed && !this.#bot.handled.has(text)) {
+        this.#problem(`the consumer lacks ${text} of ${this.#holders(text)}`)
+      }
+    }
   }
 
   async #check(): Promise<void> {
@@ -418,7 +486,10 @@ class Conversation {
           this.#problem(`${browser.name} lacks the own message ${text}`)
         }
       }
-      for (const { data, status, isOwn } of channel.messages) {
+      for (const { id, data, status, isOwn } of channel.messages) {
+        if ((this.#bot.handled.get(data) ?? id) !== id) {
+          this.#problem(`${browser.name} and the consumer know ${data} by different ids`)
+        }
         const { isStored = false } = this.#network.fates.get(data) ?? {}
         if (
           isOwn !== data.startsWith(browser.name) ||
@@ -429,11 +500,13 @@ class Conversation {
       }
       const stored = texts.filter((text) => this.#network.fates.get(text)?.isStored)
       for (const [text, { isStored }] of this.#network.fates) {
-        if (isStored && !texts.includes(text)) {
+        if (isStored && !texts.includes(text) && !text.startsWith(JUNK)) {
           this.#problem(`${browser.name} lacks ${text} of ${this.#holders(text)}`)
         }
       }
-      if (channel.status.error !== undefined) {
+      const hasOnlyJunk =
+        channel.status.undecodable > 0 && channel.messages.every(({ isOwn }) => isOwn)
+      if (channel.status.error !== undefined && !hasOnlyJunk) {
         this.#problem(`${browser.name} still shows ${String(channel.status.error)}`)
       }
       lists.push(stored)
@@ -508,7 +581,7 @@ class Conversation {
     this.#problem(`${view.tab.browser.name} scrolls back for ever`)
   }
 
-  async #loadOlder({ tab, channel, openedAtMs }: OpenView): Promise<string> {
+  async #loadOlder({ tab, channel, openedAtMs, isUpgraded }: OpenView): Promise<string> {
     const result = await tab.run(() => channel.loadOlder(1 + this.#random.int(10)))
     this.#note(`${tab.browser.name} loads older messages: ${result}`)
     const [first] = channel.messages
@@ -521,7 +594,8 @@ class Conversation {
           const sentMs = Number((message.timestamp ?? 0n) / 1_000_000n)
           // Nodes are compared with each other later.
           const isOlder = sentMs < Math.min(first.sentAt.getTime(), this.#time.nowMs - CALM_MS)
-          if (isOlder && !channel.messages.some(({ data }) => data === text)) {
+          const isReadable = !text.startsWith(JUNK) && (isUpgraded || !text.startsWith(NEW_FORMAT))
+          if (isOlder && isReadable && !channel.messages.some(({ data }) => data === text)) {
             this.#problem(`${tab.browser.name} got 'end' while ${node.peerId} has ${text}`)
           }
         }
