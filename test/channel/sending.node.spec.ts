@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { json, text } from 'waku-light/channel'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { warningsOf } from '../helpers/warnings.ts'
 import {
@@ -22,6 +23,25 @@ inBothRoles('sending', (it) => {
       texts.map((data) => [data, 'stored'])
     )
     expect(chat.messages.map(({ id }) => id)).to.deep.equal(await Promise.all(sends))
+  })
+
+  it('sends the data as it was at the call', async (world, open) => {
+    const buffer = Buffer.alloc(1)
+    const codec = { ...text(), encode: (data: unknown) => ({ payload: data as Uint8Array }) }
+    const chat = await open({ codec })
+    const draft = { text: 'hello' }
+    const other = await world.open({ codec: json() }, undefined, '/app/1/drafts/json')
+    const sends = [other.send(draft as never)]
+    draft.text = ''
+    for (const letter of 'abc') {
+      buffer.write(letter)
+      sends.push(chat.send(buffer as never))
+    }
+    buffer.write('x')
+    await world.finish(Promise.all(sends))
+    await world.finish(Promise.all([chat.flush(), other.flush()]))
+    expect([...world.network.fates.keys()]).to.have.members(['{"text":"hello"}', 'a', 'b', 'c'])
+    expect(textsOf(chat)).to.deep.equal(['a', 'b', 'c'])
   })
 
   it('names the messages that are not stored, until a retry has stored them', async (world, open) => {

@@ -1,8 +1,15 @@
-import { InvalidArgumentError, MessageTooLargeError, NotStoredError } from '../../errors.ts'
+import {
+  hasErrorCode,
+  InvalidArgumentError,
+  MessageTooLargeError,
+  NotStoredError
+} from '../../errors.ts'
+import { copyBytes } from '../../lib/bytes.ts'
 import { isBytes } from '../../lib/checks.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
-import { until, withDeadline } from '../../lib/deadline.ts'
+import { delay, until, withDeadline } from '../../lib/deadline.ts'
 import { distinctTimes } from '../../lib/time.ts'
+import type { EncodedContent } from '../../message/codec.ts'
 import { createIdentity } from '../../message/identity.ts'
 import {
   assertMessage,
@@ -13,10 +20,18 @@ import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/e
 import type { ChannelContext } from '../context.ts'
 import { toKey } from '../topics.ts'
 import type { View } from '../view/view.ts'
+import { runSend } from './handlers.ts'
 
 const EPHEMERAL_TIMEOUT_MS = 5_000
 /** How long a channel without a storage waits for unsent messages when it is closed. */
 const CLOSE_TIMEOUT_MS = 5_000
+/** Pause of a consumer whose outbox is full. */
+const FULL_OUTBOX_MS = 500
+
+interface Encoded {
+  readonly id: string
+  readonly message: OutboxMessage
+}
 
 /** Encodes the messages of a channel, hands them over for sending, and waits for the outcome. */
 export class Sender<T> {
@@ -33,16 +48,12 @@ export class Sender<T> {
   }
 
   async send(data: T, key: string | undefined): Promise<string> {
-    const {
-      outbox,
-      topic: { pubsubTopic },
-      settings: { ordered },
-      signal
-    } = this.#context
-    const entry = await this.#sends.run(async () => {
-      const { id, message } = await this.#encode(data)
-      return await outbox.enqueue(message, { id, key, pubsubTopic, ordered, signal })
-    }, signal)
+    const { settings, signal } = this.#context
+    const encoding = this.#encode(data) // Now, because the caller may change the data.
+    encoding.catch(() => {}) // It is awaited in its turn.
+    const entry = await runSend(settings.sessions, (mayWait) =>
+      this.#sends.run(async () => await this.#enqueue(await encoding, key, mayWait), signal)
+    )
     await this.shown()
     return entry.id
   }
@@ -73,7 +84,14 @@ export class Sender<T> {
   async flush(signal: AbortSignal, timeoutMs: number, patienceMs: number): Promise<void> {
     const { outbox, tabs, key } = this.#context
     const endMs = performance.now() + timeoutMs
-    await this.#sends.run(() => outbox.refresh(), signal)
+    // A consumer's message may wait for room in the outbox for any length of time.
+    const isQueued = await withDeadline(
+      'flush',
+      { signal },
+      Math.max(patienceMs, FULL_OUTBOX_MS),
+      (ended) => this.#sends.run(async () => true, ended)
+    ).catch(() => signal.throwIfAborted())
+    await outbox.refresh()
     // The outbox forgets finished entries.
     const entries = new Map(this.#entries().map((entry) => [entry.id, entry]))
     const remove = outbox.onChange(
@@ -85,7 +103,7 @@ export class Sender<T> {
       )
     const countPending = (): number => missing().filter((entry) => !isFinished(entry)).length
     try {
-      for (let pending = countPending(); pending > 0; pending = countPending()) {
+      for (let pending = countPending(); isQueued && pending > 0; pending = countPending()) {
         const ms = Math.max(1, Math.min(patienceMs, endMs - performance.now()))
         await withDeadline('flush', { signal }, ms, (ended) =>
           until(outbox, () => countPending() < pending, ended)
@@ -98,13 +116,12 @@ export class Sender<T> {
     }
     await this.shown()
     const [first] = missing()
-    if (first !== undefined) {
-      const error = isFinished(first)
-        ? undefined
-        : (tabs.state.error ?? tabs.state.topics[key]?.error)
+    if (first !== undefined || !isQueued) {
+      const error =
+        first && isFinished(first) ? undefined : (tabs.state.error ?? tabs.state.topics[key]?.error)
       throw new NotStoredError(
         missing().map(({ id }) => id),
-        error?.message ?? first.detail ?? first.reason ?? 'the time is up'
+        error?.message ?? first?.detail ?? first?.reason ?? 'the time is up'
       )
     }
   }
@@ -138,12 +155,35 @@ export class Sender<T> {
         )
   }
 
+  async #enqueue(
+    { id, message }: Encoded,
+    key: string | undefined,
+    mayWait: boolean
+  ): Promise<OutboxEntry> {
+    const { outbox, topic, settings, signal } = this.#context
+    const options = { id, key, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered, signal }
+    for (;;) {
+      try {
+        return await outbox.enqueue(message, options)
+      } catch (error) {
+        if (
+          !mayWait ||
+          !hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') ||
+          outbox.list().every(isFinished)
+        ) {
+          throw error
+        }
+        await delay(FULL_OUTBOX_MS, signal)
+      }
+    }
+  }
+
   #entries(): OutboxEntry[] {
     const { outbox, key } = this.#context
     return outbox.list().filter((entry) => toKey(entry) === key)
   }
 
-  async #encode(data: T): Promise<{ readonly id: string; readonly message: OutboxMessage }> {
+  async #encode(data: T): Promise<Encoded> {
     const {
       settings,
       stores,
@@ -154,11 +194,13 @@ export class Sender<T> {
     const limit =
       settings.maxMessageBytes ?? tabs.state.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES
     const writtenAt = this.#nextTime()
-    const content = await settings.codec.encode(data, {
+    const result = settings.codec.encode(data, {
       contentTopic,
       writtenAt,
       maxPayloadBytes: limit
     })
+    // Awaiting a result that is there already would let the caller change its buffer.
+    const content = ('then' in Object(result) ? await result : result) as EncodedContent
     if (!isBytes(content?.payload)) {
       throw new InvalidArgumentError('codec.encode', 'must return { payload }')
     }
@@ -167,7 +209,7 @@ export class Sender<T> {
       throw new MessageTooLargeError(payload.length, limit) // Hashing it could take seconds.
     }
     const { id, meta } = createIdentity(content, stores.secret, now())
-    const message = { contentTopic, payload, version, meta }
+    const message = { contentTopic, payload: copyBytes(payload), version, meta }
     assertMessage({ ...message, timestamp: writtenAt } as WakuMessage, limit)
     return { id, message }
   }

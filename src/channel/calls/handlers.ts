@@ -1,0 +1,27 @@
+import type { Sessions } from '../session/session.ts'
+
+/** For each tab, the sends that have begun while each running handler of a consumer ran. */
+const running = /* @__PURE__ */ new WeakMap<Sessions, Set<Promise<unknown>[]>>()
+
+/** Runs the handler of a consumer, and waits until its sends are in the outbox, even if it does not. */
+export async function runHandler(tab: Sessions, handler: () => unknown): Promise<void> {
+  const handlers = running.get(tab) ?? new Set()
+  const sends: Promise<unknown>[] = []
+  running.set(tab, handlers.add(sends))
+  try {
+    await handler()
+  } finally {
+    handlers.delete(sends)
+  }
+  await Promise.allSettled(sends)
+}
+
+/** Starts a send on any channel. It may wait for room in the outbox if a consumer can be slowed down by that. */
+export function runSend<T>(tab: Sessions, send: (mayWait: boolean) => Promise<T>): Promise<T> {
+  const handlers = [...(running.get(tab) ?? [])]
+  const sending = send(handlers.length > 0)
+  for (const sends of handlers) {
+    sends.push(sending)
+  }
+  return sending
+}
