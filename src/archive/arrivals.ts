@@ -4,6 +4,7 @@ import { isKept } from './receipts.ts'
 
 const MAX_BATCH_MESSAGES = 100
 const MAX_BATCH_BYTES = 2_000_000
+const SELECT_RECEIPTS = 1_000
 
 /** A message, and its place in the order of arrival. */
 export interface Arrival extends ArchivedMessage {
@@ -12,39 +13,80 @@ export interface Arrival extends ArchivedMessage {
   /** Another copy arrived earlier. One that could not be decoded does not count, because anybody can make a damaged copy. */
   readonly isCopy?: true
   readonly receipt: Receipt
+  /** The receipts of its other copies. */
+  readonly copies: readonly Receipt[]
 }
 
 /** Returns the next few messages of a topic in order of arrival, or none at the end. */
 export async function readArrivals(
   archive: ChannelArchive,
   contentTopic: string,
-  after: number
+  after: number,
+  limit: number = MAX_BATCH_MESSAGES
 ): Promise<Arrival[]> {
   const arrivals: Arrival[] = []
   for (let afterSeq = after; arrivals.length === 0; ) {
-    const receipts = await archive.receipts({ contentTopic, afterSeq, limit: MAX_BATCH_MESSAGES })
+    const query = { contentTopic, afterSeq, limit: afterSeq > after ? MAX_BATCH_MESSAGES : limit }
+    const receipts = await archive.receipts(query)
     if (receipts.length === 0) {
       break
     }
     const batch = toBatch(receipts.filter(isKept))
     afterSeq = ((batch.at(-1) ?? receipts.at(-1)) as Receipt).seq
-    const [messages, copies] = await Promise.all([
+    const [messages, all] = await Promise.all([
       archive.get(batch.map(({ messageHash }) => messageHash)),
-      findCopies(
-        archive,
+      archive.findReceipts(
         contentTopic,
         batch.map(({ id }) => id)
       )
     ])
+    const byId = Map.groupBy(all, ({ id }) => id)
     for (const [index, receipt] of batch.entries()) {
       const message = messages[index]
-      const isCopy = copies.get(receipt.id)?.some(({ seq }) => seq < receipt.seq)
+      const copies = byId.get(receipt.id)?.filter(({ seq }) => seq !== receipt.seq) ?? []
+      const isCopy = copies.some(({ seq, isDecoded }) => seq < receipt.seq && isDecoded !== false)
       if (message !== undefined) {
-        arrivals.push({ ...message, arrival: receipt.seq, receipt, ...(isCopy && { isCopy }) })
+        arrivals.push({
+          ...message,
+          arrival: receipt.seq,
+          receipt,
+          copies,
+          ...(isCopy && { isCopy })
+        })
       }
     }
   }
   return arrivals
+}
+
+/** Returns the arrival with a number, or none if it was removed. */
+export async function readArrival(
+  archive: ChannelArchive,
+  contentTopic: string,
+  seq: number
+): Promise<Arrival[]> {
+  const arrivals = await readArrivals(archive, contentTopic, seq - 1, 1)
+  return arrivals.filter(({ arrival }) => arrival === seq)
+}
+
+/** Whether the archive has a message that channels could not decode when it arrived. */
+export function wasUndecodable(receipt: Receipt): boolean {
+  return isKept(receipt) && (receipt.isDecoded === false || receipt.isDecodedLate === true)
+}
+
+/** Finds receipts of a topic, without holding all of them in memory. */
+export async function selectReceipts(
+  archive: ChannelArchive,
+  contentTopic: string,
+  test: (receipt: Receipt) => unknown
+): Promise<Pick<Receipt, 'contentTopic' | 'seq'>[]> {
+  const found: Pick<Receipt, 'contentTopic' | 'seq'>[] = []
+  for (let afterSeq: number | undefined = 0; afterSeq !== undefined; ) {
+    const receipts = await archive.receipts({ contentTopic, afterSeq, limit: SELECT_RECEIPTS })
+    found.push(...receipts.filter(test).map(({ seq }) => ({ contentTopic, seq })))
+    afterSeq = receipts[SELECT_RECEIPTS - 1]?.seq
+  }
+  return found
 }
 
 /** Returns for each id the earliest timestamp that an author gave one of its copies, or undefined if the id is not known. */
@@ -53,7 +95,11 @@ export async function firstSeen(
   contentTopic: string,
   ids: readonly string[]
 ): Promise<({ timestamp: bigint | undefined } | undefined)[]> {
-  const copies = await findCopies(archive, contentTopic, ids)
+  const receipts = await archive.findReceipts(contentTopic, ids)
+  const copies = Map.groupBy(
+    receipts.filter(({ isDecoded }) => isDecoded !== false),
+    ({ id }) => id
+  )
   return ids.map((id) => {
     const dated = copies.get(id)?.filter(({ isRedated }) => !isRedated)
     return (
@@ -76,16 +122,4 @@ function toBatch(receipts: readonly Receipt[]): readonly Receipt[] {
     }
   }
   return receipts
-}
-
-async function findCopies(
-  archive: ChannelArchive,
-  contentTopic: string,
-  ids: readonly string[]
-): Promise<Map<string, Receipt[]>> {
-  const receipts = await archive.findReceipts(contentTopic, ids)
-  return Map.groupBy(
-    receipts.filter(({ isDecoded }) => isDecoded !== false),
-    ({ id }) => id
-  )
 }

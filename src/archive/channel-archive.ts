@@ -14,11 +14,18 @@ export interface Receipt extends ArchiveKey {
   readonly arrivedAtMs: number
   /** True if a channel has ever decoded the message, false if all that tried have failed. */
   readonly isDecoded?: boolean | undefined
+  /** `isDecoded` was false before it became true. */
+  readonly isDecodedLate?: boolean | undefined
+  /** The consumers that could not decode the message, and try again at their next start. */
+  readonly refusedBy?: readonly string[] | undefined
   /** The message has an `originalHash`, so its timestamp is not its author's. */
   readonly isRedated?: boolean | undefined
   /** When the message was removed. If it is fetched again, it gets a second receipt. */
   readonly prunedAtMs?: number | undefined
-  /** The message was removed as undecodable. {@link Archive.has} still says true, so that it is not fetched again. */
+  /**
+   * {@link Archive.has} still says true for the removed message, so that comparisons do not fetch it again. It is undecodable, or
+   * its time is still compared for a consumer.
+   */
   readonly isDropped?: boolean | undefined
 }
 

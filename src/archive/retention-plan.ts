@@ -1,3 +1,4 @@
+import { isWithin, type TimeRange } from '../lib/ranges.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import { compareMessages } from '../message/order.ts'
 import type { Receipt } from './channel-archive.ts'
@@ -11,6 +12,8 @@ const REMEMBER_MS = 7_776_000_000
 const MAX_REMEMBERED = 50_000
 /** The newest undecodable messages of a topic stay. If a channel can decode one later, the key was wrong. */
 const UNDECODABLE_SAMPLES = 10
+/** This many of a topic's newest messages that a consumer could not decode wait for its next start, on top of the limits. */
+const MAX_REFUSED = 1_000
 /** How long an open channel may take to try a new message. */
 const TRY_MS = 600_000
 
@@ -29,6 +32,23 @@ export interface Need {
   readonly newest?: number | undefined
   /** All that arrived after this {@link Receipt.seq}. */
   readonly afterArrival?: number | undefined
+  /** Except the arrivals with these numbers. */
+  readonly handled?: readonly TimeRange[] | undefined
+  /** Messages from this time on are still compared with store nodes, even if they are removed. */
+  readonly unsettledSince?: bigint | undefined
+}
+
+/** Whether a reader has yet to handle an arrival. */
+export function isAwaited({ afterArrival = Infinity, handled = [] }: Need, seq: number): boolean {
+  return seq > afterArrival && !handled.some((range) => isWithin(range, BigInt(seq)))
+}
+
+/** Whether a message would be fetched again if the archive forgot it. */
+export function isUnsettled(needs: readonly Need[], receipt: Receipt): boolean {
+  return needs.some(
+    ({ contentTopic, unsettledSince = Infinity }) =>
+      contentTopic === receipt.contentTopic && receipt.timestamp >= unsettledSince
+  )
 }
 
 /** What has to go. */
@@ -68,23 +88,30 @@ export function planRetention(
     Math.abs(localMs - arrivedAtMs) < TRY_MS &&
     needsByTopic.has(contentTopic) &&
     undecodable.has(contentTopic)
-  const isAwaited = ({ contentTopic, seq }: Receipt): boolean =>
-    needsByTopic.get(contentTopic)?.some(({ afterArrival = Infinity }) => seq > afterArrival) ===
-    true
+  const isNeeded = ({ contentTopic, seq }: Receipt): boolean =>
+    needsByTopic.get(contentTopic)?.some((need) => isAwaited(need, seq)) === true
+  const refused = new Set(
+    [...byTopic(young.filter(({ refusedBy }) => refusedBy?.length)).values()].flatMap((topic) =>
+      topic.slice(-MAX_REFUSED)
+    )
+  )
+  shrink(refused, [], maxBytes, ({ sizeBytes }) => sizeBytes)
 
   // What stays if no reader needs anything.
-  const fitting = new Set(young.filter((receipt) => !isUntried(receipt)))
+  const fitting = new Set(young.filter((receipt) => !isUntried(receipt) && !refused.has(receipt)))
   const droppable = [...undecodable.values()]
     .flatMap((topic) => topic.slice(0, -UNDECODABLE_SAMPLES))
     .sort(compareMessages)
   shrink(fitting, droppable, maxMessages, () => 1)
   shrink(fitting, droppable, maxBytes, ({ sizeBytes }) => sizeBytes)
   const dropped = new Set(
-    droppable.filter((receipt) => !fitting.has(receipt) && !isAwaited(receipt))
+    droppable.filter(
+      (receipt) => !fitting.has(receipt) && !refused.has(receipt) && !isNeeded(receipt)
+    )
   )
 
   const overflowed: string[] = []
-  const topics = byTopic(kept.filter((receipt) => !dropped.has(receipt)))
+  const topics = byTopic(kept.filter((receipt) => !dropped.has(receipt) && !refused.has(receipt)))
   const pruned = [...topics].flatMap(([topic, all]) => {
     const newest = Math.max(0, ...(needsByTopic.get(topic) ?? []).map((need) => need.newest ?? 0))
     const readable = all.filter(
@@ -95,7 +122,7 @@ export function planRetention(
     const excess = countUntil(all, (receipt) => fitting.has(receipt))
     const unneeded = countUntil(
       all,
-      (receipt) => receipt === firstShown || isAwaited(receipt) || isUntried(receipt)
+      (receipt) => receipt === firstShown || isNeeded(receipt) || isUntried(receipt)
     )
     const ceiling = Math.max(
       MAX_NEEDED_MESSAGES,
@@ -107,7 +134,7 @@ export function planRetention(
     }
     return all.slice(0, count)
   })
-  const forgotten = selectForgotten(receipts, localMs)
+  const forgotten = selectForgotten(receipts, needs, localMs)
   return { dropped: [...dropped], pruned, forgotten, overflowed, isWaiting: young.some(isUntried) }
 }
 
@@ -142,12 +169,20 @@ function shrink(
   }
 }
 
-function selectForgotten(receipts: readonly Receipt[], nowMs: number): Receipt[] {
+function selectForgotten(
+  receipts: readonly Receipt[],
+  needs: readonly Need[],
+  nowMs: number
+): Receipt[] {
   const ageOf = ({ prunedAtMs = 0 }: Receipt): number => nowMs - prunedAtMs
   const removed = receipts.filter((receipt) => !isKept(receipt))
   removed.sort((a, b) => ageOf(a) - ageOf(b) || b.seq - a.seq)
   return [...Map.groupBy(removed, isUndecodable).values()].flatMap((kind) =>
-    kind.filter((receipt, index) => index >= MAX_REMEMBERED || ageOf(receipt) > REMEMBER_MS)
+    kind.filter(
+      (receipt, index) =>
+        (index >= MAX_REMEMBERED && !(receipt.isDecoded && isUnsettled(needs, receipt))) ||
+        ageOf(receipt) > REMEMBER_MS
+    )
   )
 }
 

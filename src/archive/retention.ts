@@ -2,18 +2,20 @@ import { toHex } from '../lib/bytes.ts'
 import { delay } from '../lib/deadline.ts'
 import { subtractRanges } from '../lib/ranges.ts'
 import { compareMessages } from '../message/order.ts'
-import type { ArchivedMessage } from './archive.ts'
+import type { ArchivedMessage, Coverage } from './archive.ts'
 import type { ChannelArchive, Receipt } from './channel-archive.ts'
 import { cutCoverage, mapRanges } from './input.ts'
 import { byTopic, isKept } from './receipts.ts'
-import { type Need, planRetention, type RetentionLimits } from './retention-plan.ts'
+import { isUnsettled, type Need, planRetention, type RetentionLimits } from './retention-plan.ts'
 
-export { MAX_NEEDED_MESSAGES, type Need } from './retention-plan.ts'
+export { isAwaited, MAX_NEEDED_MESSAGES, type Need } from './retention-plan.ts'
 
 /** Lets the app open its channels, which say what they need, before anything is removed. */
 const START_MS = 10_000
 const PAUSE_MS = 1_000
 const RETRY_MS = 10_000
+/** While needed messages exceed a limit, a consumer may free them. The pause doubles whenever that has not happened. */
+const OVER_LIMIT_MS = 60_000
 /** Messages also grow too old while nothing arrives. */
 const IDLE_MS = 3_600_000
 /** A run reads all receipts, so a full storage may grow by this factor before the next one. */
@@ -43,6 +45,7 @@ export async function runRetention(
   let due = new AbortController()
   // What may arrive until the next run.
   let room = { count: 0, bytes: 0 }
+  let overLimitMs = OVER_LIMIT_MS / 2
   const changeRoom = (count: number, bytes: number): void => {
     room = { count: room.count + count, bytes: room.bytes + bytes }
     if (room.count < 0 || room.bytes < 0) {
@@ -55,10 +58,12 @@ export async function runRetention(
   for (await sleep(START_MS); !signal.aborted; await sleep(PAUSE_MS)) {
     room = { count: 0, bytes: 0 }
     try {
-      const { left, isWaiting } = await applyRetention(archive, options, signal)
+      const { left, isWaiting, hasPruned } = await applyRetention(archive, options, signal)
       due = new AbortController()
       changeRoom(toRoom(left.length, maxMessages), toRoom(sizeOf(left), maxBytes))
-      await sleep(isWaiting ? RETRY_MS : IDLE_MS, due.signal)
+      const isOver = left.length > maxMessages || sizeOf(left) > maxBytes
+      overLimitMs = hasPruned || !isOver ? OVER_LIMIT_MS : Math.min(2 * overLimitMs, IDLE_MS)
+      await sleep(isWaiting ? RETRY_MS : isOver ? overLimitMs : IDLE_MS, due.signal)
     } catch {
       await sleep(RETRY_MS) // Whoever writes messages meets the same failure, and reports it.
     }
@@ -71,10 +76,15 @@ export async function applyRetention(
   archive: ChannelArchive,
   options: RetentionOptions,
   signal?: AbortSignal
-): Promise<{ readonly left: readonly Receipt[]; readonly isWaiting: boolean }> {
+): Promise<{
+  readonly left: readonly Receipt[]
+  readonly isWaiting: boolean
+  readonly hasPruned: boolean
+}> {
+  const needs = await options.needs() // First: a consumer marks what it could not decode before it moves on.
   const receipts = await archive.receipts()
   const prunedAtMs = Date.now()
-  const plan = planRetention(receipts, options, await options.needs(), options.now(), prunedAtMs)
+  const plan = planRetention(receipts, options, needs, options.now(), prunedAtMs)
   for (const topic of plan.overflowed) {
     options.onOverflow(topic)
   }
@@ -88,7 +98,11 @@ export async function applyRetention(
       const start = (step.at(-1) as Receipt).timestamp + 1n
       await archive.updateReceipts(
         step,
-        (receipt) => ({ ...receipt, prunedAtMs }),
+        (receipt) => ({
+          ...receipt,
+          prunedAtMs,
+          ...(receipt.isDecoded !== false && isUnsettled(needs, receipt) && { isDropped: true })
+        }),
         (coverage, name) => (isCoverageOf(topic, name) ? cutCoverage(coverage, start) : coverage)
       )
     }
@@ -99,7 +113,7 @@ export async function applyRetention(
   }
   const removed = new Set([...plan.dropped, ...plan.pruned])
   const left = receipts.filter((receipt) => isKept(receipt) && !removed.has(receipt))
-  return { left, isWaiting: plan.isWaiting }
+  return { left, isWaiting: plan.isWaiting, hasPruned: plan.pruned.length > 0 }
 }
 
 type TriedMessage = ArchivedMessage & { readonly receipt?: Receipt }
@@ -129,7 +143,8 @@ export async function reportDecoding(
     if (changed.length > 0) {
       await archive.updateReceipts(changed, (receipt) => ({
         ...receipt,
-        isDecoded: resultOf(receipt)
+        isDecoded: resultOf(receipt),
+        ...(receipt.isDecoded === false && resultOf(receipt) && { isDecodedLate: true })
       }))
     }
   }
@@ -138,18 +153,21 @@ export async function reportDecoding(
 /** A message can be decoded after all, so the key was wrong. Makes a gap of what was dropped, which is then fetched again. */
 async function undoDrops(archive: ChannelArchive, misjudged: Receipt): Promise<void> {
   const { contentTopic, arrivedAtMs } = misjudged
-  const dropped = (await archive.receipts({ contentTopic })).filter(({ isDropped }) => isDropped)
+  const dropped = (await archive.receipts({ contentTopic })).filter(
+    ({ isDropped, isDecoded }) => isDropped && isDecoded === false
+  )
   const [first] = dropped.sort(compareMessages)
   // A message that arrived after the drops proves nothing: channels with different keys may share the topic.
   if (first !== undefined && dropped.some(({ prunedAtMs = 0 }) => prunedAtMs >= arrivedAtMs)) {
     const gap = { from: first.timestamp, to: (dropped.at(-1) as Receipt).timestamp + 1n }
+    const reopen = (coverage: Coverage & { readonly seen?: Coverage }): Coverage => ({
+      ...mapRanges(coverage, (ranges) => subtractRanges(ranges, [gap])),
+      ...(coverage.seen && { seen: reopen(coverage.seen) })
+    })
     await archive.updateReceipts(
       dropped,
       () => undefined,
-      (coverage, name) =>
-        isCoverageOf(contentTopic, name)
-          ? mapRanges(coverage, (ranges) => subtractRanges(ranges, [gap]))
-          : coverage
+      (coverage, name) => (isCoverageOf(contentTopic, name) ? reopen(coverage) : coverage)
     )
   }
 }

@@ -1,4 +1,4 @@
-/** Prefix of the marks that hold a {@link Need} which outlasts its channel. */
+/** Prefix of the marks that hold what consumers and `history: 'all'` need, which outlasts their channels. */
 export const NEEDS = 'waku-light/channel/needs/'
 /** Prefix of the marks that name a content topic of which needed messages had to be removed. */
 export const OVERFLOW = 'waku-light/channel/overflow/'
@@ -9,12 +9,10 @@ export interface Topic {
   readonly pubsubTopic?: string | undefined
 }
 
-/** The messages of a topic that retention has to spare. */
+/** The messages of a topic that a channel shows, and retention has to spare. */
 export interface Need extends Topic {
   /** This many of the newest. */
   readonly newest?: number
-  /** Those that arrived after the one with this number. */
-  readonly afterArrival?: number
 }
 
 /** Returns a string that identifies a topic. */

@@ -8,7 +8,7 @@ import {
   type ResumeSettings,
   toSettings
 } from './options.ts'
-import { Scope, toScopeName } from './scope.ts'
+import { type Backlog, Scope, toScopeName } from './scope.ts'
 import { shareCalls } from './shared-calls.ts'
 import { isSame, type ResumeState } from './state.ts'
 import { TopicGroup } from './topic-group.ts'
@@ -24,12 +24,21 @@ interface Topic {
   readonly pubsubTopic?: string | undefined
 }
 
+/** A topic to follow, and how much of it to fetch. */
+export interface FollowedNeed extends Topic {
+  /** Of what the topic has missed, about this many of the newest messages are fetched. The rest stays a gap. */
+  readonly maxMessages: number
+  readonly backlog?: Backlog | undefined
+}
+
 /** How complete a topic is. */
 export interface FollowerState extends ResumeState {
   /** From when on the archive has, without a gap, what one node had. 0 is the beginning. */
   readonly readSince: bigint | undefined
   /** The same for all reachable nodes. */
   readonly completeSince: bigint | undefined
+  /** Pushes may have been missed, and asking a store node for them has neither ended nor failed. */
+  readonly isCatchingUp?: boolean | undefined
 }
 
 export interface FollowerOptions extends ResumeOptions, Pick<ResumeSettings, 'onMisdated'> {
@@ -41,8 +50,8 @@ export interface FollowerOptions extends ResumeOptions, Pick<ResumeSettings, 'on
 export interface Follower {
   /** Waits for the signal, and then stops all work for good. */
   run(signal: AbortSignal): Promise<void>
-  /** Follows these topics from now on. Of what a topic has missed, about the newest `maxMessages` are fetched; the rest stays a gap. */
-  setTopics(topics: readonly (Topic & { readonly maxMessages: number })[]): void
+  /** Follows these topics from now on. */
+  setTopics(topics: readonly FollowedNeed[]): void
   /** Returns the same object until the state changes. */
   stateOf(topic: Topic): FollowerState | undefined
   /** Reads at least `count` messages before `readSince`, or the first page. Returns false if no reachable node has older ones. */
@@ -68,6 +77,9 @@ interface Entry {
   readonly home: RunningGroup
   readonly stop: AbortController
   state?: FollowerState
+  /** The last failure, and the number of interruptions until then. */
+  error?: Error
+  failedAt?: number
 }
 
 /** Creates the {@link Follower} of an archive. */
@@ -87,8 +99,14 @@ export function createFollower(
     if (entry === undefined) {
       return
     }
-    const { newest, completeSince } = entry.topic.scope
-    const state = { ...entry.topic.state, readSince: newest?.from, completeSince }
+    const { state: shared, scope, wasAbsent, interruptions } = entry.topic
+    const { readSince, completeSince } = scope
+    if (shared.error !== undefined && shared.error !== entry.error) {
+      entry.error = shared.error
+      entry.failedAt = interruptions
+    }
+    const isCatchingUp = wasAbsent && entry.failedAt !== interruptions
+    const state = { ...shared, readSince, completeSince, isCatchingUp }
     if (entry.state === undefined || !isSame(state, entry.state)) {
       entry.state = state
       isChanged = true
@@ -194,18 +212,19 @@ export function createFollower(
           home.group.wake()
         }
         topic.scope.maxMessages = wanted.maxMessages
+        topic.scope.backlog = wanted.backlog
       }
     },
     stateOf: (topic) => entries.get(toName(topic))?.state,
     loadOlder: (topic, count, signal) =>
       call(topic, signal, async (scope, { group, readOlder, stop }, ended) => {
         await readOlder([scope, count], ended)
-        if (scope.newest?.from === 0n) {
+        if (scope.readSince === 0n) {
           await group.verify(ended)
         } else {
           group.verifyLater(stop.signal)
         }
-        return scope.newest?.from !== 0n
+        return scope.readSince !== 0n
       }),
     sync: (topic, signal) => call(topic, signal, (scope, { sync }, ended) => sync(scope, ended)),
     wake: () => groups.forEach(({ group }) => group.wake()),

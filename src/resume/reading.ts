@@ -44,8 +44,8 @@ export async function readOlder(
       source: 'older',
       scope,
       count,
-      from: scope.compared.at(-2)?.to ?? 0n,
-      to: scope.compared.at(-1)?.from ?? NO_END
+      from: scope.saved?.compared.at(-2)?.to ?? 0n,
+      to: scope.saved?.compared.at(-1)?.from ?? NO_END
     })
   )
   await read(context, wanted, 'backward', request)
@@ -57,7 +57,8 @@ export function needsFilling({ gaps, reachedLimit, maxMessages }: Scope): boolea
 }
 
 /**
- * Fills gaps, oldest messages first, because nodes delete those first. Leaves out what exceeds a scope's `maxMessages`.
+ * Fills gaps, oldest messages first, because nodes delete those first. Leaves out what exceeds a scope's `maxMessages`, and pauses
+ * while its backlog has no room.
  *
  * @param isFirst - false when it continues after it has stopped
  * @param mustYield - asked after each page whether to stop
@@ -69,26 +70,27 @@ export async function fillGaps(
   isFirst: boolean,
   mustYield: () => boolean
 ): Promise<void> {
-  const isLimited = scopes.some(({ maxMessages }) => maxMessages < Infinity)
-  for (let isForward = isFirst || !isLimited; scopes.some(needsFilling); isForward = !isLimited) {
-    const wanted: Wanted[] = []
+  for (let isStart = isFirst; scopes.some(needsFilling); isStart = false) {
+    const wanted = { forward: [] as Wanted[], backward: [] as Wanted[] }
     for (const scope of scopes.filter(needsFilling)) {
-      const { maxMessages } = scope
-      const room = maxMessages - (isLimited ? await countNewest(context, scope, request) : 0)
+      const { maxMessages, backlog } = scope
+      const isLimited = maxMessages < Infinity
+      const isForward = isStart || !isLimited
+      const room = isLimited
+        ? maxMessages - (await countNewest(context, scope, request))
+        : ((await backlog?.room()) ?? Infinity)
       const gap = scope.gaps.at(isForward ? 0 : -1)
       if (room <= 0) {
         scope.reachedLimit = maxMessages
+        scope.needsRecount ||= !isLimited
       } else if (gap !== undefined) {
         scope.needsRecount = true
-        wanted.push({
-          ...gap,
-          scope,
-          source: 'missed',
-          count: isForward ? room * OLDEST_FIRST : room
-        })
+        const count = isForward && isLimited ? room * OLDEST_FIRST : room
+        wanted[isForward ? 'forward' : 'backward'].push({ ...gap, scope, source: 'missed', count })
       }
     }
-    await read(context, wanted, isForward ? 'forward' : 'backward', request, mustYield)
+    await read(context, wanted.backward, 'backward', request, mustYield)
+    await read(context, wanted.forward, 'forward', request, mustYield)
     if (mustYield()) {
       return
     }

@@ -16,6 +16,19 @@ export const NO_END = 0x8000_0000_0000_0000n
 export interface SavedCoverage extends Coverage {
   /** Ranges in which we were not listening, and that have not been compared with all store nodes yet. */
   readonly unverified?: readonly TimeRange[] | undefined
+  /**
+   * For a topic with a {@link Backlog}: what has ever passed through the archive. Pruning does not cut it, so its gaps are filled
+   * and its late messages found, however few messages are kept.
+   */
+  readonly seen?: SavedCoverage | undefined
+}
+
+/** What the consumers of a topic need: every message, oldest first. */
+export interface Backlog {
+  /** Their messages begin at this time or earlier. */
+  readonly since: bigint
+  /** How many more messages may wait for them now. */
+  room(): Promise<number>
 }
 
 /** A range of a scope that a request is about. */
@@ -50,7 +63,9 @@ export class Scope {
   reachedLimit: number | undefined
   /** A gap was read lately. Its messages may still turn out to be undecodable, which makes room for more. */
   needsRecount = false
-  coverage: SavedCoverage | undefined
+  backlog: Backlog | undefined
+  /** Describes what the archive has now. */
+  saved: SavedCoverage | undefined
   /** Ranges that were compared before the last start or absence. The user may have read them. */
   comparedBefore: readonly TimeRange[] = []
   /** A node had no message at all. That cannot be saved as a range, because only messages tell the network's time. */
@@ -61,6 +76,22 @@ export class Scope {
     this.name = toScopeName(contentTopics, pubsubTopic)
     this.contentTopics = contentTopics
     this.pubsubTopic = pubsubTopic
+  }
+
+  /** Decides what is still to be fetched. */
+  get coverage(): SavedCoverage | undefined {
+    return this.saved?.seen ?? this.saved
+  }
+
+  /** From when on the archive has, without a gap, what one node had. */
+  get readSince(): bigint | undefined {
+    return this.saved?.compared.at(-1)?.from ?? (this.isEmpty ? 0n : undefined)
+  }
+
+  /** From when on messages are compared although they may have been pruned. */
+  get unsettledSince(): bigint | undefined {
+    const seen = this.saved?.seen
+    return seen && subtractRanges([{ from: seen.since, to: NO_END }], seen.settled)[0]?.from
   }
 
   get compared(): readonly TimeRange[] {
@@ -87,7 +118,9 @@ export class Scope {
   /** Ranges that some store node still has to be asked about. */
   get unverified(): readonly TimeRange[] {
     const { unverified = [], since = 0n } = this.coverage ?? {}
-    return cutRanges(this.noted('tail').reduce(addRange, unverified), since)
+    // The saved ones differ where pruned messages were read again.
+    const others = [...this.noted('tail'), ...(this.saved?.unverified ?? [])]
+    return cutRanges(others.reduce(addRange, unverified), since)
   }
 
   /** Ranges for which only one node has been asked. */
@@ -101,9 +134,9 @@ export class Scope {
 
   /** From when on the newest range has what all reachable nodes had. */
   get completeSince(): bigint | undefined {
-    const { newest } = this
-    const open = this.untried.findLast(({ from }) => from === 0n || from < this.tail.from)?.to ?? 0n
-    return newest && open <= newest.to ? later(newest.from, open) : undefined
+    const { readSince, tail } = this
+    const open = this.untried.findLast(({ from }) => from === 0n || from < tail.from)?.to ?? 0n
+    return readSince !== undefined && open <= tail.from ? later(readSince, open) : undefined
   }
 
   matches({

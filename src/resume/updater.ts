@@ -1,4 +1,4 @@
-import { addRange, cutRanges, intersectRanges, subtractRanges } from '../lib/ranges.ts'
+import { addRange, cutRanges, earlier, intersectRanges, subtractRanges } from '../lib/ranges.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ResumeComponents } from './options.ts'
@@ -40,10 +40,10 @@ export class ArchiveUpdater {
 
   /** Reads the coverage again, because pruning or another tab may have changed it. */
   async load(scope: Scope, signal: AbortSignal | undefined): Promise<void> {
-    const known = scope.coverage
+    const known = scope.saved
     const coverage = await this.#archive.getCoverage(scope.name, { signal })
-    if (scope.coverage === known) {
-      scope.coverage = coverage // Otherwise a write has brought a newer one.
+    if (scope.saved === known) {
+      scope.saved = coverage // Otherwise a write has brought a newer one.
     }
     this.#onChange(scope)
   }
@@ -109,15 +109,30 @@ export class ArchiveUpdater {
         parts.map((part) => [
           part.scope.name,
           (before: SavedCoverage | undefined) =>
-            changed.set(part.scope, change(before, part)).get(part.scope)
+            changed.set(part.scope, changeBoth(before, part, change)).get(part.scope)
         ])
       )
     const added = await this.#archive.putMany(wanted, { confirmed: wanted, coverage, signal })
     for (const [scope, after] of changed) {
-      scope.coverage = after
+      scope.saved = after
       scope.isEmpty &&= scope.compared.length === 0
       this.#onChange(scope)
     }
     return added
   }
+}
+
+/** Changes a coverage, and the one within it that consumers go by. */
+function changeBoth<P extends Part>(
+  before: SavedCoverage | undefined,
+  part: P,
+  change: Change<P>
+): SavedCoverage | undefined {
+  const { backlog } = part.scope
+  const after = change(before, part)
+  let seen = before?.seen && change(before.seen, part)
+  if (after && backlog) {
+    seen ??= { ...after, since: before ? after.since : earlier(after.since, backlog.since) }
+  }
+  return after && seen ? { ...after, seen } : after
 }

@@ -1,25 +1,31 @@
-import { type Arrival, readArrivals } from '../../archive/arrivals.ts'
-import type { ChannelArchive } from '../../archive/channel-archive.ts'
+import {
+  type Arrival,
+  readArrival,
+  selectReceipts,
+  wasUndecodable
+} from '../../archive/arrivals.ts'
+import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
-import { MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
+import { isAwaited, MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
 import { LimitExceededError } from '../../errors.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
-import { until } from '../../lib/deadline.ts'
+import { delay, until } from '../../lib/deadline.ts'
 import { requestLock } from '../../lib/locks.ts'
+import { earlier } from '../../lib/ranges.ts'
+import { fromMilliseconds } from '../../lib/time.ts'
+import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
-import { isOnTopic, NEEDS, type Need } from '../topics.ts'
+import type { Position } from '../session/needs.ts'
+import { isOnTopic, NEEDS } from '../topics.ts'
 import { toCopy } from '../view/decoder.ts'
 import type { Feed } from '../view/feed.ts'
 import { type ChannelMessage, fromCopy } from '../view/message-list.ts'
+import { Backlog } from './backlog.ts'
+import { runHandler } from './handlers.ts'
+import { createHold } from './hold.ts'
 
-/** The saved position of a consumer. Retention reads it as a {@link Need}. */
-interface Position extends Need {
-  readonly afterArrival: number
-  /** Arrivals that were removed before the first call, and do not count as missed, end with this one. */
-  readonly removedUntil: number
-  /** Messages from before this time are skipped, in nanoseconds. */
-  readonly skipBefore: bigint
-}
+/** How often to look whether messages still have to wait for older ones. */
+const HOLD_MS = 10_000
 
 export interface Consumer<T> {
   readonly name: string
@@ -29,7 +35,7 @@ export interface Consumer<T> {
   readonly signal: AbortSignal
 }
 
-/** Passes arrivals to a handler, as soon as no other call with the same name does. Rejects when the signal is aborted. */
+/** Passes messages to a handler, as soon as no other call with the same name does. Rejects when the signal is aborted. */
 export async function consume<T>(
   context: ChannelContext<T>,
   feed: Feed<T>,
@@ -55,77 +61,125 @@ async function run<T>(
   consumer: Consumer<T>,
   mark: string
 ): Promise<never> {
-  const {
-    stores: { archive, cleared },
-    tabs,
-    topic
-  } = context
-  const { contentTopic } = topic
+  const { stores, tabs, topic } = context
+  const { archive, cleared } = stores
+  const { name } = consumer
   const signal = AbortSignal.any([consumer.signal, cleared])
-  const saved = (await archive.getMark(mark)) as Position | undefined
-  let position = saved ?? {
-    ...topic,
-    afterArrival: 0,
-    skipBefore: consumer.since,
-    removedUntil: await findLastRemoved(archive, contentTopic)
-  }
-  const moveTo = async (afterArrival: number): Promise<void> => {
+  const { position, retries } = await load(context, consumer, mark)
+  const backlog = new Backlog(archive, position)
+  const findHold = createHold(context, position.skipBefore)
+  /** Arrivals that the codec has refused since the last save. */
+  const refused: Receipt[] = []
+
+  const save = async (): Promise<void> => {
     cleared.throwIfAborted()
-    position = { ...position, afterArrival }
-    await archive.setMark(mark, position)
+    await noteRefusal(context, refused.splice(0), name, true)
+    await archive.setMark(mark, backlog.position)
   }
-  /** Moves past arrivals that retention has removed. */
-  const skipTo = async (arrival: number): Promise<void> => {
-    const missed = arrival - Math.max(position.afterArrival, position.removedUntil)
-    if (arrival > position.afterArrival) {
-      await moveTo(arrival)
+
+  /** Passes an arrival to the handler, unless it has had a copy. */
+  const deliver = async (arrival: Arrival): Promise<void> => {
+    const { receipt, copies } = arrival
+    const copy = toCopy(arrival, stores.secret)
+    const isWanted =
+      isOnTopic(topic, arrival) &&
+      copy.timestamp >= position.skipBefore &&
+      !copies.some(
+        (one) => isOnTopic(topic, one) && backlog.isHandled(one.seq) && !isRefusedBy(one, name)
+      )
+    const content = isWanted ? await context.decoder.decode(arrival, copy.replayId) : undefined
+    signal.throwIfAborted()
+    if (content !== undefined) {
+      await runHandler(context.settings.sessions, () => consumer.handler(fromCopy(copy, content)))
     }
-    if (missed > 0) {
+    const isRefused = isWanted && content === undefined
+    if (isRefused !== isRefusedBy(receipt, name)) {
+      await (isRefused ? refused.push(receipt) : noteRefusal(context, [receipt], name, false))
+    }
+    backlog.handle(receipt.seq)
+    await (content && save())
+  }
+
+  await save()
+  tabs.emit({ type: 'needs' })
+  for (let before = await findHold(); ; ) {
+    const { arrival: known } = feed
+    const { state } = tabs
+    await backlog.scan()
+    // A gap that has closed since the scan still counts, because its last page may not be scanned.
+    const hold = await findHold()
+    const arrivals = await backlog.next(earlier(before, hold))
+    if (backlog.missed > 0) {
+      await save()
       throw new LimitExceededError(
-        `consumer ${consumer.name} has missed ${missed} messages, because too many were waiting; call consume again to continue`,
+        `consumer ${name} has missed ${backlog.missed} messages, because too many were waiting; call consume again to continue`,
         MAX_NEEDED_MESSAGES
       )
     }
-  }
-  await moveTo(position.afterArrival)
-  tabs.emit({ type: 'needs' })
-  for (;;) {
-    await until(feed, () => feed.arrival > position.afterArrival, signal)
-    const last = await archive.lastSeq(contentTopic)
-    const arrivals = await readArrivals(archive, contentTopic, position.afterArrival)
+    // What an earlier call could not decode is tried when there is nothing else to do, because most of it is junk.
+    const retry = arrivals.length === 0 ? retries.shift() : undefined
+    arrivals.push(...(retry ? await readArrival(archive, topic.contentTopic, retry) : []))
     for (const arrival of arrivals) {
-      await skipTo(arrival.arrival - 1)
-      const message = await toMessage(context, arrival, position)
-      signal.throwIfAborted()
-      await (message && consumer.handler(message))
-      await moveTo(arrival.arrival)
+      await until(feed, () => feed.arrival >= arrival.arrival, signal)
+      await deliver(arrival)
     }
-    if (arrivals.length === 0) {
-      await skipTo(last)
-      await feed.update()
+    await (refused.length > 0 && save())
+    if (arrivals.length === 0 && retry === undefined && hold === before) {
+      const woken = new AbortController()
+      const ended = AbortSignal.any([signal, woken.signal])
+      await Promise.race([
+        until(feed, () => feed.arrival !== known, ended),
+        until(tabs, () => tabs.state !== state && !backlog.isEmpty, ended),
+        delay(backlog.isEmpty ? Infinity : HOLD_MS, ended)
+      ]).finally(() => woken.abort())
     }
+    before = hold
   }
 }
 
-async function findLastRemoved(archive: ChannelArchive, contentTopic: string): Promise<number> {
-  let arrival = await archive.lastSeq(contentTopic)
-  const kept = new Set(
-    (await archive.receipts({ contentTopic })).filter(isKept).map(({ seq }) => seq)
+/** Reads or creates the position of a consumer, and finds the arrivals that it could not decode so far. */
+async function load<T>(
+  context: ChannelContext<T>,
+  { name, since: skipBefore }: Consumer<T>,
+  mark: string
+): Promise<{ readonly position: Position; readonly retries: number[] }> {
+  const { stores, topic, now } = context
+  const { archive } = stores
+  const saved = (await archive.getMark(mark)) as Position | undefined
+  const since = fromMilliseconds(now() - RESUME_DEFAULTS.windowMs)
+  if (saved === undefined) {
+    let removedUntil = await archive.lastSeq(topic.contentTopic)
+    const kept = await selectReceipts(archive, topic.contentTopic, isKept)
+    for (const numbers = new Set(kept.map(({ seq }) => seq)); numbers.has(removedUntil); ) {
+      removedUntil--
+    }
+    return { position: { ...topic, afterArrival: 0, skipBefore, since, removedUntil }, retries: [] }
+  }
+  // Earlier releases did not note which consumer had skipped a message.
+  const isOld = saved.handled === undefined
+  const refused = await selectReceipts(archive, topic.contentTopic, (receipt) =>
+    isOld
+      ? receipt.seq <= saved.afterArrival && wasUndecodable(receipt)
+      : isKept(receipt) && isRefusedBy(receipt, name) && !isAwaited(saved, receipt.seq)
   )
-  while (kept.has(arrival)) {
-    arrival--
-  }
-  return arrival
+  await (isOld && noteRefusal(context, refused, name, true))
+  return { position: { since, ...saved }, retries: refused.map(({ seq }) => seq) }
 }
 
-/** Returns undefined for an arrival that the handler does not get. */
-async function toMessage<T>(
-  { stores, topic, decoder }: ChannelContext<T>,
-  arrival: Arrival,
-  { skipBefore }: Position
-): Promise<ChannelMessage<T> | undefined> {
-  const copy = toCopy(arrival, stores.secret)
-  const isWanted = !arrival.isCopy && isOnTopic(topic, arrival) && copy.timestamp >= skipBefore
-  const content = isWanted ? await decoder.decode(arrival, copy.replayId) : undefined
-  return content && fromCopy(copy, content)
+function isRefusedBy({ refusedBy = [] }: Receipt, name: string): boolean {
+  return refusedBy.includes(name)
+}
+
+async function noteRefusal(
+  { stores }: ChannelContext<unknown>,
+  receipts: readonly Pick<Receipt, 'contentTopic' | 'seq'>[],
+  name: string,
+  isRefused: boolean
+): Promise<void> {
+  if (receipts.length > 0) {
+    await stores.archive.updateReceipts(receipts, ({ refusedBy = [], ...receipt }) => ({
+      ...receipt,
+      refusedBy: [...refusedBy.filter((other) => other !== name), ...(isRefused ? [name] : [])]
+    }))
+  }
 }

@@ -1,4 +1,4 @@
-import { MAX_NEEDED_MESSAGES, runRetention } from '../../archive/retention.ts'
+import { type Need, runRetention } from '../../archive/retention.ts'
 import { Pauses } from '../../lib/backoff.ts'
 import { delay, withSignals } from '../../lib/deadline.ts'
 import type { StoreContext } from '../../resume/context.ts'
@@ -6,8 +6,9 @@ import { createFollower, type Follower } from '../../resume/follower.ts'
 import type { ResumeOptions } from '../../resume/options.ts'
 import type { OpenTopics } from '../tabs/open-topics.ts'
 import type { LeaderState, TabEvent } from '../tabs/tab-messages.ts'
-import { NEEDS, type Need, OVERFLOW, type Topic, toKey } from '../topics.ts'
+import { OVERFLOW, type Topic, toKey } from '../topics.ts'
 import { createIntake } from './intake.ts'
+import { Needs } from './needs.ts'
 import type { Stores } from './stores.ts'
 
 /** How often to look for topics that other tabs have opened or closed. Tabs also announce them. */
@@ -36,6 +37,7 @@ export class Following {
   follower: Follower | undefined
   readonly #components: FollowingComponents
   readonly #settings: FollowingSettings
+  readonly #needs: Needs
   readonly #onChange: () => void
   readonly #pauses = new Pauses({
     minBackoffMs: 0,
@@ -49,6 +51,7 @@ export class Following {
     const { stores } = components
     this.#components = components
     this.#settings = settings
+    this.#needs = new Needs(stores.archive, components.topics)
     this.#onChange = onChange
     stores.changes.add(() => {
       if (stores.error === undefined) {
@@ -71,11 +74,8 @@ export class Following {
 
   /** Keeps the archive within its limits until the signal is aborted. */
   async retain(signal: AbortSignal): Promise<void> {
-    const { stores, topics, emit, now } = this.#components
-    const needs = async (): Promise<Need[]> => [
-      ...(await topics.list()),
-      ...(await this.#lastingNeeds())
-    ]
+    const { stores, emit, now } = this.#components
+    const needs = (): Promise<Need[]> => this.#needs.toKeep()
     const onOverflow = (contentTopic: string): void => {
       stores.archive
         .setMark(OVERFLOW + contentTopic, true)
@@ -116,7 +116,13 @@ export class Following {
       { ...clients, archive: { ...stores.archive, putMany } },
       { clock, ...resume, ...listeners, onChange: this.#onChange }
     )
-    this.follower = follower
+    this.follower = {
+      ...follower,
+      loadOlder: async (topic, ...others) => {
+        await this.#needs.wantPruned(topic)
+        return await follower.loadOlder(topic, ...others)
+      }
+    }
     const failed = new AbortController()
     await Promise.all([
       follower.run(signal).finally(() => failed.abort()),
@@ -128,25 +134,12 @@ export class Following {
   async #updateTopics(follower: Follower, signal: AbortSignal): Promise<never> {
     for (;;) {
       const { waking } = this.#pauses
-      const needed = new Set((await this.#lastingNeeds().catch(() => [])).map(toKey))
-      const open = new Map(
-        (await this.#components.topics.list()).map((topic) => [toKey(topic), topic])
-      )
-      const topics = [...open].map(([key, { contentTopic, pubsubTopic }]) => ({
-        contentTopic,
-        pubsubTopic,
-        maxMessages: Math.max(this.#settings.maxMessages, needed.has(key) ? MAX_NEEDED_MESSAGES : 0)
-      }))
+      const topics = await this.#needs.toFetch(this.#settings.maxMessages)
       signal.throwIfAborted()
       this.#topics = topics
       follower.setTopics(topics)
       this.#onChange()
       await this.#pauses.wait(TOPICS_INTERVAL_MS, waking, signal)
     }
-  }
-
-  /** The needs of consumers, and of channels with `history: 'all'`. */
-  async #lastingNeeds(): Promise<Need[]> {
-    return [...(await this.#components.stores.archive.getMarks(NEEDS)).values()] as Need[]
   }
 }

@@ -69,12 +69,16 @@ export class Feed<T> {
       tabs.messages.add((message) => this.#onTabMessage(message))
     ]
     signal.addEventListener('abort', () => removers.forEach((remove) => remove()))
+    let known = 0
     await this.#turns.run(async () => {
-      this.arrival = await stores.archive.lastSeq(topic.contentTopic)
+      known = await stores.archive.lastSeq(topic.contentTopic)
+      this.arrival = known
       await this.#view.open()
       this.#addEntries(outbox.list(), false)
       await this.#update()
     }, signal)
+    const { unread } = this
+    unread.retry(unread.tally.skipped?.filter((one) => one <= known) ?? []).catch(stores.report)
   }
 
   /** Resolves when the view has everything that the archive has now. */
@@ -135,7 +139,11 @@ export class Feed<T> {
     for (const message of arrivals.filter((one) => isOnTopic(topic, one))) {
       const { arrival, isCopy } = message
       const copy = await this.#add(message, !isCopy && arrival > this.arrival)
-      this.unread.add(arrival, isCopy || copy?.isOwn ? undefined : copy?.timestamp)
+      this.unread.add(
+        arrival,
+        isCopy || copy?.isOwn ? undefined : copy?.timestamp,
+        copy === undefined
+      )
       const result = copy === undefined ? undecodable : decoded
       result.push(message)
     }

@@ -1,15 +1,22 @@
+import { readArrival, selectReceipts, wasUndecodable } from '../../archive/arrivals.ts'
+import { reportDecoding } from '../../archive/retention.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
+import { toCopy } from './decoder.ts'
 
 const READ = 'waku-light/channel/read/'
 const TALLY = 'waku-light/channel/unread/'
+/** This many undecodable messages are tried again at each start. */
+const MAX_SKIPPED = 1_000
 
 /** How far the user has read. Arrivals are numbered for each content topic. */
 interface ReadMark {
   readonly arrival: number
   /** Earlier messages are history from before the first visit, and never unread. In nanoseconds. */
   readonly since: bigint
+  /** Counts the calls of `markRead`. Two can end at the same arrival, if an earlier message was decoded in between. */
+  readonly round?: number | undefined
 }
 
 /** Of the arrivals after `read` and up to `until`, `count` are unread. Saved, so that a reload does not decode them again. */
@@ -17,6 +24,9 @@ interface Tally {
   readonly read: number
   readonly until: number
   readonly count: number
+  readonly round?: number | undefined
+  /** The newest arrivals that could not be decoded, also from before `read`. Earlier releases saved none. */
+  readonly skipped?: readonly number[] | undefined
 }
 
 /** Counts unread messages. All tabs count the same arrivals, so it does not matter whose tally is saved last. */
@@ -35,7 +45,7 @@ export class Unread {
    * @param arrival - where to start if there is no mark yet
    */
   async load(arrival: number): Promise<void> {
-    const { stores, key, now } = this.#context
+    const { stores, topic, key, now } = this.#context
     const marks = await Promise.all([READ, TALLY].map((name) => stores.archive.getMark(name + key)))
     let mark = marks[0] as ReadMark | undefined
     const saved = marks[1] as Tally | undefined
@@ -43,10 +53,49 @@ export class Unread {
       mark = { arrival, since: fromMilliseconds(now() - RESUME_DEFAULTS.windowMs) }
       stores.archive.setMark(READ + key, mark).catch(stores.report)
     }
-    if (mark !== undefined && mark.arrival !== this.tally.read) {
-      const read = mark.arrival
+    if (
+      mark !== undefined &&
+      (mark.arrival !== this.tally.read || mark.round !== this.tally.round)
+    ) {
+      const { arrival: read, round } = mark
+      const skipped = (this.tally.skipped ?? saved?.skipped)?.filter((one) => one <= read)
+      const isCurrent = saved?.read === read && saved.round === round
       this.#since = mark.since
-      this.tally = saved?.read === read ? saved : { read, until: read, count: 0 }
+      this.tally = isCurrent ? saved : { read, round, until: read, count: 0, skipped }
+    }
+    if (this.tally.skipped === undefined) {
+      const { until } = this.tally
+      const found = await selectReceipts(
+        stores.archive,
+        topic.contentTopic,
+        (receipt) => receipt.seq <= until && wasUndecodable(receipt)
+      )
+      this.tally = { ...this.tally, skipped: found.map(({ seq }) => seq).slice(-MAX_SKIPPED) }
+    }
+  }
+
+  /** Tries arrivals again that could not be decoded before this start, and counts those that can be now. */
+  async retry(skipped: readonly number[]): Promise<void> {
+    const { stores, topic, decoder, signal, notify } = this.#context
+    for (const seq of skipped) {
+      const [message] = await readArrival(stores.archive, topic.contentTopic, seq)
+      signal.throwIfAborted()
+      const content = message && (await decoder.decode(message))
+      if (message !== undefined && content === undefined) {
+        continue
+      }
+      const copy = message && !message.isCopy ? toCopy(message, stores.secret) : undefined
+      const { count, skipped = [] } = this.tally
+      const isUnread =
+        skipped.includes(seq) && copy?.isOwn === false && copy.timestamp >= this.#since
+      this.tally = {
+        ...this.tally,
+        count: count + Number(isUnread),
+        skipped: skipped.filter((one) => one !== seq)
+      }
+      this.save()
+      notify()
+      await reportDecoding(stores.archive, message ? [message] : [], [])
     }
   }
 
@@ -55,11 +104,16 @@ export class Unread {
    *
    * @param timestamp - given if it is a new message of somebody else
    */
-  add(arrival: number, timestamp?: bigint): void {
-    const { read, until, count } = this.tally
+  add(arrival: number, timestamp?: bigint, isUndecodable = false): void {
+    const { until, count, skipped = [] } = this.tally
     if (arrival > until) {
       const isUnread = timestamp !== undefined && timestamp >= this.#since
-      this.tally = { read, until: arrival, count: count + Number(isUnread) }
+      this.tally = {
+        ...this.tally,
+        until: arrival,
+        count: count + Number(isUnread),
+        skipped: isUndecodable ? [...skipped, arrival].slice(-MAX_SKIPPED) : skipped
+      }
     }
   }
 
@@ -71,9 +125,10 @@ export class Unread {
   /** Moves the mark behind the messages that are counted now. */
   async markRead(): Promise<void> {
     const { stores, tabs, key, topic } = this.#context
-    const { until: arrival, count } = this.tally
+    const { until: arrival, count, round = 0 } = this.tally
     if (count > 0) {
-      await stores.archive.setMark(READ + key, { arrival, since: this.#since } satisfies ReadMark)
+      const mark: ReadMark = { arrival, since: this.#since, round: round + 1 }
+      await stores.archive.setMark(READ + key, mark)
       tabs.emit({ type: 'marked', contentTopic: topic.contentTopic })
     }
   }

@@ -1,0 +1,110 @@
+import { selectReceipts } from '../../archive/arrivals.ts'
+import type { ChannelArchive } from '../../archive/channel-archive.ts'
+import { MAX_NEEDED_MESSAGES, type Need } from '../../archive/retention.ts'
+import { earlier, type TimeRange } from '../../lib/ranges.ts'
+import type { FollowedNeed } from '../../resume/follower.ts'
+import { NO_END, Scope } from '../../resume/scope.ts'
+import type { OpenTopics } from '../tabs/open-topics.ts'
+import { NEEDS, type Topic, toKey } from '../topics.ts'
+
+/** Fetching pauses while this many messages wait for every consumer of a topic. The rest of the ceiling is room for live ones. */
+const MAX_WAITING = MAX_NEEDED_MESSAGES / 2
+
+/** The saved position of a consumer. */
+export interface Position extends Topic {
+  /** It has handled all arrivals up to this one. */
+  readonly afterArrival: number
+  /** The numbers of all arrivals that it has handled. Earlier releases saved none, and handled them in order. */
+  readonly handled?: readonly TimeRange[]
+  /** Arrivals that were removed before the first call, and do not count as missed, end with this one. */
+  readonly removedUntil: number
+  /** Messages from before this time are skipped, in nanoseconds. */
+  readonly skipBefore: bigint
+  /** Its messages begin at this time or earlier, also if no node had one at its first call. In nanoseconds. */
+  readonly since?: bigint
+}
+
+/** Says what each topic still needs, and for whom: open channels, `history: 'all'` and consumers. Retention and the follower both ask it. */
+export class Needs {
+  readonly #archive: ChannelArchive
+  readonly #open: OpenTopics
+
+  constructor(archive: ChannelArchive, open: OpenTopics) {
+    this.#archive = archive
+    this.#open = open
+  }
+
+  /** What retention has to spare. */
+  async toKeep(): Promise<Need[]> {
+    const lasting = (await this.#lasting()).map(async (need) => {
+      const scope = await loadScope(this.#archive, need)
+      return { ...need, unsettledSince: scope.unsettledSince }
+    })
+    return [...(await Promise.all(lasting)), ...(await this.#open.list())]
+  }
+
+  /**
+   * What the follower has to fetch.
+   *
+   * @param maxMessages - the limit of the storage
+   */
+  async toFetch(maxMessages: number): Promise<FollowedNeed[]> {
+    // Live messages are shown even while the storage fails.
+    const lasting = Map.groupBy(await this.#lasting().catch(() => []), toKey)
+    const open = new Map((await this.#open.list()).map((topic) => [toKey(topic), topic]))
+    return [...open].map(([key, { contentTopic, pubsubTopic }]) => {
+      const topic = { contentTopic, pubsubTopic }
+      const needs = lasting.get(key)
+      const positions = needs?.filter(isPosition) ?? []
+      if (positions.length === 0) {
+        return { ...topic, maxMessages: Math.max(maxMessages, needs ? MAX_NEEDED_MESSAGES : 0) }
+      }
+      const since = positions.map(({ since = NO_END }) => since).reduce(earlier)
+      return { ...topic, maxMessages: Infinity, backlog: { since, room: () => this.#room(topic) } }
+    })
+  }
+
+  /** Lets comparisons fetch the messages again that were pruned behind a consumer, because somebody scrolls back to them. */
+  async wantPruned(topic: Topic): Promise<void> {
+    const archive = this.#archive
+    const { saved } = await loadScope(archive, topic)
+    if (saved?.seen !== undefined && saved.seen.since < saved.since) {
+      await archive.updateReceipts(
+        await selectReceipts(
+          archive,
+          topic.contentTopic,
+          ({ isDropped, isDecoded }) => isDropped && isDecoded !== false
+        ),
+        (receipt) => ({ ...receipt, isDropped: undefined })
+      )
+    }
+  }
+
+  /** Goes by the fastest consumer, so that an abandoned one holds up no other. */
+  async #room(topic: Topic): Promise<number> {
+    const handled = (await this.#lasting())
+      .filter((need) => toKey(need) === toKey(topic))
+      .map(({ handled, afterArrival = 0 }) =>
+        (handled ?? [])
+          .slice(1)
+          .reduce((sum, { from, to }) => sum + Number(to - from), afterArrival)
+      )
+    return MAX_WAITING - (await this.#archive.lastSeq(topic.contentTopic)) + Math.max(...handled)
+  }
+
+  /** The needs that outlast their channels: those of consumers and of `history: 'all'`. */
+  async #lasting(): Promise<(Need & Topic)[]> {
+    return [...(await this.#archive.getMarks(NEEDS)).values()] as (Need & Topic)[]
+  }
+}
+
+/** Reads which times of a topic have been compared with store nodes. */
+export async function loadScope(archive: ChannelArchive, topic: Topic): Promise<Scope> {
+  const scope = new Scope([topic.contentTopic], topic.pubsubTopic)
+  scope.saved = await archive.getCoverage(scope.name)
+  return scope
+}
+
+function isPosition(need: Need): need is Position {
+  return need.afterArrival !== undefined
+}

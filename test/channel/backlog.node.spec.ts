@@ -1,0 +1,236 @@
+import { expect } from 'chai'
+import { type Channel, type Codec, text } from 'waku-light/channel'
+import {
+  DAY,
+  HOUR,
+  inBothRoles,
+  MINUTE,
+  numbered,
+  type Options,
+  SECOND,
+  textsOf,
+  type World
+} from './simulated-world.ts'
+
+const SMALL = { maxMessages: 20, pageSize: 5 }
+
+function collect(channel: Channel<string>, pauseMs = 0, name = 'bot'): string[] {
+  const texts: string[] = []
+  channel
+    .consume(name, async ({ data }) => {
+      await new Promise((resolve) => setTimeout(resolve, pauseMs))
+      texts.push(data)
+    })
+    .catch((error) => texts.push(String(error)))
+  return texts
+}
+
+/** Lets a consumer handle one message, and ends all tabs. */
+async function visit(
+  world: World,
+  open: (options?: Options) => Promise<Channel<string>>
+): Promise<void> {
+  const before = collect(await open(SMALL))
+  await world.pass(5 * SECOND)
+  await world.publish('before')
+  await world.pass(2 * MINUTE)
+  expect(before).to.deep.equal(['before'])
+  world.crash()
+}
+
+inBothRoles('a consumer with a backlog', (it) => {
+  for (const [absence, spacingMs] of [
+    ['days', MINUTE],
+    ['seconds', 0]
+  ] as const) {
+    it(`gets all of it oldest first after ${absence}, past the limit of the storage`, async (world, open) => {
+      await visit(world, open)
+      const missed = numbered('missed', 600)
+      for (const data of missed) {
+        await world.pass(spacingMs + 1)
+        world.store([data], 0)
+      }
+      const inbox = await open(SMALL)
+      const texts = collect(inbox)
+      await world.pass(SECOND)
+      await world.publish('live')
+      await world.finish(inbox.synced({ timeoutMs: HOUR }))
+      await world.pass(5 * MINUTE)
+      expect(texts).to.deep.equal([...missed, 'live'])
+      expect(inbox.status.gaps).to.deep.equal([])
+      expect(await world.browser.archive.count()).to.be.at.most(21)
+    })
+  }
+
+  it('keeps that order if it starts after the download, and across a crash', async (world, open) => {
+    await visit(world, open)
+    await world.pass(3 * DAY)
+    const missed = numbered('missed', 60)
+    missed.forEach((data, index) => world.store([data], DAY - index * MINUTE))
+    const inbox = await open(SMALL)
+    await world.finish(inbox.synced())
+    const first = collect(inbox, SECOND)
+    await world.pass(20.5 * SECOND)
+    world.crash()
+    const second = collect(await open(SMALL))
+    await world.pass(MINUTE)
+    expect([first, second]).to.deep.equal([missed.slice(0, 20), missed.slice(20)])
+  })
+
+  it('gets days of messages on a topic that was empty when it left', async (world, open) => {
+    collect(await open())
+    await world.pass(MINUTE)
+    world.crash()
+    await world.pass(3 * DAY)
+    const missed = numbered('missed', 30)
+    missed.forEach((data, index) => world.store([data], 2 * DAY - index * HOUR))
+    const texts = collect(await open())
+    await world.pass(MINUTE)
+    expect(texts).to.deep.equal(missed)
+  })
+
+  it('gets a message that reaches a node after its neighbours were pruned, and fetches none twice', async (world, open) => {
+    await visit(world, open)
+    const inbox = await open(SMALL)
+    const texts = collect(inbox)
+    const live = numbered('live', 60)
+    for (const data of live) {
+      await world.publish(data)
+    }
+    await world.pass(10 * MINUTE)
+    world.store(['late'], 11.5 * MINUTE, world.network.nodes.slice(1))
+    await world.pass(2 * HOUR)
+    expect(texts).to.deep.equal([...live, 'late'])
+    expect(await world.browser.archive.receipts()).to.have.length(62)
+    await world.finish(inbox.loadOlder(Infinity))
+    expect(textsOf(inbox)).to.have.members(['before', ...live, 'late'])
+  })
+
+  it('goes on with live messages while no node delivers the backlog', async (world, open) => {
+    await visit(world, open)
+    await world.pass(DAY)
+    const missed = numbered('missed', 300)
+    missed.forEach((data, index) => world.store([data], 20 * HOUR - index * MINUTE))
+    const texts = collect(await open(SMALL))
+    await world.pass(2 * SECOND)
+    const restore = world.network.nodes.map(({ archive }) => {
+      const { answer } = archive
+      archive.answer = () => new Uint8Array()
+      return () => Object.assign(archive, { answer })
+    })
+    await world.publish('live')
+    await world.pass(5 * MINUTE)
+    expect(texts).to.include('live').and.not.include('missed 200')
+    restore.forEach((run) => run())
+    await world.pass(5 * MINUTE)
+    expect(texts).to.have.members([...missed, 'live'])
+  })
+})
+
+/** Reads only texts that start with one of the prefixes, and notes each attempt. */
+function knowing(prefixes: readonly string[], tried: string[] = []): Codec<string> {
+  return {
+    ...text(),
+    async decode(message) {
+      const { data } = await text().decode(message)
+      tried.push(data)
+      if (!prefixes.some((prefix) => data.startsWith(prefix))) {
+        await new Promise((resolve) => setTimeout(resolve, 100))
+        throw new Error('unknown format')
+      }
+      return { data }
+    }
+  }
+}
+
+inBothRoles('a message that could not be decoded', (it) => {
+  it('is consumed and unread once, when a later start can decode it', async (world, open) => {
+    const old = await open({ codec: knowing(['v1']) })
+    const before = collect(old)
+    await world.pass(5 * SECOND)
+    for (const data of ['v2 a', 'v1 b', 'junk']) {
+      await world.publish(data)
+    }
+    await world.finish(old.markRead())
+    const starts = []
+    for (let start = 0; start < 2; start++) {
+      world.crash()
+      const inbox = await open({ codec: knowing(['v1', 'v2']) })
+      const texts = collect(inbox)
+      await world.pass(MINUTE)
+      starts.push([texts, inbox.status.unread])
+      await world.finish(inbox.markRead())
+      expect(inbox.status.unread).to.equal(0)
+    }
+    expect(before).to.deep.equal(['v1 b'])
+    expect(starts).to.deep.equal([
+      [['v2 a'], 1],
+      [[], 0]
+    ])
+  })
+
+  it('waits for the consumer although another tab could decode it, and newer ones are pruned', async (world, open) => {
+    collect(await open({ ...SMALL, codec: knowing(['v1']) }))
+    await open({ ...SMALL, codec: knowing(['v1', 'v2']) })
+    await world.pass(5 * SECOND)
+    for (const data of ['v2 a', ...numbered('junk', 15), ...numbered('v1', 40)]) {
+      await world.publish(data)
+    }
+    await world.pass(MINUTE)
+    world.crash()
+    const texts = collect(await open({ ...SMALL, codec: knowing(['v1', 'v2']) }))
+    await world.pass(MINUTE)
+    expect(texts).to.deep.equal(['v2 a'])
+  })
+
+  it('holds up no new message, and is tried a few times at a start and never later', async (world, open) => {
+    world.store([...numbered('junk', 300), ...numbered('v1', 5)], HOUR)
+    collect(await open({ ...SMALL, maxMessages: 1_000, codec: knowing(['v1']) }))
+    await world.pass(5 * MINUTE)
+    world.crash()
+    const tried: string[] = []
+    const codec = knowing(['v1'], tried)
+    const texts = collect(await open({ ...SMALL, maxMessages: 1_000, codec }))
+    await world.pass(20 * SECOND)
+    await world.publish('v1 new')
+    expect(texts).to.deep.equal(['v1 new'])
+    await world.pass(3 * HOUR)
+    expect(tried.filter((data) => data === 'junk 7').length).to.be.within(1, 3)
+  })
+})
+
+inBothRoles('a consumer that answers', (it) => {
+  for (const awaits of [true, false]) {
+    it(`is slowed down by a full outbox if it ${awaits ? 'awaits' : 'does not await'} its sends`, async (world, open) => {
+      world.store(numbered('question', 11), HOUR)
+      const inbox = await open()
+      await world.finish(inbox.synced())
+      world.browser.isOffline = true
+      const outcomes: unknown[] = []
+      let handled = 0
+      const answer = (data: string): Promise<unknown> =>
+        inbox.send(data).then(
+          () => outcomes.push('queued'),
+          (error) => outcomes.push(error)
+        )
+      inbox
+        .consume('bot', async ({ data, isOwn }) => {
+          if (!isOwn) {
+            const sends = numbered(data, 101).map(answer)
+            await (awaits && Promise.all(sends))
+            handled++
+          }
+        })
+        .catch((error) => outcomes.push(error))
+      await world.pass(MINUTE)
+      expect([handled, outcomes.length]).to.deep.equal([awaits ? 9 : 10, 1_000])
+      const flushing = inbox.flush({ timeoutMs: SECOND })
+      expect(await world.failure(flushing)).to.have.property('code', 'ERR_NOT_STORED')
+      world.browser.isOffline = false
+      while (outcomes.length < 1_111) {
+        await world.pass(SECOND)
+      }
+      expect(outcomes).to.deep.equal(Array(1_111).fill('queued'))
+    })
+  }
+})
