@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { StorageError } from 'waku-light/errors'
 import { warningsOf } from '../helpers/warnings.ts'
 import { HOUR, MINUTE, SECOND, textsOf, World } from './simulated-world.ts'
 
@@ -19,6 +20,35 @@ describe('the tabs of a storage', () => {
     expect(world.connects).to.deep.equal([...world.browser.tabs])
     expect(chat.messages[0]?.status).to.be.oneOf(['published', 'stored'])
   })
+
+  for (const [fault, name, cause] of [
+    ['the disk is full', 'StorageFullError', () => Object.assign(world.browser, { isFull: true })],
+    [
+      'the database fails in all of them',
+      'StorageError',
+      () => {
+        world.browser.archive.getMark = () => Promise.reject(new StorageError('failed', 'broken'))
+      }
+    ]
+  ] as const) {
+    it(`replace a frozen leader, and only a frozen one, while ${fault}`, async () => {
+      const frozen = world.browser.openTab()
+      await world.open({}, frozen)
+      const tab = world.browser.openTab()
+      const chat = await world.open({}, tab)
+      await world.pass(5 * SECOND)
+      cause()
+      const { stores } = await tab.sessions.get(world.browser.name)!.opening
+      await world.failure(tab.run(() => stores.archive.putMany([])))
+      await world.pass(MINUTE)
+      expect(stores.error?.name).to.equal(name)
+      expect(world.connects).to.have.length(1)
+      frozen.freeze(HOUR)
+      await world.pass(10 * SECOND)
+      expect(world.connects).to.deep.equal([frozen, tab])
+      expect(chat.status.error?.name).to.equal(name)
+    })
+  }
 
   for (const throttles of [
     [SECOND, 0],

@@ -18,10 +18,8 @@ export interface ElectionInit {
   readonly lead: (signal: AbortSignal) => Promise<void>
   /** Asks the leading tab to show that its timers and its storage work. */
   readonly ping: () => void
-  /** How often a leading tab has shown that so far. */
+  /** How often a leading tab has shown so far that this one would not do better. */
   readonly answers: () => number
-  /** Whether the storage works in this tab. Otherwise it would not be a better leader. */
-  readonly canLead: () => boolean
   /** Stops both waiting and leading. */
   readonly signal: AbortSignal
 }
@@ -63,7 +61,7 @@ export async function runElection(init: ElectionInit): Promise<void> {
 
 /** Resolves when this tab should take over. */
 async function detectFrozenLeader(
-  { ping, answers, canLead }: ElectionInit,
+  { ping, answers }: ElectionInit,
   signal: AbortSignal
 ): Promise<void> {
   let visible = new AbortController()
@@ -72,7 +70,7 @@ async function detectFrozenLeader(
     const before = answers()
     ping()
     await delay(ANSWER_TIMEOUT_MS, signal)
-    missed = answers() === before && canLead() ? missed + 1 : 0
+    missed = answers() === before ? missed + 1 : 0
     if (missed === 0) {
       visible = new AbortController()
       await withSignals([signal, visible.signal], (ended) => delay(PING_INTERVAL_MS, ended)).catch(

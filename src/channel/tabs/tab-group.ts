@@ -70,7 +70,6 @@ export class TabGroup {
         stores.check().catch(() => {}) // Sets `stores.error`.
       },
       answers: () => this.#answers,
-      canLead: () => stores.error === undefined,
       signal: this.#closing.signal
     })
   }
@@ -126,6 +125,11 @@ export class TabGroup {
     return this.#term?.signal.aborted ? undefined : this.#term?.id
   }
 
+  /** Whether the storage fails in this tab. A full disk does not count, because all tabs share it. */
+  get #isBroken(): boolean {
+    return hasErrorCode(this.#init.stores.error, 'ERR_STORAGE')
+  }
+
   #post(message: TabMessage): void {
     if (!this.#closing.signal.aborted) {
       this.#others?.postMessage(pack(message))
@@ -137,16 +141,16 @@ export class TabGroup {
     const ownId = this.#ownId
     // A tab that was frozen may still believe that it leads.
     if (message.type === 'leader' && (ownId ?? message.leader) === message.leader) {
-      this.#answers += Number(message.isWorking)
+      this.#answers += Number(message.isWorking || this.#isBroken)
       this.leader = message.leader
       this.state = message.state
     } else if (ownId !== undefined && message.type === 'ping') {
-      // A frozen tab still handles messages, so the answer has to come through a timer and the storage. A full disk is no
-      // reason to hand over, because all tabs share it.
+      // A frozen tab still handles messages, so the answer has to come through a timer and the storage. A broken storage
+      // may take long to fail again.
       delay(0)
-        .then(() => this.#init.stores.check())
+        .then(() => (this.#isBroken ? undefined : this.#init.stores.check()))
         .then(
-          () => this.#publish(!hasErrorCode(this.#init.stores.error, 'ERR_STORAGE')),
+          () => this.#publish(!this.#isBroken),
           () => this.#publish(false)
         )
     } else if (this.#term !== undefined && message.type === 'call' && message.leader === ownId) {
