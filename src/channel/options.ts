@@ -19,6 +19,8 @@ import type { OutboxOptions } from '../outbox/options.ts'
 import type { ResumeOptions } from '../resume/options.ts'
 import { type SessionInit, type Sessions, tabSessions } from './session/session.ts'
 import { type ChannelStorage, openStorage } from './session/stores.ts'
+import { createBroadcastLocks } from './tabs/broadcast-locks.ts'
+import { toScope } from './tabs/tab-messages.ts'
 import type { SendOptions, WaitOptions } from './types.ts'
 
 const PATIENCE_MS = 60_000
@@ -37,7 +39,7 @@ export interface ChannelOptions<T> {
   /** Turns the app's data into payloads, and back: {@link json}, {@link text}, {@link bytes}, or one of your own. */
   readonly codec: Codec<T>
   /**
-   * Creates the light node. Called in one tab only, and again after a pause if it fails. The channel closes the node.
+   * Creates the light node. Called in one tab only, and again after a pause if it fails. The last channel that uses the node closes it.
    */
   readonly connect: () => Promise<LightNode>
   /**
@@ -57,7 +59,10 @@ export interface ChannelOptions<T> {
   readonly proof?: OutboxOptions['proof']
   /** The oldest messages leave {@link Channel.messages} when its payloads exceed this size. @default 33554432, 32 MiB */
   readonly maxListBytes?: number | undefined
-  /** Limit of one message. @default that of the network once `connect` has returned, and 149 KiB before */
+  /**
+   * Limit of one message. Senders and readers of larger messages than 149 KiB need it, unless the node has `network.maxMessageBytes`.
+   * It cannot raise that limit. @default that of the network once `connect` has returned, and 149 KiB before
+   */
   readonly maxMessageBytes?: number | undefined
   /** How many bytes of messages of all channels to keep in the storage. @default no limit */
   readonly maxBytes?: number | undefined
@@ -122,7 +127,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     ...definedOnly(options),
     name: toName(storage),
     sessions: tabSessions,
-    locks: typeof storage === 'string' ? globalThis.navigator?.locks : undefined,
+    locks: typeof storage === 'string' ? findLocks(storage) : undefined,
     resume: {},
     openStorage,
     ...platform
@@ -155,6 +160,13 @@ export function toWaitSettings(options: WaitOptions): {
   const { timeoutMs = Infinity } = options
   assertTimeoutMs(timeoutMs)
   return { timeoutMs, patienceMs: options.timeoutMs ?? PATIENCE_MS }
+}
+
+function findLocks(storage: string): TabLocks | undefined {
+  return (
+    globalThis.navigator?.locks ??
+    (globalThis.BroadcastChannel && createBroadcastLocks(toScope(storage)))
+  )
 }
 
 function assertOneOf(parameter: string, value: unknown, allowed: readonly unknown[]): void {

@@ -47,3 +47,28 @@ export async function requestLock<T>(
     return await callback(name)
   }
 }
+
+/** Why a request for a lock rejects when another tab has taken the lock over. */
+export const LOCK_LOST = 'another tab has taken the lock'
+
+/** Like {@link requestLock}. If another tab takes the lock over, aborts the callback's signal, and waits for the lock again. */
+export async function keepLock<T>(
+  shared: Locks | undefined,
+  name: string,
+  signal: AbortSignal,
+  callback: (signal: AbortSignal) => Promise<T>
+): Promise<T> {
+  for (;;) {
+    const lost = new AbortController()
+    try {
+      return await requestLock(shared, name, { signal }, () =>
+        callback(AbortSignal.any([signal, lost.signal]))
+      )
+    } catch (error) {
+      if (error !== LOCK_LOST) {
+        throw error
+      }
+      lost.abort()
+    }
+  }
+}

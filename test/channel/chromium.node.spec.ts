@@ -3,7 +3,9 @@ import { expect } from 'chai'
 import type { BrowserContext, Page } from 'playwright-core'
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
+import { StoreClient } from 'waku-light/store'
 import { type ServiceNodes, startServiceNodes } from '../browser/start-service-nodes.ts'
+import { collect } from '../helpers/collect.ts'
 import { type FreezableChromium, startFreezableChromium } from '../helpers/freezable-chromium.ts'
 import { isLong } from '../helpers/property.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
@@ -150,6 +152,33 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
       0,
       'another tab runs a newer version of the app; reload this page'
     ])
+  })
+
+  it('share the work without Web Locks', async () => {
+    const tabs = [await newTab(), await newTab()] as const
+    const [first, second] = tabs
+    for (const tab of tabs) {
+      await tab.evaluate(() => Reflect.deleteProperty(Navigator.prototype, 'locks'))
+      await open(tab)
+      await tab.evaluate(() => page.consume())
+      await until([tab], ({ connection }) => connection === 'live')
+    }
+    for (let index = 0; index < 10; index++) {
+      await send(second, `${index}`)
+    }
+    await second.evaluate(() => page.channels[0]!.flush({ timeoutMs: Infinity }))
+    const handled = (tab: Page): Promise<string[]> => tab.evaluate(() => page.handled)
+    await waitFor('all are handled', async () => (await handled(first)).length >= 10)
+    expect(await handled(second)).to.deep.equal([])
+    const node = await createLightNode({ serviceNodes: nodes.addresses.flat() })
+    const stored = await collect(new StoreClient(node).query({ contentTopics: [topic] }))
+    await node.close()
+    expect(stored).to.have.length(10)
+    if (isLong) {
+      await first.close()
+      await talk(second)
+      await waitFor('the consumer has moved', async () => (await handled(second)).includes('in'))
+    }
   })
 
   if (isLong) {

@@ -6,6 +6,8 @@ export { deleteStorage } from 'waku-light/channel'
 /** The channels of this tab, in the order of opening. */
 export const channels: Channel<string>[] = []
 let connects = 0
+/** What the consumer has handled in this tab. */
+export const handled: string[] = []
 
 export async function open(topic: string, serviceNodes: readonly string[]): Promise<void> {
   const connect = async () => {
@@ -13,6 +15,10 @@ export async function open(topic: string, serviceNodes: readonly string[]): Prom
     return await createLightNode({ serviceNodes })
   }
   channels.push(await openChannel(topic, { codec: text(), storage: 'chat', connect }))
+}
+
+export function consume(): void {
+  channels[0]?.consume('bot', ({ data }) => handled.push(data)).catch(reportError)
 }
 
 export interface Look {

@@ -6,7 +6,7 @@ import { isSame } from '../../lib/bytes.ts'
 import { isBytes } from '../../lib/checks.ts'
 import { delay } from '../../lib/deadline.ts'
 import { Listeners } from '../../lib/listeners.ts'
-import { requestLock, type TabLocks } from '../../lib/locks.ts'
+import { keepLock, type TabLocks } from '../../lib/locks.ts'
 import { replayId } from '../../message/identity.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { indexedDbStorage } from '../../outbox/indexed-db-storage.ts'
@@ -114,7 +114,7 @@ export class Stores {
     }
     const secret =
       (await load()) ??
-      (await requestLock(locks, `${SECRET}/${name}`, {}, async () => {
+      (await keepLock(locks, `${SECRET}/${name}`, this.#ended, async () => {
         const created = (await load()) ?? randomBytes(SECRET_BYTES)
         await this.archive.setMark(SECRET, created)
         return created

@@ -1,0 +1,75 @@
+import { createRequestId } from './bytes.ts'
+import { delay, withSignals } from './deadline.ts'
+import { LOCK_LOST, type TabLocks } from './locks.ts'
+
+/** How long other tabs have to answer. */
+export const ANSWER_MS = 500
+const PING_INTERVAL_MS = 1_000
+/** A holder counts as gone after this many pings without an answer. Pings are counted, not time, so a throttled tab waits longer. */
+const MAX_MISSED = 5
+
+/** The higher rank wins, and then the higher id. */
+type Claim = readonly [rank: number, id: string]
+
+/**
+ * Holds an exclusive lock where there are no Web Locks. A tab claims the lock, and has it unless a better claim comes back. Holders
+ * answer without a timer, so a throttled tab keeps its lock. One that does not answer loses it, and finds out when it runs again.
+ *
+ * @throws the signal's own reason while it waits, what the callback throws, or {@link LOCK_LOST} while the callback goes on
+ */
+export async function requestBroadcastLock<T>(
+  name: string,
+  { steal, signal }: Parameters<TabLocks['request']>[1],
+  callback: (lock: unknown) => Promise<T>
+): Promise<T> {
+  const tabs = new BroadcastChannel(`${name}/lock`)
+  const id = createRequestId()
+  let claim: Claim | undefined
+  let highest = 0
+  let missed = 0
+  /** Aborted when the claim is beaten or, while there is none, when the lock is released. */
+  let changed = new AbortController()
+  tabs.onmessage = ({ data }: MessageEvent<Claim | 'ping' | 'released'>) => {
+    if (typeof data !== 'string') {
+      missed = 0
+      highest = Math.max(highest, data[0])
+      if (claim !== undefined && (data[0] === claim[0] ? data[1] > id : data[0] > claim[0])) {
+        claim = undefined
+        changed.abort(LOCK_LOST)
+      }
+    }
+    if (claim !== undefined) {
+      tabs.postMessage(claim)
+    } else if (data === 'released') {
+      changed.abort()
+    }
+  }
+  const pause = async (ms: number): Promise<void> => {
+    await withSignals([signal, changed.signal], (ended) => delay(ms, ended)).catch(() =>
+      signal?.throwIfAborted()
+    )
+  }
+  try {
+    for (;;) {
+      // A tab that takes over outranks the holder. Any other ranks below all earlier claims.
+      claim = [steal || missed === MAX_MISSED ? Math.max(Date.now(), highest + 1) : -Date.now(), id]
+      changed = new AbortController()
+      tabs.postMessage(claim)
+      await pause(ANSWER_MS)
+      if (!changed.signal.aborted) {
+        return await withSignals([changed.signal], () => callback(name))
+      }
+      changed = new AbortController()
+      for (missed = 0; missed < MAX_MISSED && !changed.signal.aborted; ) {
+        missed++
+        tabs.postMessage('ping')
+        await pause(PING_INTERVAL_MS)
+      }
+    }
+  } finally {
+    if (claim !== undefined) {
+      tabs.postMessage('released')
+    }
+    tabs.close()
+  }
+}
