@@ -1,4 +1,4 @@
-import { ConnectionError, NoUsablePeerError } from '../../errors.ts'
+import { ConnectionError, InvalidArgumentError, NoUsablePeerError } from '../../errors.ts'
 import { FilterClient } from '../../filter/filter-client.ts'
 import { Pauses } from '../../lib/backoff.ts'
 import { assertMethod } from '../../lib/checks.ts'
@@ -14,12 +14,18 @@ import type { LeaderWork } from '../tabs/tab-group.ts'
 import type { Call, LeaderState } from '../tabs/tab-messages.ts'
 import { toSkewMs } from './clock.ts'
 import { Following, type FollowingComponents, type FollowingSettings } from './following.ts'
+import { addUser, withLimitOfUsers } from './node-users.ts'
 
 /** How long a call waits for the app's `connect`. */
 const CONNECT_TIMEOUT_MS = 30_000
 
 export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOptions, 'proof'> {
   readonly connect: () => Promise<LightNode>
+}
+
+interface ConnectionComponents extends FollowingComponents {
+  /** Whether a session of this tab has no node yet. */
+  readonly isNodeAwaited: () => boolean
 }
 
 interface Clients {
@@ -31,7 +37,7 @@ interface Clients {
 
 /** The work of the leading tab: it keeps a node, the follower and retention running for the channels of all tabs. */
 export class Connection implements LeaderWork {
-  readonly #components: FollowingComponents
+  readonly #components: ConnectionComponents
   readonly #settings: ConnectionSettings
   readonly #pauses = new Pauses({
     minBackoffMs: 1_000,
@@ -46,7 +52,7 @@ export class Connection implements LeaderWork {
   /** Why the app's `connect` has failed. */
   #error: Error | undefined
 
-  constructor(components: FollowingComponents, settings: ConnectionSettings) {
+  constructor(components: ConnectionComponents, settings: ConnectionSettings) {
     this.#components = components
     this.#settings = settings
     this.#following = new Following(components, settings, () => this.#changes.emit())
@@ -60,6 +66,10 @@ export class Connection implements LeaderWork {
       clockSkewMs: toSkewMs(topics),
       maxMessageBytes: this.#clients?.node.servicePeers.maxMessageBytes
     }
+  }
+
+  get hasNode(): boolean {
+    return this.#clients !== undefined
   }
 
   /**
@@ -147,10 +157,10 @@ export class Connection implements LeaderWork {
     for (let failures = 0; !signal.aborted; failures++) {
       const { waking } = this.#pauses
       try {
-        const node = await this.#connect(signal)
+        const { node, release } = await this.#connect(signal)
         failures = 0
         this.#error = undefined
-        await this.#use(node, signal).finally(() => node.close())
+        await this.#use(node, signal).finally(release)
       } catch (error) {
         this.#error = signal.aborted ? undefined : toError(error)
         this.#changes.emit()
@@ -159,14 +169,24 @@ export class Connection implements LeaderWork {
     }
   }
 
-  async #connect(signal: AbortSignal): Promise<LightNode> {
-    const connecting = Promise.resolve().then(this.#settings.connect)
+  async #connect(
+    signal: AbortSignal
+  ): Promise<{ readonly node: LightNode; readonly release: () => Promise<void> }> {
+    const { topics, isNodeAwaited } = this.#components
+    const connecting = Promise.resolve()
+      .then(this.#settings.connect)
+      .then((node) => {
+        assertMethod('connect()', node, 'onStateChange')
+        if (node.state.status === 'closed') {
+          throw new InvalidArgumentError('connect', 'has returned a closed node; create a new one')
+        }
+        const user = { maxMessageBytes: () => topics.maxMessageBytes }
+        return { node, release: addUser(node, user, isNodeAwaited) }
+      })
     try {
-      const node = await withSignals([signal], () => connecting)
-      assertMethod('connect()', node, 'onStateChange')
-      return node
+      return await withSignals([signal], () => connecting)
     } catch (error) {
-      connecting.then((node) => node.close()).catch(() => {})
+      connecting.then(({ release }) => release()).catch(() => {})
       throw error
     }
   }
@@ -181,11 +201,14 @@ export class Connection implements LeaderWork {
       }
     })
     try {
+      const reader = withLimitOfUsers(node)
+      // Each channel has checked its own limit.
+      const { maxMessageBytes = Infinity } = node.servicePeers
       this.#clients = {
         node,
-        lightPush: new LightPushClient(node),
-        store: new StoreClient(node),
-        filter: new FilterClient(node)
+        lightPush: new LightPushClient(node, { maxMessageBytes }),
+        store: new StoreClient(reader),
+        filter: new FilterClient(reader)
       }
       this.#nodeStates.emit(node.state)
       await this.#following.follow(this.#clients, ended)

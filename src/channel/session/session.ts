@@ -27,16 +27,22 @@ export interface Session {
 }
 
 /** Settings of a session, taken from the channel that was opened first. */
-export type SessionInit = ConnectionSettings & StoresInit
+export type SessionInit = ConnectionSettings &
+  StoresInit & { readonly maxMessageBytes?: number | undefined }
+
+type Parts = Omit<Session, 'leave'> & { readonly connection: Connection }
 
 interface OpenSession {
   readonly init: SessionInit
   readonly opening: Promise<Omit<Session, 'leave'>>
   readonly ending: AbortController
+  /** Resolved once the storage is closed, or could not be opened. */
+  readonly closed: PromiseWithResolvers<void>
   channels: number
+  connection?: Connection
 }
 
-/** Open sessions, by the name of their storage. */
+/** Sessions that are open or still closing, by the name of their storage. */
 export type Sessions = Map<string, OpenSession>
 
 /** The open sessions of this tab. */
@@ -48,21 +54,34 @@ export const tabSessions: Sessions = /* @__PURE__ */ new Map()
  * @throws {@link StorageError}
  */
 export async function joinSession(sessions: Sessions, init: SessionInit): Promise<Session> {
-  const session = sessions.get(init.name) ?? startSession(sessions, init)
+  const last = sessions.get(init.name)
+  const session = last?.ending.signal.aborted === false ? last : startSession(sessions, init, last)
   warnOfIgnored(session.init, init)
   session.channels++
+  const onClosed = (): void => {
+    session.closed.resolve()
+    if (sessions.get(init.name) === session) {
+      sessions.delete(init.name)
+    }
+  }
   const opened = await session.opening.catch((error: unknown) => {
     session.ending.abort(error)
+    onClosed()
     throw error
   })
+  opened.topics.allow(init.maxMessageBytes)
   return {
     ...opened,
     async leave() {
       if (--session.channels === 0) {
         session.ending.abort(new ClosedError('the channel'))
-        await opened.outbox.close() // Needs the connection, to finish its requests.
-        await opened.tabs.close()
-        await opened.stores.archive.close()
+        try {
+          await opened.outbox.close() // Needs the connection, to finish its requests.
+          await opened.tabs.close()
+          await opened.stores.archive.close()
+        } finally {
+          onClosed()
+        }
       }
     }
   }
@@ -73,10 +92,26 @@ export function createDeletedError(): StorageError {
   return new StorageError('lost', 'the database was deleted')
 }
 
-function startSession(sessions: Sessions, init: SessionInit): OpenSession {
+/** @param last - the session of the same storage that is still closing */
+function startSession(
+  sessions: Sessions,
+  init: SessionInit,
+  last: OpenSession | undefined
+): OpenSession {
   const ending = new AbortController()
-  ending.signal.addEventListener('abort', () => sessions.delete(init.name))
-  const session = { init, ending, opening: openSession(init, ending), channels: 0 }
+  const closed = Promise.withResolvers<void>()
+  const isNodeAwaited = (): boolean =>
+    [...sessions.values()].some((one) => !one.ending.signal.aborted && !one.connection?.hasNode)
+  const open = async (): OpenSession['opening'] => {
+    // IndexedDB can be open twice, so a page does not wait for the last node to close.
+    if (last !== undefined && typeof init.storage !== 'string') {
+      await last.closed.promise
+    }
+    const opened = await openSession(init, ending, isNodeAwaited)
+    session.connection = opened.connection
+    return opened
+  }
+  const session: OpenSession = { init, ending, closed, opening: open(), channels: 0 }
   sessions.set(init.name, session)
   return session
 }
@@ -93,13 +128,14 @@ function warnOfIgnored(first: SessionInit, next: SessionInit): void {
 
 async function openSession(
   init: SessionInit,
-  ending: AbortController
-): Promise<Omit<Session, 'leave'>> {
+  ending: AbortController,
+  isNodeAwaited: () => boolean
+): Promise<Parts> {
   const stores = await openStores(init, ending)
   try {
     await stores.check()
     ending.signal.throwIfAborted()
-    return await connectParts(init, stores, ending)
+    return await connectParts(init, stores, ending, isNodeAwaited)
   } catch (error) {
     await stores.archive.close()
     throw error
@@ -109,14 +145,15 @@ async function openSession(
 async function connectParts(
   init: SessionInit,
   stores: Stores,
-  ending: AbortController
-): Promise<Omit<Session, 'leave'>> {
+  ending: AbortController,
+  isNodeAwaited: () => boolean
+): Promise<Parts> {
   const { locks } = init
   const scope = toScope(init.name)
   const emit = (event: TabEvent): void => tabs.emit(event)
   const now = createClock(init, () => tabs.state)
   const topics = new OpenTopics(scope, locks, () => emit({ type: 'needs' }))
-  const connection = new Connection({ stores, topics, emit, now }, init)
+  const connection = new Connection({ stores, topics, emit, now, isNodeAwaited }, init)
   const isShared = typeof init.storage === 'string'
   const tabs = new TabGroup({ scope, locks, isShared, stores, work: connection })
   tabs.messages.add(({ type }) => {
@@ -132,5 +169,14 @@ async function connectParts(
       throw error
     }
   )
-  return { stores, outbox, tabs, topics, consumers: new Map(), ended: ending.signal, now }
+  return {
+    connection,
+    stores,
+    outbox,
+    tabs,
+    topics,
+    consumers: new Map(),
+    ended: ending.signal,
+    now
+  }
 }

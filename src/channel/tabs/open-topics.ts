@@ -2,8 +2,12 @@ import { delay } from '../../lib/deadline.ts'
 import type { TabLocks } from '../../lib/locks.ts'
 import type { Need } from '../topics.ts'
 
+type SharedNeed = Need & { readonly maxMessageBytes?: number }
+
 /** The topics of the channels that are open in any tab. Each channel holds a lock, which the browser releases when the tab closes. */
 export class OpenTopics {
+  /** The highest `maxMessageBytes` of the channels of this tab, and of those that were listed. */
+  maxMessageBytes = 0
   readonly #prefix: string
   readonly #locks: TabLocks | undefined
   readonly #onChange: () => void
@@ -16,16 +20,22 @@ export class OpenTopics {
     this.#onChange = onChange
   }
 
+  /** Raises {@link OpenTopics.maxMessageBytes}. Other tabs learn it with the next topic. */
+  allow(bytes = 0): void {
+    this.maxMessageBytes = Math.max(this.maxMessageBytes, Math.min(bytes, Number.MAX_SAFE_INTEGER))
+  }
+
   /** Adds a topic until the signal is aborted. */
   add(need: Need, signal: AbortSignal): void {
     const ended = delay(Infinity, signal).catch(() => {
       this.#own.delete(need)
       this.#onChange()
     })
+    const shared: SharedNeed = { ...need, maxMessageBytes: this.maxMessageBytes }
     this.#own.add(need)
     this.#onChange()
     this.#locks
-      ?.request(this.#prefix + JSON.stringify(need), { mode: 'shared' }, async () => {
+      ?.request(this.#prefix + JSON.stringify(shared), { mode: 'shared' }, async () => {
         this.#onChange()
         await ended
       })
@@ -38,7 +48,8 @@ export class OpenTopics {
     const others = held
       .map(({ name = '' }) => name)
       .filter((name) => name.startsWith(`${this.#prefix}{`))
-      .map((name) => JSON.parse(name.slice(this.#prefix.length)) as Need)
+      .map((name) => JSON.parse(name.slice(this.#prefix.length)) as SharedNeed)
+    others.forEach((need) => this.allow(need.maxMessageBytes))
     return [...this.#own, ...others]
   }
 }
