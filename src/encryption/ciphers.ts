@@ -9,6 +9,17 @@ const NONCE_BYTES = 12
 const TAG_BYTES = 16
 const IV_BYTES = 16
 const MAC_BYTES = 32
+/** An uncompressed point has one byte for its form, then x and y. */
+const Y_START = 33
+
+/** Returns the plain text, given everything else that determines the cipher text. Is called before the first `await`. */
+export type CreatePlain = (parameters: Uint8Array) => Uint8Array<ArrayBuffer>
+
+/** A plain text, and the parameters that {@link CreatePlain} would get for its cipher text. */
+export interface Deciphered {
+  readonly plain: Uint8Array
+  readonly parameters: Uint8Array
+}
 
 /** The symmetric key that was imported last. Most calls use it again. */
 let lastKey: { readonly bytes: Uint8Array; readonly imported: Promise<CryptoKey> } | undefined
@@ -23,10 +34,11 @@ function importSymmetricKey(bytes: Uint8Array): Promise<CryptoKey> {
 
 /** AES-256-GCM: cipher text, tag, nonce. */
 export async function encryptSymmetric(
-  plain: Uint8Array<ArrayBuffer>,
+  createPlain: CreatePlain,
   key: Uint8Array
 ): Promise<Uint8Array<ArrayBuffer>> {
   const iv = crypto.getRandomValues(new Uint8Array(NONCE_BYTES))
+  const plain = createPlain(concatBytes(key, iv))
   const aes = await importSymmetricKey(key)
   return concatBytes(
     new Uint8Array(await crypto.subtle.encrypt({ name: 'AES-GCM', iv }, aes, plain)),
@@ -37,25 +49,28 @@ export async function encryptSymmetric(
 export async function decryptSymmetric(
   bytes: Uint8Array<ArrayBuffer>,
   key: Uint8Array
-): Promise<Uint8Array> {
+): Promise<Deciphered> {
   if (bytes.length < TAG_BYTES + NONCE_BYTES) {
     throw new RangeError('too short')
   }
   const iv = bytes.subarray(-NONCE_BYTES)
+  const parameters = concatBytes(key, iv)
   const aes = await importSymmetricKey(key)
   const content = bytes.subarray(0, -NONCE_BYTES)
-  return new Uint8Array(await crypto.subtle.decrypt({ name: 'AES-GCM', iv }, aes, content))
+  const plain = await crypto.subtle.decrypt({ name: 'AES-GCM', iv }, aes, content)
+  return { plain: new Uint8Array(plain), parameters }
 }
 
 /** ECIES: ephemeral public key, initialisation vector, AES-128-CTR cipher text, HMAC-SHA-256 of the last two. */
 export async function encryptAsymmetric(
-  plain: Uint8Array<ArrayBuffer>,
+  createPlain: CreatePlain,
   publicKey: Uint8Array,
   signingKey: Uint8Array | undefined
 ): Promise<Uint8Array<ArrayBuffer>> {
   const counter = crypto.getRandomValues(new Uint8Array(IV_BYTES))
   const ephemeral = signingKey ? deriveEphemeral(signingKey, counter) : createKeyPair()
   const { cipherKey, macKey } = deriveSharedKeys(ephemeral.privateKey, publicKey)
+  const plain = createPlain(toParameters(ephemeral.publicKey, counter, macKey))
   const aes = await importKey(cipherKey, 'AES-CTR', 'encrypt')
   const content = await crypto.subtle.encrypt({ name: 'AES-CTR', counter, length: 128 }, aes, plain)
   const body = concatBytes(counter, new Uint8Array(content))
@@ -67,7 +82,7 @@ export async function decryptAsymmetric(
   bytes: Uint8Array<ArrayBuffer>,
   privateKey: Uint8Array,
   recipient: Uint8Array | undefined
-): Promise<Uint8Array> {
+): Promise<Deciphered> {
   const sender = bytes.subarray(0, PUBLIC_KEY_BYTES)
   const body = bytes.subarray(PUBLIC_KEY_BYTES, -MAC_BYTES)
   const own = recipient && deriveEphemeral(privateKey, body.subarray(0, IV_BYTES))
@@ -82,9 +97,13 @@ export async function decryptAsymmetric(
   const counter = body.subarray(0, IV_BYTES)
   const aes = await importKey(cipherKey, 'AES-CTR', 'decrypt')
   const content = body.subarray(IV_BYTES)
-  return new Uint8Array(
-    await crypto.subtle.decrypt({ name: 'AES-CTR', counter, length: 128 }, aes, content)
-  )
+  const plain = await crypto.subtle.decrypt({ name: 'AES-CTR', counter, length: 128 }, aes, content)
+  return { plain: new Uint8Array(plain), parameters: toParameters(sender, counter, macKey) }
+}
+
+/** Leaves out y, because the negated point gives the same message. The shared key stands for the recipient. */
+function toParameters(ephemeral: Uint8Array, iv: Uint8Array, macKey: Uint8Array): Uint8Array {
+  return concatBytes(ephemeral.subarray(1, Y_START), iv, macKey)
 }
 
 /** The recipient can decrypt with either point, and both have one replay id. So the author must be able to read both, too. */

@@ -1,11 +1,13 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { DecryptionError } from '../errors.ts'
-import { isSame } from '../lib/bytes.ts'
+import { copyBytes, isSame } from '../lib/bytes.ts'
 import { assertMethod, assertObject } from '../lib/checks.ts'
-import type { Codec } from '../message/codec.ts'
+import type { Codec, EncodedContent } from '../message/codec.ts'
 import {
   assertDecryptOptions,
   assertEncryptOptions,
+  type DecryptOptions,
+  type EncryptOptions,
   openEnvelope,
   sealEnvelope
 } from './encryption.ts'
@@ -50,6 +52,8 @@ export function encrypted<T>(codec: Codec<T>, keys: RoomKeys | ConversationKeys)
   const writing = isRoom ? keys : { publicKey: keys.publicKey, signingKey: keys.privateKey }
   assertDecryptOptions(reading)
   assertEncryptOptions(writing)
+  const readingKeys = copyKeys(reading)
+  const writingKeys = copyKeys(writing)
   const authors = isRoom
     ? undefined
     : [
@@ -58,17 +62,26 @@ export function encrypted<T>(codec: Codec<T>, keys: RoomKeys | ConversationKeys)
       ]
   return {
     async encode(data, context) {
-      const { payload } = await codec.encode(data, context)
-      return await sealEnvelope(payload, writing, context)
+      const atCall = typeof context === 'object' ? { ...context } : context
+      const encoded = codec.encode(data, context)
+      // A needless `await` would give the caller time to reuse the bytes.
+      const payload = (encoded as Partial<EncodedContent>).payload ?? (await encoded).payload
+      return await sealEnvelope(payload, writingKeys, atCall)
     },
     async decode(message) {
-      const { payload, signer, padding } = await openEnvelope(message, reading)
+      const atCall = { ...message, contentTopic: message.contentTopic }
+      const { payload, signer, padding } = await openEnvelope(message, readingKeys)
       if (authors?.some((author) => isSame(author, signer)) === false) {
         throw new DecryptionError('the message has the wrong signer')
       }
-      const writtenAt = readStamp(padding, message.contentTopic)
-      const { data } = await codec.decode({ ...message, payload, version: 0 })
+      const writtenAt = readStamp(padding, atCall.contentTopic)
+      const { data } = await codec.decode({ ...atCall, payload, version: 0 })
       return writtenAt === undefined ? { data, signer } : { data, signer, writtenAt }
     }
   }
+}
+
+function copyKeys(keys: EncryptOptions & DecryptOptions): EncryptOptions & DecryptOptions {
+  const entries = Object.entries(keys) as [string, Uint8Array][]
+  return Object.fromEntries(entries.map(([name, key]) => [name, copyBytes(key)]))
 }

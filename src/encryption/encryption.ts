@@ -1,8 +1,13 @@
+import { concatBytes } from '@noble/hashes/utils.js'
 import { DecryptionError, InvalidArgumentError, MessageTooLargeError } from '../errors.ts'
+import { copyBytes } from '../lib/bytes.ts'
 import { assertObject, definedOnly, isBytes } from '../lib/checks.ts'
 import type { EncodeContext } from '../message/codec.ts'
 import type { WakuMessage } from '../message/message.ts'
+import { assertBinding, createBinding } from './binding.ts'
 import {
+  type CreatePlain,
+  type Deciphered,
   decryptAsymmetric,
   decryptSymmetric,
   encryptAsymmetric,
@@ -64,7 +69,7 @@ export async function encrypt(
   return await sealEnvelope(payload, options)
 }
 
-/** Like {@link encrypt}. With a context, the padding states the topic and the time of writing. */
+/** Like {@link encrypt}. With a context, the padding states the topic and the time of writing. Reads its arguments at once. */
 export async function sealEnvelope(
   payload: Uint8Array,
   options: EncryptOptions,
@@ -80,12 +85,17 @@ export async function sealEnvelope(
     throw new MessageTooLargeError(payload.length, limitBytes)
   }
   // `texts.map(codec.encode)` passes an index as the context.
-  const stamp = typeof context === 'object' ? createStamp(context) : undefined
-  const plain = encodeEnvelope(payload, signingKey, stamp)
+  const stamp = typeof context === 'object' ? createStamp(context) : new Uint8Array()
+  const createPlain: CreatePlain = (parameters) =>
+    encodeEnvelope(
+      payload,
+      signingKey,
+      signingKey ? concatBytes(stamp, createBinding(parameters)) : stamp
+    )
   const encrypted =
     key === undefined
-      ? await encryptAsymmetric(plain, publicKey as Uint8Array, signingKey)
-      : await encryptSymmetric(plain, key)
+      ? await encryptAsymmetric(createPlain, publicKey as Uint8Array, signingKey)
+      : await encryptSymmetric(createPlain, key)
   return { payload: encrypted, version: VERSION }
 }
 
@@ -93,7 +103,7 @@ export async function sealEnvelope(
  * Decrypts the payload of a message.
  *
  * @returns the payload, and the public key of its signer if it is signed
- * @throws {@link DecryptionError} if the message is not encrypted, was encrypted with another key, or was altered
+ * @throws {@link DecryptionError} if the message is not encrypted, was encrypted with another key, or was altered or encrypted again
  * @throws {@link InvalidArgumentError} for a key of the wrong length or form
  * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
  *
@@ -121,15 +131,18 @@ export async function openEnvelope(
   if (message.version !== VERSION) {
     throw new DecryptionError('the message is not encrypted')
   }
-  let plain: Uint8Array
+  const payload = copyBytes(message.payload)
+  let deciphered: Deciphered
   try {
-    plain = await (key === undefined
-      ? decryptAsymmetric(message.payload, privateKey as Uint8Array, publicKey)
-      : decryptSymmetric(message.payload, key))
+    deciphered = await (key === undefined
+      ? decryptAsymmetric(payload, privateKey as Uint8Array, publicKey)
+      : decryptSymmetric(payload, key))
   } catch (cause) {
     throw new DecryptionError('wrong key, or the message was altered', { cause })
   }
-  return decodeEnvelope(plain)
+  const envelope = decodeEnvelope(deciphered.plain)
+  assertBinding(envelope, deciphered.parameters)
+  return envelope
 }
 
 /** @throws {@link InvalidArgumentError} */

@@ -24,18 +24,20 @@ export interface Decrypted {
 /** Decrypted content with its padding. */
 export interface Envelope extends Decrypted {
   readonly padding: Uint8Array
+  /** It is signed, with a low s and a recovery byte of 0 or 1. Anybody can turn that signature into others that name the same signer. */
+  readonly isCanonical: boolean
 }
 
 /**
  * Builds the plain text: flags, length, payload, random padding and signature.
  *
- * @param stamp - the first bytes of the padding
+ * @param paddingStart - the first bytes of the padding
  * @see 26/WAKU2-PAYLOAD
  */
 export function encodeEnvelope(
   payload: Uint8Array,
   signingKey?: Uint8Array,
-  stamp: Uint8Array = new Uint8Array()
+  paddingStart: Uint8Array = new Uint8Array()
 ): Uint8Array<ArrayBuffer> {
   const length: number[] = []
   for (let rest = payload.length; rest > 0 || length.length === 0; rest >>>= 8) {
@@ -43,12 +45,12 @@ export function encodeEnvelope(
   }
   const signatureBytes = signingKey === undefined ? 0 : SIGNATURE_BYTES
   const paddingAt = 1 + length.length + payload.length
-  const contentBytes = paddingAt + stamp.length + signatureBytes
+  const contentBytes = paddingAt + paddingStart.length + signatureBytes
   const plain = new Uint8Array(contentBytes + BLOCK_BYTES - (contentBytes % BLOCK_BYTES))
   const signatureAt = plain.length - signatureBytes
   plain.set([length.length | (signingKey === undefined ? 0 : IS_SIGNED), ...length])
   plain.set(payload, 1 + length.length)
-  crypto.getRandomValues(plain.subarray(paddingAt, signatureAt)).set(stamp)
+  crypto.getRandomValues(plain.subarray(paddingAt, signatureAt)).set(paddingStart)
   if (signingKey !== undefined) {
     const hash = keccak_256(plain.subarray(0, signatureAt))
     const [recovery = 0, ...signature] = secp256k1.sign(hash, signingKey, {
@@ -77,16 +79,25 @@ export function decodeEnvelope(plain: Uint8Array): Envelope {
   }
   const payload = new Uint8Array(plain.subarray(start, start + length))
   const padding = plain.subarray(start + length, signatureAt)
-  return { payload, padding, signer: isSigned ? recoverSigner(plain, signatureAt) : undefined }
+  const signature = isSigned ? readSignature(plain, signatureAt) : { isCanonical: false }
+  return { payload, padding, ...signature }
 }
 
-function recoverSigner(plain: Uint8Array, signatureAt: number): Uint8Array<ArrayBuffer> {
-  const signature = plain.subarray(signatureAt, signatureAt + SIGNATURE_BYTES - 1)
-  const recovery = (plain.at(-1) ?? 0) % 27 // the specification says 27 or 28, implementations write 0 or 1
+function readSignature(
+  plain: Uint8Array,
+  signatureAt: number
+): Pick<Envelope, 'signer' | 'isCanonical'> {
+  const compact = plain.subarray(signatureAt, signatureAt + SIGNATURE_BYTES - 1)
+  const recovery = plain.at(-1) ?? 0
   try {
-    return secp256k1.Signature.fromBytes(Uint8Array.of(recovery, ...signature), 'recovered')
-      .recoverPublicKey(keccak_256(plain.subarray(0, signatureAt)))
-      .toBytes(false)
+    // The specification says 27 or 28, implementations write 0 or 1.
+    const bytes = Uint8Array.of(recovery % 27, ...compact)
+    const signature = secp256k1.Signature.fromBytes(bytes, 'recovered')
+    const hash = keccak_256(plain.subarray(0, signatureAt))
+    return {
+      signer: signature.recoverPublicKey(hash).toBytes(false),
+      isCanonical: recovery < 2 && !signature.hasHighS()
+    }
   } catch (cause) {
     throw new DecryptionError('the signature is malformed', { cause })
   }

@@ -24,13 +24,22 @@ export function createStamp({ contentTopic, writtenAt }: EncodeContext): Uint8Ar
  * @throws {@link DecryptionError} if the message was written for another topic
  */
 export function readStamp(padding: Uint8Array, contentTopic: string): bigint | undefined {
-  if (!isSame(padding.subarray(0, TIME_START), PREFIX)) {
+  if (!hasStamp(padding)) {
     return undefined
   }
   if (!isSame(padding.subarray(TOPIC_START, STAMP_BYTES), hashTopic(contentTopic))) {
     throw new DecryptionError('the message was written for another topic')
   }
   return new DataView(padding.buffer, padding.byteOffset).getBigInt64(TIME_START)
+}
+
+/** Returns the padding after the stamp, or all of it if there is none. */
+export function skipStamp(padding: Uint8Array): Uint8Array {
+  return padding.subarray(hasStamp(padding) ? STAMP_BYTES : 0)
+}
+
+function hasStamp(padding: Uint8Array): boolean {
+  return isSame(padding.subarray(0, TIME_START), PREFIX)
 }
 
 function hashTopic(contentTopic: string): Uint8Array {
