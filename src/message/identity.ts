@@ -17,9 +17,6 @@ const ID_BYTES = 16
 /** `version` of encrypted messages. */
 const ENCRYPTED = 1
 
-/** Messages are usually sent within this time after they were written, in nanoseconds. */
-const DAY = 86_400_000_000_000n
-
 /** Points of secp256k1, y² = x³ + 7. Importing the curve would add it to apps that do not encrypt. */
 const FIELD_PRIME = 0xfffffffffffffffffffffffffffffffffffffffffffffffffffffffefffffc2fn
 const UNCOMPRESSED = 4
@@ -41,10 +38,10 @@ export interface Identity {
   /** True if the message was marked with this browser's secret. */
   readonly isOwn: boolean
   /**
-   * True if the copy was sent within a day of the time of writing. Always false for encrypted messages, because anyone can republish
-   * them with a different time of writing.
+   * The time of writing in nanoseconds, as far as the id covers it; otherwise 0. The id of an encrypted message covers neither `meta` nor
+   * the timestamp.
    */
-  readonly isTimely: boolean
+  readonly writtenAt: bigint
 }
 
 /**
@@ -76,16 +73,18 @@ export function identify(message: IdentifiedFields, secret: Uint8Array): Identit
   const { meta, timestamp = 0n } = message
   const isEncrypted = message.version === ENCRYPTED
   if (!isOurs(meta)) {
-    return { id: idOf(message), replayId: replayId(message), isOwn: false, isTimely: !isEncrypted }
+    const writtenAt = isEncrypted || message.originalHash ? 0n : timestamp
+    return { id: idOf(message), replayId: replayId(message), isOwn: false, writtenAt }
   }
   const hash = hashContent(message, meta)
   const id = toId(hash)
-  const age = timestamp - new DataView(meta.buffer, meta.byteOffset).getBigInt64(PREFIX_BYTES)
   return {
     id,
     replayId: idOfTwin(message) ?? id,
     isOwn: isSame(meta.subarray(MARK_START), createMark(hash, secret)),
-    isTimely: !isEncrypted && age < DAY && age > -DAY
+    writtenAt: isEncrypted
+      ? 0n
+      : new DataView(meta.buffer, meta.byteOffset).getBigInt64(PREFIX_BYTES)
   }
 }
 
@@ -119,7 +118,11 @@ function idOfTwin({ payload, version }: EncodedContent): string | undefined {
 }
 
 function isOurs(meta: Uint8Array | undefined): meta is Uint8Array {
-  return meta?.length === META_BYTES && isSame(meta.subarray(0, PREFIX_BYTES), PREFIX)
+  return meta?.length === META_BYTES && hasPrefix(meta)
+}
+
+function hasPrefix(bytes: Uint8Array): boolean {
+  return isSame(bytes.subarray(0, PREFIX_BYTES), PREFIX)
 }
 
 function toId(hash: Uint8Array): string {
@@ -131,11 +134,11 @@ function toId(hash: Uint8Array): string {
  * included, anyone could replay the payload as a new message by changing `meta`, even without the key.
  */
 function hashContent({ payload, version }: EncodedContent, meta = new Uint8Array()): Uint8Array {
-  const hash = sha256.create()
   if (version !== ENCRYPTED) {
-    hash.update(meta.subarray(0, MARK_START))
+    return sha256.create().update(meta.subarray(0, MARK_START)).update(payload).digest()
   }
-  return hash.update(payload).digest()
+  // With the prefix, the payload could spell the `meta` and the payload of another message, and take its id.
+  return hasPrefix(payload) ? sha256(payload).reverse() : sha256(payload)
 }
 
 /** Creates the author's mark. Without the secret, it cannot be forged and looks random. */

@@ -16,7 +16,7 @@ const messageHash = new Uint8Array(32).fill(9)
 const toTimestamp = (ms: number): bigint => BigInt(ms) * 1_000_000n
 
 function copy(id: string, timestamp: bigint, other: Partial<Copy> = {}): Copy {
-  return { id, replayId: id, timestamp, isOwn: false, isTimely: true, isStored: false, ...other }
+  return { id, replayId: id, timestamp, isOwn: false, writtenAt: 0n, isStored: false, ...other }
 }
 
 function entry(id: string, change: Partial<OutboxEntry> = {}): OutboxEntry {
@@ -33,11 +33,8 @@ describe('the identity of a message', () => {
     identify({ meta, payload, messageHash, timestamp: toTimestamp(NOW_MS + ms), ...change }, secret)
 
   it('stays the same when the message is sent again', () => {
-    for (const ms of [0, 45_000, -45_000, DAY_MS - 1]) {
-      expect(sentAfter(ms)).to.include({ id, isOwn: true, isTimely: true })
-    }
-    for (const ms of [DAY_MS, -DAY_MS]) {
-      expect(sentAfter(ms)).to.include({ id, isOwn: true, isTimely: false })
+    for (const ms of [0, 45_000, -45_000, DAY_MS, -DAY_MS]) {
+      expect(sentAfter(ms)).to.include({ id, isOwn: true, writtenAt: toTimestamp(NOW_MS) })
     }
   })
 
@@ -51,10 +48,10 @@ describe('the identity of a message', () => {
   it('is the same for copies of an encrypted message, whatever their meta and time', () => {
     const { id, meta } = createIdentity({ payload, version: 1 }, secret, NOW_MS)
     const other = createIdentity({ payload, version: 1 }, messageHash, NOW_MS + DAY_MS)
-    expect(sentAfter(0, { version: 1, meta })).to.include({ id, isOwn: true, isTimely: false })
+    expect(sentAfter(0, { version: 1, meta })).to.include({ id, isOwn: true, writtenAt: 0n })
     for (const forged of [other.meta, undefined]) {
       const identity = sentAfter(DAY_MS, { version: 1, meta: forged })
-      expect(identity).to.include({ id, isOwn: false, isTimely: false })
+      expect(identity).to.include({ id, isOwn: false, writtenAt: 0n })
     }
   })
 
@@ -73,7 +70,7 @@ describe('the message list', () => {
         id: fc.constantFrom('a', 'b', 'c', 'd'),
         timestamp: fc.bigInt(1n, 6n),
         isOwn: fc.boolean(),
-        isTimely: fc.boolean(),
+        writtenAt: fc.constant(3n),
         isStored: fc.boolean(),
         isLate: fc.boolean()
       }),
@@ -129,8 +126,29 @@ describe('the message list', () => {
     const list = new MessageList<string>()
     list.addCopy(copy('old', 1n, { isStored: true }), content)
     list.addCopy(copy('new', 2n, { isStored: true }), content)
-    list.addCopy(copy('old', 3n, { isStored: true, isTimely: false }), content)
+    list.addCopy(copy('old', 3n, { isStored: true }), content)
     expect(list.messages.map(({ id }) => id)).to.deep.equal(['old', 'new'])
+  })
+
+  it('prefers the copy that is closest to the time of writing, with a handicap of 40 s before it', () => {
+    const writtenAt = toTimestamp(NOW_MS)
+    for (const [winner, loser] of [
+      [1, 2],
+      [39_999, -1],
+      [-1_000, 41_001],
+      [-1, -2]
+    ] as const) {
+      for (const delays of [
+        [winner, loser],
+        [loser, winner]
+      ]) {
+        const list = new MessageList<string>()
+        for (const ms of delays) {
+          list.addCopy(copy('a', toTimestamp(NOW_MS + ms), { writtenAt }), content)
+        }
+        expect(list.messages[0]?.sentAt.getTime()).to.equal(NOW_MS + winner)
+      }
+    }
   })
 
   it('puts messages that wait to be sent last, in their order', () => {
@@ -191,8 +209,8 @@ describe('the message list', () => {
 
   it('keeps the id of the original if an altered replay is read first', () => {
     const list = new MessageList<string>()
-    list.addCopy(copy('altered', 2n, { replayId: 'same', isTimely: false }), content)
-    list.addCopy(copy('original', 1n, { replayId: 'same', isTimely: false }), content)
+    list.addCopy(copy('altered', 2n, { replayId: 'same' }), content)
+    list.addCopy(copy('original', 1n, { replayId: 'same' }), content)
     expect(list.messages.map(({ id }) => id)).to.deep.equal(['original'])
   })
 })

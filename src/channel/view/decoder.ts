@@ -59,7 +59,5 @@ export class Decoder<T> {
 /** Describes a message as one of its copies. */
 export function toCopy(message: ArchivedMessage, secret: Uint8Array): Copy {
   const { timestamp = 0n, isConfirmed = false, isLate } = message
-  const identity = identify(message, secret)
-  const isTimely = identity.isTimely && message.originalHash === undefined
-  return { ...identity, isTimely, timestamp, isStored: isConfirmed, isLate }
+  return { ...identify(message, secret), timestamp, isStored: isConfirmed, isLate }
 }

@@ -75,6 +75,8 @@ interface Item<T> extends Facts<T> {
 const END = 2n ** 63n
 /** A message that was sent this long after it was written counts as late, in nanoseconds. */
 const MAX_DELAY = 20_000_000_000n
+/** Store nodes accept timestamps from 20 s before to 20 s after their own time, so a stored copy is at most this much earlier than its original. */
+const MAX_BACKDATING = 40_000_000_000n
 
 /** Merges the copies of each message, and sorts messages by time. */
 export class MessageList<T> {
@@ -118,7 +120,8 @@ export class MessageList<T> {
     const item = this.#items.get(replayId)
     const isOwn = copy.isOwn || item?.isOwn === true
     const isLate = copy.isLate === true && item?.isLate !== false
-    const best = item?.copy === undefined || isBetter(copy, item.copy) ? copy : item.copy
+    const best =
+      item?.copy === undefined || isBetter(copy, item.copy, item.content) ? copy : item.copy
     if (best !== item?.copy || isOwn !== item.isOwn || isLate !== item.isLate) {
       this.#set({
         content,
@@ -189,18 +192,24 @@ export function fromCopy<T>(copy: Copy, content: Content<T>): ChannelMessage<T> 
 }
 
 /**
- * Whether copy `a` is preferred to copy `b`. A stored copy wins, then a timely one. If both are timely, the later copy wins,
- * because a message is resent when store nodes lack it. If neither is, the earlier copy wins, so that nobody can move an old
- * message by replaying it.
+ * Whether copy `a` is preferred to copy `b`. A stored copy wins, then the one that is closest to the time of writing, because anybody can
+ * publish a copy with a later or an earlier timestamp.
  */
-function isBetter(a: Copy, b: Copy): boolean {
+export function isBetter(a: Copy, b: Copy, content: Content<unknown>): boolean {
   if (a.isStored !== b.isStored) {
     return a.isStored
   }
-  if (a.isTimely !== b.isTimely) {
-    return a.isTimely
-  }
-  return a.isTimely ? a.timestamp > b.timestamp : a.timestamp < b.timestamp
+  const difference = toDistance(a, content) - toDistance(b, content)
+  return (difference || a.timestamp - b.timestamp) < 0n
+}
+
+/**
+ * How far a copy is from the time of writing, in nanoseconds. One from before that time has a handicap. It does not always lose, because
+ * an author whose clock was corrected sends such a copy, and a replay could then move it at any time.
+ */
+export function toDistance(copy: Copy, { writtenAt = copy.writtenAt }: Content<unknown>): bigint {
+  const delay = copy.timestamp - writtenAt
+  return delay < 0n ? MAX_BACKDATING - delay : delay
 }
 
 /** Anybody can publish a payload again with a new timestamp, but only its author can set the time of writing. */

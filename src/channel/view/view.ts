@@ -1,18 +1,22 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
-import { firstSeen } from '../../archive/arrivals.ts'
+import type { Arrival } from '../../archive/arrivals.ts'
 import { MAX_NEEDED_MESSAGES, reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
+import { later } from '../../lib/ranges.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { replayId } from '../../message/identity.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
 import { toCopy } from './decoder.ts'
-import { type Content, type Copy, MessageList } from './message-list.ts'
+import { type Content, type Copy, MessageList, toDistance } from './message-list.ts'
+import { findOriginal } from './originals.ts'
 
 /** Later than every timestamp. */
 const MAX_TIME = 2n ** 63n - 1n
 const MAX_AHEAD_MS = 20_000
+/** Most messages are sent within this time after they were written, in nanoseconds. Nobody looks for an earlier copy of those. */
+const USUAL_DELAY = 1_000_000_000n
 
 /** The decoded messages of a channel: a window on the newest part of the archive, and the messages of the outbox. */
 export class View<T> {
@@ -27,7 +31,7 @@ export class View<T> {
   #isExtending = false
   #maxCount: number
   #maxBytes: number
-  /** Hashes of copies whose original is from before {@link View.since}, with its time. */
+  /** Hashes of copies whose original is not in the list, with its time. */
   readonly #replays = new Map<Uint8Array, bigint>()
 
   constructor(context: ChannelContext<T>) {
@@ -75,7 +79,9 @@ export class View<T> {
     const { signal, notify } = this.#context
     return await this.#changes.run(async () => {
       try {
-        return await change()
+        const result = await change()
+        await this.#retryReplays()
+        return result
       } finally {
         this.#trim()
         notify()
@@ -89,18 +95,9 @@ export class View<T> {
    * @returns the timestamp of the oldest one
    */
   async read(timeStart = 0n): Promise<bigint | undefined> {
-    return await this.change(async () => {
-      const oldest = timeStart < this.since ? await this.#readPage(timeStart) : undefined
-      for (const [hash, time] of this.#replays) {
-        if (time >= this.since) {
-          // The original may be gone, here and at the nodes.
-          const [message] = await this.#context.stores.archive.get([hash])
-          this.#replays.delete(hash)
-          await (message && this.#decodeAndAdd(message))
-        }
-      }
-      return oldest
-    })
+    return await this.change(async () =>
+      timeStart < this.since ? await this.#readPage(timeStart) : undefined
+    )
   }
 
   /** Returns the content of a message, from the list if possible. Undefined if it is undecodable. */
@@ -190,23 +187,43 @@ export class View<T> {
     return content !== undefined
   }
 
-  async #insert(message: ArchivedMessage, copy: Copy, content: Content<T>): Promise<void> {
-    const { stores, outbox } = this.#context
+  /** The list has what a store node has since this time. */
+  get #fetchedSince(): bigint {
+    const { tabs, key } = this.#context
+    return later(this.since, tabs.state.topics[key]?.readSince ?? MAX_TIME)
+  }
+
+  /** Adds the copies whose original should be in the list by now. It may be gone, here and at the nodes. */
+  async #retryReplays(): Promise<void> {
+    const since = this.#fetchedSince
+    for (const [hash] of [...this.#replays].filter(([, time]) => time >= since)) {
+      const [message] = await this.#context.stores.archive.get([hash])
+      this.#replays.delete(hash)
+      await (message && this.#decodeAndAdd(message))
+    }
+  }
+
+  async #insert(
+    message: ArchivedMessage & Partial<Arrival>,
+    copy: Copy,
+    content: Content<T>
+  ): Promise<void> {
     let { writtenAt } = content
-    if (!copy.isTimely && this.list.get(copy.replayId) === undefined) {
-      const [first] = await firstSeen(stores.archive, message.contentTopic, [copy.replayId]).catch(
-        () => []
-      )
-      const time = first?.timestamp ?? copy.timestamp
-      if (time < copy.timestamp && time < this.since) {
-        this.#replays.set(message.messageHash, time)
+    const mayBeReplay = message.arrival ? message.isCopy : toDistance(copy, content) > USUAL_DELAY
+    const original =
+      mayBeReplay &&
+      this.list.get(copy.replayId) === undefined &&
+      (await findOriginal(this.#context, copy, content).catch(() => undefined))
+    if (original) {
+      if (!original.isPruned || original.timestamp < this.#fetchedSince) {
+        this.#replays.set(message.messageHash, original.timestamp)
         return
       }
       // Anybody can write a message that is not encrypted, so there it matters more that all readers agree on its time.
-      writtenAt ??= message.version ? first?.timestamp : undefined
+      writtenAt ??= message.version ? original.timestamp : undefined
     }
     this.list.addCopy(copy, { ...content, writtenAt })
-    const entry = outbox.get(copy.id)
+    const entry = this.#context.outbox.get(copy.id)
     if (entry !== undefined) {
       this.list.setEntry(entry)
     }

@@ -1,0 +1,36 @@
+import type { ChannelContext } from '../context.ts'
+import { isOnTopic } from '../topics.ts'
+import { type Content, type Copy, isBetter } from './message-list.ts'
+
+/** An earlier copy of a message that is preferred to a later one. */
+export interface Original {
+  /** In nanoseconds. */
+  readonly timestamp: bigint
+  /** Only its receipt is left, which does not say whether a store node had it. It counts as stored. */
+  readonly isPruned: boolean
+}
+
+/** Looks in the archive for the original of a copy. Returns undefined if the copy is the best so far, as after an attempt that was lost. */
+export async function findOriginal<T>(
+  { stores: { archive }, topic }: ChannelContext<T>,
+  copy: Copy,
+  content: Content<T>
+): Promise<Original | undefined> {
+  for (const receipt of await archive.findReceipts(topic.contentTopic, [copy.replayId])) {
+    const { timestamp, messageHash, isRedated, isDecoded } = receipt
+    if (
+      timestamp < copy.timestamp &&
+      !isRedated &&
+      isDecoded !== false &&
+      isOnTopic(topic, receipt)
+    ) {
+      const [kept] = await archive.get([messageHash])
+      const isPruned = kept === undefined
+      const isStored = isPruned || kept.isConfirmed === true
+      if (isBetter({ ...copy, timestamp, isStored }, copy, content)) {
+        return { timestamp, isPruned }
+      }
+    }
+  }
+  return undefined
+}
