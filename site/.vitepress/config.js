@@ -12,6 +12,7 @@ const BUILD = docs(
   'bots',
   'shared-state',
   'encryption',
+  'security',
   'which-node',
   'rln',
   'connections',
