@@ -7,11 +7,13 @@ import type { StoredMessage } from '../message/message.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
 import type { LookUps } from './look-ups.ts'
+import type { OutboxSettings } from './options.ts'
 import { ProofRounds } from './proof-rounds.ts'
 import {
   isTooLargeForLink,
   MAX_RESEND_AGE_MS,
   pushEntry,
+  readClock,
   toTooSlow,
   toUnpublished,
   toUnrelayed
@@ -67,7 +69,7 @@ export class Delivery {
       if (entry === undefined || isFinished(entry)) {
         return
       }
-      if (!isBlocking(entry, settings.clock())) {
+      if (!isBlocking(entry, settings)) {
         this.#unblock()
       }
       const { waking } = pauses // Read before the step, so that a call of retryNow() during it counts.
@@ -98,8 +100,7 @@ export class Delivery {
       const copies = sent.map((copy) => (copy === found ? { ...copy, isStored: true } : copy))
       return await this.#finish(entry, { ...toUnrelayed(entry), state: 'stored', sent: copies })
     }
-    const nowMs = settings.clock()
-    if (nowMs - entry.enqueuedAtMs > settings.maxAgeMs) {
+    if (settings.clock() - entry.enqueuedAtMs > settings.maxAgeMs) {
       return await this.#giveUp(entry, { reason: 'too-old' })
     }
     const last = sent.at(-1)
@@ -108,10 +109,10 @@ export class Delivery {
     if (last === undefined || isRetried) {
       return await this.#send({ ...entry, isRetried })
     }
-    if (state === 'sending' && isFresh(entry, nowMs)) {
+    if (state === 'sending' && isFresh(entry, settings)) {
       return await this.#send(entry, last)
     }
-    const settlingMs = SETTLING_MS * 2 ** (sent.length - 1) - ageMs(last, nowMs)
+    const settlingMs = SETTLING_MS * 2 ** (sent.length - 1) - ageMs(last, settings)
     if (store !== undefined && settlingMs > 0) {
       return Math.min(settlingMs, CONFIRM_PAUSE_MS * 2 ** ++this.#lookups)
     }
@@ -153,9 +154,7 @@ export class Delivery {
     const { semaphores, settings, signal } = this.#session
     return await semaphores[entry.ordered === false ? 'unordered' : 'ordered'].run(
       async () =>
-        previous && !isFresh(entry, settings.clock())
-          ? undefined
-          : await this.#push(entry, previous),
+        previous && !isFresh(entry, settings) ? undefined : await this.#push(entry, previous),
       signal
     )
   }
@@ -245,20 +244,21 @@ export class Delivery {
  * Whether the next entry of the content topic has to wait: until this one is published, or will not be sent again. A message that
  * has a new timestamp has lost its place in the order, so it no longer blocks other entries.
  */
-function isBlocking(entry: OutboxEntry, nowMs: number): boolean {
+function isBlocking(entry: OutboxEntry, settings: OutboxSettings): boolean {
   const { state, restamp, sent } = entry
-  const isWaiting = state === 'sending' && ((restamp && sent.length === 1) || isFresh(entry, nowMs))
+  const isWaiting =
+    state === 'sending' && ((restamp && sent.length === 1) || isFresh(entry, settings))
   return state === 'queued' || isWaiting
 }
 
-function isFresh({ sent }: OutboxEntry, nowMs: number): boolean {
+function isFresh({ sent }: OutboxEntry, settings: OutboxSettings): boolean {
   const last = sent.at(-1)
-  return last !== undefined && ageMs(last, nowMs) < MAX_RESEND_AGE_MS
+  return last !== undefined && ageMs(last, settings) < MAX_RESEND_AGE_MS
 }
 
 /** How far a message is from the current time. Its timestamp is in the future if the clock was set back. */
-function ageMs({ timestamp }: SentMessage, nowMs: number): number {
-  return Math.abs(nowMs - toDate(timestamp).getTime())
+function ageMs({ timestamp, skewMs }: SentMessage, settings: OutboxSettings): number {
+  return Math.abs(readClock(settings, skewMs) - toDate(timestamp).getTime())
 }
 
 function findAccepted({ sent }: OutboxEntry): SentMessage | undefined {

@@ -40,6 +40,12 @@ export type OutboxConfirmation = 'published' | 'stored'
 export interface SentMessage extends PreparedMessage {
   /** The rate limit proof; empty if there is none. */
   readonly proof: Uint8Array
+  /**
+   * What was subtracted from the device's clock for the timestamp, in milliseconds.
+   *
+   * @internal
+   */
+  readonly skewMs?: number | undefined
   /** Peer ids of the nodes that accepted the message. */
   readonly acceptedBy?: readonly string[] | undefined
   /** True if a store node has the message. */

@@ -86,6 +86,8 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
 export interface OutboxPlatform {
   readonly random: () => number
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
+  /** What `clock` subtracts from the device's clock, if that is an estimate. */
+  readonly skewMs: () => number
   readonly onClockChange?: typeof onClockChange | undefined
   /** Lets only one tab send. Undefined if no other tab can share the storage. */
   readonly locks: Locks | undefined
@@ -132,6 +134,7 @@ export function toSettings(
     ...definedOnly(options),
     random: Math.random,
     sleep: delay,
+    skewMs: () => 0,
     onClockChange: platform?.sleep ? undefined : onClockChange, // Simulated time jumps all the time.
     locks: globalThis.navigator?.locks,
     createChannel: globalThis.BroadcastChannel && openChannel,

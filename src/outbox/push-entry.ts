@@ -1,12 +1,13 @@
 import { hasErrorCode, isWakuLightError, StorageError } from '../errors.ts'
 import { compareBytes, copyBytes } from '../lib/bytes.ts'
-import { toDate } from '../lib/time.ts'
+import { fromMilliseconds, toDate } from '../lib/time.ts'
 import { MAX_ARRIVAL_MS } from '../light-push/prepare.ts'
 import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
 import type { PushAttempt, PushResult } from '../light-push/result.ts'
 import { messageHash } from '../message/message.ts'
 import { MIN_BYTES_PER_MS } from '../peers/link.ts'
 import type { OutboxEntry, OutboxMessage, SentMessage } from './entry.ts'
+import type { OutboxSettings } from './options.ts'
 import { type EntryChange, type OutboxSession, writeEntry } from './session.ts'
 
 /** Store nodes drop messages that are more than 20 s off their clock, so identical bytes are not sent later than this. */
@@ -18,6 +19,11 @@ const MIN_PUSH_TIMEOUT_MS = 1_000
 const PERMANENT_REFUSALS: readonly (number | undefined)[] = [400, 413, 420, 421, undefined]
 const MAX_DETAIL_LENGTH = 500
 const UNRELAYED = 'the node has no relay peers, so readers at other nodes may not get the message'
+
+/** Returns the time in milliseconds by the device's clock, less a skew. */
+export function readClock(settings: OutboxSettings, skewMs = 0): number {
+  return settings.clock() + settings.skewMs() - skewMs
+}
 
 /**
  * Pushes the content of an entry: as the `previous` message, or with a new timestamp.
@@ -32,8 +38,13 @@ export async function pushEntry(
   previous: SentMessage | undefined
 ): Promise<PushResult> {
   const { components, entries, settings, signal, nextTimestamp } = session
-  const { proof: prover, clock } = settings
-  const createTimestamp = (): bigint => previous?.timestamp ?? nextTimestamp()
+  const { proof: prover } = settings
+  // The skew is estimated from messages of others, and may be false. So a corrected timestamp is never followed by another one.
+  const newSkewMs = entry.sent.at(-1)?.skewMs ? 0 : settings.skewMs()
+  const skewMs = previous ? (previous.skewMs ?? 0) : newSkewMs
+  const clock = (): number => readClock(settings, skewMs)
+  const createTimestamp = (): bigint =>
+    previous?.timestamp ?? nextTimestamp() + fromMilliseconds(settings.skewMs() - skewMs)
   const timestamp = createTimestamp() // An app's own client does not ask for a later one.
   let oldProof = previous?.proof
   let hasEnded = false
@@ -47,7 +58,8 @@ export async function pushEntry(
       messageHash: messageHash(pubsubTopic, prepared),
       timestamp: prepared.timestamp ?? timestamp,
       pubsubTopic,
-      proof
+      proof,
+      ...(skewMs !== 0 && { skewMs })
     }
     const isChanged = previous && compareBytes(previous.messageHash, copy.messageHash) !== 0
     if (hasEnded || signal.aborted || isChanged) {

@@ -180,6 +180,7 @@ export class World {
 
   platform(tab = new Tab()): OutboxPlatform {
     return {
+      skewMs: () => 0,
       random: () => this.random(),
       sleep: async (ms, signal) => {
         await this.clock.sleep(ms, signal)

@@ -33,7 +33,10 @@ export async function startSending(
       maxMessageBytes: Infinity, // Channels check the limit of the network.
       clock: now,
       proof: init.proof,
-      platform: { locks: { request: tabs.whileLeading } }
+      platform: {
+        locks: { request: tabs.whileLeading },
+        skewMs: () => (init.clock ? 0 : (tabs.state.clockSkewMs ?? 0))
+      }
     }
   )
   keepOutboxCurrent(outbox, tabs, stores)
