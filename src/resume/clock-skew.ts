@@ -9,6 +9,12 @@ const MAX_SAMPLES = 15
 const MAX_PENDING = 1_000
 /** The clocks are compared with this precision. */
 const PRECISION_MS = 1_000
+/** Anybody can feign this much: the 20 s that store nodes tolerate, and the time that a push takes. */
+const MAX_FEIGNED_MS = 25_000
+/** Such a skew is corrected by at most this, so that messages are stored whether it is real or not. */
+const SAFE_MS = 10_000
+/** A stored message that arrives this close to its timestamp shows that the clock is less than {@link MAX_FEIGNED_MS} ahead. */
+const PROMPT_MS = 3_000
 
 /**
  * Estimates how far the local clock is ahead of the network's. Store nodes refuse messages that are more than 20 s off, so a message
@@ -21,6 +27,8 @@ export class ClockSkew {
   readonly #pending = new Map<string, { readonly second: number; readonly delayMs: number }>()
   /** Delays by second of arrival. */
   readonly #samples = new Map<number, number>()
+  /** A message has arrived promptly, so larger delays come from old messages. */
+  #hasAgreed = false
   #originMs = Number.NaN
   #comparedAtMs = Number.NEGATIVE_INFINITY
 
@@ -35,13 +43,18 @@ export class ClockSkew {
     this.#detectJump()
     const delays = [...this.#samples.values()].sort((a, b) => a - b)
     const median = delays[(delays.length - 1) >> 1]
-    return median === undefined || delays.length < MIN_SAMPLES
-      ? undefined
-      : Math.round(median / PRECISION_MS) * PRECISION_MS || 0
+    if (median === undefined || delays.length < MIN_SAMPLES) {
+      return undefined
+    }
+    const ms = Math.round(median / PRECISION_MS) * PRECISION_MS || 0
+    if (Math.abs(ms) <= MAX_FEIGNED_MS) {
+      return Math.max(-SAFE_MS, Math.min(ms, SAFE_MS))
+    }
+    return ms > 0 && this.#hasAgreed ? 0 : ms
   }
 
   /**
-   * Records a pushed message that the archive did not have. A page that was frozen receives old messages, so after a freeze
+   * Records a pushed message that no store node had before. A page that was frozen receives old messages, so after a freeze
    * messages are ignored until the next comparison with the store.
    *
    * @param delayMs - how much later than its timestamp it arrived, by the local clock
@@ -66,6 +79,7 @@ export class ClockSkew {
     for (const [hash, { second, delayMs }] of this.#pending) {
       if (hashes.has(hash)) {
         this.#pending.delete(hash)
+        this.#hasAgreed ||= Math.abs(delayMs) <= PROMPT_MS
         // Of several messages in a second, the first ones may have waited in a frozen page.
         this.#samples.set(second, delayMs)
       }
@@ -79,6 +93,7 @@ export class ClockSkew {
     if (Math.abs(originMs - this.#originMs) > PRECISION_MS) {
       this.#pending.clear()
       this.#samples.clear()
+      this.#hasAgreed = false
       this.#comparedAtMs = Number.NEGATIVE_INFINITY
     }
     this.#originMs = originMs

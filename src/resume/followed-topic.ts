@@ -180,10 +180,13 @@ export class FollowedTopic {
   }
 
   #receive(message: StoredMessage, signal: AbortSignal): void {
-    const { archive, store, skew, settings } = this.#context
+    const { archive, store, skew, time, settings } = this.#context
     const { timestamp = 0n } = message
     const delayMs = settings.clock() - Number(timestamp / NANOSECONDS_PER_MS)
-    const aheadMs = (skew.ms ?? 0) - delayMs
+    // The skew may be false, so a timestamp that fits the local clock is plausible too.
+    const aheadMs = Math.abs(delayMs) > MAX_DRIFT_MS ? (skew.ms ?? 0) - delayMs : 0
+    // Anybody can publish an old message again. Only one that is newer than all that the store nodes had tells the time.
+    const isNew = timestamp > time.newest && !this.wasAbsent && this.scope.untried.length === 0
     this.#pushes++
     this.#aliveAt = this.#now()
     this.#setDeaf(false)
@@ -193,14 +196,19 @@ export class FollowedTopic {
       settings.onMisdated ? Math.abs(aheadMs) > MAX_DRIFT_MS : store && aheadMs > MAX_AHEAD_MS
     ) {
       // The timestamp may be forged. If our clock is wrong instead, the next comparison finds the message.
-      skew.add(message, delayMs)
+      if (isNew) {
+        archive.has([message.messageHash]).then(
+          ([isKnown]) => isKnown || skew.add(message, delayMs),
+          () => {}
+        )
+      }
       this.#misdated = timestamp
       settings.onMisdated?.(message)
     } else {
       this.#newestPushed = later(this.#newestPushed, timestamp)
       archive.putMany([markLate(message, this.scope.compared)], { signal }).then(
         (added) => {
-          added.forEach((one) => skew.add(one, delayMs))
+          added.forEach((one) => isNew && skew.add(one, delayMs))
           if (store === undefined) {
             this.#setError(undefined)
           }

@@ -10,6 +10,8 @@ const PROPAGATION_MS = 60_000
 export class NetworkTime {
   /** A request that starts now may claim the time before this. */
   propagated = 0n
+  /** The latest time that a message of a store node has shown. */
+  newest = 0n
   readonly #settings: ResumeSettings
   /** Added to the monotonic time, gives a lower bound for the current time. */
   #offset: bigint | undefined
@@ -38,6 +40,7 @@ export class NetworkTime {
     const { clock, monotonicNow, overlapMs } = this.#settings
     const newest = messages.map(({ timestamp = 0n }) => timestamp).reduce(later)
     const time = earlier(newest, fromMilliseconds(clock()))
+    this.newest = later(this.newest, time)
     const offset = time - fromMilliseconds(monotonicNow())
     this.#offset = later(offset, this.#offset ?? offset)
     const propagated = time - fromMilliseconds(Math.max(PROPAGATION_MS, overlapMs))

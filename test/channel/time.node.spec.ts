@@ -1,7 +1,9 @@
 import { expect } from 'chai'
 import { type Channel, openChannel, text } from 'waku-light/channel'
-import { messageHash } from 'waku-light/message'
+import { messageHash, toPubsubTopic, type WakuMessage } from 'waku-light/message'
+import { encodePushFrame } from '../filter/scripted-nodes.ts'
 import { Random } from '../fuzz/random.ts'
+import { NETWORK } from '../helpers/fake-peers.ts'
 import { SimulatedTime } from '../helpers/simulated-time.ts'
 import { Browser, simulateGlobals } from './simulated-browser.ts'
 import { Link, Network } from './simulated-network.ts'
@@ -128,5 +130,109 @@ describe('openChannel, as time passes', () => {
     const message = channel.messages.at(-1)
     expect(message).to.include({ data: 'hello', status: 'stored' })
     expect(message?.sentAt.getTime()).to.be.closeTo(sentMs, MAX_DELAY_MS)
+  })
+
+  describe('with a stranger', () => {
+    const pubsubTopic = toPubsubTopic(TOPIC, NETWORK)
+
+    /** Messages that are two seconds apart. */
+    const createMessages = (offsetMs: number, count = 3): WakuMessage[] =>
+      Array.from({ length: count }, (_, index) => ({
+        contentTopic: TOPIC,
+        payload: new TextEncoder().encode(`${offsetMs} ${index}`),
+        timestamp: BigInt(time.nowMs + offsetMs + index * 2_000) * 1_000_000n
+      }))
+
+    function store(messages: readonly WakuMessage[]): void {
+      for (const { archive } of network.nodes) {
+        messages.forEach((message) => archive.add(message, pubsubTopic))
+      }
+    }
+
+    async function push(messages: readonly WakuMessage[]): Promise<void> {
+      for (const message of messages) {
+        for (const node of network.nodes) {
+          node.subscribers.forEach((link) => link.push(node, encodePushFrame(message, pubsubTopic)))
+        }
+        await pass(2_000)
+      }
+    }
+
+    /** Old messages reach the store nodes only as they are pushed, which looks exactly like a clock that is ahead. */
+    async function feignSkew(ms: number): Promise<void> {
+      const messages = createMessages(-ms, 9)
+      await push(messages)
+      store(messages)
+      await pass(MINUTE)
+    }
+
+    /** Returns the status of a message some time after it was sent. */
+    async function send(browser: Browser, channel: Channel<string>, ms: number): Promise<unknown> {
+      const [tab] = browser.tabs
+      const sending = tab?.run(() => channel.send('hello'))
+      await pass(ms)
+      const id = await sending
+      return channel.messages.find((message) => message.id === id)?.status
+    }
+
+    for (const ageMs of [25_000, 10 * MINUTE, 60 * MINUTE]) {
+      it(`keeps its time if messages are published again after ${ageMs / 1_000} s`, async () => {
+        const ann = new Browser('ann', time)
+        const opening = open(ann)
+        const old = createMessages(-ageMs)
+        store(old)
+        const channel = await opening
+        await push(old)
+        await pass(2 * MINUTE)
+        expect(channel.status.clockSkewMs).to.equal(undefined)
+        expect(await send(ann, channel, 10_000)).to.equal('stored')
+      })
+    }
+
+    it('is stored at once among fresh messages that are dated 20 s back', async () => {
+      const ann = new Browser('ann', time)
+      const channel = await open(ann)
+      for (let count = 0; count < 40; count++) {
+        createMessages(-20_000, 1).forEach((message) => network.publish(message))
+        await pass(2_000)
+      }
+      for (let count = 0; count < 5; count++) {
+        expect(await send(ann, channel, 10_000)).to.equal('stored')
+      }
+    })
+
+    it('sends with its own clock if the corrected time is not stored, and ends the correction', async () => {
+      const ann = new Browser('ann', time)
+      const channel = await open(ann)
+      await feignSkew(30 * MINUTE)
+      expect(channel.status.clockSkewMs).to.equal(30 * MINUTE)
+      expect(await send(ann, channel, 40_000)).to.equal('stored')
+      await pass(MINUTE)
+      await feignSkew(50_000)
+      expect(channel.status.clockSkewMs).to.equal(undefined)
+      expect(await send(ann, channel, 10_000)).to.equal('stored')
+    })
+
+    it('shows live messages at their time while the skew is false', async () => {
+      const channel = await open(new Browser('ann', time))
+      await feignSkew(30 * MINUTE)
+      const sentMs = time.nowMs
+      await push(createMessages(0, 1))
+      expect(channel.messages.at(-1)?.sentAt.getTime()).to.equal(sentMs)
+    })
+
+    it('returns to the corrected time if its own clock is not stored either', async () => {
+      const ann = new Browser('ann', time)
+      ann.clockMs = 30 * MINUTE
+      const channel = await open(ann)
+      await feignSkew(0)
+      const { publish } = network
+      network.publish = () => {
+        network.publish = publish // Loses one message.
+      }
+      expect(await send(ann, channel, 2 * MINUTE)).to.equal('stored')
+      expect(channel.status.clockSkewMs).to.equal(30 * MINUTE)
+      expect(await send(ann, channel, 10_000)).to.equal('stored')
+    })
   })
 })

@@ -78,6 +78,46 @@ describe('ClockSkew', () => {
     expect(page.skew.ms).to.equal(30_000)
   })
 
+  for (const errorMs of [-20_000, 20_000]) {
+    it(`is at most 10 s if all messages are dated ${errorMs} ms off, which stores accept`, () => {
+      const page = new Page(0)
+      for (let count = 0; count < 15; count++) {
+        page.pass(2_000)
+        page.receive(errorMs, 1_000)
+      }
+      page.compare()
+      expect(page.skew.ms).to.equal(-errorMs / 2)
+    })
+  }
+
+  it('believes no large skew once a stored message has agreed with the clock, until that is set', () => {
+    const page = new Page(0)
+    const receiveMany = (lateMs: number): void => {
+      page.compare()
+      for (let count = 0; count < 20; count++) {
+        page.pass(2_000)
+        page.receive(0, lateMs)
+      }
+      page.compare()
+    }
+    page.receive()
+    receiveMany(MINUTE_MS)
+    expect(page.skew.ms).to.equal(0)
+    page.clockMs = 45_000
+    receiveMany(0)
+    expect(page.skew.ms).to.equal(45_000)
+  })
+
+  it('finds a clock that is behind although a delayed message has agreed with it', () => {
+    const page = new Page(-45_000)
+    for (const lateMs of [45_000, 0, 0]) {
+      page.pass(2_000)
+      page.receive(0, lateMs)
+    }
+    page.compare()
+    expect(page.skew.ms).to.equal(-45_000)
+  })
+
   it('is not misled by the messages that a frozen page receives when it continues', () => {
     const page = new Page(0)
     for (let count = 0; count < 3; count++) {

@@ -156,6 +156,33 @@ describe('Resume.follow', () => {
     expect(await world.texts()).to.deep.equal(['before', ...texts])
   })
 
+  for (const ageMs of [25_000, 10 * MINUTE_MS, 60 * MINUTE_MS]) {
+    for (const kind of ['has', 'has pruned', 'has not fetched yet']) {
+      it(`takes no skew from copies of messages, ${ageMs / 1_000} s old, that it ${kind}`, async () => {
+        const isHidden = kind === 'has not fetched yet'
+        const sendOld = () => [0, 2_000, 4_000].map((ms) => world.send(ms - ageMs, `${ms}`))
+        world.send(-61 * MINUTE_MS, 'before')
+        let old = isHidden ? [] : sendOld()
+        const resume = await follow({ filter })
+        if (isHidden) {
+          filter.setPeers()
+          await pass(1_000)
+          old = sendOld()
+          world.onRequest = () => world.time.sleep(8_000)
+          filter.setPeers('peer-0')
+        } else if (kind === 'has pruned') {
+          await world.archive.prune({ maxCount: 0 })
+        }
+        for (const message of old) {
+          filter.push(message)
+          await pass(2_000)
+        }
+        await pass(3 * MINUTE_MS)
+        expect(resume.state.clockSkewMs).to.equal(undefined)
+      })
+    }
+  }
+
   it('reports each stored message to the filter client once', async () => {
     world.send(-2 * MINUTE_MS, 'before')
     await follow({ filter })
