@@ -3,7 +3,7 @@ import { cutCoverage } from '../archive/input.ts'
 import { toHex } from '../lib/bytes.ts'
 import { Listeners } from '../lib/listeners.ts'
 import { earlier, later } from '../lib/ranges.ts'
-import { fromMilliseconds } from '../lib/time.ts'
+import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ResumeComponents } from './options.ts'
 import { toScopeName } from './scope.ts'
@@ -12,18 +12,28 @@ import { toScopeName } from './scope.ts'
 const MAX_CLOCK_ERROR = 3_900_000_000_000n
 /** Store nodes accept timestamps that are 20 s off. */
 const MAX_DRIFT = 20_000_000_000n
-/** Above this number, the older half of the keys is forgotten. */
+/** A pushed message that is dated further back or ahead counts as misdated until a store node has it. */
+const MAX_AGE_MS = 30_000
+const MAX_AHEAD_MS = 2_000
+/** Above this number, half of the keys are forgotten. */
 const MAX_KEYS = 20_000
+
+type Key = ArchiveKey & { readonly isDelivered: boolean }
 
 /** Delivers each new message of one topic once. Keeps the keys of messages, and none of their content. */
 export class Inbox {
   readonly listeners = new Listeners<StoredMessage>()
-  readonly keys = new Map<string, ArchiveKey & { readonly isDelivered: boolean }>()
+  /** Of messages whose timestamps are plausible. */
+  readonly keys = new Map<string, Key>()
   coverage: Coverage | undefined
   /** Store nodes' messages from before this time are of no interest, or may have been delivered and forgotten. */
   floor: bigint
   /** Set once the store nodes have shown what they had at the start. Whatever turns up later is new, even if our clock is wrong. */
   knowsHistory = false
+  /** How far the clock is ahead. */
+  skewMs = 0
+  /** Kept apart, because anybody can push any timestamp: they must neither raise the floor nor displace other keys. */
+  readonly #misdated = new Map<string, Key>()
   readonly #clock: () => number
   readonly #openedAt: bigint
   /** The earliest timestamp that a message can have if it was sent after that history. */
@@ -35,26 +45,53 @@ export class Inbox {
     this.floor = this.#openedAt - MAX_CLOCK_ERROR
   }
 
+  has(hash: string): boolean {
+    return this.keys.has(hash) || this.#misdated.has(hash)
+  }
+
   /** Takes a message that a node has pushed. It is new whatever its timestamp says. */
   addPushed(message: StoredMessage): void {
+    const hash = toHex(message.messageHash)
     if (message.ephemeral) {
       this.listeners.emit(message) // It cannot come from a store as well.
-    } else if (!this.keys.get(toHex(message.messageHash))?.isDelivered) {
-      this.#add(message, true)
+    } else if (!this.keys.get(hash)?.isDelivered && !this.#misdated.has(hash)) {
+      const key = toKey(message, true)
+      const ageMs = this.#ageMs(key)
+      if (this.keys.has(hash) || (ageMs <= MAX_AGE_MS && ageMs >= -MAX_AHEAD_MS)) {
+        this.#remember(hash, key)
+      } else {
+        this.#misdated.set(hash, key)
+        forgetHalf(this.#misdated, (a, b) => Math.abs(this.#ageMs(b)) - Math.abs(this.#ageMs(a)))
+      }
+      this.listeners.emit(message)
+    }
+  }
+
+  /** Notes that a store node has a message, which makes its timestamp plausible. */
+  confirm(hash: string): void {
+    const key = this.#misdated.get(hash)
+    if (key !== undefined) {
+      this.#misdated.delete(hash)
+      this.#remember(hash, key)
     }
   }
 
   /** Takes a message of a store node. Returns false if it was known. */
   addStored(message: StoredMessage): boolean {
-    const { messageHash, timestamp = 0n } = message
+    const { timestamp = 0n } = message
+    const hash = toHex(message.messageHash)
     if (!this.knowsHistory) {
       this.#newFrom = later(this.#newFrom, timestamp - 2n * MAX_DRIFT)
     }
-    if (timestamp < this.floor || this.keys.has(toHex(messageHash))) {
+    if (timestamp < this.floor || this.has(hash)) {
       return false
     }
     const isNewByClock = timestamp >= this.#openedAt && timestamp < this.#now + MAX_DRIFT
-    this.#add(message, isNewByClock || (this.knowsHistory && timestamp >= this.#newFrom))
+    const isNew = isNewByClock || (this.knowsHistory && timestamp >= this.#newFrom)
+    this.#remember(hash, toKey(message, isNew))
+    if (isNew) {
+      this.listeners.emit(message)
+    }
     return true
   }
 
@@ -76,27 +113,45 @@ export class Inbox {
     return fromMilliseconds(this.#clock())
   }
 
-  #add(message: StoredMessage, isDelivered: boolean): void {
-    const { messageHash, contentTopic, pubsubTopic, timestamp = 0n } = message
-    const key = { messageHash: messageHash.slice(), contentTopic, pubsubTopic, timestamp }
-    this.keys.set(toHex(messageHash), { ...key, isDelivered })
-    if (this.keys.size > MAX_KEYS) {
-      const sorted = [...this.keys].sort(([, a], [, b]) => Number(a.timestamp - b.timestamp))
-      for (const [hash, old] of sorted.slice(0, MAX_KEYS / 2)) {
-        this.keys.delete(hash)
-        this.floor = later(this.floor, old.timestamp + 1n)
-      }
-    }
-    if (isDelivered) {
-      this.listeners.emit(message)
+  #ageMs({ timestamp }: Key): number {
+    return this.#clock() - this.skewMs - Number(timestamp / NANOSECONDS_PER_MS)
+  }
+
+  #remember(hash: string, key: Key): void {
+    this.keys.set(hash, key)
+    const last = forgetHalf(this.keys, (a, b) => Number(a.timestamp - b.timestamp))
+    if (last !== undefined) {
+      this.floor = later(this.floor, last.timestamp + 1n)
     }
   }
+}
+
+function toKey(message: StoredMessage, isDelivered: boolean): Key {
+  const { messageHash, contentTopic, pubsubTopic, timestamp = 0n } = message
+  return { messageHash: messageHash.slice(), contentTopic, pubsubTopic, timestamp, isDelivered }
+}
+
+/** If there are too many keys, removes the half that sorts first, and returns the last of these. */
+function forgetHalf(keys: Map<string, Key>, compare: (a: Key, b: Key) => number): Key | undefined {
+  if (keys.size <= MAX_KEYS) {
+    return undefined
+  }
+  const half = [...keys].sort(([, a], [, b]) => compare(a, b)).slice(0, MAX_KEYS / 2)
+  half.forEach(([hash]) => keys.delete(hash))
+  return half.at(-1)?.[1]
 }
 
 /** Lets a follower treat inboxes, by the names of their scopes, as its archive. */
 export function toArchive(inboxes: ReadonlyMap<string, Inbox>): ResumeComponents['archive'] {
   return {
-    async putMany(messages, { coverage = {} } = {}) {
+    async putMany(messages, { confirmed, coverage = {} } = {}) {
+      if (confirmed === undefined) {
+        return [...messages] // They were pushed, and their inbox has taken them.
+      }
+      for (const { messageHash } of confirmed) {
+        const hash = toHex(messageHash)
+        inboxes.forEach((inbox) => inbox.confirm(hash))
+      }
       const added = messages.filter((message) =>
         inboxes.get(toScopeName([message.contentTopic], message.pubsubTopic))?.addStored(message)
       )
@@ -107,7 +162,7 @@ export function toArchive(inboxes: ReadonlyMap<string, Inbox>): ResumeComponents
     },
     async has(hashes) {
       const all = [...inboxes.values()]
-      return hashes.map(toHex).map((hash) => all.some(({ keys }) => keys.has(hash)))
+      return hashes.map(toHex).map((hash) => all.some((inbox) => inbox.has(hash)))
     },
     async *walkKeys({ contentTopics = [], pubsubTopic, timeStart = 0n } = {}) {
       const keys = inboxes.get(toScopeName(contentTopics, pubsubTopic))?.keys.values() ?? []

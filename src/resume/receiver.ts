@@ -87,7 +87,9 @@ export function createReceiver(
       windowMs: 1, // Each inbox says where its coverage begins.
       onChange: () => {
         for (const topic of topics.values()) {
-          topic.knowsHistory ||= follower.stateOf(topic)?.completeSince !== undefined
+          const state = follower.stateOf(topic)
+          topic.knowsHistory ||= state?.completeSince !== undefined
+          topic.skewMs = state?.clockSkewMs ?? 0
         }
       }
     }

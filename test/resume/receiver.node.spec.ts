@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
 import type { FilterState } from 'waku-light/filter'
-import { messageHash, toPubsubTopic } from 'waku-light/message'
+import { messageHash, toHex, toPubsubTopic } from 'waku-light/message'
 import { createReceiver, type Receiver } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
 import { Listeners } from '../../src/lib/listeners.ts'
@@ -139,6 +139,48 @@ describe('a receiver', () => {
     expect(texts).to.deep.equal(['slow', 'taken for history', 'ancient', 'future'])
   })
 
+  for (const [kind, skewMs, timestampAt] of [
+    ['in the future', 0, (nowMs) => BigInt(nowMs + 24 * HOUR_MS) * 1_000_000n],
+    ['five minutes ahead', 0, (nowMs) => BigInt(nowMs + 5 * MINUTE_MS) * 1_000_000n],
+    ['25 s ahead', 0, (nowMs) => BigInt(nowMs + 25_000) * 1_000_000n],
+    ['a minute back', 0, (nowMs) => BigInt(nowMs - MINUTE_MS) * 1_000_000n],
+    ['by our wrong clock', HOUR_MS, (nowMs) => BigInt(nowMs + HOUR_MS) * 1_000_000n],
+    ['not at all', 0, () => undefined]
+  ] satisfies [string, number, (nowMs: number) => bigint | undefined][]) {
+    it(`delivers each honest message once through a flood that is dated ${kind}`, async () => {
+      start(skewMs)
+      const { texts } = subscribe()
+      for (const text of ['one', 'two', 'three']) {
+        await pass(2 * MINUTE_MS)
+        publish(text)
+      }
+      world.send(0, 'stored late', TOPIC, [2 * MINUTE_MS + 1, 2 * MINUTE_MS + 1])
+      await pass(2 * MINUTE_MS)
+      publish('before')
+      const junk = { ...publish(''), timestamp: timestampAt(world.time.nowMs) }
+      for (let index = 0; index <= 20_000; index++) {
+        pushes.emit({ ...junk, messageHash: new Uint8Array(Uint32Array.of(index).buffer) })
+      }
+      world.send(1, 'missed')
+      await pass(2 * MINUTE_MS)
+      const honest = ['one', 'two', 'three', 'stored late', 'before', 'missed']
+      expect(texts.filter((text) => text !== '')).to.have.members(honest)
+    })
+  }
+
+  it('delivers what it missed although a push from the future came before the first answer', async () => {
+    start(5 * MINUTE_MS)
+    world.onRequest = () => world.time.sleep(1_000)
+    publish('history', -MINUTE_MS)
+    const { texts } = subscribe()
+    await pass(100)
+    publish('future', 9 * MINUTE_MS, TOPIC, [Infinity, Infinity])
+    await pass(10_000)
+    world.send(0, 'missed')
+    await pass(2 * MINUTE_MS)
+    expect(texts).to.deep.equal(['future', 'missed'])
+  })
+
   it('delivers nothing of the time between two subscriptions', async () => {
     start()
     const first = subscribe()
@@ -223,5 +265,18 @@ describe('an inbox', () => {
     messages.forEach((message) => inbox.addStored(message))
     expect(count).to.equal(45_000)
     expect(inbox.keys.size).to.be.at.most(20_000)
+  })
+
+  it('forgets misdated pushes, the furthest from its clock first', () => {
+    const inbox = new Inbox(() => START_MS)
+    const near = withHash(messageAt(BigInt(START_MS - HOUR_MS) * 1_000_000n, '', TOPIC))
+    const far = Array.from({ length: 20_000 }, (_, index) => ({
+      ...near,
+      timestamp: 0n,
+      messageHash: new Uint8Array(Uint32Array.of(index).buffer)
+    }))
+    ;[near, ...far].forEach((message) => inbox.addPushed(message))
+    expect(far.filter(({ messageHash }) => inbox.has(toHex(messageHash))).length).to.equal(10_000)
+    expect(inbox.addStored(near)).to.equal(false)
   })
 })
