@@ -3,4 +3,4 @@
  *
  * @packageDocumentation
  */
-export { sqliteStorage } from './sqlite-storage.ts'
+export { type SqliteStorage, sqliteStorage } from './sqlite-storage.ts'

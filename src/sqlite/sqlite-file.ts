@@ -1,65 +1,44 @@
-/// <reference types="node" />
-import { existsSync, writeFileSync } from 'node:fs'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import { Deserializer, Serializer } from 'node:v8'
-import {
-  ClosedError,
-  isWakuLightError,
-  StorageError,
-  StorageFullError,
-  type WakuLightError
-} from '../errors.ts'
-
-/** "wlch", which tells our files from those of other programs. */
-const APPLICATION_ID = 0x776c6368
-const SCHEMA_VERSION = 1
-const SQLITE_BUSY = 5
-const SQLITE_FULL = 13
-
-/** Each `value` is a record made by {@link encode}. The other columns are there to find it. */
-const SCHEMA = `
-  CREATE TABLE messages (hash BLOB NOT NULL UNIQUE, position BLOB NOT NULL UNIQUE, topic TEXT NOT NULL, value BLOB NOT NULL);
-  CREATE INDEX messages_by_topic ON messages (topic, position);
-  CREATE TABLE receipts (topic TEXT, seq INTEGER, id TEXT NOT NULL, dropped_hash BLOB, value BLOB NOT NULL, PRIMARY KEY (topic, seq));
-  CREATE INDEX receipts_by_id ON receipts (topic, id);
-  CREATE INDEX dropped_receipts ON receipts (dropped_hash) WHERE dropped_hash IS NOT NULL;
-  CREATE TABLE last_seqs (key TEXT PRIMARY KEY, value BLOB NOT NULL);
-  CREATE TABLE marks (key TEXT PRIMARY KEY, value BLOB NOT NULL);
-  CREATE TABLE coverage (key TEXT PRIMARY KEY, value BLOB NOT NULL);
-  CREATE TABLE outbox_entries (seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, value BLOB NOT NULL);
-  CREATE TABLE outbox_messages (key TEXT PRIMARY KEY, value BLOB NOT NULL);
-  CREATE TABLE outbox_keys (name TEXT PRIMARY KEY, until_ms REAL NOT NULL, id TEXT NOT NULL, value BLOB NOT NULL);
-  CREATE INDEX outbox_keys_by_time ON outbox_keys (until_ms);
-  PRAGMA application_id = ${APPLICATION_ID};
-  PRAGMA user_version = ${SCHEMA_VERSION};`
+import { ClosedError, StorageError } from '../errors.ts'
+import { toFileError } from './file-errors.ts'
+import type { LogGuard } from './log-guard.ts'
 
 /** The tables that have just a key and a value. */
 type Dictionary = 'last_seqs' | 'marks' | 'coverage' | 'outbox_messages'
 
+export interface SqliteFileInit {
+  readonly path: string
+  readonly database: DatabaseSync
+  readonly guard: LogGuard | undefined
+  /** Called once, if somebody else has changed the file. All later calls throw that error. */
+  readonly onLost: ((error: StorageError) => void) | undefined
+  /** Closes the database, and releases its locks. */
+  close(): void
+}
+
 /** An open file. Its methods throw the errors of this package. */
 export class SqliteFile {
-  readonly #path: string
+  readonly #init: SqliteFileInit
   readonly #statements = new Map<string, StatementSync>()
-  #database: DatabaseSync | undefined
+  #isClosed = false
+  #loss: StorageError | undefined
 
-  constructor(database: DatabaseSync, path: string) {
-    this.#database = database
-    this.#path = path
+  constructor(init: SqliteFileInit) {
+    this.#init = init
   }
 
   /** Runs a statement, and returns its rows. Texts are stored as JSON, because Node cuts them at a NUL. */
   run<Row>(sql: string, ...parameters: SQLInputValue[]): Row[] {
-    if (this.#database === undefined) {
-      throw new ClosedError('the storage')
-    }
+    const database = this.#use()
     try {
-      const statement = this.#statements.get(sql) ?? this.#database.prepare(sql)
+      const statement = this.#statements.get(sql) ?? database.prepare(sql)
       this.#statements.set(sql, statement)
       return statement.all(
         ...parameters.map((one) => (typeof one === 'string' ? JSON.stringify(one) : one))
       ) as Row[]
     } catch (error) {
-      throw toFileError(error, this.#path)
+      throw toFileError(error, this.#init.path)
     }
   }
 
@@ -91,6 +70,7 @@ export class SqliteFile {
 
   /** Runs a task in a transaction, which is on the disk when this returns. */
   change<T>(task: () => T): T {
+    this.#checkLog()
     this.run('BEGIN')
     try {
       const result = task()
@@ -102,48 +82,58 @@ export class SqliteFile {
       } catch {
         // SQLite has rolled back by itself, as it does when the disk is full.
       }
-      throw toFileError(error, this.#path)
+      throw toFileError(error, this.#init.path)
+    } finally {
+      this.#init.guard?.accept()
+    }
+  }
+
+  /** Writes all that is committed into an empty file. */
+  copyTo(path: string): void {
+    this.#checkLog()
+    try {
+      this.#use().prepare('VACUUM INTO ?').run(path)
+    } catch (error) {
+      throw toFileError(error, `${this.#init.path} or its copy ${path}`)
     }
   }
 
   close(): void {
-    this.#database?.close()
-    this.#database = undefined
-  }
-}
-
-/** Opens or creates a file, and locks it. The system releases the lock when the process ends, however it ends. */
-export async function openFile(path: string): Promise<SqliteFile> {
-  const sqlite = await import('node:sqlite').catch((cause: unknown) => {
-    throw new StorageError('unavailable', 'sqliteStorage needs Node 22.13 or newer', { cause })
-  })
-  let database: DatabaseSync | undefined
-  try {
-    if (!existsSync(path)) {
-      writeFileSync(path, '', { flag: 'a', mode: 0o600 })
+    if (!this.#isClosed) {
+      try {
+        this.#checkLog()
+      } finally {
+        this.#isClosed = true
+        this.#init.close()
+      }
     }
-    database = new sqlite.DatabaseSync(path)
-    database.exec('PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE')
-    prepareSchema(database, path)
-    database.exec('COMMIT; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL')
-    return new SqliteFile(database, path)
-  } catch (error) {
-    database?.close()
-    throw toFileError(error, path)
   }
-}
 
-function prepareSchema(database: DatabaseSync, path: string): void {
-  const read = (sql: string): number => Number(Object.values(database.prepare(sql).get() ?? {})[0])
-  if (read('SELECT count(*) FROM sqlite_schema') === 0) {
-    database.exec(SCHEMA)
-  } else if (read('PRAGMA application_id') !== APPLICATION_ID) {
-    throw new StorageError(
-      'failed',
-      `${path} is the database of another program; choose another file`
+  #use(): DatabaseSync {
+    if (this.#isClosed) {
+      throw new ClosedError('the storage')
+    }
+    if (this.#loss !== undefined) {
+      throw this.#loss
+    }
+    return this.#init.database
+  }
+
+  #checkLog(): void {
+    const { path, guard, onLost } = this.#init
+    try {
+      if (this.#isClosed || this.#loss !== undefined || (guard?.check() ?? true)) {
+        return
+      }
+    } catch (error) {
+      throw toFileError(error, path)
+    }
+    this.#loss = new StorageError(
+      'lost',
+      `another process has opened ${path}, or its log was deleted; stop that process, and open the file again. To copy a file in use, call backup()`
     )
-  } else if (read('PRAGMA user_version') > SCHEMA_VERSION) {
-    throw new StorageError('newer-schema', `${path} was written by a newer version of this package`)
+    // The running call has to reject with this error first, or its caller would only learn that the channel is closed.
+    setImmediate((error) => onLost?.(error), this.#loss)
   }
 }
 
@@ -159,20 +149,4 @@ function decode(bytes: Uint8Array): unknown {
   const deserializer = new Deserializer(bytes)
   deserializer.readHeader()
   return deserializer.readValue()
-}
-
-function toFileError(cause: unknown, path: string): WakuLightError {
-  if (isWakuLightError(cause)) {
-    return cause
-  }
-  const { errcode = 0, code, message } = cause as NodeJS.ErrnoException & { errcode?: number }
-  if (errcode === SQLITE_FULL || code === 'ENOSPC') {
-    return new StorageFullError({ cause })
-  }
-  if ((errcode & 0xff) === SQLITE_BUSY) {
-    const problem = `${path} is in use by another process; stop that one, or give each its own file`
-    return new StorageError('blocked', problem, { cause })
-  }
-  const problem = code === 'ENOENT' ? 'its folder does not exist' : message
-  return new StorageError('failed', `${path} cannot be used: ${problem}`, { cause })
 }

@@ -3,9 +3,30 @@ import { fileURLToPath } from 'node:url'
 import type { ChannelStorage } from '../channel/index.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { unwrap } from '../lib/input.ts'
+import { backUp } from './backup.ts'
+import { openFile } from './open-file.ts'
 import { createSqliteArchive } from './sqlite-archive.ts'
-import { openFile } from './sqlite-file.ts'
 import { createSqliteOutbox } from './sqlite-outbox.ts'
+
+/** The storage of channels in an SQLite file, as {@link sqliteStorage} returns it. */
+export interface SqliteStorage extends ChannelStorage {
+  /**
+   * Copies the storage into one consistent file, readable only by its owner, whether channels of this process use it or not. The copy
+   * replaces an older file in one step, so a failure or a crash leaves that one whole. The process does nothing else while it copies.
+   *
+   * @param target - a path or a `file:` URL; its folder must exist
+   * @throws {@link InvalidArgumentError} if that is not the name of a file, or is the file of this storage
+   * @throws {@link StorageError} with the reason `blocked` if the target is in use, or another process uses this storage, and `failed`
+   * if the storage has no file yet or the target cannot be written
+   * @throws {@link StorageFullError} if there is no room for the copy
+   *
+   * @example
+   * ```ts
+   * await sqliteStorage('bot.db').backup('bot-backup.db')
+   * ```
+   */
+  backup(target: string | URL): Promise<void>
+}
 
 /**
  * Keeps the messages of channels in an SQLite file, with those that wait to be sent and the positions of consumers. The channels of
@@ -24,28 +45,27 @@ import { createSqliteOutbox } from './sqlite-outbox.ts'
  * })
  * ```
  */
-export function sqliteStorage(file: string | URL): ChannelStorage {
-  const path = toPath(file)
+export function sqliteStorage(file: string | URL): SqliteStorage {
+  const path = toPath('file', file)
   const name = `sqlite:${path}`
   return {
     name,
     async open(init) {
-      const opened = await openFile(path)
+      const opened = await openFile(path, (error) => init.onLost?.(error, 'deleted'))
       return {
         archive: createSqliteArchive(opened, init),
         outbox: createSqliteOutbox(opened, name)
       }
-    }
+    },
+    backup: async (target) => await backUp(path, toPath('target', target))
   }
 }
 
-function toPath(file: string | URL): string {
+function toPath(parameter: 'file' | 'target', file: string | URL): string {
   const text = typeof file === 'string' ? unwrap(file) : (file?.href ?? '')
   if (text === '' || text === ':memory:') {
-    throw new InvalidArgumentError(
-      'file',
-      "must be a path, such as 'bot.db'; to keep messages in memory, leave out `storage`"
-    )
+    const advice = parameter === 'file' ? '; to keep messages in memory, leave out `storage`' : ''
+    throw new InvalidArgumentError(parameter, `must be a path, such as 'bot.db'${advice}`)
   }
   if (text.startsWith('file:///')) {
     return fileURLToPath(text)
@@ -53,7 +73,7 @@ function toPath(file: string | URL): string {
   // The text stays out of the message, because the URL of a database may have a password.
   if (/^([a-z]{2,}:|~[/\\])/i.test(text)) {
     throw new InvalidArgumentError(
-      'file',
+      parameter,
       "must be a plain path, such as 'data/bot.db', without a scheme or ~"
     )
   }
