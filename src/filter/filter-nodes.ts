@@ -147,7 +147,7 @@ export class FilterNodes implements PushReceiver {
       this.#streams.get(connection) ??
       new PushStreams(
         (frame) => this.#onPush(frame, peerId),
-        this.#components.servicePeers.maxMessageBytes
+        () => this.#components.servicePeers.maxMessageBytes ?? 0
       )
     this.#streams.set(connection, streams)
     const signal = this.#running?.signal ?? AbortSignal.abort()

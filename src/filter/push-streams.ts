@@ -18,13 +18,14 @@ const MAX_STREAMS = 64
  */
 export class PushStreams {
   readonly #onFrame: (frame: Uint8Array) => void
-  readonly #maxFrameBytes: number
+  readonly #maxFrameBytes: () => number
   readonly #slots = new Semaphore(MAX_STREAMS, Infinity)
   /** Streams that have delivered a message and wait for the next one, the oldest first. */
   readonly #idle = new Set<Stream>()
 
-  constructor(onFrame: (frame: Uint8Array) => void, maxMessageBytes = 0) {
-    this.#maxFrameBytes = Math.max(MIN_FRAME_LIMIT_BYTES, maxMessageBytes + FRAME_MARGIN_BYTES)
+  constructor(onFrame: (frame: Uint8Array) => void, maxMessageBytes: () => number) {
+    this.#maxFrameBytes = () =>
+      Math.max(MIN_FRAME_LIMIT_BYTES, maxMessageBytes() + FRAME_MARGIN_BYTES)
     this.#onFrame = onFrame
   }
 

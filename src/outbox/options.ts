@@ -1,5 +1,6 @@
 import type { Archive } from '../archive/archive.ts'
 import { InvalidArgumentError } from '../errors.ts'
+import { requestBroadcastLock } from '../lib/broadcast-lock.ts'
 import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
 import { delay } from '../lib/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
@@ -136,7 +137,11 @@ export function toSettings(
     sleep: delay,
     skewMs: () => 0,
     onClockChange: platform?.sleep ? undefined : onClockChange, // Simulated time jumps all the time.
-    locks: globalThis.navigator?.locks,
+    locks:
+      globalThis.navigator?.locks ??
+      (components.storage.scope.startsWith('indexed-db') && globalThis.BroadcastChannel
+        ? { request: requestBroadcastLock }
+        : undefined),
     createChannel: globalThis.BroadcastChannel && openChannel,
     ...platform
   }

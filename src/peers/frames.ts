@@ -189,9 +189,10 @@ export type FrameStream = WritableStream &
 /**
  * Reads and writes the frames of a stream. Buffers little more than one frame: beyond that, the stream is paused.
  *
- * @param maxBytes - longest frame that is read
+ * @param maxBytes - longest frame that is read; a function if that can grow
  */
-export function createFrames(stream: FrameStream, maxBytes: number): Frames {
+export function createFrames(stream: FrameStream, maxBytes: number | (() => number)): Frames {
+  const limit = typeof maxBytes === 'number' ? () => maxBytes : maxBytes
   const writer = new PacedWriter(stream)
   // Unread bytes are those from `start` to `end`. They are copied, because a peer may send a frame byte by byte.
   let bytes = new Uint8Array(0)
@@ -202,7 +203,7 @@ export function createFrames(stream: FrameStream, maxBytes: number): Frames {
   let changed = Promise.withResolvers<void>()
   let isResuming = false
 
-  const isFull = (): boolean => end - start > maxBytes + READ_AHEAD_BYTES
+  const isFull = (): boolean => end - start > limit() + READ_AHEAD_BYTES
   const isBroken = (): boolean => /aborted|reset/.test(stream.status)
   const wake = (): void => {
     changed.resolve()
@@ -212,7 +213,7 @@ export function createFrames(stream: FrameStream, maxBytes: number): Frames {
     const unread = bytes.subarray(start, end)
     const needed = unread.length + data.length
     if (end + data.length > bytes.length) {
-      const largest = maxBytes + 2 * READ_AHEAD_BYTES
+      const largest = limit() + 2 * READ_AHEAD_BYTES
       bytes = new Uint8Array(Math.max(needed, Math.min(2 * needed, largest)))
       bytes.set(unread)
       start = 0
@@ -245,7 +246,7 @@ export function createFrames(stream: FrameStream, maxBytes: number): Frames {
   }
   const take = (): Uint8Array | undefined => {
     const unread = bytes.subarray(start, end)
-    const { length = Infinity, prefixBytes = 0 } = readLength(unread, maxBytes) ?? {}
+    const { length = Infinity, prefixBytes = 0 } = readLength(unread, limit()) ?? {}
     const sizeBytes = prefixBytes + length
     if (unread.length < sizeBytes) {
       return undefined

@@ -3,6 +3,7 @@ import { bytes, type Channel, type ChannelOptions, openChannel } from 'waku-ligh
 import { createLightNode } from 'waku-light/node'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { openStorage } from '../../src/channel/session/stores.ts'
+import { failureOf } from '../helpers/collect.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { SECOND, World } from './simulated-world.ts'
 
@@ -37,7 +38,9 @@ describe('a channel with a raised maxMessageBytes', () => {
     const storage = { name: 'alice', open: openStorage.bind(undefined, undefined) }
     await open({ storage })
     const alice = await open({ storage, maxMessageBytes })
-    const bob = await open({ maxMessageBytes })
+    const other = { ...storage, name: 'bob' }
+    await open({ storage: other })
+    const bob = await open({ storage: other, maxMessageBytes })
     const heard: number[] = []
     bob.onEphemeral(({ data }) => heard.push(data.length))
     await alice.send(new Uint8Array(LARGE))
@@ -50,6 +53,20 @@ describe('a channel with a raised maxMessageBytes', () => {
     const late = await open({ maxMessageBytes })
     await late.synced()
     expect(late.messages.map(({ data }) => data.length)).to.deep.equal([LARGE])
+  })
+
+  it('names the option that a larger message needs', async () => {
+    const network = { clusterId: 66, shards: [0], maxMessageBytes: 200_000 }
+    const serviceNodes = nodes[0]!.multiaddrs.map(String).filter((one) => one.includes('/ws'))
+    const connect = () => createLightNode({ serviceNodes, network })
+    for (const [options, name] of [
+      [{}, 'options.maxMessageBytes'],
+      [{ maxMessageBytes, connect }, 'network.maxMessageBytes']
+    ] as const) {
+      const chat = await open(options)
+      const send = () => chat.send(new Uint8Array(LARGE))
+      expect((await failureOf('ERR_MESSAGE_TOO_LARGE', send)).message).to.include(name)
+    }
   })
 })
 

@@ -107,6 +107,22 @@ describe('tabs without Web Locks', () => {
     expect(handled).to.deep.equal(['0 one', '1 two'])
   })
 
+  it('stop a consumer that another tab has taken over while it was frozen', async () => {
+    const [first, ...chats] = await openTwo()
+    const handled: string[] = []
+    for (const [index, chat] of chats.entries()) {
+      chat
+        .consume('bot', ({ data }) => handled.push(`${index} ${data}`))
+        .catch(() => handled.push('rejected'))
+      await world.pass(SECOND)
+    }
+    first.freeze(MINUTE)
+    await world.pass(2 * MINUTE)
+    await world.publish('one')
+    await world.pass(MINUTE)
+    expect(handled).to.deep.equal(['1 one'])
+  })
+
   describe('hold a lock', () => {
     const holders = new Set<Tab>()
     let most: number

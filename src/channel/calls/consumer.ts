@@ -10,7 +10,7 @@ import { isAwaited, MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
 import { LimitExceededError } from '../../errors.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until } from '../../lib/deadline.ts'
-import { requestLock } from '../../lib/locks.ts'
+import { keepLock } from '../../lib/locks.ts'
 import { earlier } from '../../lib/ranges.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { RESUME_DEFAULTS } from '../../resume/options.ts'
@@ -48,8 +48,8 @@ export async function consume<T>(
   consumers.set(mark, turns)
   return await turns.run(
     () =>
-      requestLock(settings.locks, `${mark}/${settings.name}`, { signal }, () =>
-        run(context, feed, consumer, mark)
+      keepLock(settings.locks, `${mark}/${settings.name}`, signal, (held) =>
+        run(context, feed, { ...consumer, signal: held }, mark)
       ),
     signal
   )

@@ -184,15 +184,29 @@ export class Sender<T> {
   }
 
   async #encode(data: T): Promise<Encoded> {
+    const { settings, tabs } = this.#context
+    const network = tabs.state.maxMessageBytes
+    const limit = Math.min(
+      settings.maxMessageBytes ?? network ?? DEFAULT_MAX_MESSAGE_BYTES,
+      network ?? Infinity
+    )
+    try {
+      return await this.#encodeWithin(data, limit)
+    } catch (error) {
+      if (hasErrorCode(error, 'ERR_MESSAGE_TOO_LARGE')) {
+        error.message += `; if the nodes allow more, raise ${limit === network ? 'network' : 'options'}.maxMessageBytes`
+      }
+      throw error
+    }
+  }
+
+  async #encodeWithin(data: T, limit: number): Promise<Encoded> {
     const {
       settings,
       stores,
-      tabs,
       topic: { contentTopic },
       now
     } = this.#context
-    const limit =
-      settings.maxMessageBytes ?? tabs.state.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES
     const writtenAt = this.#nextTime()
     const result = settings.codec.encode(data, {
       contentTopic,
