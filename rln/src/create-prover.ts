@@ -29,6 +29,9 @@ export async function createProver(options: ProverOptions): Promise<Prover> {
     password,
     treeIndex,
     onProgress,
+    membership: givenSource,
+    counterFile,
+    lazy,
     epochSeconds = 600,
     signal = new AbortController().signal
   } = options
@@ -36,6 +39,7 @@ export async function createProver(options: ProverOptions): Promise<Prover> {
     first: options.messageIds.first,
     last: options.messageIds.last
   }
+  const rpcUrl = String(options.rpcUrl)
   const folder = toUrl(String(options.files))
   folder.pathname = folder.pathname.replace(/\/?$/, '/')
 
@@ -54,17 +58,16 @@ export async function createProver(options: ProverOptions): Promise<Prover> {
     signal
   )
   const commitment = toCommitment(secret)
-  const source =
-    options.membership ?? createContractSource(new URL(String(options.rpcUrl)), contract)
+  const source = givenSource ?? createContractSource(new URL(rpcUrl), contract)
   const membership = new MembershipCache(source, commitment)
-  const counter = new Counter(createCounterStore(options.counterFile), {
+  const counter = new Counter(createCounterStore(counterFile), {
     commitment,
     epochSeconds,
     messageIds
   })
   const engine = new Engine(startWorker, folder.href, report)
   await untilAborted(counter.start(), signal)
-  if (!options.lazy) {
+  if (!lazy) {
     report({ step: 'membership' })
     counter.ids((await membership.get(signal)).limit) // Throws if the range does not fit.
     await untilAborted(engine.warmUp(), signal).catch((error: unknown) => {

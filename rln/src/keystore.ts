@@ -60,12 +60,12 @@ export async function openKeystore(
   return credential
 }
 
-/** Returns text for files and bytes, and anything else as it is. Windows PowerShell saves text as UTF-16. */
-async function toContent(keystore: string | object): Promise<string | object> {
+/** Returns the keystore as text, which the caller cannot change. Windows PowerShell saves text as UTF-16. */
+async function toContent(keystore: string | object): Promise<string> {
   if (
     !(keystore instanceof Blob || keystore instanceof ArrayBuffer || ArrayBuffer.isView(keystore))
   ) {
-    return keystore
+    return typeof keystore === 'string' ? keystore : JSON.stringify(keystore)
   }
   const bytes = new Uint8Array(await new Blob([keystore as BlobPart]).arrayBuffer())
   const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytesToHex(bytes.subarray(0, 2))]
@@ -74,7 +74,7 @@ async function toContent(keystore: string | object): Promise<string | object> {
 
 async function decryptAll(keystore: string | object, password: string): Promise<Credential[]> {
   const content = await toContent(keystore)
-  const { credentials } = (typeof content === 'string' ? JSON.parse(content.trim()) : content) as {
+  const { credentials } = JSON.parse(content.trim()) as {
     credentials: Record<string, { crypto: Encrypted }>
   }
   const entries = Object.values(credentials)

@@ -10,6 +10,7 @@ import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { createProver, type ProverOptions } from 'waku-light-rln'
+import { callAndWipe } from '../../test/helpers/wipe.ts'
 import { FILES } from '../src/files.ts'
 import { createCounterStore } from '../src/platform.ts'
 import { writeFiles } from '../src/setup/cli.ts'
@@ -48,6 +49,16 @@ describe('createProver in Node', () => {
         (await expectCode(createProver({ ...options, [name]: value }), 'ERR_RLN_ARGUMENT')).message
       ).to.include(name)
     }
+  })
+
+  it('uses its options as they were at the time of the call', async () => {
+    const { keystore } = options
+    const parsed = (
+      typeof keystore === 'string' ? JSON.parse(keystore) : structuredClone(keystore)
+    ) as object
+    const proof = await callAndWipe(createProver, { ...options, keystore: parsed, lazy: true })
+    proof.close()
+    expect(chain.calls).to.eql([])
   })
 
   it('starts offline with lazy, and refuses missing and changed files', async () => {

@@ -13,10 +13,11 @@ import { hasErrorCode, InvalidMessageError } from 'waku-light/errors'
 import type { PushAttempt, PushResult } from 'waku-light/light-push'
 import { assertMessage, NANOSECONDS_PER_MS, type WakuMessage } from 'waku-light/message'
 import { LIGHT_PUSH_2_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
+import { copyValue } from './copy-value.ts'
 import type { Libp2pView } from './libp2p.ts'
 import { assertTopics } from './messages.ts'
 import type { Settings } from './options.ts'
-import { fromProto } from './proto.ts'
+import { copyProof, fromProto } from './proto.ts'
 import type { GetSession, Session } from './session.ts'
 import { warn } from './unsupported.ts'
 
@@ -60,11 +61,16 @@ export class LightPush implements ILightPush {
     if (!message?.payload?.length) {
       return fail(LightPushError.EMPTY_PAYLOAD, 'message.payload has no bytes')
     }
-    // A copy, because the app may reuse its buffer while the message waits.
-    const { payload, timestamp } = message
-    const copy = ArrayBuffer.isView(payload) ? new Uint8Array(payload) : payload
+    // A copy, because the app may reuse its buffer and its date while the message waits.
+    const { payload, timestamp, rateLimitProof } = message
+    const copy = {
+      ...message,
+      payload: copyValue(payload),
+      timestamp: copyValue(timestamp),
+      rateLimitProof: rateLimitProof && copyProof(rateLimitProof)
+    }
     try {
-      return await this.#send(encoder, { ...message, timestamp, payload: copy }, options)
+      return await this.#send(encoder, copy, options)
     } catch (error) {
       return fail(toSdkError(error), error)
     }

@@ -64,7 +64,7 @@ export function toSettings(options: SdkOptions): Settings {
     if (!Array.isArray(list ?? [])) {
       throw new InvalidArgumentError(name, 'must be an array')
     }
-    return isReplaced ? [] : (list ?? [])
+    return isReplaced ? [] : [...(list ?? [])]
   }
   const storePeers = own('store.peers', options.store?.peers).map(String)
   const bootstrapPeers = own('bootstrapPeers', options.bootstrapPeers).map(String)
@@ -92,7 +92,7 @@ export function toSettings(options: SdkOptions): Settings {
     peerDiscovery,
     storePeers,
     peerCount,
-    lightPush,
+    lightPush: { ...lightPush },
     proof: isDefault || used.clusterId === (network ?? WAKU_NETWORK).clusterId ? proof : undefined
   }
 }

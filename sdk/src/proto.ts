@@ -2,6 +2,7 @@
 import type { IProtoMessage, IRateLimitProof } from '@waku/interfaces'
 import { reader, writer } from 'protons-runtime'
 import type { WakuMessage } from 'waku-light/message'
+import { copyValue } from './copy-value.ts'
 
 /** In the order of their field numbers (17/WAKU2-RLN-RELAY). All are bytes. */
 const PROOF_FIELDS = [
@@ -32,6 +33,13 @@ export function toProto(message: WakuMessage): IProtoMessage {
   const { payload, contentTopic, version, timestamp, meta, ephemeral } = message
   const rateLimitProof = message.rateLimitProof && decodeProof(message.rateLimitProof)
   return { payload, contentTopic, version, timestamp, meta, ephemeral, rateLimitProof }
+}
+
+export function copyProof(proof: IRateLimitProof): IRateLimitProof {
+  return {
+    ...proof,
+    ...Object.fromEntries(PROOF_FIELDS.map((name) => [name, copyValue(proof[name])]))
+  }
 }
 
 function encodeProof(proof: IRateLimitProof): Uint8Array {

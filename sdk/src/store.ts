@@ -9,6 +9,7 @@ import { InvalidArgumentError } from 'waku-light/errors'
 import { toHex, toNanoseconds } from 'waku-light/message'
 import type { StoreClient, StoredMessage } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
+import { copyValue } from './copy-value.ts'
 import { messageHash } from './core.ts'
 import { decode, hashes, toDecoders } from './messages.ts'
 import { channelQueries } from './reliable-channel.ts'
@@ -50,9 +51,18 @@ export class Store implements IStore {
   }
 
   /** Yields pages, each with its oldest message first. A message that cannot be decoded is undefined. */
-  async *queryGenerator<T extends IDecodedMessage>(
+  queryGenerator<T extends IDecodedMessage>(
     decoders: IDecoder<T>[],
     options: Query = {}
+  ): AsyncGenerator<Promise<T | undefined>[]> {
+    // A generator reads its arguments only when the first page is pulled.
+    const fields = Object.entries(options ?? {}).map(([name, value]) => [name, copyValue(value)])
+    return this.#pages(copyValue(decoders), Object.fromEntries(fields) as Query)
+  }
+
+  async *#pages<T extends IDecodedMessage>(
+    decoders: IDecoder<T>[],
+    options: Query
   ): AsyncGenerator<Promise<T | undefined>[]> {
     const list = toDecoders(decoders)
     const [{ pubsubTopic }] = list

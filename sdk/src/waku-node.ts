@@ -44,9 +44,10 @@ const STREAM_TIMEOUT_MS = 10_000
  */
 export async function createLightNode(options?: CreateNodeOptions): Promise<LightNode> {
   const settings = toSettings(options ?? {})
+  const autoStart = options?.autoStart
   const privateKey = settings.node.privateKey ?? (await generateKeyPair('Ed25519'))
   const node = new WakuNode({ ...settings, node: { ...settings.node, privateKey } })
-  if (options?.autoStart !== false) {
+  if (autoStart !== false) {
     await node.start()
   }
   return node

@@ -186,10 +186,10 @@ function toStore(
     signal?.throwIfAborted()
   }
 
-  function runner(options?: ArchiveCallOptions): Run {
+  function runner({ signal }: ArchiveCallOptions = {}): Run {
     return async (operation) => {
-      assertUsable(options)
-      return await withSignals([options?.signal, ended.signal], () => connection.use(operation))
+      assertUsable({ signal })
+      return await withSignals([signal, ended.signal], () => connection.use(operation))
     }
   }
 
@@ -238,11 +238,11 @@ function toStore(
 
   async function* walk(
     selection: Selection,
-    options?: ArchiveCallOptions
+    { signal }: ArchiveCallOptions = {}
   ): AsyncGenerator<ArchivedMessage> {
-    for await (const message of walkMessages(runner(options), selection)) {
+    for await (const message of walkMessages(runner({ signal }), selection)) {
       yield message
-      assertUsable(options)
+      assertUsable({ signal })
     }
   }
 

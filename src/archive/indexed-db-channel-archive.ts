@@ -1,6 +1,7 @@
 import { resultOf, storeOf } from '../lib/indexed-db.ts'
 import type { ChannelArchive, ChannelArchiveInit } from './channel-archive.ts'
 import { openArchiveStore } from './indexed-db-archive.ts'
+import { toHashes } from './input.ts'
 import {
   addMissingReceipts,
   addReceipts,
@@ -31,9 +32,10 @@ export async function openChannelArchive(
   const result: ChannelArchive = {
     ...archive,
     identify,
-    async has(hashes, options) {
-      const found = await archive.has(hashes, options)
-      return await runner(options)((database) => {
+    async has(given, { signal } = {}) {
+      const hashes = toHashes(given)
+      const found = await archive.has(hashes, { signal })
+      return await runner({ signal })((database) => {
         const store = storeOf(database, 'receipts')
         return Promise.all(
           hashes.map(async (hash, at) => found[at] || (await isDropped(store, hash)))

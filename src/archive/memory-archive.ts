@@ -81,14 +81,14 @@ export function createMemoryStore(): MemoryStore {
 
   async function* walk(
     selection: Selection,
-    options?: ArchiveCallOptions
+    { signal }: ArchiveCallOptions = {}
   ): AsyncGenerator<ArchivedMessage> {
-    assertUsable(options)
+    assertUsable({ signal })
     // Looks up each next message by order, because the list may change between two steps.
     for (let entry = findNext(sorted, selection); entry !== undefined; ) {
       if (selection.matches(entry)) {
         yield entry
-        assertUsable(options)
+        assertUsable({ signal })
       }
       entry = findNext(sorted, selection, entry)
     }

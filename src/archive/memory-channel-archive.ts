@@ -1,6 +1,7 @@
 import { toHex } from '../lib/bytes.ts'
 import { Listeners } from '../lib/listeners.ts'
 import type { ChannelArchive, ChannelArchiveInit, Receipt } from './channel-archive.ts'
+import { toHashes } from './input.ts'
 import { createMemoryStore } from './memory-archive.ts'
 import { byTopic, isKept, pruneByReceipts, toReceipts } from './receipts.ts'
 
@@ -54,7 +55,8 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
   const result: ChannelArchive = {
     ...archive,
     identify,
-    async has(hashes, options) {
+    async has(given, options) {
+      const hashes = toHashes(given)
       const found = await archive.has(hashes, options)
       return hashes.map((hash, index) => found[index] || dropped.has(toHex(hash)))
     },

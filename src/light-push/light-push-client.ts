@@ -7,7 +7,7 @@ import {
   type PushSettings,
   toSettings
 } from './options.ts'
-import { checkMessage } from './prepare.ts'
+import { checkMessage, copyOptions } from './prepare.ts'
 import { Push } from './push.ts'
 import type { PushResult } from './result.ts'
 
@@ -59,7 +59,7 @@ export class LightPushClient {
    */
   async push(message: OutgoingMessage, options: PushOptions = {}): Promise<PushResult> {
     const draft = checkMessage(message, options, this.#components, this.#settings)
-    const push = new Push(this.#components, this.#settings, options, draft)
+    const push = new Push(this.#components, this.#settings, copyOptions(options), draft)
     return await this.#settings.queue.during(() => push.run())
   }
 }

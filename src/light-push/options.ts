@@ -170,5 +170,5 @@ export function toSettings(
     throw new InvalidArgumentError('protocols', 'must be a list such as [LIGHT_PUSH_3]')
   }
   assertPositive(settings, Object.keys(LIGHT_PUSH_DEFAULTS))
-  return settings
+  return { ...settings, protocols: [...settings.protocols] }
 }

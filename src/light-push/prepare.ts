@@ -16,7 +16,7 @@ export const MAX_ARRIVAL_MS = 20_000
 /** A message is not sent later than this. */
 export const MAX_AGE_MS = 18_000
 
-const PUSH_OPTIONS = [
+const PUSH_OPTIONS: readonly (keyof PushOptions)[] = [
   'signal',
   'timeoutMs',
   'onProgress',
@@ -97,6 +97,11 @@ export function checkMessage(
   warnAboutKeys(options, PUSH_OPTIONS, 'the push option ')
   warnAboutSwitch('retry', options.retry)
   return copy
+}
+
+/** Copies the options, including inherited ones, because the caller may reuse the object during the push. */
+export function copyOptions(options: PushOptions): PushOptions {
+  return Object.fromEntries(PUSH_OPTIONS.map((name) => [name, options[name]]))
 }
 
 /**

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../errors.ts'
-import { encodeText } from '../lib/bytes.ts'
+import { copyBytes, encodeText } from '../lib/bytes.ts'
 import { warnOnce } from '../lib/input.ts'
 import type { WakuMessage } from './message.ts'
 
@@ -81,10 +81,10 @@ export function text(): Codec<string> {
   }
 }
 
-/** Uses payloads as they are. */
+/** Uses payloads as they are. `encode` copies them, so you may reuse your buffer. */
 export function bytes(): Codec<Uint8Array> {
   return {
-    encode: (data) => ({ payload: data }),
+    encode: (data) => ({ payload: copyBytes(data) }),
     decode: ({ payload }) => ({ data: payload })
   }
 }

@@ -59,9 +59,10 @@ export function dnsList(url: string, { resolvers }: DnsListOptions = {}): NodeSo
   if (root === undefined) {
     throw new InvalidArgumentError('url', 'must have the form enrtree://{public key}@{domain}')
   }
+  const chosen = resolvers?.slice()
   return {
     name,
-    find: (signal) => findNodes(root, resolvers ?? PUBLIC_RESOLVERS.map(dnsOverHttps), signal)
+    find: (signal) => findNodes(root, chosen ?? PUBLIC_RESOLVERS.map(dnsOverHttps), signal)
   }
 }
 

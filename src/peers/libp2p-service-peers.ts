@@ -178,9 +178,10 @@ export class Libp2pServicePeers implements ManagedServicePeers {
 
   async request(
     { peerId }: ServicePeer,
-    request: PeerRequest,
+    given: PeerRequest,
     signal: AbortSignal
   ): Promise<PeerResponse & ServicePeer> {
+    const request = { ...given, protocols: [...given.protocols] }
     return await this.#whileOpen(signal, async (linked) => {
       const peer = this.#find(peerId)
       const connect = (): Promise<ReadyConnection> => this.#connector.connectTo(peer, linked)
@@ -190,7 +191,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
 
   async openStream(
     { peerId }: ServicePeer,
-    protocols: readonly string[],
+    [...protocols]: readonly string[],
     signal: AbortSignal
   ): Promise<Stream> {
     return await this.#whileOpen(signal, async (linked) => {
@@ -206,7 +207,10 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     )
   }
 
-  async waitForConnection(signal: AbortSignal, protocols: readonly string[] = []): Promise<void> {
+  async waitForConnection(
+    signal: AbortSignal,
+    [...protocols]: readonly string[] = []
+  ): Promise<void> {
     await this.#whileOpen(signal, (linked) => this.#connector.waitForConnection(linked, protocols))
   }
 

@@ -6,6 +6,7 @@ import { warnOnce } from '../lib/input.ts'
 import { withShardList } from '../message/deprecated.ts'
 import type { Logger } from '../options.ts'
 import { splitAddresses } from './addresses.ts'
+import { copyNetwork } from './cluster.ts'
 import { fromNetworkOptions } from './deprecated.ts'
 import type { NetworkOptions } from './deprecated-types.ts'
 import type { Network, NodeSource } from './network.ts'
@@ -78,9 +79,10 @@ export function toPeerSettings(
     ...otherNames,
     ...EARLIER_NAMES
   ])
-  const network: Network | undefined = given.network
+  const named: Network | undefined = given.network
     ? toNetwork(given.network)
     : fromNetworkOptions(given)
+  const network: Network | undefined = named && { ...named, ...copyNetwork(named) }
   const { serviceNodes = network?.discovery && [], allowPrivateAddresses } = given
   if (typeof allowPrivateAddresses === 'string') {
     warnOnce(
@@ -125,5 +127,9 @@ function toNetwork(network: Network): Network {
   if (!((maxMessageBytes ?? 1) > 0)) {
     throw new InvalidArgumentError('network.maxMessageBytes', 'must be a number of bytes')
   }
-  return { ...network, ...withShardList<Network>(network) }
+  return {
+    ...network,
+    ...withShardList<Network>(network),
+    ...(network.discovery && { discovery: [...network.discovery] })
+  }
 }

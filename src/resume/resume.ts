@@ -148,7 +148,7 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
   }
 
   async follow(options: ResumeFollowOptions = {}): Promise<never> {
-    const { signal } = options
+    const { signal, onProgress } = options
     if ('aborted' in options) {
       warnOnce('follow ignores this signal: write follow({ signal })')
     }
@@ -163,7 +163,9 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
       return await withSignals([signal], (ended) =>
         requestLock(name === undefined ? undefined : locks, scope, { signal: ended }, async () => {
           this.#state.isFollowing = true
-          await this.observeFollow(options, this.#state, stopped, () => this.#follow(stopped))
+          await this.observeFollow({ onProgress }, this.#state, stopped, () =>
+            this.#follow(stopped)
+          )
           throw stopped.reason
         })
       )

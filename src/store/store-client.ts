@@ -70,7 +70,7 @@ export class StoreClient {
     this.#context = {
       servicePeers: upgradePeers(components.servicePeers),
       paceOf: createPaces(this.#platform),
-      protocols,
+      protocols: [...protocols],
       requestTimeoutMs
     }
   }
@@ -167,13 +167,13 @@ export class StoreClient {
       throw new InvalidArgumentError('overlapMs', 'must be finite')
     }
     const { now } = this.#platform
-    const { timeStart = fromMilliseconds(now()), timeEnd } = toCriteria(criteria)
+    const { timeStart = fromMilliseconds(now()), timeEnd, ...topics } = toCriteria(criteria)
     if (timeEnd !== undefined) {
       throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow()')
     }
     const query = (from: bigint, position?: string): AsyncGenerator<MessagePage> =>
       this.queryPages(
-        { ...criteria, timeStart: from },
+        { ...topics, timeStart: from },
         { ...walkOptions, direction: 'forward', position }
       )
     query(timeStart) // validates the other arguments
@@ -232,11 +232,13 @@ export class StoreClient {
    * @throws the same errors as {@link StoreClient.lookup}
    */
   async has(hashes: readonly Uint8Array[], options: LookupOptions = {}): Promise<boolean[]> {
+    const found = this.#lookUp(hashes, false, options)
+    const wanted = hashes.map(toHex)
     const present = new Set<string>()
-    for await (const { messageHash } of this.#lookUp(hashes, false, options)) {
+    for await (const { messageHash } of found) {
       present.add(toHex(messageHash))
     }
-    return hashes.map((hash) => present.has(toHex(hash)))
+    return wanted.map((hash) => present.has(hash))
   }
 
   #walk(
@@ -289,8 +291,9 @@ export class StoreClient {
     assertPriority(options)
     const { within, exceptPeerIds, ...rest } = options
     if (exceptPeerIds !== undefined) {
+      const excluded = exceptPeerIds.slice()
       const servicePeers = withCandidates(this.#context.servicePeers, (peers) =>
-        peers.filter(({ peerId }) => !exceptPeerIds.includes(peerId))
+        peers.filter(({ peerId }) => !excluded.includes(peerId))
       )
       const others = new StoreClient({ servicePeers }, { platform: this.#platform })
       others.#context = { ...this.#context, servicePeers }

@@ -210,7 +210,13 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     ...Object.keys(SYNC_DEFAULTS),
     'maxTransferBytes'
   ])
-  return settings
+  const { pubsubTopics, contentTopics, session } = settings
+  return {
+    ...settings,
+    pubsubTopics: [...pubsubTopics],
+    contentTopics: [...contentTopics],
+    session: { ...session }
+  }
 }
 
 /** Waits for a peer within `replyTimeoutMs`. */

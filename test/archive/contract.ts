@@ -4,6 +4,7 @@ import { ClosedError } from 'waku-light/errors'
 import type { StoredMessage } from 'waku-light/store'
 import { collect, failure, failureOf, hashesOf } from '../helpers/collect.ts'
 import { isLong } from '../helpers/property.ts'
+import { callAndWipe } from '../helpers/wipe.ts'
 import { history, stored, textsOf } from './messages.ts'
 
 /** Tests that every implementation of an archive must pass. */
@@ -427,6 +428,24 @@ export function archiveContract(name: string, create: () => Promise<Archive>): v
         await archive.putMany([stored(2n, 'x')])
         expect(reported).to.deep.equal(['a', 'b', 'b'])
       })
+    })
+
+    it('uses its arguments as they were at the time of the call', async () => {
+      const message = stored(1n, 'a')
+      const hashes = (): Uint8Array[] => [new Uint8Array(message.messageHash)]
+      await callAndWipe(
+        archive.putMany.bind(archive),
+        [structuredClone(message), stored(2n, 'b')],
+        { marks: { put: [1] } }
+      )
+      await callAndWipe(archive.setMark.bind(archive), 'set', [2])
+      expect([await archive.getMark('put'), await archive.getMark('set')]).to.deep.equal([[1], [2]])
+      expect(await callAndWipe(archive.has.bind(archive), hashes())).to.deep.equal([true])
+      expect(await callAndWipe(archive.get.bind(archive), hashes())).to.deep.equal([message])
+      const after = structuredClone(message)
+      expect(
+        textsOf(await collect(callAndWipe(archive.walk.bind(archive), { after })))
+      ).to.deep.equal(['b'])
     })
 
     describe('signal', () => {

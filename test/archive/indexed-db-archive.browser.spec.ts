@@ -4,6 +4,7 @@ import { hasErrorCode, type StorageError } from 'waku-light/errors'
 import type { StoredMessage } from 'waku-light/store'
 import { collect, failure, failureOf } from '../helpers/collect.ts'
 import { warningsOf } from '../helpers/warnings.ts'
+import { callAndWipe } from '../helpers/wipe.ts'
 import { archiveContract } from './contract.ts'
 import { Databases, settled } from './databases.ts'
 import { history, stored, textsOf } from './messages.ts'
@@ -231,5 +232,16 @@ describe('createIndexedDbArchive', () => {
       }
       await failureOf('ERR_STORAGE', () => archive.count())
     })
+  })
+})
+
+describe('a walk of the IndexedDB archive', () => {
+  it('keeps its signal if the caller reuses the options', async () => {
+    const archive = await create()
+    const signal = AbortSignal.abort()
+    const walking = callAndWipe(archive.walk.bind(archive), {}, { signal })
+    expect(await failure(() => collect(walking).finally(() => archive.close()))).to.equal(
+      signal.reason
+    )
   })
 })

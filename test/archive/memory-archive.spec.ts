@@ -1,5 +1,8 @@
+import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
 import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
+import { collect, failure } from '../helpers/collect.ts'
+import { callAndWipe } from '../helpers/wipe.ts'
 import { channelArchiveContract } from './channel-contract.ts'
 import { archiveContract } from './contract.ts'
 import { archiveProperties } from './properties.ts'
@@ -11,3 +14,14 @@ archiveProperties('createMemoryArchive', create, 100)
 channelArchiveContract('createMemoryChannelArchive', async (init) =>
   createMemoryChannelArchive(init)
 )
+
+describe('a walk of the memory archive', () => {
+  it('keeps its signal if the caller reuses the options', async () => {
+    const archive = createMemoryArchive()
+    const signal = AbortSignal.abort()
+    const walking = callAndWipe(archive.walk.bind(archive), {}, { signal })
+    expect(await failure(() => collect(walking).finally(() => archive.close()))).to.equal(
+      signal.reason
+    )
+  })
+})

@@ -67,7 +67,7 @@ export function resolveOptions(given: ServiceNodeOptions): ResolvedOptions {
       typeof options.sync === 'object' ? withoutUndefined(options.sync) : (options.sync ?? false),
     resume: toResume(options),
     retention: { ...DEFAULT_OPTIONS.retention, ...withoutUndefined(options.retention) },
-    rateLimits: { ...DEFAULT_OPTIONS.rateLimits, ...options.rateLimits },
+    rateLimits: structuredClone({ ...DEFAULT_OPTIONS.rateLimits, ...options.rateLimits }),
     filter: { ...DEFAULT_OPTIONS.filter, ...withoutUndefined(options.filter) }
   }
   checkLimits(resolved)
@@ -93,7 +93,7 @@ function toSharding({
     )
   }
   const pubsubTopics = shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
-  return { shards, networkShards, pubsubTopics }
+  return { shards: [...shards], networkShards, pubsubTopics }
 }
 
 function checkLimits(options: ResolvedOptions): void {

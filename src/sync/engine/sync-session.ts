@@ -121,7 +121,12 @@ export class SyncSession {
 
   /** @throws {@link InvalidArgumentError} if the window is narrower than 8 ns */
   constructor(init: SyncSessionInit) {
-    this.#init = init
+    const { pubsubTopics, contentTopics } = init.filter
+    this.#init = {
+      ...init,
+      filter: { pubsubTopics: [...pubsubTopics], contentTopics: [...contentTopics] },
+      window: { ...init.window }
+    }
     this.#options = { ...SYNC_SESSION_DEFAULTS, ...init.options }
     if (init.window.timeEnd - init.window.timeStart < MIN_FINGERPRINT_SPAN) {
       throw new InvalidArgumentError('window', `must be ${MIN_FINGERPRINT_SPAN} ns or wider`)
