@@ -4,6 +4,7 @@ import { execSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { buildConnectionModules } from './lib/connection-modules.js'
 import { packages, root } from './lib/package.js'
 
 if (process.argv.includes('--clean')) {
@@ -16,6 +17,7 @@ execSync(`tsc -b ${projects}${process.argv.includes('--types') ? '' : ' --noChec
   cwd: root,
   stdio: 'inherit'
 })
+await buildConnectionModules()
 await build({
   absWorkingDir: root,
   entryPoints: ['dist/bundle.js'],

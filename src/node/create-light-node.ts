@@ -1,7 +1,4 @@
-import { noise } from '@chainsafe/libp2p-noise'
-import { yamux } from '@chainsafe/libp2p-yamux'
 import type { Libp2p } from '@libp2p/interface'
-import { webSockets } from '@libp2p/websockets'
 import { createLibp2p } from 'libp2p'
 import {
   ClosedError,
@@ -28,6 +25,7 @@ import type {
   StreamHost
 } from '../peers/service-peers.ts'
 import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
+import { noise, webSockets, yamux } from './connection-modules.ts'
 import { generatePrivateKey, noiseCrypto, verifyWithoutWebCrypto } from './crypto.ts'
 import { upgradeNodeOptions } from './deprecated.ts'
 import { identify } from './identify.ts'
