@@ -7,11 +7,21 @@ import { root } from './package.js'
 
 const COPIED = ['@chainsafe/libp2p-noise', '@chainsafe/libp2p-yamux', '@libp2p/websockets']
 
-/** What @libp2p/websockets imports only for its method `_connect`, which src/node/websockets.ts replaces. */
+/** Imports of the copied packages that a light node in a browser never calls, with their names. They become empty functions. */
 const UNUSED = {
-  '@multiformats/multiaddr-to-uri': 'multiaddrToUri',
-  'p-event': 'pEvent',
-  'progress-events': 'CustomProgressEvent'
+  // For the method `_connect` of the websocket transport, which src/node/websockets.ts replaces.
+  '@multiformats/multiaddr-to-uri': ['multiaddrToUri'],
+  'p-event': ['pEvent'],
+  'progress-events': ['CustomProgressEvent'],
+  // Noise: a light node has no metrics, and only a variable of a process turns on the log of session keys.
+  './metrics.js': ['registerMetrics'],
+  './logger.js': [
+    'logCipherState',
+    'logLocalEphemeralKeys',
+    'logLocalStaticKeys',
+    'logRemoteEphemeralKey',
+    'logRemoteStaticKey'
+  ]
 }
 
 export async function buildConnectionModules() {
@@ -34,24 +44,23 @@ export async function buildConnectionModules() {
 
 function shareDependencies(bundler) {
   const { dependencies } = readManifest('.')
-  // `browser` in package.json would turn the entry into the output of the last build.
-  bundler.onResolve({ filter: /./ }, ({ kind, path }) =>
-    kind === 'entry-point' ? { path: join(root, path) } : undefined
-  )
-  bundler.onResolve({ filter: /^[^.]/ }, ({ path, importer }) => {
-    const [name] = /^(@[^/]+\/)?[^/]+/.exec(path)
-    if (COPIED.includes(name)) {
-      return undefined
+  bundler.onResolve({ filter: /./ }, ({ kind, path }) => {
+    if (kind === 'entry-point') {
+      return { path: join(root, path) } // `browser` in package.json would turn it into the last build's output
     }
-    if (name in UNUSED && /@libp2p.websockets/.test(importer)) {
+    if (path in UNUSED) {
       return { path, namespace: 'unused' }
+    }
+    const [name] = /^(@[^/]+\/)?[^/]+/.exec(path)
+    if (name.startsWith('.') || COPIED.includes(name)) {
+      return undefined
     }
     return name in dependencies
       ? { path, external: true, sideEffects: false }
       : { errors: [{ text: `add ${name} to the dependencies in package.json` }] }
   })
   bundler.onLoad({ filter: /./, namespace: 'unused' }, ({ path }) => ({
-    contents: `export const ${UNUSED[path]} = undefined`
+    contents: UNUSED[path].map((name) => `export function ${name}() {}`).join('\n')
   }))
 }
 
