@@ -73,6 +73,7 @@ export function createReceiver(
 ): Receiver {
   assertMethod('components.store', components?.store, 'queryPages')
   assertMethod('components.filter', components.filter, 'subscribe')
+  const { clock = Date.now } = options
   const topics = new Map<string, Topic>()
   const closing = new AbortController()
   const follower = createFollower(
@@ -117,8 +118,7 @@ export function createReceiver(
       }
       const name = toScopeName([contentTopic], pubsubTopic)
       const fields = { contentTopic, pubsubTopic, maxMessages: Infinity }
-      const topic: Topic =
-        topics.get(name) ?? Object.assign(new Inbox(options.clock ?? Date.now), fields)
+      const topic: Topic = topics.get(name) ?? Object.assign(new Inbox(clock), fields)
       const remove = topic.listeners.add(onMessage)
       topics.set(name, topic)
       update()

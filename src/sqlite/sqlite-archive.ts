@@ -61,11 +61,11 @@ export function createSqliteArchive(
 
   async function* walk(
     selection: Selection,
-    options?: ArchiveCallOptions
+    { signal }: ArchiveCallOptions = {}
   ): AsyncGenerator<ArchivedMessage> {
-    for (const message of walkMessages(use(options), selection)) {
+    for (const message of walkMessages(use({ signal }), selection)) {
       yield message
-      use(options)
+      use({ signal })
     }
   }
 
