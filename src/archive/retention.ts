@@ -58,10 +58,10 @@ export async function runRetention(
   for (await sleep(START_MS); !signal.aborted; await sleep(PAUSE_MS)) {
     room = { count: 0, bytes: 0 }
     try {
-      const { left, isWaiting, hasPruned } = await applyRetention(archive, options, signal)
+      const { count, bytes, isWaiting, hasPruned } = await applyRetention(archive, options, signal)
       due = new AbortController()
-      changeRoom(toRoom(left.length, maxMessages), toRoom(sizeOf(left), maxBytes))
-      const isOver = left.length > maxMessages || sizeOf(left) > maxBytes
+      changeRoom(toRoom(count, maxMessages), toRoom(bytes, maxBytes))
+      const isOver = count > maxMessages || bytes > maxBytes
       overLimitMs = hasPruned || !isOver ? OVER_LIMIT_MS : Math.min(2 * overLimitMs, IDLE_MS)
       await sleep(isWaiting ? RETRY_MS : isOver ? overLimitMs : IDLE_MS, due.signal)
     } catch {
@@ -71,13 +71,14 @@ export async function runRetention(
   remove()
 }
 
-/** Removes what {@link planRetention} selects, and cuts the coverage of those topics. Returns the receipts of what is left. */
+/** Removes what {@link planRetention} selects, and cuts the coverage of those topics. Returns how much is left. */
 export async function applyRetention(
   archive: ChannelArchive,
   options: RetentionOptions,
   signal?: AbortSignal
 ): Promise<{
-  readonly left: readonly Receipt[]
+  readonly count: number
+  readonly bytes: number
   readonly isWaiting: boolean
   readonly hasPruned: boolean
 }> {
@@ -113,7 +114,7 @@ export async function applyRetention(
   }
   const removed = new Set([...plan.dropped, ...plan.pruned])
   const left = receipts.filter((receipt) => isKept(receipt) && !removed.has(receipt))
-  return { left, isWaiting: plan.isWaiting, hasPruned: plan.pruned.length > 0 }
+  return { count: left.length, bytes: sizeOf(left), isWaiting: plan.isWaiting, hasPruned: plan.pruned.length > 0 }
 }
 
 type TriedMessage = ArchivedMessage & { readonly receipt?: Receipt }
