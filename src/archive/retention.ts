@@ -114,7 +114,12 @@ export async function applyRetention(
   }
   const removed = new Set([...plan.dropped, ...plan.pruned])
   const left = receipts.filter((receipt) => isKept(receipt) && !removed.has(receipt))
-  return { count: left.length, bytes: sizeOf(left), isWaiting: plan.isWaiting, hasPruned: plan.pruned.length > 0 }
+  return {
+    count: left.length,
+    bytes: sizeOf(left),
+    isWaiting: plan.isWaiting,
+    hasPruned: plan.pruned.length > 0
+  }
 }
 
 type TriedMessage = ArchivedMessage & { readonly receipt?: Receipt }

@@ -43,7 +43,10 @@ export function addMessages(
     .map((entry) =>
       hashes.has(toHex(entry.messageHash)) ? { ...entry, isConfirmed: true } : entry
     )
-  for (const message of [...confirmed, ...added]) {
+  for (const message of confirmed) {
+    file.run('UPDATE messages SET value = ? WHERE hash = ?', encode(message), message.messageHash)
+  }
+  for (const message of added) {
     const row = [message.messageHash, toKey(message), message.contentTopic, encode(message)]
     file.run('REPLACE INTO messages VALUES (?, ?, ?, ?)', ...row)
   }
@@ -53,7 +56,8 @@ export function addMessages(
     return toReceipts(messages, lastSeq, identify)
   })
   for (const receipt of receipts) {
-    writeReceipt(file, receipt)
+    const row = [receipt.contentTopic, receipt.seq, receipt.id, encode(receipt)]
+    file.run('INSERT INTO receipts VALUES (?, ?, ?, NULL, ?)', ...row)
   }
   return {
     added: added.sort(compareMessages),
@@ -121,13 +125,23 @@ export function updateReceipts(
   file: SqliteFile,
   ...[receipts, update, updateCoverage]: Parameters<ChannelArchive['updateReceipts']>
 ): void {
-  const sql = 'DELETE FROM receipts WHERE topic = ? AND seq = ? RETURNING value'
-  for (const old of receipts.flatMap(({ contentTopic, seq }) =>
-    file.values<Receipt>(sql, contentTopic, seq)
-  )) {
+  const where = 'WHERE topic = ? AND seq = ?'
+  for (const { contentTopic, seq } of receipts) {
+    const [old] = file.values<Receipt>(`SELECT value FROM receipts ${where}`, contentTopic, seq)
+    if (old === undefined) {
+      continue
+    }
     const receipt = update(old)
-    if (receipt !== undefined) {
-      writeReceipt(file, receipt)
+    if (receipt === undefined) {
+      file.run(`DELETE FROM receipts ${where}`, contentTopic, seq)
+    } else {
+      const values = [receipt.isDropped ? receipt.messageHash : null, encode(receipt)]
+      file.run(
+        `UPDATE receipts SET dropped_hash = ?, value = ? ${where}`,
+        ...values,
+        contentTopic,
+        seq
+      )
     }
     if (isKept(old) && !isKept(receipt)) {
       file.run('DELETE FROM messages WHERE hash = ?', old.messageHash)
@@ -138,10 +152,4 @@ export function updateReceipts(
       file.set('coverage', name, updateCoverage(file.get('coverage', name) as Coverage, name))
     }
   }
-}
-
-function writeReceipt(file: SqliteFile, receipt: Receipt): void {
-  const { contentTopic, seq, id, messageHash } = receipt
-  const row = [contentTopic, seq, id, receipt.isDropped ? messageHash : null, encode(receipt)]
-  file.run('INSERT INTO receipts VALUES (?, ?, ?, ?, ?)', ...row)
 }

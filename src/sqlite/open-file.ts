@@ -7,6 +7,9 @@ import { LogGuard } from './log-guard.ts'
 import { prepareSchema } from './schema.ts'
 import { SqliteFile, type SqliteFileInit } from './sqlite-file.ts'
 
+/** The log is copied into the file at this size. The larger it is, the more changes of a page are copied as one. */
+const LOG_BYTES = 2 ** 24
+
 /** A file allows only one connection, so a backup has to find it. The key is from {@link toFileId}. */
 const openFiles = /* @__PURE__ */ new Map<string, SqliteFile>()
 let lastTurn: Promise<unknown> | undefined
@@ -43,6 +46,8 @@ export async function openNow(
     locked = await connect(path)
     const { id, database, close } = locked
     prepareSchema(database, path)
+    const { page_size: pageBytes } = database.prepare('PRAGMA page_size').get() ?? {}
+    database.exec(`PRAGMA wal_autocheckpoint = ${LOG_BYTES / Number(pageBytes)}`)
     // The empty transaction creates the log.
     database.exec(
       'COMMIT; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; BEGIN EXCLUSIVE; COMMIT'
@@ -86,7 +91,8 @@ export async function connect(path: string): Promise<LockedDatabase> {
   try {
     const id = toFileId(path)
     unlock = await lockFile(id)
-    database.exec('PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE')
+    // Each commit writes whole pages, and a consumer commits a few bytes for each message. An existing file keeps its page size.
+    database.exec('PRAGMA page_size = 512; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE')
     return { id, database, close }
   } catch (error) {
     close()

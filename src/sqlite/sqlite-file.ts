@@ -58,7 +58,9 @@ export class SqliteFile {
     if (value === undefined) {
       this.run(`DELETE FROM ${table} WHERE key = ?`, key)
     } else {
-      this.run(`REPLACE INTO ${table} VALUES (?, ?)`, key, encode(value))
+      // Unlike REPLACE, this leaves the index alone.
+      const sql = `INSERT INTO ${table} VALUES (?, ?) ON CONFLICT DO UPDATE SET value = excluded.value`
+      this.run(sql, key, encode(value))
     }
   }
 
