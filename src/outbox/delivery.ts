@@ -5,6 +5,7 @@ import { isAlreadySeen } from '../light-push/attempt.ts'
 import type { PresenceStore } from '../light-push/options.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
+import { chooseCorrection } from './corrections.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
 import type { LookUps } from './look-ups.ts'
 import type { OutboxSettings } from './options.ts'
@@ -31,6 +32,7 @@ const MAX_RESTAMPS = 5
 const MAX_FAILED_LOOKUPS = 5
 /** Pause before the first look-up of a message that was just sent. Doubles with each further one. */
 const CONFIRM_PAUSE_MS = 1_000
+const BUSY = 429
 const ABSENT: EntryChange = {
   reason: 'absent',
   detail: 'no store node has the message; check that the clock of this device is less than 20 s off'
@@ -52,6 +54,8 @@ export class Delivery {
   /** Set once the link has proved too slow for the message, so that a new timestamp would not help. */
   #tooSlow: EntryChange | undefined
   #slowUploads = 0
+  /** The clock corrections of the latest attempts that a node has refused, perhaps for their timestamp. */
+  #refused: readonly number[] = []
 
   constructor(session: OutboxSession, batches: LookUps, id: string, unblock: () => void) {
     this.#session = session
@@ -165,7 +169,9 @@ export class Delivery {
     if (message === undefined) {
       return await this.#giveUp(entry, { reason: 'lost' })
     }
-    const result = await pushEntry(session, entry, message, previous)
+    const tried = [...entry.sent.map(({ skewMs = 0 }) => skewMs), ...this.#refused]
+    const { skewMs = 0 } = previous ?? chooseCorrection(session.settings.skewMs(), tried)
+    const result = await pushEntry(session, entry, message, previous, skewMs)
     const saved = session.entries.get(entry.id) ?? entry
     const acceptedBy = result.attempts
       .filter((one) => one.status === 'published' || (previous && isAlreadySeen(one)))
@@ -196,8 +202,13 @@ export class Delivery {
     }
     const nowMs = session.settings.clock()
     const verdict = this.#rounds.judge(result, session.settings.proof, nowMs)
-    if (result.status === 'failed' && previous === undefined && verdict.isHopeless) {
-      return await this.#giveUp(saved, change)
+    if (result.status === 'failed' && previous === undefined) {
+      const isRefused = result.attempts.some(({ statusCode = BUSY }) => statusCode !== BUSY)
+      this.#refused = isRefused ? [...this.#refused.slice(-MAX_RESTAMPS), skewMs] : this.#refused
+      const { isUntried } = chooseCorrection(session.settings.skewMs(), this.#refused)
+      if (verdict.isHopeless && !(isRefused && isUntried)) {
+        return await this.#giveUp(saved, change)
+      }
     }
     const pauseMs = verdict.pauseMs > 0 ? verdict.pauseMs : this.#backOffMs()
     const { needsProof } = verdict

@@ -30,18 +30,18 @@ export function readClock(settings: OutboxSettings, skewMs = 0): number {
  *
  * The light push client calls `proof` after it has fixed the timestamp, and waits for it before it sends anything. This is
  * where the message is saved as `sending`. It calls `proof` again if a node refuses the first one.
+ *
+ * @param skewMs - subtracted from the device's clock
  */
 export async function pushEntry(
   session: OutboxSession,
   entry: OutboxEntry,
   message: OutboxMessage,
-  previous: SentMessage | undefined
+  previous: SentMessage | undefined,
+  skewMs: number
 ): Promise<PushResult> {
   const { components, entries, settings, signal, nextTimestamp } = session
   const { proof: prover } = settings
-  // The skew is estimated from messages of others, and may be false. So a corrected timestamp is never followed by another one.
-  const newSkewMs = entry.sent.at(-1)?.skewMs ? 0 : settings.skewMs()
-  const skewMs = previous ? (previous.skewMs ?? 0) : newSkewMs
   const clock = (): number => readClock(settings, skewMs)
   const createTimestamp = (): bigint =>
     previous?.timestamp ?? nextTimestamp() + fromMilliseconds(settings.skewMs() - skewMs)

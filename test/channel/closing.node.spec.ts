@@ -57,6 +57,31 @@ describe('closing a channel', () => {
     expect(node.state.status).to.equal('closed')
   })
 
+  it('closes a node that was kept for a channel which closes without having connected', async () => {
+    const world = new World()
+    try {
+      const tab = world.browser.openTab()
+      let isClosed = false
+      const link = async (): Promise<LightNode> => ({
+        ...Link.connect(tab, world.network),
+        close: async () => {
+          isClosed = true
+        }
+      })
+      const first = await world.open({ connect: link }, tab)
+      const second = await world.open(
+        { storage: 'other', connect: () => new Promise(() => {}) },
+        tab
+      )
+      await world.finish(first.synced())
+      await world.finish(first.close().then(() => second.close()))
+      await world.pass(SECOND / 2)
+      expect(isClosed).to.equal(true)
+    } finally {
+      world.end()
+    }
+  })
+
   it('shows an error in a channel that gets the closed node', async () => {
     const node = await connect()
     await node.close()

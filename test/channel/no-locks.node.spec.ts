@@ -123,6 +123,27 @@ describe('tabs without Web Locks', () => {
     expect(handled).to.deep.equal(['1 one'])
   })
 
+  it('keep the position of the tab that took over when a frozen handler ends', async () => {
+    const [first, ...chats] = await openTwo()
+    const handled: string[] = []
+    for (const chat of chats) {
+      const handle = async ({ data }: { data: string }): Promise<void> => {
+        handled.push(data)
+        await new Promise((resolve) => setTimeout(resolve, 3 * SECOND))
+      }
+      chat.consume('bot', handle).catch(() => handled.push('rejected'))
+      await world.pass(2 * SECOND)
+    }
+    await world.publish('one')
+    first.freeze(MINUTE)
+    await world.pass(20 * SECOND)
+    await world.publish('two')
+    await world.pass(2 * MINUTE)
+    await world.finish(chats[1]!.close())
+    await world.pass(MINUTE)
+    expect(handled).to.deep.equal(['one', 'one', 'two'])
+  })
+
   describe('hold a lock', () => {
     const holders = new Set<Tab>()
     let most: number

@@ -1,6 +1,12 @@
 import { expect } from 'chai'
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { messageHash, toPubsubTopic, type WakuMessage } from 'waku-light/message'
+import {
+  decodeLightPushRequest,
+  decodeWakuMessage,
+  encodeLightPushResponse,
+  LIGHT_PUSH_3_PROTOCOL
+} from 'waku-light/wire'
 import { encodePushFrame } from '../filter/scripted-nodes.ts'
 import { Random } from '../fuzz/random.ts'
 import { NETWORK } from '../helpers/fake-peers.ts'
@@ -219,6 +225,53 @@ describe('openChannel, as time passes', () => {
       const sentMs = time.nowMs
       await push(createMessages(0, 1))
       expect(channel.messages.at(-1)?.sentAt.getTime()).to.equal(sentMs)
+    })
+
+    /** Lets the nodes refuse messages that are more than 20 s off, as those with rate limit proofs do. */
+    function refuseMisdated(statusCode: number): void {
+      const answer = network.answer.bind(network)
+      network.answer = async (node, link, request) => {
+        if (request.protocol === LIGHT_PUSH_3_PROTOCOL) {
+          const { requestId, message } = decodeLightPushRequest(request.bytes)
+          const sentMs = Number(decodeWakuMessage(message).timestamp! / 1_000_000n)
+          if (Math.abs(sentMs - time.nowMs) > 20_000) {
+            return encodeLightPushResponse({ requestId, statusCode })
+          }
+        }
+        return await answer(node, link, request)
+      }
+    }
+
+    for (const statusCode of [420, 500]) {
+      it(`is stored in spite of a false skew if nodes refuse wrong times with ${statusCode}`, async () => {
+        const ann = new Browser('ann', time)
+        const channel = await open(ann)
+        await feignSkew(30 * MINUTE)
+        refuseMisdated(statusCode)
+        expect(await send(ann, channel, 2 * MINUTE)).to.equal('stored')
+      })
+
+      it(`returns to the corrected time if nodes refuse its own clock with ${statusCode}`, async () => {
+        const ann = new Browser('ann', time)
+        ann.clockMs = 30 * MINUTE
+        const channel = await open(ann)
+        await feignSkew(0)
+        refuseMisdated(statusCode)
+        const { publish } = network
+        network.publish = () => {
+          network.publish = publish // Loses one message.
+        }
+        expect(await send(ann, channel, 2 * MINUTE)).to.equal('stored')
+      })
+    }
+
+    it('corrects more than it has estimated if nothing else is stored', async () => {
+      const ann = new Browser('ann', time)
+      ann.clockMs = 35_000
+      const channel = await open(ann)
+      await feignSkew(-12_000)
+      expect(channel.status.clockSkewMs).to.equal(10_000)
+      expect(await send(ann, channel, 3 * MINUTE)).to.equal('stored')
     })
 
     it('returns to the corrected time if its own clock is not stored either', async () => {

@@ -56,6 +56,11 @@ export class Backlog {
     this.#handled = addRange(this.#handled, { from: BigInt(first), to: BigInt(last + 1) })
   }
 
+  /** Adds what another call of the same consumer has handled. */
+  merge(other: Position | undefined): void {
+    this.#handled = (other?.handled ?? []).reduce(addRange, this.#handled)
+  }
+
   /** Adds what has arrived since the last call. */
   async scan(): Promise<void> {
     const { contentTopic } = this.#saved

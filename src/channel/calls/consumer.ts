@@ -26,6 +26,8 @@ import { createHold } from './hold.ts'
 
 /** How often to look whether messages still have to wait for older ones. */
 const HOLD_MS = 10_000
+/** Without Web Locks, another tab may have moved the position if this one was frozen for so long. */
+const FROZEN_MS = 2_000
 
 export interface Consumer<T> {
   readonly name: string
@@ -70,9 +72,14 @@ async function run<T>(
   const findHold = createHold(context, position.skipBefore)
   /** Arrivals that the codec has refused since the last save. */
   const refused: Receipt[] = []
+  let savedAtMs = Date.now()
 
   const save = async (): Promise<void> => {
     cleared.throwIfAborted()
+    if (Date.now() - savedAtMs > FROZEN_MS) {
+      backlog.merge((await archive.getMark(mark)) as Position | undefined)
+    }
+    savedAtMs = Date.now()
     await noteRefusal(context, refused.splice(0), name, true)
     await archive.setMark(mark, backlog.position)
   }

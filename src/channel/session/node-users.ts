@@ -1,7 +1,9 @@
+import { delay } from '../../lib/deadline.ts'
 import type { LightNode } from '../../node/light-node.ts'
 
 /** How long a node stays open for a session that has not got its own yet, and may get this one. */
 const HANDOVER_MS = 5_000
+const STEP_MS = 100
 
 /** A session that has got a node from `connect`. */
 export interface NodeUser {
@@ -25,6 +27,9 @@ export function addUser(
   const all = users.get(node) ?? new Set()
   users.set(node, all.add(user))
   const remove = async (): Promise<void> => {
+    for (let ms = 0; ms < HANDOVER_MS && all.size === 1 && isAwaited(); ms += STEP_MS) {
+      await delay(STEP_MS)
+    }
     all.delete(user)
     if (all.size === 0) {
       await node.close()
@@ -32,7 +37,7 @@ export function addUser(
   }
   return async () => {
     if (isAwaited()) {
-      setTimeout(() => void remove().catch(() => {}), HANDOVER_MS)
+      remove().catch(() => {}) // Closing a channel does not wait for another one.
     } else {
       await remove()
     }

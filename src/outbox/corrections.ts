@@ -1,0 +1,21 @@
+/** A clock whose messages are not stored is at least this far off, whatever small skew was estimated. */
+const MIN_ERROR_MS = 25_000
+/** Two corrections that are this close count as the same. */
+const SIMILAR_MS = 5_000
+
+/**
+ * Chooses what to subtract from the device's clock for a new timestamp. The estimate comes from messages of others and may be false, so
+ * the attempts take turns: the estimate, nothing, and enough to matter.
+ *
+ * @param tried - the corrections of earlier attempts
+ */
+export function chooseCorrection(
+  estimateMs: number,
+  tried: readonly number[]
+): { readonly skewMs: number; readonly isUntried: boolean } {
+  const count = (ms: number): number =>
+    tried.filter((other) => Math.abs(other - ms) < SIMILAR_MS).length
+  const enoughMs = Math.sign(estimateMs) * Math.max(Math.abs(estimateMs), MIN_ERROR_MS)
+  const [skewMs = 0] = [estimateMs, 0, enoughMs].sort((a, b) => count(a) - count(b))
+  return { skewMs, isUntried: count(skewMs) === 0 }
+}
