@@ -4,7 +4,6 @@ import { isKept } from './receipts.ts'
 
 const MAX_BATCH_MESSAGES = 100
 const MAX_BATCH_BYTES = 2_000_000
-const SELECT_RECEIPTS = 1_000
 
 /** A message, and its place in the order of arrival. */
 export interface Arrival extends ArchivedMessage {
@@ -74,19 +73,13 @@ export function wasUndecodable(receipt: Receipt): boolean {
   return isKept(receipt) && (receipt.isDecoded === false || receipt.isDecodedLate === true)
 }
 
-/** Finds receipts of a topic, without holding all of them in memory. */
+/** Finds receipts of a topic. */
 export async function selectReceipts(
   archive: ChannelArchive,
   contentTopic: string,
   test: (receipt: Receipt) => unknown
-): Promise<Pick<Receipt, 'contentTopic' | 'seq'>[]> {
-  const found: Pick<Receipt, 'contentTopic' | 'seq'>[] = []
-  for (let afterSeq: number | undefined = 0; afterSeq !== undefined; ) {
-    const receipts = await archive.receipts({ contentTopic, afterSeq, limit: SELECT_RECEIPTS })
-    found.push(...receipts.filter(test).map(({ seq }) => ({ contentTopic, seq })))
-    afterSeq = receipts[SELECT_RECEIPTS - 1]?.seq
-  }
-  return found
+): Promise<Receipt[]> {
+  return (await archive.receipts({ contentTopic })).filter(test)
 }
 
 /** Returns for each id the earliest timestamp that an author gave one of its copies, or undefined if the id is not known. */

@@ -47,6 +47,8 @@ export class FollowedTopic {
   /** The last comparison that succeeded. */
   #checked: { atMs: number; monotonicMs: number; interruptions: number } | undefined
   #isReachable = false
+  /** Store nodes have stopped answering, and nothing was pushed since. */
+  #isCutOff = false
   #error: Error | undefined
 
   constructor(context: Context, scope: Scope, compareNow: () => void) {
@@ -110,6 +112,7 @@ export class FollowedTopic {
     this.#checked = { atMs: clock(), monotonicMs: monotonicNow(), interruptions }
     this.#outages = this.wasAbsent ? this.#outages : []
     this.#isReachable = true
+    this.#isCutOff = false
     this.#setError(undefined)
     // The next comparison lists the later ones again.
     this.#subscription?.reportStored(
@@ -120,6 +123,7 @@ export class FollowedTopic {
   /** Reports that a comparison has failed, or that no node is connected. */
   reportUnreachable(error: Error | undefined = this.#error): void {
     this.interruptions += Number(!this.isLive)
+    this.#isCutOff ||= this.#isReachable
     this.#isReachable = false
     this.#setError(error)
   }
@@ -190,6 +194,10 @@ export class FollowedTopic {
     this.#pushes++
     this.#aliveAt = this.#now()
     this.#setDeaf(false)
+    if (this.#isCutOff) {
+      this.#isCutOff = false
+      this.#interrupt() // The subscription has survived an outage.
+    }
     if (message.ephemeral) {
       settings.onEphemeral?.(message)
     } else if (

@@ -1,5 +1,6 @@
 import { ClosedError } from '../errors.ts'
 import { delay, withSignals } from '../lib/deadline.ts'
+import type { TimeRange } from '../lib/ranges.ts'
 import { createContext, type StoreContext } from './context.ts'
 import { FollowedTopic } from './followed-topic.ts'
 import {
@@ -39,6 +40,8 @@ export interface FollowerState extends ResumeState {
   readonly completeSince: bigint | undefined
   /** Pushes may have been missed, and asking a store node for them has neither ended nor failed. */
   readonly isCatchingUp?: boolean | undefined
+  /** What was read from one node, while the others are asked about it. */
+  readonly untried?: readonly TimeRange[] | undefined
 }
 
 export interface FollowerOptions extends ResumeOptions, Pick<ResumeSettings, 'onMisdated'> {
@@ -100,13 +103,13 @@ export function createFollower(
       return
     }
     const { state: shared, scope, wasAbsent, interruptions } = entry.topic
-    const { readSince, completeSince } = scope
+    const { readSince, completeSince, untried } = scope
     if (shared.error !== undefined && shared.error !== entry.error) {
       entry.error = shared.error
       entry.failedAt = interruptions
     }
     const isCatchingUp = wasAbsent && entry.failedAt !== interruptions
-    const state = { ...shared, readSince, completeSince, isCatchingUp }
+    const state = { ...shared, readSince, completeSince, isCatchingUp, untried }
     if (entry.state === undefined || !isSame(state, entry.state)) {
       entry.state = state
       isChanged = true

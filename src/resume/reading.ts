@@ -73,16 +73,16 @@ export async function fillGaps(
   for (let isStart = isFirst; scopes.some(needsFilling); isStart = false) {
     const wanted = { forward: [] as Wanted[], backward: [] as Wanted[] }
     for (const scope of scopes.filter(needsFilling)) {
-      const { maxMessages, backlog } = scope
+      const { backlog } = scope
+      const free = (await backlog?.room()) ?? Infinity
+      const { maxMessages } = backlog && free <= 0 ? backlog : scope
       const isLimited = maxMessages < Infinity
-      const isForward = isStart || !isLimited
-      const room = isLimited
-        ? maxMessages - (await countNewest(context, scope, request))
-        : ((await backlog?.room()) ?? Infinity)
+      const isForward = (isStart && !backlog) || !isLimited
+      const room = isLimited ? maxMessages - (await countNewest(context, scope, request)) : free
       const gap = scope.gaps.at(isForward ? 0 : -1)
       if (room <= 0) {
-        scope.reachedLimit = maxMessages
-        scope.needsRecount ||= !isLimited
+        scope.reachedLimit = scope.maxMessages
+        scope.needsRecount ||= backlog !== undefined
       } else if (gap !== undefined) {
         scope.needsRecount = true
         const count = isForward && isLimited ? room * OLDEST_FIRST : room

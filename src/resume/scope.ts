@@ -29,6 +29,8 @@ export interface Backlog {
   readonly since: bigint
   /** How many more messages may wait for them now. */
   room(): Promise<number>
+  /** While there is no room, this many of the newest messages are still fetched, for whoever looks at the channel. */
+  readonly maxMessages: number
 }
 
 /** A range of a scope that a request is about. */

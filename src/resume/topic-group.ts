@@ -163,6 +163,8 @@ export class TopicGroup {
         scope.needsRecount = false
         scope.reachedLimit = undefined
       }
+      // A long backlog is settled at once, because retention remembers each of its messages until then.
+      scopes.forEach((scope) => scope.backlog && needsFilling(scope) && settled.delete(scope))
       await this.#fillGaps(scopes, signal).catch(tolerate)
       await this.verify(signal, context).catch(tolerate)
       await verify(context, scopes, 'again', signal).catch(tolerate)

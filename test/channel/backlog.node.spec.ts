@@ -106,6 +106,47 @@ inBothRoles('a consumer with a backlog', (it) => {
     expect(textsOf(inbox)).to.have.members(['before', ...live, 'late'])
   })
 
+  it('keeps the order if only one node has the older half', async (world, open) => {
+    await visit(world, open)
+    for (const node of world.network.nodes) {
+      await world.pass(2 * DAY)
+      const missed = numbered(node.peerId, 40)
+      for (const [index, data] of missed.entries()) {
+        world.store([data], DAY - index * MINUTE, index < 20 ? [node] : undefined)
+      }
+      const texts = collect(await open(SMALL))
+      await world.pass(5 * MINUTE)
+      expect(texts).to.deep.equal(missed)
+      world.crash()
+    }
+  })
+
+  it('keeps the order after an outage that its subscription has survived', async (world, open) => {
+    const texts = collect(await open(SMALL))
+    await world.pass(MINUTE)
+    world.browser.isOffline = true
+    const missed = numbered('missed', 20)
+    for (const data of missed) {
+      await world.pass(MINUTE)
+      world.store([data], 0)
+    }
+    await world.pass(SECOND)
+    world.browser.isOffline = false
+    await world.publish('live')
+    await world.pass(5 * MINUTE)
+    expect(texts).to.deep.equal([...missed, 'live'])
+  })
+
+  it('lets retention remove what it skips', async (world, open) => {
+    world.store(numbered('old', 100), HOUR)
+    const inbox = await open(SMALL)
+    const since = new Date(world.time.nowMs)
+    inbox.consume('bot', () => {}, { since }).catch(() => {})
+    await world.pass(10 * MINUTE)
+    expect(await world.browser.archive.receipts()).to.have.length(100)
+    expect(await world.browser.archive.count()).to.equal(20)
+  })
+
   it('goes on with live messages while no node delivers the backlog', async (world, open) => {
     await visit(world, open)
     await world.pass(DAY)
@@ -183,6 +224,26 @@ inBothRoles('a message that could not be decoded', (it) => {
     expect(texts).to.deep.equal(['v2 a'])
   })
 
+  it('is found by scrolling back after it was dropped, although only one node has it', async (world, open) => {
+    for (const [index, node] of world.network.nodes.entries()) {
+      world.store([`v2 ${index}`], 3 * HOUR, [node])
+    }
+    world.store(numbered('junk', 15), 2 * HOUR)
+    world.store(numbered('v1', 10), HOUR)
+    await world.finish((await open({ ...SMALL, codec: knowing(['v1']) })).loadOlder(Infinity))
+    await world.pass(MINUTE)
+    world.crash()
+    await open({ ...SMALL, codec: knowing(['v1']) })
+    for (const data of numbered('v1 live', 30)) {
+      await world.publish(data)
+    }
+    await world.pass(2 * HOUR)
+    world.crash()
+    const chat = await open({ ...SMALL, codec: knowing(['v1', 'v2']) })
+    await world.finish(chat.loadOlder(Infinity))
+    expect(textsOf(chat)).to.include.members(['v2 0', 'v2 1'])
+  })
+
   it('holds up no new message, and is tried a few times at a start and never later', async (world, open) => {
     world.store([...numbered('junk', 300), ...numbered('v1', 5)], HOUR)
     collect(await open({ ...SMALL, maxMessages: 1_000, codec: knowing(['v1']) }))
@@ -200,6 +261,24 @@ inBothRoles('a message that could not be decoded', (it) => {
 })
 
 inBothRoles('a consumer that answers', (it) => {
+  it('gets a message again whose answer still waited when the channel was closed', async (world, open) => {
+    world.store(['question'], HOUR)
+    const tab = world.browser.openTab()
+    const other = await world.open({}, tab, '/app/1/busy/text')
+    const inbox = await world.open({}, tab)
+    await world.finish(inbox.synced())
+    world.browser.isOffline = true
+    await world.finish(Promise.all(numbered('unsent', 1_000).map((data) => other.send(data))))
+    const consuming = inbox.consume('bot', () => {
+      inbox.send('answer').catch(() => {})
+    })
+    await world.pass(10 * SECOND)
+    await world.finish(Promise.all([inbox.close(), consuming]))
+    const texts = collect(await open())
+    await world.pass(10 * SECOND)
+    expect(texts).to.deep.equal(['question'])
+  })
+
   for (const awaits of [true, false]) {
     it(`is slowed down by a full outbox if it ${awaits ? 'awaits' : 'does not await'} its sends`, async (world, open) => {
       world.store(numbered('question', 11), HOUR)

@@ -1,5 +1,6 @@
 import { type Arrival, readArrivals } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
+import { partitionPoint } from '../../lib/partition-point.ts'
 import { addRange, isWithin, subtractRanges, type TimeRange } from '../../lib/ranges.ts'
 import type { Position } from '../session/needs.ts'
 
@@ -14,22 +15,25 @@ interface Run {
   to: bigint
   /** None that waits is older. */
   time: bigint
+  /** The timestamp of the last one. */
+  newest: bigint
 }
 
 /**
- * The arrivals that wait for a consumer. Hands them out oldest first, although the newest page arrives first. It merges runs, so its
- * size does not depend on the number of messages.
+ * The arrivals that wait for a consumer. Hands them out oldest first, although the newest page arrives first. It keeps runs of
+ * arrivals, and nothing for each of them.
  */
 export class Backlog {
   /** Counts the arrivals that were removed before they were handled. */
   missed = 0
   readonly #archive: ChannelArchive
   readonly #saved: Position
+  /** In order of time. */
   readonly #runs: Run[] = []
   #handled: readonly TimeRange[]
   #scanned: number
-  /** The run that the next arrival may extend, and its newest timestamp. */
-  #last: readonly [Run, bigint] | undefined
+  /** The run that the next arrival may extend. */
+  #last: Run | undefined
 
   constructor(archive: ChannelArchive, saved: Position) {
     this.#archive = archive
@@ -68,14 +72,12 @@ export class Backlog {
       const query = { contentTopic, afterSeq: this.#scanned, limit: SCAN_RECEIPTS }
       const receipts = await this.#archive.receipts(query)
       for (const { seq, timestamp } of receipts[0] ? receipts : [{ seq: last, timestamp: 0n }]) {
-        const [open, newest = timestamp] = this.#last ?? []
-        let run = open
-        if (run === undefined || timestamp < newest) {
-          run = { from: BigInt(this.#scanned + 1), to: 0n, time: timestamp }
-          this.#runs.push(run)
+        if (this.#last === undefined || timestamp < this.#last.newest) {
+          this.#last = { from: BigInt(this.#scanned + 1), to: 0n, time: timestamp, newest: 0n }
+          this.#insert(this.#last)
         }
-        run.to = BigInt(seq + 1)
-        this.#last = [run, timestamp]
+        this.#last.to = BigInt(seq + 1)
+        this.#last.newest = timestamp
         this.#scanned = seq
       }
     }
@@ -85,17 +87,22 @@ export class Backlog {
   async next(limit: bigint): Promise<Arrival[]> {
     const { contentTopic, removedUntil } = this.#saved
     for (;;) {
-      const order = this.#handled.length > MAX_RANGES ? 'from' : 'time'
-      const [run, other] = this.#runs.sort((a, b) => Number(a[order] - b[order]))
+      const [run, other] = this.#runs
+      const isScattered = this.#handled.length > MAX_RANGES
       const isDue = (time: bigint): boolean =>
-        order === 'from' || (time < limit && time <= (other?.time ?? time))
+        isScattered || (time < limit && time <= (other?.time ?? time))
       if (run === undefined || !isDue(run.time)) {
         return []
       }
-      const [span] = subtractRanges([run], this.#handled)
+      const [span] = isScattered
+        ? subtractRanges([{ from: 0n, to: BigInt(this.#scanned + 1) }], this.#handled.slice(0, 2))
+        : subtractRanges(
+            [run],
+            this.#handled.filter(({ from, to }) => from < run.to && to > run.from)
+          )
       if (span === undefined) {
         this.#runs.shift()
-        this.#last = this.#last?.[0] === run ? undefined : this.#last
+        this.#last = this.#last === run ? undefined : this.#last
         continue
       }
       const afterSeq = Number(span.from) - 1
@@ -105,6 +112,8 @@ export class Backlog {
       const count = receipts.filter(({ timestamp }) => isDue(timestamp)).length
       if (receipts[0] && count === 0) {
         run.time = receipts[0].timestamp
+        this.#runs.shift()
+        this.#insert(run)
         continue
       }
       const arrivals = await readArrivals(this.#archive, contentTopic, afterSeq, count || 1)
@@ -115,5 +124,14 @@ export class Backlog {
       this.missed += Math.max(0, lastRemoved - Math.max(afterSeq, removedUntil))
       this.handle(afterSeq + 1, lastRemoved)
     }
+  }
+
+  #insert(run: Run): void {
+    const runs = this.#runs
+    runs.splice(
+      partitionPoint(0, runs.length, (at) => (runs[at] as Run).time <= run.time),
+      0,
+      run
+    )
   }
 }

@@ -6,13 +6,14 @@ import {
 } from '../../archive/arrivals.ts'
 import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
-import { isAwaited, MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
+import { isAwaited, MAX_NEEDED_MESSAGES, reportDecoding } from '../../archive/retention.ts'
 import { LimitExceededError } from '../../errors.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until } from '../../lib/deadline.ts'
 import { keepLock } from '../../lib/locks.ts'
 import { earlier } from '../../lib/ranges.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
+import { compareMessages } from '../../message/order.ts'
 import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
 import type { Position } from '../session/needs.ts'
@@ -72,16 +73,17 @@ async function run<T>(
   const findHold = createHold(context, position.skipBefore)
   /** Arrivals that the codec has refused since the last save. */
   const refused: Receipt[] = []
-  let savedAtMs = Date.now()
+  let saved = position
 
   const save = async (): Promise<void> => {
     cleared.throwIfAborted()
-    if (Date.now() - savedAtMs > FROZEN_MS) {
+    const movedAtMs = Date.now()
+    if (movedAtMs - (saved.movedAtMs ?? 0) > FROZEN_MS) {
       backlog.merge((await archive.getMark(mark)) as Position | undefined)
     }
-    savedAtMs = Date.now()
     await noteRefusal(context, refused.splice(0), name, true)
-    await archive.setMark(mark, backlog.position)
+    saved = { ...backlog.position, movedAtMs }
+    await archive.setMark(mark, saved)
   }
 
   /** Passes an arrival to the handler, unless it has had a copy. */
@@ -92,12 +94,21 @@ async function run<T>(
       isOnTopic(topic, arrival) &&
       copy.timestamp >= position.skipBefore &&
       !copies.some(
-        (one) => isOnTopic(topic, one) && backlog.isHandled(one.seq) && !isRefusedBy(one, name)
+        (one) =>
+          isOnTopic(topic, one) &&
+          one.isDecoded !== false &&
+          backlog.isHandled(one.seq) &&
+          !isRefusedBy(one, name)
       )
     const content = isWanted ? await context.decoder.decode(arrival, copy.replayId) : undefined
     signal.throwIfAborted()
     if (content !== undefined) {
-      await runHandler(context.settings.sessions, () => consumer.handler(fromCopy(copy, content)))
+      await runHandler(context.settings.sessions, context.signal, () =>
+        consumer.handler(fromCopy(copy, content))
+      )
+    }
+    if (content !== undefined && receipt.isDecoded === false) {
+      await reportDecoding(archive, [arrival], []) // Its copies count as such from now on.
     }
     const isRefused = isWanted && content === undefined
     if (isRefused !== isRefusedBy(receipt, name)) {
@@ -130,7 +141,7 @@ async function run<T>(
       await until(feed, () => feed.arrival >= arrival.arrival, signal)
       await deliver(arrival)
     }
-    await (refused.length > 0 && save())
+    await ((refused.length > 0 || backlog.position.handled !== saved.handled) && save())
     if (arrivals.length === 0 && retry === undefined && hold === before) {
       const woken = new AbortController()
       const ended = AbortSignal.any([signal, woken.signal])
@@ -170,7 +181,10 @@ async function load<T>(
       : isKept(receipt) && isRefusedBy(receipt, name) && !isAwaited(saved, receipt.seq)
   )
   await (isOld && noteRefusal(context, refused, name, true))
-  return { position: { since, ...saved }, retries: refused.map(({ seq }) => seq) }
+  return {
+    position: { since, ...saved },
+    retries: refused.sort(compareMessages).map(({ seq }) => seq)
+  }
 }
 
 function isRefusedBy({ refusedBy = [] }: Receipt, name: string): boolean {
@@ -179,7 +193,7 @@ function isRefusedBy({ refusedBy = [] }: Receipt, name: string): boolean {
 
 async function noteRefusal(
   { stores }: ChannelContext<unknown>,
-  receipts: readonly Pick<Receipt, 'contentTopic' | 'seq'>[],
+  receipts: readonly Receipt[],
   name: string,
   isRefused: boolean
 ): Promise<void> {

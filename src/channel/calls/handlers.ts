@@ -3,8 +3,16 @@ import type { Sessions } from '../session/session.ts'
 /** For each tab, the sends that have begun while each running handler of a consumer ran. */
 const running = /* @__PURE__ */ new WeakMap<Sessions, Set<Promise<unknown>[]>>()
 
-/** Runs the handler of a consumer, and waits until its sends are in the outbox, even if it does not. */
-export async function runHandler(tab: Sessions, handler: () => unknown): Promise<void> {
+/**
+ * Runs the handler of a consumer, and waits until its sends are in the outbox, even if it does not.
+ *
+ * @param closing - of the consumer's channel. If that has cut a send short, the message does not count as handled
+ */
+export async function runHandler(
+  tab: Sessions,
+  closing: AbortSignal,
+  handler: () => unknown
+): Promise<void> {
   const handlers = running.get(tab) ?? new Set()
   const sends: Promise<unknown>[] = []
   running.set(tab, handlers.add(sends))
@@ -13,7 +21,9 @@ export async function runHandler(tab: Sessions, handler: () => unknown): Promise
   } finally {
     handlers.delete(sends)
   }
-  await Promise.allSettled(sends)
+  if ((await Promise.allSettled(sends)).some(({ status }) => status === 'rejected')) {
+    closing.throwIfAborted()
+  }
 }
 
 /** Starts a send on any channel. It may wait for room in the outbox if a consumer can be slowed down by that. */

@@ -1,3 +1,4 @@
+import { addRange, earlier } from '../../lib/ranges.ts'
 import { NO_END } from '../../resume/scope.ts'
 import type { ChannelContext } from '../context.ts'
 import { loadScope } from '../session/needs.ts'
@@ -18,14 +19,14 @@ export function createHold(
   let movedAtMs = 0
   return async () => {
     // The state first: a catch-up has saved its gap by the time it ends.
-    const { isCatchingUp, status = 'offline' } = tabs.state.topics[key] ?? {}
+    const { isCatchingUp, untried = [], status = 'offline' } = tabs.state.topics[key] ?? {}
     const { gaps, tail } = await loadScope(stores.archive, topic)
-    const from = gaps.find(({ to }) => to > skipBefore)?.from
+    const from = untried.reduce(addRange, gaps).find(({ to }) => to > skipBefore)?.from
     if (from !== known || status === 'offline') {
       known = from
       movedAtMs = performance.now()
     }
     const isMoving = from !== undefined && performance.now() - movedAtMs < PATIENCE_MS
-    return isMoving ? from : isCatchingUp ? tail.from : NO_END
+    return earlier(isMoving ? from : NO_END, isCatchingUp ? tail.from : NO_END)
   }
 }

@@ -81,7 +81,10 @@ export class Following {
         .setMark(OVERFLOW + contentTopic, true)
         .then(() => emit({ type: 'marked', contentTopic }), stores.report)
     }
-    const onPruned = (contentTopic: string): void => this.follower?.reload(contentTopic)
+    const onPruned = (contentTopic: string): void => {
+      this.#needs.notePruned(contentTopic)
+      this.follower?.reload(contentTopic)
+    }
     await runRetention(
       stores.archive,
       { ...this.#settings, now, needs, onOverflow, onPruned },

@@ -7,8 +7,10 @@ import { NO_END, Scope } from '../../resume/scope.ts'
 import type { OpenTopics } from '../tabs/open-topics.ts'
 import { NEEDS, type Topic, toKey } from '../topics.ts'
 
-/** Fetching pauses while this many messages wait for every consumer of a topic. The rest of the ceiling is room for live ones. */
+/** Fetching pauses while this many messages wait for a consumer. The rest of the ceiling is room for the newest ones. */
 const MAX_WAITING = MAX_NEEDED_MESSAGES / 2
+/** A consumer that has not moved for this long holds up no other. */
+const ABANDONED_MS = 600_000
 
 /** The saved position of a consumer. */
 export interface Position extends Topic {
@@ -22,12 +24,16 @@ export interface Position extends Topic {
   readonly skipBefore: bigint
   /** Its messages begin at this time or earlier, also if no node had one at its first call. In nanoseconds. */
   readonly since?: bigint
+  /** When it was saved, by the local clock. */
+  readonly movedAtMs?: number
 }
 
 /** Says what each topic still needs, and for whom: open channels, `history: 'all'` and consumers. Retention and the follower both ask it. */
 export class Needs {
   readonly #archive: ChannelArchive
   readonly #open: OpenTopics
+  /** Content topics that have not been pruned since {@link Needs.wantPruned}. */
+  readonly #wanted = new Set<string>()
 
   constructor(archive: ChannelArchive, open: OpenTopics) {
     this.#archive = archive
@@ -60,36 +66,43 @@ export class Needs {
         return { ...topic, maxMessages: Math.max(maxMessages, needs ? MAX_NEEDED_MESSAGES : 0) }
       }
       const since = positions.map(({ since = NO_END }) => since).reduce(earlier)
-      return { ...topic, maxMessages: Infinity, backlog: { since, room: () => this.#room(topic) } }
+      const room = (): Promise<number> => this.#room(topic)
+      const backlog = { since, room, maxMessages: Math.min(maxMessages, MAX_WAITING / 2) }
+      return { ...topic, maxMessages: Infinity, backlog }
     })
   }
 
-  /** Lets comparisons fetch the messages again that were pruned behind a consumer, because somebody scrolls back to them. */
+  /** Notes that retention has removed the oldest messages of a topic. */
+  notePruned(contentTopic: string): void {
+    this.#wanted.delete(contentTopic)
+  }
+
+  /** Lets comparisons fetch dropped messages from before the archive's start again, because somebody scrolls back to them. */
   async wantPruned(topic: Topic): Promise<void> {
     const archive = this.#archive
-    const { saved } = await loadScope(archive, topic)
-    if (saved?.seen !== undefined && saved.seen.since < saved.since) {
-      await archive.updateReceipts(
-        await selectReceipts(
-          archive,
-          topic.contentTopic,
-          ({ isDropped, isDecoded }) => isDropped && isDecoded !== false
-        ),
-        (receipt) => ({ ...receipt, isDropped: undefined })
+    const { contentTopic } = topic
+    if (!this.#wanted.has(contentTopic)) {
+      this.#wanted.add(contentTopic)
+      const since = (await loadScope(archive, topic)).saved?.since ?? 0n
+      const dropped = await selectReceipts(
+        archive,
+        contentTopic,
+        (one) => one.isDropped && one.timestamp < since
       )
+      await archive.updateReceipts(dropped, (receipt) => ({ ...receipt, isDropped: undefined }))
     }
   }
 
-  /** Goes by the fastest consumer, so that an abandoned one holds up no other. */
+  /** Goes by the slowest consumer that is at work, and otherwise by the fastest. */
   async #room(topic: Topic): Promise<number> {
-    const handled = (await this.#lasting())
+    const positions = (await this.#lasting())
       .filter((need) => toKey(need) === toKey(topic))
-      .map(({ handled, afterArrival = 0 }) =>
-        (handled ?? [])
-          .slice(1)
-          .reduce((sum, { from, to }) => sum + Number(to - from), afterArrival)
-      )
-    return MAX_WAITING - (await this.#archive.lastSeq(topic.contentTopic)) + Math.max(...handled)
+      .filter(isPosition)
+    const working = positions.filter(
+      ({ movedAtMs = 0 }) => Math.abs(Date.now() - movedAtMs) < ABANDONED_MS
+    )
+    const handled = Math.min(Math.max(...positions.map(countHandled)), ...working.map(countHandled))
+    return MAX_WAITING - (await this.#archive.lastSeq(topic.contentTopic)) + handled
   }
 
   /** The needs that outlast their channels: those of consumers and of `history: 'all'`. */
@@ -107,4 +120,8 @@ export async function loadScope(archive: ChannelArchive, topic: Topic): Promise<
 
 function isPosition(need: Need): need is Position {
   return need.afterArrival !== undefined
+}
+
+function countHandled({ handled = [], afterArrival }: Position): number {
+  return handled.slice(1).reduce((sum, { from, to }) => sum + Number(to - from), afterArrival)
 }

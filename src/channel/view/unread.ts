@@ -3,6 +3,7 @@ import { reportDecoding } from '../../archive/retention.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
+import { isOnTopic } from '../topics.ts'
 import { toCopy } from './decoder.ts'
 
 const READ = 'waku-light/channel/read/'
@@ -58,7 +59,7 @@ export class Unread {
       (mark.arrival !== this.tally.read || mark.round !== this.tally.round)
     ) {
       const { arrival: read, round } = mark
-      const skipped = (this.tally.skipped ?? saved?.skipped)?.filter((one) => one <= read)
+      const skipped = (saved?.skipped ?? this.tally.skipped)?.filter((one) => one <= read)
       const isCurrent = saved?.read === read && saved.round === round
       this.#since = mark.since
       this.tally = isCurrent ? saved : { read, round, until: read, count: 0, skipped }
@@ -68,7 +69,7 @@ export class Unread {
       const found = await selectReceipts(
         stores.archive,
         topic.contentTopic,
-        (receipt) => receipt.seq <= until && wasUndecodable(receipt)
+        (receipt) => receipt.seq <= until && isOnTopic(topic, receipt) && wasUndecodable(receipt)
       )
       this.tally = { ...this.tally, skipped: found.map(({ seq }) => seq).slice(-MAX_SKIPPED) }
     }
