@@ -71,7 +71,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   /** Calls a listener with each ephemeral message, your own too. Returns a function that removes it. Works without `this`. */
   readonly onEphemeral: (listener: (message: EphemeralMessage<T>) => void) => () => void
   /**
-   * Sends a message, as soon as there is a connection.
+   * Sends a message, as soon as there is a connection. Encodes it at once. While a consumer's handler runs, waits if the outbox is full.
    *
    * @returns the id of the message, once it is stored in this browser and in `messages`; if it is ephemeral, once it is published
    * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError}, {@link StorageFullError},
@@ -104,8 +104,9 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   /** Marks the messages that have arrived so far as read, in all tabs. See {@link ChannelStatus.unread}. */
   markRead(): Promise<void>
   /**
-   * Passes each message to a handler at least once, in the order of arrival, and continues where the last call with this name stopped.
+   * Passes each message to a handler at least once, oldest first, and continues where the last call with this name stopped.
    * One call with a name runs at a time, and others wait, also in other tabs. Resolves when the channel is closed.
+   * Each call tries the messages again that the codec has refused.
    *
    * @throws what the handler throws; the next call starts with that message
    * @throws {@link LimitExceededError} if messages were removed before they were handled; the next call continues after them

@@ -119,8 +119,13 @@ export class Inbox {
 
   #remember(hash: string, key: Key): void {
     this.keys.set(hash, key)
-    const last = forgetHalf(this.keys, (a, b) => Number(a.timestamp - b.timestamp))
-    if (last !== undefined) {
+    // Store nodes accept timestamps that are 20 s ahead. Those go first, and must not raise the floor above current messages.
+    const isAhead = (one: Key): boolean => this.#ageMs(one) < -MAX_AHEAD_MS
+    const last = forgetHalf(
+      this.keys,
+      (a, b) => Number(isAhead(b)) - Number(isAhead(a)) || Number(a.timestamp - b.timestamp)
+    )
+    if (last !== undefined && !isAhead(last)) {
       this.floor = later(this.floor, last.timestamp + 1n)
     }
   }

@@ -210,6 +210,25 @@ inBothRoles('a message that could not be decoded', (it) => {
     ])
   })
 
+  it('is consumed and unread if an earlier release has skipped it', async (world, open) => {
+    const { archive } = world.browser
+    collect(await open({ codec: knowing(['v1']) }))
+    await world.pass(5 * SECOND)
+    await world.publish('v2 a')
+    await world.publish('v1 b')
+    world.crash()
+    await archive.updateReceipts(await archive.receipts(), ({ refusedBy, ...receipt }) => receipt)
+    for (const [key, mark] of await archive.getMarks('waku-light/channel/')) {
+      const { handled, movedAtMs, skipped, ...earlier } = mark as Record<string, unknown>
+      await ((handled ?? movedAtMs ?? skipped) && archive.setMark(key, earlier))
+    }
+    const inbox = await open({ codec: knowing(['v1', 'v2']) })
+    await world.pass(5 * SECOND)
+    const texts = collect(inbox)
+    await world.pass(MINUTE)
+    expect([texts, inbox.status.unread]).to.deep.equal([['v2 a'], 2])
+  })
+
   it('waits for the consumer although another tab could decode it, and newer ones are pruned', async (world, open) => {
     collect(await open({ ...SMALL, codec: knowing(['v1']) }))
     await open({ ...SMALL, codec: knowing(['v1', 'v2']) })

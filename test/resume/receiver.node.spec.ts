@@ -267,6 +267,17 @@ describe('an inbox', () => {
     expect(inbox.keys.size).to.be.at.most(20_000)
   })
 
+  it('takes a missed message after a flood that store nodes have accepted with future dates', () => {
+    const inbox = new Inbox(() => START_MS)
+    const at = (ms: number) => withHash(messageAt(BigInt(START_MS + ms) * 1_000_000n, '', TOPIC))
+    const [before, junk] = [at(0), at(19_000)]
+    inbox.addPushed(before)
+    for (let index = 0; index < 45_000; index++) {
+      inbox.addStored({ ...junk, messageHash: new Uint8Array(Uint32Array.of(index).buffer) })
+    }
+    expect([inbox.addStored(before), inbox.addStored(at(1))]).to.deep.equal([false, true])
+  })
+
   it('forgets misdated pushes, the furthest from its clock first', () => {
     const inbox = new Inbox(() => START_MS)
     const near = withHash(messageAt(BigInt(START_MS - HOUR_MS) * 1_000_000n, '', TOPIC))

@@ -1,0 +1,64 @@
+import { expect } from 'chai'
+import { StoreClient } from 'waku-light/store'
+import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
+import { Needs } from '../../src/channel/session/needs.ts'
+import { OpenTopics } from '../../src/channel/tabs/open-topics.ts'
+import { NEEDS } from '../../src/channel/topics.ts'
+import { replayId } from '../../src/message/identity.ts'
+import { createFollower } from '../../src/resume/follower.ts'
+import { Link } from './simulated-network.ts'
+import { HOUR, MINUTE, numbered, TOPIC, World } from './simulated-world.ts'
+
+describe('the room for a backlog', () => {
+  let world: World
+  beforeEach(() => {
+    world = new World()
+  })
+  afterEach(() => world.end())
+
+  /** @param positions - how many of 60,000 arrivals each consumer has handled, and how long ago it last moved */
+  async function roomOf(...positions: (readonly [number, number])[]): Promise<number | undefined> {
+    const archive = createMemoryChannelArchive({ identify: replayId })
+    for (const [index, [afterArrival, ageMs]] of positions.entries()) {
+      const position = { contentTopic: TOPIC, afterArrival, movedAtMs: Date.now() - ageMs }
+      await archive.setMark(NEEDS + index, position)
+    }
+    const open = new OpenTopics('scope', undefined, () => {})
+    open.add({ contentTopic: TOPIC }, new AbortController().signal)
+    const [need] = await new Needs({ ...archive, lastSeq: async () => 60_000 }, open).toFetch(80)
+    return await need?.backlog?.room()
+  }
+
+  it('goes by the slowest consumer that is at work', async () => {
+    expect(await roomOf([60_000, 0], [10_000, MINUTE])).to.equal(0)
+    expect(await roomOf([59_000, 0], [10_000, HOUR])).to.equal(49_000)
+    expect(await roomOf([20_000, HOUR], [10_000, HOUR])).to.equal(10_000)
+  })
+
+  it('pauses the follower, which then fetches only the newest, and goes on later', async () => {
+    for (const [index, data] of numbered('missed', 200).entries()) {
+      world.store([data], 5 * HOUR - index * MINUTE)
+    }
+    const { archive } = world.browser
+    const tab = world.browser.openTab()
+    let limit = 50
+    const room = async (): Promise<number> => limit - (await archive.count())
+    const follower = tab.run(() => {
+      const node = Link.connect(tab, world.network)
+      const created = createFollower(
+        { node, archive, store: new StoreClient(node) },
+        { onChange: () => {} }
+      )
+      const backlog = { since: 0n, room, maxMessages: 20 }
+      created.setTopics([{ contentTopic: TOPIC, maxMessages: Infinity, backlog }])
+      return created
+    })
+    await world.pass(5 * MINUTE)
+    expect(await archive.count()).to.be.within(50, 80)
+    expect(follower.stateOf({ contentTopic: TOPIC })?.gaps).to.have.length(1)
+    limit = Infinity
+    await world.pass(2 * MINUTE)
+    expect(await archive.count()).to.equal(200)
+    expect(follower.stateOf({ contentTopic: TOPIC })?.gaps).to.deep.equal([])
+  })
+})

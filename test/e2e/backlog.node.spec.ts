@@ -1,0 +1,69 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { openChannel, text } from 'waku-light/channel'
+import { toPubsubTopic } from 'waku-light/message'
+import { createLightNode } from 'waku-light/node'
+import { sqliteStorage } from 'waku-light/sqlite'
+import { encodeWakuMessage } from 'waku-light/wire'
+import { createServiceNode } from 'waku-light-service-node'
+import { toArchivedMessage } from '../../service-node/src/archive/archived-message.ts'
+import { SqliteArchive } from '../../service-node/src/archive/sqlite-archive.ts'
+import { isLong } from '../helpers/property.ts'
+
+const COUNT = isLong ? 26_000 : 1_000
+const TOPIC = '/bot/1/backlog/text'
+const UNLIMITED = { perService: { count: 1_000_000, periodMs: 1_000 } }
+
+describe('a bot on SQLite', () => {
+  it(`works off ${COUNT} messages of a service node in order, each one once`, async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'waku-light-backlog-'))
+    const database = join(folder, 'node.db')
+    const texts = Array.from({ length: COUNT }, (_, index) => `message ${index}`)
+    await fill(database, texts)
+    const server = await createServiceNode({
+      clusterId: 66,
+      shardCount: 8,
+      standalone: true,
+      listen: ['/ip4/127.0.0.1/tcp/0/ws'],
+      database,
+      rateLimits: { store: UNLIMITED }
+    })
+    const inbox = await openChannel(TOPIC, {
+      codec: text(),
+      storage: sqliteStorage(join(folder, 'bot.db')),
+      connect: () => createLightNode({ serviceNodes: server.multiaddrs }),
+      ...(!isLong && { maxMessages: 80 })
+    })
+    try {
+      const handled: string[] = []
+      await inbox.consume('bot', async ({ data }) => {
+        if (handled.push(data) === COUNT) {
+          await inbox.close()
+        }
+      })
+      expect(handled).to.deep.equal(texts)
+    } finally {
+      await inbox.close()
+      await server.close()
+      await rm(folder, { recursive: true })
+    }
+  }).timeout(600_000)
+})
+
+/** Stores the texts half a second apart, up to now. */
+async function fill(database: string, texts: readonly string[]): Promise<void> {
+  const now = BigInt(Date.now()) * 1_000_000n
+  const pubsubTopic = toPubsubTopic(TOPIC, { clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] })
+  const retention = { maxAgeMs: 86_400_000, maxCount: COUNT }
+  const archive = new SqliteArchive({ database, retention, now: () => now })
+  await archive.insertAll(
+    texts.map((data, index) => {
+      const timestamp = now - BigInt(COUNT - index) * 500_000_000n
+      const message = { contentTopic: TOPIC, payload: new TextEncoder().encode(data), timestamp }
+      return toArchivedMessage(pubsubTopic, message, encodeWakuMessage(message), now)
+    })
+  )
+  archive.close()
+}
