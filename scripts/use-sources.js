@@ -1,13 +1,19 @@
 // With `node --import=./scripts/use-sources.js`, imports of our packages load their TypeScript sources instead of dist/.
 // Node strips the types itself, which is much faster than a loader such as tsx.
+// With `LIGHT_NODE=mini`, imports of waku-light/node load waku-light/node/mini, so that any spec can run on the small host.
 import { readFileSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { packages } from './lib/package.js'
 
 const sources = new Map(packages.flatMap(listSources))
 
+const replaced = process.env.LIGHT_NODE === 'mini' ? sources.get('waku-light/node') : undefined
+
 registerHooks({
-  resolve: (specifier, context, next) => next(sources.get(specifier) ?? specifier, context)
+  resolve: (specifier, context, next) => {
+    const resolved = next(sources.get(specifier) ?? specifier, context)
+    return resolved.url === replaced ? next(sources.get('waku-light/node/mini'), context) : resolved
+  }
 })
 
 /** Pairs each import specifier of a package with the URL of its source file. */

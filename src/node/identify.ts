@@ -19,7 +19,7 @@ import { writeFields } from '../wire/protobuf-writer.ts'
 /** The components of libp2p that {@link identify} needs. */
 export interface IdentifyComponents {
   readonly events: TypedEventTarget<Libp2pEvents>
-  readonly nodeInfo: NodeInfo
+  readonly nodeInfo: Pick<NodeInfo, 'userAgent'>
   readonly peerStore: PeerStore
   readonly privateKey: PrivateKey
   readonly registrar: Pick<Libp2p, 'handle' | 'getProtocols'>

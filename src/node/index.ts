@@ -1,5 +1,5 @@
 /**
- * `waku-light/node`: a light node, which connects to service nodes. Only this subpath contains libp2p.
+ * `waku-light/node`: a light node, which connects to service nodes. Only this subpath contains all of libp2p.
  *
  * @packageDocumentation
  */

@@ -11,7 +11,7 @@ import {
  * Replaces libp2p's peer store by a map of the connected peers. The original encodes a peer for a database whenever anything about
  * it changes, which takes a quarter of the CPU time of a cold start.
  */
-export function keepPeersInMemory(libp2p: Libp2p): void {
+export function keepPeersInMemory(libp2p: Pick<Libp2p, 'peerStore' | 'addEventListener'>): void {
   const peers = new Map<string, Peer>()
   const find = (id: PeerId): Peer | undefined => peers.get(id.toString())
 

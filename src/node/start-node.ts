@@ -1,0 +1,349 @@
+import {
+  ClosedError,
+  hasErrorCode,
+  InvalidArgumentError,
+  NoUsablePeerError,
+  type PeerFailure
+} from '../errors.ts'
+import { definedOnly } from '../lib/checks.ts'
+import { assertTimeoutMs, delay, MAX_TIMER_MS, withDeadline, withSignals } from '../lib/deadline.ts'
+import { isOffline, Listeners, onOnline } from '../lib/listeners.ts'
+import type { NetworkConfig } from '../message/topics.ts'
+import type { CallOptions } from '../options.ts'
+import { adaptWindows, batchWrites } from '../peers/adapters.ts'
+import { openServicePeers } from '../peers/create-service-peers.ts'
+import { toPeerSettings } from '../peers/options.ts'
+import { assertService, type Service } from '../peers/peer.ts'
+import type {
+  FilterHost,
+  KnownPeer,
+  ManagedServicePeers,
+  RequestQueue,
+  ServicePeer,
+  StreamHost
+} from '../peers/service-peers.ts'
+import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
+import { noise, webSockets, yamux } from './connection-modules.ts'
+import { generatePrivateKey, noiseCrypto, verifyWithoutWebCrypto } from './crypto.ts'
+import { upgradeNodeOptions } from './deprecated.ts'
+import type { CreateHost, Host, HostInit } from './host.ts'
+import { identify } from './identify.ts'
+import { answerPing, KeepAlive, PING_PROTOCOL } from './keep-alive.ts'
+import {
+  type ConnectionChange,
+  type LightNode,
+  type LightNodeOptions,
+  NODE_DEFAULTS,
+  type NodeState
+} from './light-node.ts'
+import { OptimisticNegotiation } from './optimistic-negotiation.ts'
+import { keepPeersInMemory } from './peer-store.ts'
+import { Reconnector } from './reconnect.ts'
+import { type ClosingWebSockets, closingWebSockets } from './websockets.ts'
+
+/** Streams that a service node may open at a time. Some open one for each message. Each buffers 256 KiB until it is read. */
+const MAX_INBOUND_STREAMS = 512
+
+const TIMINGS = ['pingIntervalMs', 'pingTimeoutMs', 'minRedialMs', 'maxRedialMs'] as const
+
+/** Checks the options, and starts a light node on a new host. */
+export async function startNode(
+  createHost: CreateHost,
+  options: LightNodeOptions
+): Promise<LightNode> {
+  const given = definedOnly(upgradeNodeOptions(options ?? {}))
+  const peerSettings = toPeerSettings(given, [...TIMINGS, 'privateKey', 'optimisticNegotiation'])
+  const settings = { ...NODE_DEFAULTS, ...given, ...peerSettings }
+  for (const name of TIMINGS) {
+    assertTimeoutMs(settings[name], name)
+  }
+  const { pingIntervalMs, privateKey } = settings
+  if (privateKey !== undefined && typeof privateKey?.publicKey !== 'object') {
+    throw new InvalidArgumentError('privateKey', 'must be a key of @libp2p/crypto')
+  }
+  const dialTimeoutMs = Math.min(settings.dialTimeoutMs, MAX_TIMER_MS)
+  verifyWithoutWebCrypto?.()
+  const sockets = closingWebSockets(webSockets())
+  const encrypter = batchWrites(noise({ crypto: noiseCrypto }))
+  const optimistic =
+    settings.optimisticNegotiation === false
+      ? undefined
+      : new OptimisticNegotiation(dialTimeoutMs / 2)
+  const init: HostInit = {
+    privateKey: privateKey ?? (await generatePrivateKey?.()),
+    nodeInfo: { name: 'waku-light', userAgent: 'waku-light' }, // the default reveals the browser's version
+    transports: [optimistic?.transport(sockets.transport) ?? sockets.transport],
+    connectionEncrypters: [optimistic?.encrypter(encrypter) ?? encrypter],
+    streamMuxers: [
+      adaptWindows(
+        yamux({
+          maxInboundStreams: MAX_INBOUND_STREAMS,
+          keepAliveInterval: MAX_TIMER_MS // The first ping measures the round trip. KeepAlive sends the others.
+        })
+      )
+    ],
+    services: { identify }
+  }
+  const host = await createHost(init, dialTimeoutMs)
+  keepPeersInMemory(host)
+  const servicePeers = await openServicePeers(host, peerSettings)
+  await host.handle(PING_PROTOCOL, answerPing, { maxInboundStreams: 2 })
+  const filterHost: FilterHost = {}
+  // Before the first dial: a node that does not see this protocol drops the subscriptions.
+  await host.handle(
+    FILTER_PUSH_PROTOCOL,
+    (stream, connection) =>
+      filterHost.receiver === undefined
+        ? stream.close()
+        : filterHost.receiver.receive(stream, connection),
+    { maxInboundStreams: MAX_INBOUND_STREAMS }
+  )
+  await host.start()
+  return new StartedNode(
+    { host, servicePeers, filterHost, sockets },
+    { ...settings, pingIntervalMs: pingIntervalMs <= MAX_TIMER_MS ? pingIntervalMs : Infinity }
+  )
+}
+
+/** The parts of a light node. */
+interface StartedNodeParts {
+  readonly host: Host
+  readonly servicePeers: ManagedServicePeers
+  readonly filterHost: FilterHost
+  readonly sockets: ClosingWebSockets
+}
+
+/** Timings of a light node, see {@link LightNodeOptions}. */
+type StartedNodeTimings = Readonly<
+  Record<'pingIntervalMs' | 'pingTimeoutMs' | 'minRedialMs' | 'maxRedialMs', number>
+>
+
+/** A light node over a host that has started. */
+class StartedNode implements LightNode {
+  readonly servicePeers: ManagedServicePeers
+  readonly peerId: string
+  readonly streamHost: StreamHost
+  readonly filterHost: FilterHost
+  readonly #host: Host
+  readonly #sockets: ClosingWebSockets
+  readonly #connectionListeners = new Listeners<ConnectionChange>()
+  readonly #stateListeners = new Listeners<NodeState>()
+  readonly #keepAlive: KeepAlive
+  readonly #reconnector: Reconnector
+  readonly #reconnecting: Promise<unknown>
+  readonly #closing = new AbortController()
+  #closed: Promise<void> | undefined
+  #connectedPeers: ReadonlySet<string> = new Set()
+  #reportedState: NodeState
+  #isReporting = false
+
+  constructor(
+    { host, servicePeers, filterHost, sockets }: StartedNodeParts,
+    timings: StartedNodeTimings
+  ) {
+    this.#host = host
+    this.#sockets = sockets
+    this.streamHost = host
+    this.servicePeers = servicePeers
+    this.filterHost = filterHost
+    this.peerId = host.peerId.toString()
+    this.#keepAlive = new KeepAlive({
+      intervalMs: timings.pingIntervalMs,
+      timeoutMs: timings.pingTimeoutMs
+    })
+    this.#reconnector = new Reconnector({
+      peers: servicePeers,
+      onChange: this.#reportState,
+      minBackoffMs: timings.minRedialMs,
+      maxBackoffMs: timings.maxRedialMs,
+      random: Math.random,
+      sleep: delay,
+      now: Date.now
+    })
+    this.#reportedState = this.state
+    const { signal } = this.#closing
+    host.addEventListener('connection:open', ({ detail }) => {
+      this.#keepAlive.watch(detail)
+      this.#reportConnections()
+    })
+    host.addEventListener('connection:close', this.#reportConnections)
+    servicePeers.onChange(this.#reportState)
+    onOnline(() => this.reconnect(), signal)
+    globalThis.addEventListener?.(
+      'offline',
+      () => {
+        this.#keepAlive.check() // connections on the same machine still work
+        this.#reportState()
+      },
+      { signal }
+    )
+    this.#reconnecting = this.#reconnector.run(signal).catch(() => undefined)
+  }
+
+  get [Symbol.toStringTag](): string {
+    return 'LightNode'
+  }
+
+  get state(): NodeState {
+    if (this.#closing.signal.aborted) {
+      return { status: 'closed', services: [] }
+    }
+    const { discoveryError } = this.servicePeers
+    return { ...this.#connectionState, ...(discoveryError && { discoveryError }) }
+  }
+
+  get #connectionState(): NodeState {
+    const { isSettled, services, refusals } = this.servicePeers
+    if (isSettled && services !== undefined) {
+      return { status: services.length > 0 ? 'ready' : 'incompatible', services }
+    }
+    if (refusals !== undefined) {
+      return { status: 'incompatible', services: [], lastError: new NoUsablePeerError(refusals) }
+    }
+    const dropping = this.servicePeers.candidates().find(({ dropError }) => dropError !== undefined)
+    const { lastError = dropping?.dropError, nextRetryAtMs } = this.#reconnector
+    return {
+      status: isOffline() ? 'offline' : 'connecting',
+      services: [],
+      ...(lastError && { lastError }),
+      ...(nextRetryAtMs !== undefined && { nextRetryAtMs })
+    }
+  }
+
+  get peers(): readonly KnownPeer[] {
+    return this.servicePeers.peers
+  }
+
+  get queues(): readonly RequestQueue[] {
+    return this.servicePeers.queues
+  }
+
+  get connectedPeers(): readonly string[] {
+    const open = this.#host.getConnections().filter(({ status }) => status === 'open')
+    return [...new Set(open.map(({ remotePeer }) => remotePeer.toString()))]
+  }
+
+  async network(options: CallOptions = {}): Promise<NetworkConfig> {
+    return await withDeadline('network', options, NODE_DEFAULTS.networkTimeoutMs, (signal) =>
+      this.servicePeers.network(signal)
+    )
+  }
+
+  async ready(service: Service, options: CallOptions = {}): Promise<ServicePeer> {
+    assertService(service)
+    const failures = new Map<string, PeerFailure>()
+    const onFailure = (failure: PeerFailure): void => {
+      failures.set(failure.peerId, failure)
+    }
+    try {
+      return await withDeadline('ready', options, NODE_DEFAULTS.readyTimeoutMs, (signal) =>
+        withSignals([this.#closing.signal, signal], (either) =>
+          this.#reconnector.find(service, either, onFailure)
+        )
+      )
+    } catch (error) {
+      if (!hasErrorCode(error, 'ERR_TIMEOUT') || error.operation !== 'ready') {
+        throw error
+      }
+      const peers = this.servicePeers.candidates()
+      throw new NoUsablePeerError(
+        peers.map(({ peerId }) => failures.get(peerId) ?? { peerId, error })
+      )
+    }
+  }
+
+  addServiceNode(address: string): void {
+    this.servicePeers.add(address)
+    this.#reconnector.retryNow()
+  }
+
+  async dial(address: string, options: CallOptions = {}): Promise<ServicePeer> {
+    return await withDeadline('dial', options, NODE_DEFAULTS.readyTimeoutMs, (signal) =>
+      this.servicePeers.dial(address, signal)
+    )
+  }
+
+  removeServiceNode(node: string): boolean {
+    return this.servicePeers.remove(node)
+  }
+
+  reconnect(): void {
+    this.#keepAlive.check()
+    this.servicePeers.redial()
+    this.#reconnector.retryNow()
+    this.#reportState()
+  }
+
+  onConnectionChange(listener: (change: ConnectionChange) => void): () => void {
+    return this.#connectionListeners.add(listener)
+  }
+
+  onStateChange(listener: (state: NodeState) => void): () => void {
+    return this.#stateListeners.add(listener)
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort(new ClosedError())
+    this.#closed ??= this.#close()
+    this.#reportState()
+    await this.#closed
+  }
+
+  async #close(): Promise<void> {
+    await this.servicePeers.close()
+    await this.#reconnecting
+    // The host waits for its peers, which may be gone
+    const timer = setTimeout(() => this.#abortConnections(), NODE_DEFAULTS.closeTimeoutMs)
+    try {
+      await this.#host.stop()
+    } finally {
+      clearTimeout(timer)
+      this.#abortConnections()
+      await this.#sockets.close()
+      this.#connectionListeners.clear()
+      this.#stateListeners.clear()
+    }
+  }
+
+  #abortConnections(): void {
+    for (const connection of this.#host.getConnections()) {
+      connection.abort(new ClosedError())
+    }
+  }
+
+  /** Reports the state if it has changed. If a listener changes it again, all listeners get the first change before the second. */
+  readonly #reportState = (): void => {
+    if (this.#isReporting) {
+      return
+    }
+    this.#isReporting = true
+    for (let { state } = this; !isSameState(this.#reportedState, state); { state } = this) {
+      this.#reportedState = state
+      this.#stateListeners.emit(state)
+    }
+    this.#isReporting = false
+  }
+
+  /** Reports nodes, not connections: there may be several to one node. */
+  readonly #reportConnections = (): void => {
+    const before = this.#connectedPeers
+    const now = new Set(this.connectedPeers)
+    this.#connectedPeers = now
+    for (const peerId of new Set([...before, ...now])) {
+      const connected = now.has(peerId)
+      if (before.has(peerId) !== connected) {
+        this.#connectionListeners.emit({ peerId, connected })
+      }
+    }
+  }
+}
+
+function isSameState(a: NodeState, b: NodeState): boolean {
+  return (
+    a.status === b.status &&
+    a.nextRetryAtMs === b.nextRetryAtMs &&
+    a.lastError?.message === b.lastError?.message &&
+    a.discoveryError?.message === b.discoveryError?.message &&
+    a.services.join() === b.services.join()
+  )
+}
