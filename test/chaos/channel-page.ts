@@ -1,12 +1,15 @@
 // Runs in the pages of a long conversation.
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { hasErrorCode } from 'waku-light/errors'
-import { createLightNode, type LightNode } from 'waku-light/node'
+import type { LightNode } from 'waku-light/node'
+import { HOSTS, type HostName } from '../helpers/hosts.ts'
 
 export interface PageInit {
   readonly topics: readonly string[]
   /** False: compares with the stores at the default intervals. */
   readonly comparesOften: boolean
+  /** @default 'libp2p' */
+  readonly host?: HostName
   readonly storage: string
   readonly serviceNodes: readonly string[]
   readonly network: { readonly clusterId: number; readonly shards: readonly number[] }
@@ -52,11 +55,12 @@ export async function open({
   storage,
   serviceNodes,
   network,
-  comparesOften
+  comparesOften,
+  host = 'libp2p'
 }: PageInit): Promise<void> {
   const resume = comparesOften ? { intervalMs: 2_000, pollIntervalMs: 1_000 } : {}
   const connect = async (): Promise<LightNode> => {
-    node = await createLightNode({ network, serviceNodes, minRedialMs: 100, maxRedialMs: 2_000 })
+    node = await HOSTS[host]({ network, serviceNodes, minRedialMs: 100, maxRedialMs: 2_000 })
     return node
   }
   channels = await Promise.all(

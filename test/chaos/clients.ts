@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto'
 import { LightPushClient } from 'waku-light/light-push'
 import { messageHash, toHex, toPubsubTopic, type WakuMessage } from 'waku-light/message'
-import { createLightNode, type LightNode } from 'waku-light/node'
+import type { LightNode } from 'waku-light/node'
 import { STORE_BETA4, StoreClient } from 'waku-light/store'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import type { Random } from '../fuzz/random.ts'
+import { HOSTS, type HostName } from '../helpers/hosts.ts'
 import type { CallMonitor } from './call-monitor.ts'
 import { type Fleet, SHARDS } from './fleet.ts'
 import type { Results } from './results.ts'
@@ -43,11 +44,12 @@ export interface ChaosClient {
 /** Creates a light node that knows all service nodes by the addresses of their proxies. */
 export async function createClient(
   name: string,
+  host: HostName,
   random: Random,
   fleet: Fleet
 ): Promise<ChaosClient> {
   const isLegacy = random.chance(0.15)
-  const node = await createLightNode({
+  const node = await HOSTS[host]({
     serviceNodes: shuffle(random, fleet.addresses),
     ...(random.chance(0.7) && { network: { clusterId: CLUSTER, shards: SHARDS } }),
     optimisticNegotiation: random.chance(0.8),

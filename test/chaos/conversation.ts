@@ -8,6 +8,7 @@ import { type Browser } from 'playwright-core'
 import { CLUSTER } from '../../service-node/test/helpers/messages.ts'
 import { Random } from '../fuzz/random.ts'
 import { startFreezableChromium } from '../helpers/freezable-chromium.ts'
+import { hostFor } from '../helpers/hosts.ts'
 import { findRenderers, signalProcess } from '../helpers/renderers.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -116,15 +117,16 @@ export async function runConversation(seed: number, messages: number): Promise<C
         (_, index) => `/conversation/${index % 3}/${index}/text`
       ),
       comparesOften: true,
+      host: hostFor(seed),
       storage: 'conversation',
       serviceNodes: fleet.addresses,
       network: { clusterId: CLUSTER, shards: SHARDS }
     }
-    // Two tabs of one browser, and another browser with a wrong clock.
+    // Two tabs of one browser, and another browser with a wrong clock and the other host.
     const writers = [
       new Writer('a', first, url, init),
       new Writer('b', first, url, init),
-      new Writer('c', second, url, init)
+      new Writer('c', second, url, { ...init, host: hostFor(seed + 1) })
     ] as const
     for (const writer of writers) {
       await writer.open()

@@ -3,10 +3,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { fromMilliseconds } from 'waku-light/message'
-import { createLightNode } from 'waku-light/node'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { RELEASES } from '../../service-node/test/reference-node/releases.ts'
 import { Random } from '../fuzz/random.ts'
+import { HOSTS, hostFor } from '../helpers/hosts.ts'
 import { SlowLink } from '../helpers/slow-link.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { formatError } from './call-monitor.ts'
@@ -33,6 +33,7 @@ export async function runDeployment(seed: number): Promise<string[]> {
       kbitPerSecond: capacity.pick([400, 1_600, Infinity]),
       roundTripMs: capacity.pick([0, 20, 50])
     })
+    const createLightNode = HOSTS[hostFor(seed + links.length)]
     links.push(link)
     const serviceNodes = await Promise.all(
       shuffle(random, nodes).map(({ address }) => link.relay(address))

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Random } from '../fuzz/random.ts'
+import { hostFor } from '../helpers/hosts.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { CallMonitor, formatError } from './call-monitor.ts'
 import { createCapacityRandom } from './capacity.ts'
@@ -59,7 +60,7 @@ export async function chaos(seed: number): Promise<ChaosReport> {
     const capacity = createCapacityRandom(seed)
     fleet = await Fleet.start(random, capacity, folder)
     const world = { fleet, results, monitor: new CallMonitor(results) }
-    await runClients(world, random, capacity)
+    await runClients(world, seed, random, capacity)
     await waitFor(
       'archives',
       async () => check(results, await world.fleet.readArchives()).length === 0
@@ -77,12 +78,17 @@ export async function chaos(seed: number): Promise<ChaosReport> {
 }
 
 /** Runs the clients from the first message until the last socket is closed. */
-async function runClients(world: World, random: Random, capacity: Random): Promise<void> {
+async function runClients(
+  world: World,
+  seed: number,
+  random: Random,
+  capacity: Random
+): Promise<void> {
   const { fleet, results, monitor } = world
   const timeStart = await makeHistory(world, random)
   const clients = [
-    await createClient('first', random, fleet),
-    ...(random.chance(0.6) ? [await createClient('second', random, fleet)] : [])
+    await createClient('first', hostFor(seed), random, fleet),
+    ...(random.chance(0.6) ? [await createClient('second', hostFor(seed + 1), random, fleet)] : [])
   ]
   const [first] = clients as [ChaosClient]
   const closedEarly = random.chance(0.5) ? clients[1] : undefined

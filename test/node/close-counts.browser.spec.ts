@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { LightPushClient, StoreClient } from 'waku-light'
-import { createLightNode } from 'waku-light/node'
 import { serviceNodes } from '../browser/service-nodes.ts'
+import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 
 const CONTENT_TOPIC = '/close-counts/1/all/proto'
 
@@ -112,36 +112,38 @@ function count(): Counts {
   }
 }
 
-describe('LightNode.close in a page', () => {
-  it('leaves no timer, socket or listener behind, even with calls in progress [RE-15]', async () => {
-    const { addresses, clusterId, shards } = await serviceNodes()
-    const counts = count()
-    try {
-      const node = await createLightNode({
-        serviceNodes: addresses.flat(),
-        network: { clusterId, shards }
-      })
-      const lightPush = new LightPushClient(node)
-      const store = new StoreClient(node)
-      await node.ready('store')
-      const push = (): Promise<unknown> =>
-        lightPush.push({ contentTopic: CONTENT_TOPIC, payload: Uint8Array.of(1) })
-      expect(await push()).to.include({ status: 'published' })
-      const tail = store.follow({ contentTopics: [CONTENT_TOPIC] })[Symbol.asyncIterator]()
-      const calls = [
-        ...Array.from({ length: 50 }, push),
-        tail.next(),
-        store.last({ contentTopics: [CONTENT_TOPIC] }, 5),
-        node.ready('sync')
-      ].map((call) => call.catch((error: Error) => error))
-      const { left } = counts
-      expect(left().sockets).to.be.at.least(1)
-      expect(left().timers).to.be.at.least(1)
-      await node.close()
-      await Promise.all(calls)
-      expect(left()).to.deep.equal({ timers: 0, sockets: 0, listeners: 0 })
-    } finally {
-      counts.undo()
-    }
-  }).retries(2) // other code in the page may start something in the meantime; a real leak fails every attempt
-})
+for (const host of HOST_NAMES) {
+  describe(`LightNode.close in a page, on the host ${host}`, () => {
+    it('leaves no timer, socket or listener behind, even with calls in progress [RE-15]', async () => {
+      const { addresses, clusterId, shards } = await serviceNodes()
+      const counts = count()
+      try {
+        const node = await HOSTS[host]({
+          serviceNodes: addresses.flat(),
+          network: { clusterId, shards }
+        })
+        const lightPush = new LightPushClient(node)
+        const store = new StoreClient(node)
+        await node.ready('store')
+        const push = (): Promise<unknown> =>
+          lightPush.push({ contentTopic: CONTENT_TOPIC, payload: Uint8Array.of(1) })
+        expect(await push()).to.include({ status: 'published' })
+        const tail = store.follow({ contentTopics: [CONTENT_TOPIC] })[Symbol.asyncIterator]()
+        const calls = [
+          ...Array.from({ length: 50 }, push),
+          tail.next(),
+          store.last({ contentTopics: [CONTENT_TOPIC] }, 5),
+          node.ready('sync')
+        ].map((call) => call.catch((error: Error) => error))
+        const { left } = counts
+        expect(left().sockets).to.be.at.least(1)
+        expect(left().timers).to.be.at.least(1)
+        await node.close()
+        await Promise.all(calls)
+        expect(left()).to.deep.equal({ timers: 0, sockets: 0, listeners: 0 })
+      } finally {
+        counts.undo()
+      }
+    }).retries(2) // other code in the page may start something in the meantime; a real leak fails every attempt
+  })
+}

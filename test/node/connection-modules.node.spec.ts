@@ -11,52 +11,61 @@ interface Bundle {
   readonly StoreClient: typeof StoreClient
 }
 
-describe('the built light node, bundled for browsers', () => {
-  let built: BuildResult<{ write: false; metafile: true }>
+for (const entry of ['waku-light/node', 'waku-light/node/mini']) {
+  describe(`the built ${entry}, bundled for browsers`, () => {
+    let built: BuildResult<{ write: false; metafile: true }>
 
-  before(async () => {
-    built = await build({
-      stdin: {
-        contents: `export { createLightNode } from 'waku-light/node'
+    before(async () => {
+      built = await build({
+        stdin: {
+          contents: `export { createLightNode } from '${entry}'
           export { LightPushClient, StoreClient } from 'waku-light'`,
-        resolveDir: fileURLToPath(new URL('../..', import.meta.url))
-      },
-      bundle: true,
-      format: 'esm',
-      write: false,
-      metafile: true,
-      tsconfigRaw: {} // resolves waku-light to the built package, not to its sources
+          resolveDir: fileURLToPath(new URL('../..', import.meta.url))
+        },
+        bundle: true,
+        format: 'esm',
+        write: false,
+        metafile: true,
+        tsconfigRaw: {} // resolves waku-light to the built package, not to its sources
+      })
     })
-  })
 
-  it('holds one copy of the packages that noise and yamux share with libp2p', () => {
-    const shared = /.*node_modules\/(uint8arrays|uint8arraylist|protons-runtime|multiformats)\//
-    const copies = new Set(
-      Object.keys(built.metafile.inputs).flatMap((file) => shared.exec(file)?.[0] ?? [])
-    )
-    expect([...copies]).to.have.length(4)
-  })
-
-  for (const optimisticNegotiation of [true, false]) {
-    it(`sends and reads a message of several frames, with optimisticNegotiation: ${optimisticNegotiation}`, async () => {
-      const code = Buffer.from(built.outputFiles[0]!.contents).toString('base64')
-      const bundle = (await import(`data:text/javascript;base64,${code}`)) as Bundle
-      const service = await createServiceNode({ standalone: true })
-      const serviceNodes = service.multiaddrs.filter((address) => address.includes('/ws/'))
-      const node = await bundle.createLightNode({ serviceNodes, optimisticNegotiation })
-      try {
-        const contentTopic = '/app/1/large/plain'
-        const payload = Uint8Array.from({ length: 150_000 }, (_, index) => index % 251)
-        await new bundle.LightPushClient(node).push({ contentTopic, payload })
-        const [stored] = await new bundle.StoreClient(node).last(
-          { contentTopics: [contentTopic] },
-          1
-        )
-        expect(Buffer.from(payload).equals(stored!.payload)).to.equal(true)
-      } finally {
-        await node.close()
-        await service.close()
-      }
+    it('holds one copy of the packages that noise and yamux share with libp2p', () => {
+      const shared = /.*node_modules\/(uint8arrays|uint8arraylist|protons-runtime|multiformats)\//
+      const copies = new Set(
+        Object.keys(built.metafile.inputs).flatMap((file) => shared.exec(file)?.[0] ?? [])
+      )
+      expect([...copies]).to.have.length(4)
     })
-  }
-})
+
+    it('holds the package libp2p only if it is the default entry', () => {
+      const files = Object.keys(built.metafile.inputs)
+      expect(files.some((file) => file.includes('node_modules/libp2p/'))).to.equal(
+        entry === 'waku-light/node'
+      )
+    })
+
+    for (const optimisticNegotiation of [true, false]) {
+      it(`sends and reads a message of several frames, with optimisticNegotiation: ${optimisticNegotiation}`, async () => {
+        const code = Buffer.from(built.outputFiles[0]!.contents).toString('base64')
+        const bundle = (await import(`data:text/javascript;base64,${code}`)) as Bundle
+        const service = await createServiceNode({ standalone: true })
+        const serviceNodes = service.multiaddrs.filter((address) => address.includes('/ws/'))
+        const node = await bundle.createLightNode({ serviceNodes, optimisticNegotiation })
+        try {
+          const contentTopic = '/app/1/large/plain'
+          const payload = Uint8Array.from({ length: 150_000 }, (_, index) => index % 251)
+          await new bundle.LightPushClient(node).push({ contentTopic, payload })
+          const [stored] = await new bundle.StoreClient(node).last(
+            { contentTopics: [contentTopic] },
+            1
+          )
+          expect(Buffer.from(payload).equals(stored!.payload)).to.equal(true)
+        } finally {
+          await node.close()
+          await service.close()
+        }
+      })
+    }
+  })
+}

@@ -29,6 +29,8 @@ const STRICT = "default-src 'none'; script-src 'self'; connect-src ws://127.0.0.
 const ESBUILD = 'npx esbuild page.js --bundle --minify --format=esm --outfile=out/esbuild/page.js'
 const REACT =
   'npx esbuild react.jsx --bundle --jsx=automatic --format=esm --outfile=out/react/page.js'
+const MINI =
+  'npx esbuild page.js --bundle --minify --format=esm --alias:waku-light/node=waku-light/node/mini --outfile=out/mini/page.js'
 const VITE = 'npx vite build --logLevel error --base ./ --outDir out/vite'
 const WEBPACK =
   'npx webpack ./page.js --mode production --stats errors-only --output-path out/webpack'
@@ -56,6 +58,7 @@ const SELECTION: readonly Setup[] = [
   { name: 'Vite, in a service worker', page: 'out/vite/workers.js', call: 'runInServiceWorker' },
   { name: 'webpack', command: WEBPACK, page: 'out/webpack/main.js' },
   { name: 'esbuild', command: ESBUILD, page: 'out/esbuild/page.js' },
+  { name: 'esbuild, with waku-light/node/mini', command: MINI, page: 'out/mini/page.js' },
   { name: 'Rollup', command: ROLLUP, page: 'out/rollup/page.js' },
   { name: 'a strict Content-Security-Policy', page: 'out/esbuild/page.js', csp: STRICT },
   { name: 'a sandboxed page', page: 'out/esbuild/page.js', csp: 'sandbox allow-scripts' },
