@@ -114,11 +114,25 @@ export type ResumeSettings = ResumePlatform & {
     readonly clock: () => number
   }
 
+/** Fills in defaults, and checks nothing. */
+export function withDefaults({ platform, ...options }: ResumeOptions): ResumeSettings {
+  return {
+    ...RESUME_DEFAULTS,
+    clock: Date.now,
+    contentTopics: [],
+    ...definedOnly(options),
+    monotonicNow: () => performance.now(),
+    random: Math.random,
+    sleep: delay,
+    settleMs: 1_800_000,
+    locks: globalThis.navigator?.locks,
+    ...platform
+  }
+}
+
 /** Checks the arguments of {@link createResume}, and fills in defaults. */
-export function toSettings(
-  components: ResumeComponents,
-  { platform, ...options }: ResumeOptions
-): ResumeSettings {
+export function toSettings(components: ResumeComponents, given: ResumeOptions): ResumeSettings {
+  const { platform: _, ...options } = given
   assertMethod('components.archive', components?.archive, 'getCoverage')
   const { store, filter, node } = components
   if (store === undefined && filter === undefined) {
@@ -145,16 +159,8 @@ export function toSettings(
     throw new InvalidArgumentError('privacy', "must be 'time-range' or omitted")
   }
   const settings: ResumeSettings = {
-    ...RESUME_DEFAULTS,
-    clock: Date.now,
-    ...definedOnly(options),
-    contentTopics: toContentTopics(options.contentTopics ?? [], pubsubTopic, 'contentTopics'),
-    monotonicNow: () => performance.now(),
-    random: Math.random,
-    sleep: delay,
-    settleMs: 1_800_000,
-    locks: globalThis.navigator?.locks,
-    ...platform
+    ...withDefaults(given),
+    contentTopics: toContentTopics(options.contentTopics ?? [], pubsubTopic, 'contentTopics')
   }
   assertPositive(settings, NUMBERS)
   assertMethod('options', settings, 'clock')
