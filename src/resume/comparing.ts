@@ -16,6 +16,8 @@ const MAX_UNSAVED_BYTES = 64 * 1024
 const MAX_LOOKUPS = 3
 /** A node that lists more messages than this without delivering them is not honest. */
 const MAX_UNDELIVERED = 1_000
+/** A quiet topic keeps listing its last minute if that has at most this many messages, so that a late one is found at once. */
+const MAX_RELISTED = 10
 /** Ranges share a request if their starts and their ends are this close: half an hour. */
 const SIMILAR = 1_800_000_000_000n
 
@@ -25,13 +27,16 @@ export interface ListedKey extends ArchiveKey {
   readonly wasMissing: boolean
 }
 
-/** Sorts parts into batches that can share a request. No batch has a scope twice. */
+/** Sorts parts into batches that can share a request. No batch has a scope twice, or reaches into what a first fill has left out. */
 export function toBatches(parts: readonly Part[]): Part[][] {
   const isNear = (a: bigint, b: bigint): boolean => later(a - b, b - a) < SIMILAR
   const batches: Part[][] = []
   for (const part of parts) {
     const fits = ({ scope, from, to }: Part): boolean =>
-      scope !== part.scope && isNear(from, part.from) && isNear(to, part.to)
+      scope !== part.scope &&
+      isNear(from, part.from) &&
+      isNear(to, part.to) &&
+      earlier(from, part.from) >= later(scope.skippedUntil, part.scope.skippedUntil)
     const batch = batches.find((others) => others.every(fits))
     if (batch === undefined) {
       batches.push([part])
@@ -43,7 +48,7 @@ export function toBatches(parts: readonly Part[]): Part[][] {
 }
 
 /**
- * Compares the tails of some scopes with a node, and extends their newest ranges.
+ * Compares the recent parts of some scopes with a node, and extends their newest ranges.
  *
  * @param absent - the tails in which we were not listening all the time
  */
@@ -54,7 +59,7 @@ export async function compareTails(
   request: NodeRequest
 ): Promise<readonly ListedKey[]> {
   const { archive, time, updater } = context
-  const { propagated } = time
+  const { propagated, quietSince } = time
   const listed = await compare(context, tails, request)
   // The node lists only hashes, so read their timestamps from the archive.
   const keys: ListedKey[] = []
@@ -70,7 +75,7 @@ export async function compareTails(
       }
     }
   }
-  const to = later(propagated, time.observe(keys))
+  const to = later(listed.size > MAX_RELISTED ? quietSince : propagated, time.observe(keys))
   for (const { scope, from } of absent) {
     scope.noteAbsence(from, request.peerId)
   }
@@ -82,6 +87,9 @@ export async function compareTails(
     [],
     request
   )
+  for (const { scope } of tails) {
+    scope.propagated = later(scope.propagated, to)
+  }
   return keys
 }
 

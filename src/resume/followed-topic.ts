@@ -116,7 +116,7 @@ export class FollowedTopic {
     this.#setError(undefined)
     // The next comparison lists the later ones again.
     this.#subscription?.reportStored(
-      own.filter(({ timestamp }) => timestamp < this.scope.tail.from)
+      own.filter(({ timestamp }) => timestamp < this.scope.recent.from)
     )
   }
 

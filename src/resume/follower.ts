@@ -7,7 +7,7 @@ import {
   type ResumeComponents,
   type ResumeOptions,
   type ResumeSettings,
-  toSettings
+  withDefaults
 } from './options.ts'
 import { type Backlog, Scope, toScopeName } from './scope.ts'
 import { shareCalls } from './shared-calls.ts'
@@ -29,6 +29,8 @@ interface Topic {
 export interface FollowedNeed extends Topic {
   /** Of what the topic has missed, about this many of the newest messages are fetched. The rest stays a gap. */
   readonly maxMessages: number
+  /** The first fill ends after about this many messages. The rest of its window is no gap, unless this limit is lifted. */
+  readonly firstCount?: number | undefined
   readonly backlog?: Backlog | undefined
 }
 
@@ -38,6 +40,8 @@ export interface FollowerState extends ResumeState {
   readonly readSince: bigint | undefined
   /** The same for all reachable nodes. */
   readonly completeSince: bigint | undefined
+  /** The first fill has left out the time before this. 0 if it has left out nothing. */
+  readonly skippedUntil?: bigint | undefined
   /** Pushes may have been missed, and asking a store node for them has neither ended nor failed. */
   readonly isCatchingUp?: boolean | undefined
   /** What was read from one node, while the others are asked about it. */
@@ -85,12 +89,12 @@ interface Entry {
   failedAt?: number
 }
 
-/** Creates the {@link Follower} of an archive. */
+/** Creates the {@link Follower} of an archive. The caller checks the arguments. */
 export function createFollower(
   components: ResumeComponents & Pick<StoreContext, 'store'>,
   { onChange, onMisdated, ...options }: FollowerOptions
 ): Follower {
-  const settings = { ...toSettings(components, options), onMisdated }
+  const settings = { ...withDefaults(options), onMisdated }
   const context = createContext(components, settings, { onChange: refresh, isFatal: () => false })
   const entries = new Map<string, Entry>()
   const groups = new Set<RunningGroup>()
@@ -103,13 +107,13 @@ export function createFollower(
       return
     }
     const { state: shared, scope, wasAbsent, interruptions } = entry.topic
-    const { readSince, completeSince, untried } = scope
+    const { readSince, completeSince, skippedUntil, untried } = scope
     if (shared.error !== undefined && shared.error !== entry.error) {
       entry.error = shared.error
       entry.failedAt = interruptions
     }
     const isCatchingUp = wasAbsent && entry.failedAt !== interruptions
-    const state = { ...shared, readSince, completeSince, isCatchingUp, untried }
+    const state = { ...shared, readSince, completeSince, skippedUntil, isCatchingUp, untried }
     if (entry.state === undefined || !isSame(state, entry.state)) {
       entry.state = state
       isChanged = true
@@ -211,11 +215,12 @@ export function createFollower(
       entries.forEach((entry, name) => names.has(name) || remove(entry))
       for (const wanted of isStopped ? [] : topics) {
         const { topic, home } = entries.get(toName(wanted)) ?? add(wanted)
-        if (wanted.maxMessages > topic.scope.maxMessages) {
+        const { maxMessages, firstCount = Infinity, backlog } = wanted
+        const { scope } = topic
+        if (maxMessages > scope.maxMessages || firstCount > scope.firstCount) {
           home.group.wake()
         }
-        topic.scope.maxMessages = wanted.maxMessages
-        topic.scope.backlog = wanted.backlog
+        Object.assign(scope, { maxMessages, firstCount, backlog })
       }
     },
     stateOf: (topic) => entries.get(toName(topic))?.state,

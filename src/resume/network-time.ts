@@ -4,7 +4,7 @@ import type { StoredMessage } from '../message/message.ts'
 import type { ResumeSettings } from './options.ts'
 
 /** Within this time a message reaches the store nodes, unless one has an outage. */
-const PROPAGATION_MS = 60_000
+export const PROPAGATION = 60_000_000_000n
 
 /** Tells which times have passed, by the messages that store nodes return. Unlike the local clock, it never runs ahead. */
 export class NetworkTime {
@@ -13,19 +13,24 @@ export class NetworkTime {
   /** The latest time that a message of a store node has shown. */
   newest = 0n
   readonly #settings: ResumeSettings
+  readonly #margin: bigint
   /** Added to the monotonic time, gives a lower bound for the current time. */
   #offset: bigint | undefined
 
   constructor(settings: ResumeSettings) {
     this.#settings = settings
+    this.#margin = later(PROPAGATION, fromMilliseconds(settings.overlapMs))
+  }
+
+  /** Like `propagated`, but just after the newest message, once its minute has elapsed on the monotonic clock. */
+  get quietSince(): bigint {
+    return this.#now - this.#margin >= this.newest ? this.newest + 1n : this.propagated
   }
 
   /** No message from before this time can still reach a store node. */
   get final(): bigint {
-    const { monotonicNow, lateArrivalMs } = this.#settings
-    return this.#offset === undefined || lateArrivalMs === Infinity
-      ? 0n
-      : this.#offset + fromMilliseconds(monotonicNow()) - fromMilliseconds(lateArrivalMs)
+    const { lateArrivalMs } = this.#settings
+    return lateArrivalMs === Infinity ? 0n : later(this.#now - fromMilliseconds(lateArrivalMs), 0n)
   }
 
   /**
@@ -37,14 +42,21 @@ export class NetworkTime {
     if (messages.length === 0) {
       return 0n
     }
-    const { clock, monotonicNow, overlapMs } = this.#settings
+    const { clock, monotonicNow } = this.#settings
     const newest = messages.map(({ timestamp = 0n }) => timestamp).reduce(later)
     const time = earlier(newest, fromMilliseconds(clock()))
     this.newest = later(this.newest, time)
     const offset = time - fromMilliseconds(monotonicNow())
     this.#offset = later(offset, this.#offset ?? offset)
-    const propagated = time - fromMilliseconds(Math.max(PROPAGATION_MS, overlapMs))
+    const propagated = time - this.#margin
     this.propagated = later(this.propagated, propagated)
     return propagated
+  }
+
+  /** A lower bound for the current time; 0 before the first message. */
+  get #now(): bigint {
+    return this.#offset === undefined
+      ? 0n
+      : this.#offset + fromMilliseconds(this.#settings.monotonicNow())
   }
 }

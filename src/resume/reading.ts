@@ -11,6 +11,9 @@ const SHARE = 100
 /** The fraction of a scope's `maxMessages` that is read oldest first. Of a longer gap, only the newest messages may be kept. */
 const OLDEST_FIRST = 0.1
 
+/** How far after the propagated time a first range may begin: a minute, and the 20 s that a timestamp can be ahead. */
+const MAX_LEAD = 80_000_000_000n
+
 /** What a walk still has to read for a scope: a range, or at least `count` messages of it. */
 interface Wanted extends Compared {
   from: bigint
@@ -18,7 +21,7 @@ interface Wanted extends Compared {
   count: number
 }
 
-/** Reads the newest page after each scope's newest range. After a long absence, that leaves a gap. */
+/** Reads the newest page of each scope, and more for a first fill that is limited by count. After a long absence, that leaves a gap. */
 export async function catchUp(
   context: StoreContext,
   scopes: readonly Scope[],
@@ -28,9 +31,17 @@ export async function catchUp(
     scope.reachedLimit = undefined
     scope.forget([scope.tail])
     const source = scope.coverage === undefined ? 'older' : 'missed'
-    return { ...scope.tail, source, count: scopes.length > 1 ? SHARE : 0 }
+    return { ...scope.recent, source, count: scopes.length > 1 ? SHARE : 0 }
   })
   await read(context, wanted, 'backward', request)
+  const rest = wanted.flatMap(({ scope, source, count }): Wanted | [] => {
+    const left = count + scope.firstCount
+    const from = scope.coverage?.since ?? 0n
+    return source === 'older' && left > 0
+      ? { scope, source, from, to: scope.skippedUntil, count: left }
+      : []
+  })
+  await read(context, rest, 'backward', request)
 }
 
 /** Reads at least a number of messages before each scope's newest range. */
@@ -142,12 +153,21 @@ export async function read(
       from: isLast || isForward ? 0n : (page.messages[0]?.timestamp ?? NO_END) + 1n,
       to: isLast || !isForward ? NO_END : (page.messages.at(-1)?.timestamp ?? 0n)
     }
-    const steps = open.map((one) => ({
-      one,
-      ...one,
-      from: later(one.from, passed.from),
-      to: earlier(one.to === NO_END ? propagated : one.to, passed.to)
-    }))
+    const steps = open.map((one) => {
+      const { scope, count } = one
+      const from = later(one.from, passed.from)
+      // A first fill that is full within a burst records one instant, from which the comparisons go on.
+      const isFull = !scope.newest && -count >= scope.firstCount && from < propagated + MAX_LEAD
+      const end = isFull ? later(propagated, from + 1n) : propagated
+      const hasJoined = one.to === NO_END && passed.from <= scope.tail.from
+      return {
+        one,
+        ...one,
+        from,
+        to: earlier(one.to === NO_END ? end : one.to, passed.to),
+        hasJoined
+      }
+    })
     const messages = [...page.messages, ...edge].filter((message) =>
       open.some((one) => isWanted(one, message))
     )
@@ -160,9 +180,10 @@ export async function read(
       )
       one.count -= page.messages.filter((message) => isWanted(one, message)).length
     }
-    open = steps.flatMap(({ one, scope, from, to }) => {
+    open = steps.flatMap(({ one, scope, from, to, hasJoined }) => {
       const hasMoved = from < to
-      if (one.to === NO_END && (hasMoved || isLast)) {
+      if (one.to === NO_END && (hasMoved || hasJoined)) {
+        scope.propagated = later(scope.propagated, propagated)
         scope.isEmpty = from === 0n && !hasMoved
         scope.noteAbsence(later(from, to), request.peerId)
       }
@@ -170,7 +191,8 @@ export async function read(
         Object.assign(one, isForward ? { from: to } : { to: from })
       }
       const isPruned = one.source === 'missed' && one.to <= (scope.coverage?.since ?? 0n)
-      return isLast || one.from >= one.to || isPruned || (hasMoved && one.count <= 0) ? [] : one
+      const isDone = isLast || hasJoined || isPruned || one.from >= one.to
+      return isDone || (hasMoved && one.count <= 0) ? [] : one
     })
     if (steps.some(({ from, to }) => from < to) && mustYield?.()) {
       return

@@ -2,12 +2,14 @@ import type { ArchivedMessage, Coverage } from '../archive/archive.ts'
 import {
   addRange,
   cutRanges,
+  earlier,
   isWithin,
   later,
   subtractRanges,
   type TimeRange
 } from '../lib/ranges.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { PROPAGATION } from './network-time.ts'
 
 /** Later than every timestamp: the end of a range that has none. */
 export const NO_END = 0x8000_0000_0000_0000n
@@ -21,6 +23,8 @@ export interface SavedCoverage extends Coverage {
    * and its late messages found, however few messages are kept.
    */
   readonly seen?: SavedCoverage | undefined
+  /** Where the first range began. A gap before it is history that nobody has missed. */
+  readonly firstFrom?: bigint | undefined
 }
 
 /** What the consumers of a topic need: every message, oldest first. */
@@ -61,6 +65,8 @@ export class Scope {
   readonly pubsubTopic: string | undefined
   /** Gaps stay open once this many messages follow them. */
   maxMessages = Infinity
+  /** The first fill ends after about this many messages. */
+  firstCount = Infinity
   /** The value of `maxMessages` that the newest range is known to have reached. */
   reachedLimit: number | undefined
   /** A gap was read lately. Its messages may still turn out to be undecodable, which makes room for more. */
@@ -72,6 +78,8 @@ export class Scope {
   comparedBefore: readonly TimeRange[] = []
   /** A node had no message at all. That cannot be saved as a range, because only messages tell the network's time. */
   isEmpty = false
+  /** Messages from before this time had reached the store nodes when the newest ones were last compared. */
+  propagated = 0n
   readonly #notes = new Map<Note, readonly TimeRange[]>()
 
   constructor(contentTopics: readonly string[], pubsubTopic: string | undefined) {
@@ -110,9 +118,31 @@ export class Scope {
     return { scope: this, from: this.newest?.to ?? 0n, to: NO_END }
   }
 
-  /** Ranges that have not been compared with any node, oldest first. */
+  /**
+   * What to ask for the newest messages: the tail, and the last minute before it until that is known to have propagated. After a
+   * reload, that minute also yields a message that tells the network's time.
+   */
+  get recent(): Part {
+    const { from = 0n, to = 0n } = this.newest ?? {}
+    const starts = [
+      from,
+      to - PROPAGATION,
+      this.propagated,
+      this.coverage?.settled.at(-1)?.to ?? 0n
+    ]
+    return { scope: this, from: earlier(starts.reduce(later), to), to: NO_END }
+  }
+
+  /** The first fill has left out the time before this. 0 if it has left out nothing. */
+  get skippedUntil(): bigint {
+    const { since = 0n, firstFrom = 0n } = this.coverage ?? {}
+    const to = earlier(firstFrom, this.compared[0]?.from ?? 0n)
+    return this.firstCount < Infinity && since < to ? to : 0n
+  }
+
+  /** Ranges that are wanted, and have not been compared with any node, oldest first. */
   get gaps(): readonly TimeRange[] {
-    const from = later(this.coverage?.since ?? 0n, 0n)
+    const from = later(this.coverage?.since ?? 0n, this.skippedUntil)
     const to = this.newest?.from ?? 0n
     return from < to ? subtractRanges([{ from, to }], this.compared) : []
   }

@@ -207,9 +207,9 @@ export class TopicGroup {
         await check(behind, () => this.#catchUp(scopes, inner).then(() => []))
         this.#older.wake()
       }
-      for (const tails of toBatches(current.map(({ scope }) => scope.tail))) {
+      for (const tails of toBatches(current.map(({ scope }) => scope.recent))) {
         const batch = current.filter((topic) => tails.some(({ scope }) => scope === topic.scope))
-        const absent = tails.filter((_, index) => batch[index]?.wasAbsent)
+        const absent = batch.filter(({ wasAbsent }) => wasAbsent).map(({ scope }) => scope.tail)
         const asking = absent.length > 0 ? context : this.#background
         await check(batch, () =>
           this.#askAny((request) => compareTails(asking, tails, absent, request), inner)

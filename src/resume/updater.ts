@@ -63,7 +63,8 @@ export class ArchiveUpdater {
         since = to - this.#window,
         compared = [],
         settled = [],
-        unverified = []
+        unverified = [],
+        firstFrom = coverage || scope.isEmpty ? 0n : from
       } = coverage ?? {}
       const start = (source === 'older' || coverage === undefined) && from < since ? from : since
       let doubtful = subtractRanges([{ from, to }], compared)
@@ -78,6 +79,7 @@ export class ArchiveUpdater {
         since: start,
         compared: cutRanges(addRange(compared, part), start),
         settled,
+        firstFrom,
         unverified: cutRanges(doubtful.reduce(addRange, unverified), start)
       }
     }

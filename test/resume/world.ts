@@ -33,7 +33,7 @@ export class World {
   /** Called before each answer. If it throws, the request fails with that error. */
   onRequest: (peerId: string) => Promise<void> | void = () => {}
   readonly #entries: Entry[] = []
-  readonly #nodes: Archive[]
+  readonly nodes: Archive[]
 
   constructor(nodeCount = 1, maxPage = 3) {
     const { putMany } = this.archive
@@ -43,9 +43,9 @@ export class World {
       }
       return await putMany(...given)
     }
-    this.#nodes = Array.from({ length: nodeCount }, () => new Archive({ maxPage }))
+    this.nodes = Array.from({ length: nodeCount }, () => new Archive({ maxPage }))
     this.peers = new FakePeers(
-      this.#nodes.map((node, index) => ({
+      this.nodes.map((node, index) => ({
         peerId: `peer-${index}`,
         protocols: [STORE_QUERY_3_PROTOCOL],
         answer: async ({ protocol, bytes }) => {
@@ -73,7 +73,7 @@ export class World {
     const { nowMs } = this.time
     const message = messageAt(BigInt(nowMs + ms) * 1_000_000n, text, topic)
     const stored = new Archive().add(message, toPubsubTopic(topic, NETWORK))
-    const arrivesMs = this.#nodes.map((_, index) => nowMs + (delaysMs[index] ?? 0))
+    const arrivesMs = this.nodes.map((_, index) => nowMs + (delaysMs[index] ?? 0))
     this.#entries.push({ stored, arrivesMs })
     return stored
   }

@@ -51,9 +51,8 @@ export class History<T> {
     const { history, pageSize } = this.#context.settings
     this.#spare(history === 'all' ? Infinity : pageSize)
     await this.#feed.open()
-    if (history === 'all') {
-      this.#keepWhole().catch(() => {}) // The channel is closed.
-    }
+    const loading = history === 'all' ? this.#keepWhole() : this.#fillPage()
+    loading.catch(() => {}) // The channel is closed.
   }
 
   async loadOlder(count: number): Promise<Loaded> {
@@ -75,11 +74,9 @@ export class History<T> {
    * @param patienceMs - how long requests may fail in a row
    */
   async sync(signal: AbortSignal, patienceMs: number): Promise<void> {
-    const { tabs, topic, settings } = this.#context
+    const { tabs, topic } = this.#context
     await this.#repeat(() => tabs.call({ name: 'sync', topic }, signal), signal, patienceMs)
-    if (settings.history === 'all') {
-      await this.#loadAll(signal, patienceMs)
-    }
+    await this.#loadLacking(signal, patienceMs)
     const { error } = this
     if (error !== undefined) {
       throw error
@@ -88,6 +85,16 @@ export class History<T> {
 
   get #state(): FollowerState | undefined {
     return this.#context.tabs.state.topics[this.#context.key]
+  }
+
+  /** Whether older messages are wanted: for the whole history, or for a first page that the first fill has left short. */
+  get #isLacking(): boolean {
+    const { history, pageSize } = this.#context.settings
+    const { completeSince, skippedUntil = 0n } = this.#state ?? {}
+    const { since, list } = this.#view
+    return history
+      ? completeSince !== 0n
+      : skippedUntil > 0n && since === 0n && list.size < pageSize
   }
 
   #spare(count: number): void {
@@ -129,6 +136,14 @@ export class History<T> {
     return (coverage?.compared.at(-1)?.from ?? 0n) > 0n
   }
 
+  /** Goes on after the first fill if the page is larger, or if too many messages were undecodable. */
+  async #fillPage(): Promise<void> {
+    const { tabs, signal } = this.#context
+    await until(tabs, () => this.#state?.checkedAtMs !== undefined && this.#isLacking, signal)
+    await this.#feed.update()
+    await this.#loadLacking(signal, Infinity)
+  }
+
   /** Loads the whole history, and again whenever a part of it is missing. */
   async #keepWhole(): Promise<never> {
     const { stores, tabs, topic, key, signal } = this.#context
@@ -136,20 +151,18 @@ export class History<T> {
       // Saved, because retention may run before the channel is opened the next time.
       await stores.archive.setMark(NEEDS + key, { ...topic, newest: Infinity }).catch(stores.report)
       tabs.emit({ type: 'needs' })
-      await this.#loadAll(signal, Infinity)
+      await this.#loadLacking(signal, Infinity)
       await delay(BACKOFF.maxBackoffMs, signal)
-      await until(tabs, () => this.error === undefined && this.#state?.completeSince !== 0n, signal)
+      await until(tabs, () => this.error === undefined && this.#isLacking, signal)
     }
   }
 
-  async #loadAll(signal: AbortSignal, patienceMs: number): Promise<void> {
-    const { tabs, topic } = this.#context
-    const call = { name: 'loadOlder', topic, count: MAX_REQUEST_MESSAGES } as const
+  async #loadLacking(signal: AbortSignal, patienceMs: number): Promise<void> {
+    const { tabs, topic, settings } = this.#context
+    const count = settings.history ? MAX_REQUEST_MESSAGES : settings.pageSize
+    const call = { name: 'loadOlder', topic, count } as const
     const load = (): Promise<unknown> =>
-      this.#loads.run(
-        async () => this.#state?.completeSince !== 0n && (await tabs.call(call, signal)),
-        signal
-      )
+      this.#loads.run(async () => this.#isLacking && (await tabs.call(call, signal)), signal)
     for (let hasMore: unknown = true; hasMore === true && this.error === undefined; ) {
       hasMore = await this.#repeat(load, signal, patienceMs)
     }

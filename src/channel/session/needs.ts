@@ -11,6 +11,8 @@ import { NEEDS, type Topic, toKey } from '../topics.ts'
 const MAX_WAITING = MAX_NEEDED_MESSAGES / 2
 /** A consumer that has not moved for this long holds up no other. */
 const ABANDONED_MS = 600_000
+/** A first visit fetches about this many messages. A channel whose first page they do not fill asks for more. */
+const FIRST_COUNT = 200
 
 /** The saved position of a consumer. */
 export interface Position extends Topic {
@@ -61,9 +63,12 @@ export class Needs {
     return [...open].map(([key, { contentTopic, pubsubTopic }]) => {
       const topic = { contentTopic, pubsubTopic }
       const needs = lasting.get(key)
-      const positions = needs?.filter(isPosition) ?? []
+      if (needs === undefined) {
+        return { ...topic, maxMessages, firstCount: FIRST_COUNT }
+      }
+      const positions = needs.filter(isPosition)
       if (positions.length === 0) {
-        return { ...topic, maxMessages: Math.max(maxMessages, needs ? MAX_NEEDED_MESSAGES : 0) }
+        return { ...topic, maxMessages: Math.max(maxMessages, MAX_NEEDED_MESSAGES) }
       }
       const since = positions.map(({ since = NO_END }) => since).reduce(earlier)
       const room = (): Promise<number> => this.#room(topic)
