@@ -16,7 +16,7 @@ const MAX_DRIFT = 20_000_000_000n
 const MAX_AGE_MS = 30_000
 const MAX_AHEAD_MS = 2_000
 /** Above this number, half of the keys are forgotten. */
-const MAX_KEYS = 20_000
+export const MAX_KEYS = 20_000
 
 type Key = ArchiveKey & { readonly isDelivered: boolean }
 
@@ -25,6 +25,9 @@ export class Inbox {
   readonly listeners = new Listeners<StoredMessage>()
   /** Of messages whose timestamps are plausible. */
   readonly keys = new Map<string, Key>()
+  /** Hashes of the burst that a store node had at the start. Its messages were never read. */
+  burst: ReadonlySet<string> = new Set()
+  readonly openedAt: bigint
   coverage: Coverage | undefined
   /** Store nodes' messages from before this time are of no interest, or may have been delivered and forgotten. */
   floor: bigint
@@ -35,18 +38,17 @@ export class Inbox {
   /** Kept apart, because anybody can push any timestamp: they must neither raise the floor nor displace other keys. */
   readonly #misdated = new Map<string, Key>()
   readonly #clock: () => number
-  readonly #openedAt: bigint
   /** The earliest timestamp that a message can have if it was sent after that history. */
   #newFrom = 0n
 
   constructor(clock: () => number) {
     this.#clock = clock
-    this.#openedAt = this.#now
-    this.floor = this.#openedAt - MAX_CLOCK_ERROR
+    this.openedAt = this.#now
+    this.floor = this.openedAt - MAX_CLOCK_ERROR
   }
 
   has(hash: string): boolean {
-    return this.keys.has(hash) || this.#misdated.has(hash)
+    return this.keys.has(hash) || this.#misdated.has(hash) || this.burst.has(hash)
   }
 
   /** Takes a message that a node has pushed. It is new whatever its timestamp says. */
@@ -86,7 +88,7 @@ export class Inbox {
     if (timestamp < this.floor || this.has(hash)) {
       return false
     }
-    const isNewByClock = timestamp >= this.#openedAt && timestamp < this.#now + MAX_DRIFT
+    const isNewByClock = timestamp >= this.openedAt && timestamp < this.#now + MAX_DRIFT
     const isNew = isNewByClock || (this.knowsHistory && timestamp >= this.#newFrom)
     this.#remember(hash, toKey(message, isNew))
     if (isNew) {
@@ -98,7 +100,7 @@ export class Inbox {
   /** Changes the coverage, and lets it begin where new messages begin, so that a gap after that time is filled. */
   cover(update: CoverageUpdate): void {
     const coverage = update(this.coverage)
-    const start = this.knowsHistory ? earlier(this.#newFrom, this.#openedAt) : this.#openedAt
+    const start = this.knowsHistory ? earlier(this.#newFrom, this.openedAt) : this.openedAt
     const end = coverage?.compared.at(-1)?.to
     this.coverage =
       coverage && end !== undefined

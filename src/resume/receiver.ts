@@ -2,15 +2,13 @@ import { ClosedError, InvalidArgumentError } from '../errors.ts'
 import type { FilterClient } from '../filter/filter-client.ts'
 import type { FilterSubscription } from '../filter/options.ts'
 import { assertMethod, assertText } from '../lib/checks.ts'
-import { earlier, later } from '../lib/ranges.ts'
 import type { StoredMessage } from '../message/message.ts'
-import type { StoreCriteria } from '../store/criteria.ts'
-import type { WalkOptions } from '../store/options.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { createFollower } from './follower.ts'
 import { Inbox, toArchive } from './inbox.ts'
-import type { ResumeNode, ResumeOptions } from './options.ts'
-import { NO_END, toScopeName } from './scope.ts'
+import { type ResumeNode, type ResumeOptions, toSettings } from './options.ts'
+import { toScopeName } from './scope.ts'
+import { withoutHistory } from './without-history.ts'
 
 /** Dependencies of {@link createReceiver}. */
 export interface ReceiverComponents {
@@ -76,11 +74,13 @@ export function createReceiver(
   const { clock = Date.now } = options
   const topics = new Map<string, Topic>()
   const closing = new AbortController()
+  const archive = toArchive(topics)
+  const { monotonicNow } = toSettings({ ...components, archive }, options)
   const follower = createFollower(
     {
       node: components.node,
-      archive: toArchive(topics),
-      store: withoutOldMessages(components.store, topics),
+      archive,
+      store: withoutHistory(components.store, topics, monotonicNow),
       filter: withDelivery(components.filter, topics)
     },
     {
@@ -160,25 +160,5 @@ function withDelivery(
       }
       return attempt
     }
-  }
-}
-
-/** Keeps the follower from reading history that no inbox would take. */
-function withoutOldMessages(
-  store: ReceiverComponents['store'],
-  topics: ReadonlyMap<string, Topic>
-): ReceiverComponents['store'] {
-  const cut = (criteria: StoreCriteria): StoreCriteria => {
-    const { contentTopics = [], pubsubTopic, timeStart = 0n, timeEnd = NO_END - 1n } = criteria
-    const floor = contentTopics
-      .map((topic) => topics.get(toScopeName([topic], pubsubTopic))?.floor ?? NO_END)
-      .reduce(earlier, timeEnd as bigint)
-    return { ...criteria, timeStart: later(timeStart as bigint, floor) }
-  }
-  return {
-    queryPages: (criteria: StoreCriteria, options?: WalkOptions) =>
-      store.queryPages(cut(criteria), options),
-    queryHashes: (criteria, options) => store.queryHashes(cut(criteria), options),
-    lookup: (hashes, options) => store.lookup(hashes, options)
   }
 }
