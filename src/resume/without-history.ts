@@ -63,7 +63,8 @@ export function withoutHistory(
       pageLimit: PROBE_MESSAGES
     })) {
       if (probe.completeness !== 'more') {
-        return yield probe
+        yield probe
+        return
       }
       const newest = [...probe.messages]
       const start = later((newest.at(-1)?.timestamp ?? 0n) - PROPAGATION, inbox.floor)
