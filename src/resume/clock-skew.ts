@@ -10,9 +10,7 @@ const MAX_PENDING = 1_000
 /** The clocks are compared with this precision. */
 const PRECISION_MS = 1_000
 /** Anybody can feign this much: the 20 s that store nodes tolerate, and the time that a push takes. */
-const MAX_FEIGNED_MS = 25_000
-/** Such a skew is corrected by at most this, so that messages are stored whether it is real or not. */
-const SAFE_MS = 10_000
+export const MAX_FEIGNED_MS = 25_000
 /** A stored message that arrives this close to its timestamp shows that the clock is less than {@link MAX_FEIGNED_MS} ahead. */
 const PROMPT_MS = 3_000
 
@@ -47,10 +45,7 @@ export class ClockSkew {
       return undefined
     }
     const ms = Math.round(median / PRECISION_MS) * PRECISION_MS || 0
-    if (Math.abs(ms) <= MAX_FEIGNED_MS) {
-      return Math.max(-SAFE_MS, Math.min(ms, SAFE_MS))
-    }
-    return ms > 0 && this.#hasAgreed ? 0 : ms
+    return ms > MAX_FEIGNED_MS && this.#hasAgreed ? 0 : ms
   }
 
   /**

@@ -202,6 +202,7 @@ describe('openChannel, as time passes', () => {
         createMessages(-20_000, 1).forEach((message) => network.publish(message))
         await pass(2_000)
       }
+      expect(channel.status.clockSkewMs).to.equal(10_000)
       for (let count = 0; count < 5; count++) {
         expect(await send(ann, channel, 10_000)).to.equal('stored')
       }

@@ -78,18 +78,6 @@ describe('ClockSkew', () => {
     expect(page.skew.ms).to.equal(30_000)
   })
 
-  for (const errorMs of [-20_000, 20_000]) {
-    it(`is at most 10 s if all messages are dated ${errorMs} ms off, which stores accept`, () => {
-      const page = new Page(0)
-      for (let count = 0; count < 15; count++) {
-        page.pass(2_000)
-        page.receive(errorMs, 1_000)
-      }
-      page.compare()
-      expect(page.skew.ms).to.equal(-errorMs / 2)
-    })
-  }
-
   it('believes no large skew once a stored message has agreed with the clock, until that is set', () => {
     const page = new Page(0)
     const receiveMany = (lateMs: number): void => {
