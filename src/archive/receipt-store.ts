@@ -75,13 +75,12 @@ export async function readReceipts(
   for (let next = { contentTopic: contentTopic ?? '', seq: afterSeq + 1 }; ; ) {
     const range = IDBKeyRange.bound(toPageKey(next), upper)
     const pages = await resultOf<Page[]>(storeOf(database, 'receipts').getAll(range, count))
-    const receipts = pages.flatMap((page) => page.receipts)
-    found.push(...receipts.filter(({ seq }) => seq > afterSeq))
+    found.push(...pages.flatMap((page) => page.receipts).filter(({ seq }) => seq > afterSeq))
     if (pages.length < count || found.length >= limit) {
       return found.slice(0, limit)
     }
-    const last = receipts.at(-1) as Receipt
-    next = { ...last, seq: last.seq + PAGE_RECEIPTS }
+    // The next step reads the last page again, because it may have grown by then.
+    next = found.splice(-(pages.at(-1) as Page).receipts.length)[0] as Receipt
   }
 }
 

@@ -86,6 +86,19 @@ describe('openChannelArchive', () => {
     )
   })
 
+  it('skips no receipt that is written between two steps of a read', async () => {
+    const archive = await databases.channelArchive()
+    const messages = history(150)
+    const { contentTopic } = messages[0]!
+    await archive.putMany(messages.slice(0, 112)) // The eighth page has one receipt, and ends the first step.
+    const [receipts] = await Promise.all([
+      archive.receipts({ contentTopic, afterSeq: 14, limit: 100 }),
+      archive.putMany(messages.slice(112))
+    ])
+    expect(receipts.map(({ seq }) => seq)).to.deep.equal(receipts.map((_, index) => 15 + index))
+    expect(receipts).to.have.length(100)
+  })
+
   it('stays deleted', async () => {
     const name = databases.name()
     const losses: string[] = []
