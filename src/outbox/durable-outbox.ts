@@ -5,7 +5,7 @@ import { withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
-import { needsNewTimestamp } from './clock-changes.ts'
+import { needsNewTimestamp, watchClock } from './clock-changes.ts'
 import { upgradeEntry } from './deprecated.ts'
 import { assertCapacity, type EnqueueOptions, toEntry } from './enqueue.ts'
 import {
@@ -200,7 +200,7 @@ export class DurableOutbox {
       await this.refresh()
       lost.throwIfAborted()
       this.#queues = new TopicQueues(session)
-      this.#settings.onClockChange?.(this.#settings.clock, () => this.#restamp(), session.signal)
+      watchClock(session, () => this.#restamp())
       await this.#queues.idle()
     })
   }
