@@ -16,42 +16,52 @@ export interface Arrival extends ArchivedMessage {
   readonly copies: readonly Receipt[]
 }
 
-/** Returns the next few messages of a topic in order of arrival, or none at the end. */
+/** The receipt of a message that was just stored, and is still in memory. */
+export interface FreshReceipt extends Receipt {
+  readonly message: ArchivedMessage
+}
+
+/**
+ * Returns the next few messages of a topic in order of arrival, or none at the end.
+ *
+ * @param fresh - in order of arrival; these are not read again
+ */
 export async function readArrivals(
   archive: ChannelArchive,
   contentTopic: string,
   after: number,
-  limit: number = MAX_BATCH_MESSAGES
+  limit: number = MAX_BATCH_MESSAGES,
+  fresh: readonly FreshReceipt[] = []
 ): Promise<Arrival[]> {
   const arrivals: Arrival[] = []
   for (let afterSeq = after; arrivals.length === 0; ) {
     const query = { contentTopic, afterSeq, limit: afterSeq > after ? MAX_BATCH_MESSAGES : limit }
-    const receipts = await archive.receipts(query)
+    const next = fresh
+      .filter(({ seq }) => seq > afterSeq)
+      .filter(({ seq }, index) => seq === afterSeq + index + 1 && index < query.limit)
+    const receipts = next.length > 0 ? next : await archive.receipts(query)
     if (receipts.length === 0) {
       break
     }
     const batch = toBatch(receipts.filter(isKept))
     afterSeq = ((batch.at(-1) ?? receipts.at(-1)) as Receipt).seq
     const [messages, all] = await Promise.all([
-      archive.get(batch.map(({ messageHash }) => messageHash)),
+      next.length > 0
+        ? next.map(({ message }) => ({ ...message, payload: message.payload.slice() })) // A codec may change it.
+        : archive.get(batch.map(({ messageHash }) => messageHash)),
       archive.findReceipts(
         contentTopic,
         batch.map(({ id }) => id)
       )
     ])
     const byId = Map.groupBy(all, ({ id }) => id)
-    for (const [index, receipt] of batch.entries()) {
+    for (const [index, { id, seq: arrival }] of batch.entries()) {
       const message = messages[index]
-      const copies = byId.get(receipt.id)?.filter(({ seq }) => seq !== receipt.seq) ?? []
-      const isCopy = copies.some(({ seq, isDecoded }) => seq < receipt.seq && isDecoded !== false)
-      if (message !== undefined) {
-        arrivals.push({
-          ...message,
-          arrival: receipt.seq,
-          receipt,
-          copies,
-          ...(isCopy && { isCopy })
-        })
+      const receipt = byId.get(id)?.find(({ seq }) => seq === arrival)
+      const copies = byId.get(id)?.filter((other) => other !== receipt) ?? []
+      const isCopy = copies.some(({ seq, isDecoded }) => seq < arrival && isDecoded !== false)
+      if (message && receipt && isKept(receipt)) {
+        arrivals.push({ ...message, arrival, receipt, copies, ...(isCopy && { isCopy }) })
       }
     }
   }

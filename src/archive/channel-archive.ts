@@ -1,6 +1,6 @@
 import type { DatabaseOptions } from '../lib/database.ts'
 import type { StoredMessage } from '../message/message.ts'
-import type { Archive, ArchiveKey, Coverage } from './archive.ts'
+import type { Archive, ArchivedMessage, ArchiveKey, Coverage } from './archive.ts'
 
 /** Records that a message has arrived. It is written in the same transaction as the message, and outlives it. */
 export interface Receipt extends ArchiveKey {
@@ -38,6 +38,13 @@ export interface ReceiptQuery {
   readonly limit?: number | undefined
 }
 
+/** New receipts of a content topic. Their messages are at the same indices, if they are in memory anyway. */
+export type ArrivalEvent = [
+  contentTopic: string,
+  receipts: readonly Receipt[],
+  messages?: readonly ArchivedMessage[] | undefined
+]
+
 /** The archive of channels, which also keeps a {@link Receipt} of each message. */
 export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'identify'> {
   /** Returns receipts in order of arrival. Without a query, returns those of all topics. */
@@ -59,7 +66,7 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
   /** Returns the marks whose keys start with a prefix. */
   getMarks(prefix: string): Promise<Map<string, unknown>>
   /** Like {@link Archive.onAdd}, but reads no messages. */
-  onArrival(listener: (contentTopic: string, receipts: readonly Receipt[]) => void): () => void
+  onArrival(listener: (...event: ArrivalEvent) => void): () => void
 }
 
 /** What a {@link ChannelArchive} is opened with. */

@@ -8,7 +8,7 @@ import { Listeners, report } from '../lib/listeners.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import type { Archive, ArchiveCallOptions, ArchivedMessage, PutOptions } from './archive.ts'
-import type { Receipt } from './channel-archive.ts'
+import type { ArrivalEvent, Receipt } from './channel-archive.ts'
 import { fromChunk } from './chunk.ts'
 import {
   type AddReceipts,
@@ -97,7 +97,7 @@ export interface ArchiveStore {
   readonly archive: Omit<Archive, 'prune'>
   readonly runner: (options?: ArchiveCallOptions) => Run
   /** Gets the new receipts of each content topic, whichever tab wrote them. */
-  readonly arrivals: Listeners<[string, Receipt[]]>
+  readonly arrivals: Listeners<ArrivalEvent>
 }
 
 export interface ArchiveStoreInit
@@ -203,16 +203,17 @@ function toStore(
         confirmed: confirmed.map(({ messageHash }) => messageHash),
         receipts
       } satisfies Notice)
-      announce(receipts)
-      notify(addListeners, added.flatMap(fromChunk))
+      const messages = added.flatMap(fromChunk).sort(compareMessages)
+      announce(receipts, byTopic(messages))
+      notify(addListeners, messages)
       notify(confirmListeners, confirmed)
     }
     return new Set(added.flatMap(({ hashes }) => hashes))
   }
 
-  function announce(receipts: readonly Receipt[]): void {
-    for (const topic of byTopic(receipts)) {
-      arrivals.emit(topic)
+  function announce(receipts: readonly Receipt[], messages?: Map<string, ArchivedMessage[]>): void {
+    for (const [topic, added] of byTopic(receipts)) {
+      arrivals.emit([topic, added, messages?.get(topic)])
     }
   }
 

@@ -1,6 +1,11 @@
 import { toHex } from '../lib/bytes.ts'
 import { Listeners } from '../lib/listeners.ts'
-import type { ChannelArchive, ChannelArchiveInit, Receipt } from './channel-archive.ts'
+import type {
+  ArrivalEvent,
+  ChannelArchive,
+  ChannelArchiveInit,
+  Receipt
+} from './channel-archive.ts'
 import { toHashes } from './input.ts'
 import { createMemoryStore } from './memory-archive.ts'
 import { byTopic, isKept, pruneByReceipts, toReceipts } from './receipts.ts'
@@ -14,7 +19,7 @@ interface TopicReceipts {
 /** Creates the archive of a channel that has no storage. */
 export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): ChannelArchive {
   const { archive, marks, remove } = createMemoryStore()
-  const arrivals = new Listeners<[string, Receipt[]]>()
+  const arrivals = new Listeners<ArrivalEvent>()
   const topics = new Map<string, TopicReceipts>()
   const dropped = new Set<string>()
 
@@ -34,7 +39,7 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
         topic.bySeq.set(seq, receipt)
         topic.seqsById.set(id, (topic.seqsById.get(id) ?? new Set<number>()).add(seq))
       }
-      arrivals.emit([contentTopic, receipts])
+      arrivals.emit([contentTopic, receipts, messages])
     }
   })
 

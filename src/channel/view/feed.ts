@@ -1,8 +1,10 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
-import { type Arrival, readArrivals } from '../../archive/arrivals.ts'
+import { type Arrival, type FreshReceipt, readArrivals } from '../../archive/arrivals.ts'
+import type { ArrivalEvent, Receipt } from '../../archive/channel-archive.ts'
 import { reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { Listeners } from '../../lib/listeners.ts'
+import { replayId } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import type { ChannelContext } from '../context.ts'
@@ -15,6 +17,11 @@ import type { View } from './view.ts'
 
 /** How many announced messages a feed remembers. */
 const MAX_ANNOUNCED = 10_000
+/** Limits of the messages that wait in memory for the codec. Further ones are read from the archive. */
+const MAX_FRESH = 1_000
+const MAX_FRESH_BYTES = 2_000_000
+/** Own messages are never unread, so a reload may as well count this many again. */
+const MAX_UNSAVED_OWN = 100
 
 /** A message that this storage has not had before. */
 export interface News<T> {
@@ -25,7 +32,7 @@ export interface News<T> {
 }
 
 /**
- * Brings the changes of the storage into a view. It reads arrivals by their number, so a slow codec keeps no messages in memory, and a
+ * Brings the changes of the storage into a view. It reads arrivals by their number, so a slow codec keeps few messages in memory, and a
  * lost notification only delays them.
  */
 export class Feed<T> {
@@ -42,6 +49,10 @@ export class Feed<T> {
   readonly #turns = new Semaphore(1, Infinity)
   /** The update that has not started yet. */
   #next: Promise<void> | undefined
+  /** What this tab has stored, and the view has yet to get. */
+  #fresh: readonly FreshReceipt[] = []
+  /** Whether the next update has to ask the storage for other changes than those. */
+  #isStale = true
   readonly #updates = new Listeners<void>()
   #cleared: AbortSignal
   /** The parts of the leader's state that caused the last update. */
@@ -60,7 +71,9 @@ export class Feed<T> {
   async open(): Promise<void> {
     const { stores, outbox, tabs, topic, signal, notify } = this.#context
     const removers = [
-      stores.archive.onArrival((name) => name === topic.contentTopic && this.#updateSoon()),
+      stores.archive.onArrival(
+        (...event) => event[0] === topic.contentTopic && this.#onArrival(event)
+      ),
       stores.archive.onConfirm((messages) => this.#confirm(messages)),
       stores.changes.add(() => (stores.error === undefined ? this.#updateSoon() : notify())),
       outbox.onChange(({ entry, previousState }) =>
@@ -83,11 +96,7 @@ export class Feed<T> {
 
   /** Resolves when the view has everything that the archive has now. */
   async update(): Promise<void> {
-    this.#next ??= this.#turns.run(async () => {
-      this.#next = undefined
-      await this.#update()
-    }, this.#context.signal)
-    await this.#next
+    await this.#schedule(true)
   }
 
   /** Calls a listener when {@link Feed.arrival} has grown. Returns a function that removes it. */
@@ -95,8 +104,30 @@ export class Feed<T> {
     return this.#updates.add(listener)
   }
 
-  #updateSoon(): void {
-    this.update().catch(this.#context.stores.report)
+  async #schedule(isStale: boolean): Promise<void> {
+    this.#isStale ||= isStale
+    this.#next ??= this.#turns.run(async () => {
+      this.#next = undefined
+      await this.#update().catch((error: unknown) => {
+        this.#isStale = true
+        throw error
+      })
+    }, this.#context.signal)
+    await this.#next
+  }
+
+  #updateSoon(isStale = true): void {
+    this.#schedule(isStale).catch(this.#context.stores.report)
+  }
+
+  #onArrival([, receipts, messages]: ArrivalEvent): void {
+    const fresh = this.#fresh.concat(
+      messages?.map((message, index) => ({ ...(receipts[index] as Receipt), message })) ?? []
+    )
+    const bytes = fresh.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    const isStale = !messages || fresh.length > MAX_FRESH || bytes > MAX_FRESH_BYTES
+    this.#fresh = isStale ? this.#fresh : fresh
+    this.#updateSoon(isStale)
   }
 
   async #update(): Promise<void> {
@@ -106,34 +137,53 @@ export class Feed<T> {
       this.#cleared = stores.cleared
       this.arrival = 0
       this.unread = new Unread(this.#context)
+      this.#fresh = []
+      this.#isStale = true
     }
     const { unread } = this
+    const isStale = this.#isStale
+    this.#isStale = false
     const state = tabs.state.topics[key]
-    const [last, overflow] = await Promise.all([
-      archive.lastSeq(topic.contentTopic),
-      settings.history && archive.getMark(OVERFLOW + topic.contentTopic),
-      unread.load(this.arrival)
-    ])
+    const [last = 0, overflow] = isStale
+      ? await Promise.all([
+          archive.lastSeq(topic.contentTopic),
+          settings.history && archive.getMark(OVERFLOW + topic.contentTopic),
+          unread.load(this.arrival)
+        ])
+      : [this.#fresh.at(-1)?.seq]
     for (let after = Math.min(this.arrival, unread.tally.until); after < last; ) {
-      const arrivals = await readArrivals(archive, topic.contentTopic, after)
-      await this.#view.change(() => this.#addArrivals(arrivals))
+      const arrivals = await readArrivals(
+        archive,
+        topic.contentTopic,
+        after,
+        undefined,
+        this.#fresh
+      )
+      const mustSave = await this.#view.change(() => this.#addArrivals(arrivals))
       after = arrivals.at(-1)?.arrival ?? last
       this.arrival = Math.max(this.arrival, after)
       unread.add(after)
-      unread.save()
+      if (mustSave) {
+        unread.save()
+      }
       this.#updates.emit()
     }
+    this.#fresh = this.#fresh.filter(({ seq }) => seq > this.arrival)
     await this.#view.change(async () => {
       if (state?.checkedAtMs !== undefined) {
         this.#view.endPage()
       }
-      this.checked = state
-      this.hasOverflowed = overflow === true
+      if (isStale) {
+        this.checked = state
+        this.hasOverflowed = overflow === true
+      }
     })
   }
 
-  async #addArrivals(arrivals: readonly Arrival[]): Promise<void> {
+  /** Returns whether the tally of unread messages has to be saved. */
+  async #addArrivals(arrivals: readonly Arrival[]): Promise<boolean> {
     const { stores, topic } = this.#context
+    let unsaved = 0
     const decoded: Arrival[] = []
     const undecodable: Arrival[] = []
     for (const message of arrivals.filter((one) => isOnTopic(topic, one))) {
@@ -146,8 +196,10 @@ export class Feed<T> {
       )
       const result = copy === undefined ? undecodable : decoded
       result.push(message)
+      unsaved += Number(copy?.isOwn === true && arrival % MAX_UNSAVED_OWN > 0)
     }
     reportDecoding(stores.archive, decoded, undecodable).catch(stores.report)
+    return unsaved < arrivals.length
   }
 
   /** Returns undefined if the message is undecodable. */
@@ -184,7 +236,7 @@ export class Feed<T> {
     const { stores, topic } = this.#context
     const own = messages.filter((one) => isOnTopic(topic, one))
     if (own.length > 0) {
-      this.update()
+      this.#schedule(own.some((one) => this.#view.list.get(replayId(one)) === undefined))
         .then(() => this.#view.confirm(own))
         .catch(stores.report)
     }

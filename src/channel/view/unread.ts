@@ -47,9 +47,7 @@ export class Unread {
    */
   async load(arrival: number): Promise<void> {
     const { stores, topic, key, now } = this.#context
-    const marks = await Promise.all([READ, TALLY].map((name) => stores.archive.getMark(name + key)))
-    let mark = marks[0] as ReadMark | undefined
-    const saved = marks[1] as Tally | undefined
+    let mark = (await stores.archive.getMark(READ + key)) as ReadMark | undefined
     if (mark === undefined && this.tally.read < 0) {
       mark = { arrival, since: fromMilliseconds(now() - RESUME_DEFAULTS.windowMs) }
       stores.archive.setMark(READ + key, mark).catch(stores.report)
@@ -59,6 +57,7 @@ export class Unread {
       (mark.arrival !== this.tally.read || mark.round !== this.tally.round)
     ) {
       const { arrival: read, round } = mark
+      const saved = (await stores.archive.getMark(TALLY + key)) as Tally | undefined
       const skipped = (saved?.skipped ?? this.tally.skipped)?.filter((one) => one <= read)
       const isCurrent = saved?.read === read && saved.round === round
       this.#since = mark.since
