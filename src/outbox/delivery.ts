@@ -46,6 +46,8 @@ export class Delivery {
   /** Lets the next entry of the content topic start. */
   readonly #unblock: () => void
   readonly #rounds = new ProofRounds()
+  /** The content, once it has been read for a push. */
+  #message: OutboxMessage | undefined
   #failures = 0
   /** Look-ups since the message was last sent. */
   #lookups = 0
@@ -169,6 +171,7 @@ export class Delivery {
     if (message === undefined) {
       return await this.#giveUp(entry, { reason: 'lost' })
     }
+    this.#message = message
     const tried = [...entry.sent.map(({ skewMs = 0 }) => skewMs), ...this.#refused]
     const { skewMs = 0 } = previous ?? chooseCorrection(session.settings.skewMs(), tried)
     const result = await pushEntry(session, entry, message, previous, skewMs)
@@ -236,7 +239,7 @@ export class Delivery {
         saved = await saveEntry(this.#session, entry, change)
         this.#unblock()
       }
-      const message = await storage.message(entry.id)
+      const message = this.#message ?? (await storage.message(entry.id))
       const copy = saved.sent.findLast(({ isStored }) => isStored) ?? findAccepted(saved)
       if (message !== undefined && copy !== undefined) {
         const confirmed = copy.isStored ? [copy] : []

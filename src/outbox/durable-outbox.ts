@@ -36,6 +36,8 @@ export class DurableOutbox {
   readonly #ended = new AbortController()
   /** Defined while this tab is the one that sends. */
   #queues: TopicQueues | undefined
+  /** What this tab has added last, because listeners ask for its content at once. */
+  #added: { readonly entry: OutboxEntry; readonly message: OutboxMessage } | undefined
   #channel: TabChannel | undefined
   #sending: Promise<void> = Promise.resolve()
   #closed: Promise<void> | undefined
@@ -94,7 +96,12 @@ export class DurableOutbox {
   }
 
   async message(id: string): Promise<OutboxMessage | undefined> {
-    return await withSignals([this.#closing.signal], () => this.#components.storage.message(id))
+    const added = this.#added
+    return await withSignals([this.#closing.signal], async () =>
+      added?.entry.id === id && this.get(id)?.revision === 0
+        ? structuredClone(added.message)
+        : await this.#components.storage.message(id)
+    )
   }
 
   onChange(listener: (change: OutboxChange) => void): () => void {
@@ -227,6 +234,8 @@ export class DurableOutbox {
         const added = await this.#components.storage.add(entry, message, key)
         this.#entries.adding.delete(entry) // A listener may enqueue the next one, and would count this one twice.
         if (!isFinished(added)) {
+          this.#added =
+            added.fingerprint === entry.fingerprint ? { entry: added, message } : undefined
           this.#update(added)
           this.#notifyTabs([added.id])
         }

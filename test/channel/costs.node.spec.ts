@@ -42,6 +42,15 @@ describe('the work of a channel', () => {
     expect(calls).to.have.members(['putMany', 'findReceipts', 'updateReceipts', 'setMark'])
   })
 
+  it('is at most ten transactions for a sent message', async () => {
+    const chat = await open()
+    const calls = recordCalls(world)
+    await world.finish(chat.send('own'))
+    await world.pass(5 * SECOND)
+    expect(chat.messages.at(-1)).to.include({ data: 'own', status: 'stored' })
+    expect(calls, calls.join()).to.have.length.at.most(10)
+  })
+
   it('does not include reading history back', async () => {
     world.store(numbered('old', 300), MINUTE)
     const calls = recordCalls(world)
