@@ -19,6 +19,8 @@ export const STORES: readonly string[] = ['chunks', 'marks', 'coverage', 'receip
 /** Chunks in the first read of a walk: enough for a screen. Each further read doubles, up to the limit. */
 const FIRST_READ_CHUNKS = 4
 export const MAX_READ_CHUNKS = 32
+/** Reading a chunk costs about as much as this many look-ups of a hash. */
+const CHUNK_LOOKUPS = 4
 
 export type Key = Uint8Array<ArrayBuffer>
 
@@ -75,8 +77,7 @@ async function confirmMessages(
   hashes: ReadonlyMap<string, Key>
 ): Promise<ArchivedMessage[]> {
   const changed: ArchivedMessage[] = []
-  const keys = await findKeys(store, [...hashes.values()])
-  for (const chunk of await readChunks(store, keys)) {
+  for (const chunk of await findChunks(store, [...hashes.values()])) {
     const { length } = changed
     const messages = fromChunk(chunk).map((message) => {
       if (message.isConfirmed || !hashes.has(toHex(message.messageHash))) {
@@ -135,8 +136,52 @@ async function tryAdd(store: IDBObjectStore, chunk: Chunk): Promise<boolean> {
   return await promise
 }
 
+/**
+ * Reads the chunks of some hashes one after the other, for as long as that saves look-ups: neighbours in time mostly share a chunk.
+ *
+ * @returns the chunks, and the hashes that they lack
+ */
+async function readNeighbours(
+  store: IDBObjectStore,
+  hashes: readonly Key[]
+): Promise<[Chunk[], Map<string, Key>]> {
+  const rest = new Map(hashes.map((hash) => [toHex(hash), hash]))
+  const chunks: Chunk[] = []
+  let limit = rest.size + CHUNK_LOOKUPS
+  for (const hash of rest.values()) {
+    if (hashes.length < CHUNK_LOOKUPS || rest.size > limit) {
+      break
+    }
+    limit -= CHUNK_LOOKUPS
+    const chunk = await resultOf<Chunk | undefined>(store.index('hashes').get(hash))
+    if (chunk !== undefined) {
+      chunks.push(chunk)
+      chunk.hashes.forEach((found) => rest.delete(toHex(found)))
+    }
+  }
+  return [chunks, rest]
+}
+
+/** Returns each chunk that has one of the hashes, once. */
+async function findChunks(store: IDBObjectStore, hashes: readonly Key[]): Promise<Chunk[]> {
+  const [chunks, rest] = await readNeighbours(store, hashes)
+  return [...chunks, ...(await readChunks(store, await findKeys(store, [...rest.values()])))]
+}
+
+/** Returns for each hash whether its message is stored, and the messages that were read to find that out. */
+export async function hasMessages(
+  database: IDBDatabase,
+  hashes: readonly Key[]
+): Promise<[boolean[], ArchivedMessage[]]> {
+  const store = storeOf(database, 'chunks')
+  const [chunks, rest] = await readNeighbours(store, hashes)
+  const keys = await findKeys(store, [...rest.values()])
+  const missing = new Set([...rest.keys()].filter((_, index) => keys[index] === undefined))
+  return [hashes.map((hash) => !missing.has(toHex(hash))), chunks.flatMap(fromChunk)]
+}
+
 /** Returns the chunk key of each hash, or undefined where the message is not stored. */
-export async function findKeys(
+async function findKeys(
   store: IDBObjectStore,
   hashes: readonly Key[]
 ): Promise<(Key | undefined)[]> {
@@ -166,8 +211,7 @@ export async function readMessages(
   database: IDBDatabase,
   hashes: readonly Key[]
 ): Promise<(ArchivedMessage | undefined)[]> {
-  const store = storeOf(database, 'chunks')
-  const messages = (await readChunks(store, await findKeys(store, hashes))).flatMap(fromChunk)
+  const messages = (await findChunks(storeOf(database, 'chunks'), hashes)).flatMap(fromChunk)
   const byHash = new Map(messages.map((message) => [toHex(message.messageHash), message]))
   return hashes.map((hash) => byHash.get(toHex(hash)))
 }
@@ -233,8 +277,7 @@ export async function* walkMessages(
 export async function removeMessages(store: IDBObjectStore, hashes: readonly Key[]): Promise<void> {
   const removed = new Set(hashes.map(toHex))
   for (let start = 0; start < hashes.length; start += MAX_READ_CHUNKS) {
-    const keys = await findKeys(store, hashes.slice(start, start + MAX_READ_CHUNKS))
-    for (const chunk of await readChunks(store, keys)) {
+    for (const chunk of await findChunks(store, hashes.slice(start, start + MAX_READ_CHUNKS))) {
       store.delete(chunk.start)
       const kept = fromChunk(chunk).filter(({ messageHash }) => !removed.has(toHex(messageHash)))
       for (const rest of toChunks(kept, chunk.lacksReceipts)) {

@@ -1,4 +1,5 @@
 import { ClosedError, type StorageError } from '../errors.ts'
+import { toHex } from '../lib/bytes.ts'
 import { assertText } from '../lib/checks.ts'
 import { Database, type DatabaseOptions } from '../lib/database.ts'
 import { assertTimeoutMs, withDeadline, withSignals } from '../lib/deadline.ts'
@@ -14,7 +15,7 @@ import {
   type AddReceipts,
   addMessages,
   countMessages,
-  findKeys,
+  hasMessages,
   type Run,
   readChunks,
   readMessages,
@@ -160,6 +161,11 @@ function toStore(
   const addListeners = new Listeners<readonly ArchivedMessage[]>()
   const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
   const puts = new GroupCommit(commit)
+  /**
+   * Hashes that the last `has` saw confirmed, because a comparison confirms them next. That changes nothing unless they were removed and
+   * added again, so each addition empties the set.
+   */
+  let seenConfirmed = new Set<string>()
   let closing: Promise<void> | undefined
 
   const release = (): void => {
@@ -212,6 +218,7 @@ function toStore(
   }
 
   function announce(receipts: readonly Receipt[], messages?: Map<string, ArchivedMessage[]>): void {
+    seenConfirmed.clear()
     for (const [topic, added] of byTopic(receipts)) {
       arrivals.emit([topic, added, messages?.get(topic)])
     }
@@ -254,7 +261,8 @@ function toStore(
     assertUsable(options)
     const input = toPutInput(messages, options)
     const { entries, confirmed, marks, coverage } = input
-    return entries.length + confirmed.length + marks.length + coverage.length === 0
+    return entries.length + marks.length + coverage.length === 0 &&
+      confirmed.every((hash) => seenConfirmed.has(toHex(hash)))
       ? []
       : await puts.put(input, [options.signal, ended.signal])
   }
@@ -263,8 +271,11 @@ function toStore(
     putMany,
     async has(hashes, options) {
       const wanted = toHashes(hashes)
-      const keys = await runner(options)((opened) => findKeys(storeOf(opened, 'chunks'), wanted))
-      return keys.map((key) => key !== undefined)
+      const [found, read] = await runner(options)((opened) => hasMessages(opened, wanted))
+      seenConfirmed = new Set(
+        read.flatMap((one) => (one.isConfirmed ? toHex(one.messageHash) : []))
+      )
+      return found
     },
     async get(hashes, options) {
       const wanted = toHashes(hashes)

@@ -35,6 +35,9 @@ export async function openChannelArchive(
     async has(given, { signal } = {}) {
       const hashes = toHashes(given)
       const found = await archive.has(hashes, { signal })
+      if (!found.includes(false)) {
+        return found
+      }
       return await runner({ signal })((database) => {
         const store = storeOf(database, 'receipts')
         return Promise.all(

@@ -99,6 +99,64 @@ describe('openChannelArchive', () => {
     expect(receipts).to.have.length(100)
   })
 
+  it('confirms a message again that was removed and added since it was looked up', async () => {
+    const archive = await databases.channelArchive()
+    const messages = history(10)
+    const hashes = messages.map(({ messageHash }) => messageHash)
+    await archive.putMany(messages, { confirmed: messages })
+    await archive.has(hashes)
+    await archive.prune({ maxCount: 0 })
+    await archive.putMany(messages)
+    await archive.putMany([], { confirmed: messages })
+    expect((await archive.get(hashes)).filter((one) => one?.isConfirmed)).to.have.length(10)
+  })
+
+  it('finds and confirms neighbours without looking up each hash', async () => {
+    const archive = await databases.channelArchive()
+    const messages = history(200)
+    const hashes = messages.map(({ messageHash }) => messageHash)
+    await archive.putMany(messages)
+    const { prototype } = IDBIndex
+    const originals = {
+      get: Reflect.get(prototype, 'get'),
+      getKey: Reflect.get(prototype, 'getKey')
+    }
+    let lookups = 0
+    for (const [name, original] of Object.entries(originals)) {
+      Reflect.set(prototype, name, function (this: IDBIndex, key: IDBValidKey) {
+        lookups++
+        return original.call(this, key)
+      })
+    }
+    try {
+      expect(await archive.has(hashes)).not.to.include(false)
+      await archive.putMany([], { confirmed: messages })
+      expect((await archive.get(hashes)).filter((one) => one?.isConfirmed)).to.have.length(200)
+      await archive.has(hashes)
+      await archive.putMany([], { confirmed: messages }) // Needs none.
+    } finally {
+      Object.assign(prototype, originals)
+    }
+    expect(lookups).to.be.at.most(40)
+  })
+
+  it('finds messages among missing and repeated hashes, in chunks of any size', async () => {
+    const archive = await databases.channelArchive()
+    const messages = history(90)
+    const kept = messages.filter((_, index) => index % 7 > 0)
+    await archive.putMany(kept.slice(0, 60))
+    for (const message of kept.slice(60)) {
+      await archive.putMany([message])
+    }
+    for (const asked of [[...messages, ...messages], messages.toReversed()]) {
+      const hashes = asked.map(({ messageHash }) => messageHash)
+      expect(await archive.has(hashes)).to.deep.equal(asked.map((one) => kept.includes(one)))
+      expect(await archive.get(hashes)).to.deep.equal(
+        asked.map((one) => (kept.includes(one) ? one : undefined))
+      )
+    }
+  })
+
   it('stays deleted', async () => {
     const name = databases.name()
     const losses: string[] = []
