@@ -11,7 +11,8 @@ import { ArchiveUpdater } from './updater.ts'
 
 /** What all scopes of one archive share. */
 export interface Context extends ResumeComponents {
-  readonly archive: ResumeComponents['archive'] & Partial<Pick<ChannelArchive, 'receipts'>>
+  readonly archive: ResumeComponents['archive'] &
+    Partial<Pick<ChannelArchive, 'receipts' | 'lastSeq'>>
   readonly settings: ResumeSettings
   readonly nodes: StoreNodes
   readonly time: NetworkTime

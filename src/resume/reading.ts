@@ -89,7 +89,9 @@ export async function fillGaps(
       const { maxMessages } = backlog && free <= 0 ? backlog : scope
       const isLimited = maxMessages < Infinity
       const isForward = (isStart && !backlog) || !isLimited
-      const room = isLimited ? maxMessages - (await countNewest(context, scope, request)) : free
+      const room = isLimited
+        ? maxMessages - (await countNewest(context, scope, maxMessages, request))
+        : free
       const gap = scope.gaps.at(isForward ? 0 : -1)
       if (room <= 0) {
         scope.reachedLimit = scope.maxMessages
@@ -112,8 +114,13 @@ export async function fillGaps(
 async function countNewest(
   { archive }: StoreContext,
   { contentTopics, pubsubTopic, newest }: Scope,
+  maxMessages: number,
   { signal }: NodeRequest
 ): Promise<number> {
+  const arrived = await archive.lastSeq?.(contentTopics[0] ?? '')
+  if (arrived !== undefined && arrived < maxMessages / 2) {
+    return arrived // An upper bound is enough while the limit is far away.
+  }
   const receipts = await archive.receipts?.({ contentTopic: contentTopics[0] ?? '' })
   const undecodable = new Set(
     receipts?.filter(({ isDecoded }) => isDecoded === false).map((one) => toHex(one.messageHash))
