@@ -16,6 +16,8 @@ export function chooseCorrection(
   const count = (ms: number): number =>
     tried.filter((other) => Math.abs(other - ms) < SIMILAR_MS).length
   const enoughMs = Math.sign(estimateMs) * Math.max(Math.abs(estimateMs), MIN_ERROR_MS)
-  const [skewMs = 0] = [estimateMs, 0, enoughMs].sort((a, b) => count(a) - count(b))
+  // One lost message says nothing against the clock.
+  const candidates = [estimateMs, 0, ...(tried.length > 1 ? [enoughMs] : [])]
+  const [skewMs = 0] = candidates.sort((a, b) => count(a) - count(b))
   return { skewMs, isUntried: count(skewMs) === 0 }
 }

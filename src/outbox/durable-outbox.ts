@@ -98,7 +98,7 @@ export class DurableOutbox {
   async message(id: string): Promise<OutboxMessage | undefined> {
     const added = this.#added
     return await withSignals([this.#closing.signal], async () =>
-      added?.entry.id === id && this.get(id)?.revision === 0
+      added !== undefined && added.entry === this.get(id)
         ? structuredClone(added.message)
         : await this.#components.storage.message(id)
     )

@@ -11,9 +11,6 @@ const SHARE = 100
 /** The fraction of a scope's `maxMessages` that is read oldest first. Of a longer gap, only the newest messages may be kept. */
 const OLDEST_FIRST = 0.1
 
-/** How far after the propagated time a first range may begin: a minute, and the 20 s that a timestamp can be ahead. */
-const MAX_LEAD = 80_000_000_000n
-
 /** What a walk still has to read for a scope: a range, or at least `count` messages of it. */
 interface Wanted extends Compared {
   from: bigint
@@ -29,9 +26,13 @@ export async function catchUp(
 ): Promise<void> {
   const wanted = scopes.map((scope): Wanted => {
     scope.reachedLimit = undefined
-    scope.forget([scope.tail])
+    const { recent, tail } = scope
+    // The instant of a first fill was claimed before it had propagated, and the walk below may stop short of it.
+    const open = tail.from - 1n === scope.coverage?.firstFrom ? [{ ...recent, to: tail.from }] : []
+    scope.forget([tail, ...open])
+    scope.note('tail', open)
     const source = scope.coverage === undefined ? 'older' : 'missed'
-    return { ...scope.recent, source, count: scopes.length > 1 ? SHARE : 0 }
+    return { ...recent, source, count: scopes.length > 1 ? SHARE : 0 }
   })
   await read(context, wanted, 'backward', request)
   const rest = wanted.flatMap(({ scope, source, count }): Wanted | [] => {
@@ -164,7 +165,7 @@ export async function read(
       const { scope, count } = one
       const from = later(one.from, passed.from)
       // A first fill that is full within a burst records one instant, from which the comparisons go on.
-      const isFull = !scope.newest && -count >= scope.firstCount && from < propagated + MAX_LEAD
+      const isFull = !scope.newest && -count >= scope.firstCount && from <= time.newest + 1n
       const end = isFull ? later(propagated, from + 1n) : propagated
       const hasJoined = one.to === NO_END && passed.from <= scope.tail.from
       return {

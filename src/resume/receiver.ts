@@ -75,12 +75,12 @@ export function createReceiver(
   const topics = new Map<string, Topic>()
   const closing = new AbortController()
   const archive = toArchive(topics)
-  const { monotonicNow } = toSettings({ ...components, archive }, options)
+  toSettings({ ...components, archive }, options) // Checks them.
   const follower = createFollower(
     {
       node: components.node,
       archive,
-      store: withoutHistory(components.store, topics, monotonicNow),
+      store: withoutHistory(components.store, topics, clock),
       filter: withDelivery(components.filter, topics)
     },
     {

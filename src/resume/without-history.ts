@@ -20,9 +20,9 @@ type Store = StoreContext['store']
 export function withoutHistory(
   store: Store,
   inboxes: ReadonlyMap<string, Inbox>,
-  monotonicNow: () => number
+  clock: () => number
 ): Store {
-  const resting = new WeakMap<Inbox, { readonly end: bigint; readonly untilMs: number }>()
+  const resting = new WeakMap<Inbox, { readonly end: bigint; readonly atMs: number }>()
 
   const inboxesOf = ({ contentTopics = [], pubsubTopic }: StoreCriteria): (Inbox | undefined)[] =>
     contentTopics.map((topic) => inboxes.get(toScopeName([topic], pubsubTopic)))
@@ -70,6 +70,7 @@ export function withoutHistory(
       const start = later((newest.at(-1)?.timestamp ?? 0n) - PROPAGATION, inbox.floor)
       const end = (newest[0]?.timestamp ?? 0n) + 1n
       const isBurst = start < end && end <= inbox.openedAt
+      const atMs = clock()
       const burst =
         isBurst && (await list({ ...criteria, timeStart: start, timeEnd: end }, options))
       if (!burst) {
@@ -79,7 +80,7 @@ export function withoutHistory(
       newest.forEach(({ messageHash }) => burst.delete(toHex(messageHash)))
       inbox.burst = burst
       if (burst.size > MAX_CHEAP_HASHES) {
-        resting.set(inbox, { end, untilMs: monotonicNow() + REST_MS })
+        resting.set(inbox, { end, atMs })
       }
       for await (const page of store.queryPages({ ...criteria, timeEnd: start }, options)) {
         yield { ...page, messages: [...page.messages, ...newest.splice(0)] }
@@ -100,7 +101,9 @@ export function withoutHistory(
     queryHashes(wanted, options) {
       const startOf = (inbox: Inbox): bigint => {
         const rest = resting.get(inbox)
-        return rest && monotonicNow() < rest.untilMs ? later(rest.end, inbox.floor) : inbox.floor
+        // By the wall clock, which also runs during sleep. If it jumps, the rest only ends early.
+        const isResting = rest && Math.abs(clock() - rest.atMs) < REST_MS
+        return isResting ? later(rest.end, inbox.floor) : inbox.floor
       }
       return store.queryHashes(cut(wanted, startOf), options)
     },

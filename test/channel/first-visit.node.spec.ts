@@ -130,4 +130,42 @@ describe('the first visit to a busy channel', () => {
     await world.pass(2 * MINUTE)
     expect(textsOf(channel)).to.include('slow')
   })
+
+  it('makes nothing unread by scrolling back', async () => {
+    store(TEXTS, 4_000)
+    const channel = await world.open()
+    await world.pass(MINUTE)
+    await world.finish(channel.markRead())
+    await world.finish(channel.loadOlder(400))
+    await world.pass(SECOND)
+    expect(channel.status.unread).to.equal(0)
+  })
+
+  it('lets a bot that dies during a burst find a message from a slow clock', async () => {
+    store(TEXTS, 5)
+    const handled: string[] = []
+    const handle = ({ data }: { data: string }): unknown => handled.push(data)
+    const first = await world.open()
+    await world.pass(3 * SECOND)
+    first.consume('bot', handle).catch(() => {})
+    await world.pass(4 * SECOND)
+    world.crash()
+    await world.publish('slow', { timestamp: world.ago(10 * SECOND) })
+    await world.pass(5 * MINUTE)
+    await world.publish('later')
+    ;(await world.open()).consume('bot', handle).catch(() => {})
+    await world.pass(MINUTE)
+    expect(handled.slice(-2)).to.deep.equal(['slow', 'later'])
+  })
+
+  it('does not begin in the future if a flood is dated ahead', async () => {
+    world.store(numbered('ahead', 350), -19 * SECOND)
+    store(numbered('old', 10), MINUTE)
+    const channel = await world.open({ pageSize: 5 })
+    await world.pass(5 * SECOND)
+    expect(channel.status.checkedUntil?.getTime()).to.be.at.most(world.time.nowMs)
+    world.store(['not pushed'], 0)
+    await world.pass(2 * MINUTE)
+    expect(await world.browser.archive.count()).to.equal(361)
+  })
 })

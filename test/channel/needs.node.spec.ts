@@ -56,9 +56,18 @@ describe('the room for a backlog', () => {
     await world.pass(5 * MINUTE)
     expect(await archive.count()).to.be.within(50, 80)
     expect(follower.stateOf({ contentTopic: TOPIC })?.gaps).to.have.length(1)
+    const before = await archive.count()
+    world.browser.isOffline = true
+    await world.pass(HOUR)
+    for (const [index, data] of numbered('newest', 40).entries()) {
+      world.store([data], 50 * MINUTE - index * MINUTE)
+    }
+    world.browser.isOffline = false
+    await world.pass(5 * MINUTE)
+    expect((await archive.count()) - before).to.be.within(20, 30)
     limit = Infinity
     await world.pass(2 * MINUTE)
-    expect(await archive.count()).to.equal(200)
+    expect(await archive.count()).to.equal(240)
     expect(follower.stateOf({ contentTopic: TOPIC })?.gaps).to.deep.equal([])
   })
 })

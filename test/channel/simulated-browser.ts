@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { ClosedError, StorageFullError } from 'waku-light/errors'
 import { memoryStorage, type OutboxStorage } from 'waku-light/outbox'
-import type { ChannelArchive } from '../../src/archive/channel-archive.ts'
+import type { ArrivalEvent, ChannelArchive } from '../../src/archive/channel-archive.ts'
 import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
 import type { Sessions } from '../../src/channel/session/session.ts'
 import type { ChannelStorage } from '../../src/channel/session/stores.ts'
@@ -178,7 +178,15 @@ export class Tab {
       updateReceipts: (...args) => wait(() => archive.updateReceipts(...args)),
       lastSeq: (...args) => wait(() => archive.lastSeq(...args)),
       getMarks: (...args) => wait(() => archive.getMarks(...args)),
-      onArrival: (listener) => listen(archive.onArrival, listener),
+      // As in IndexedDB, only the tab that has written gets the messages.
+      onArrival: (listener) =>
+        listen<ArrivalEvent>(
+          (tell) =>
+            archive.onArrival((topic, receipts, messages) =>
+              tell(topic, receipts, this.browser.writer === this ? messages : undefined)
+            ),
+          listener
+        ),
       onAdd: (listener) => listen(archive.onAdd, listener),
       onConfirm: (listener) => listen(archive.onConfirm, listener),
       close: async () => {

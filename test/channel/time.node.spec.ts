@@ -266,6 +266,18 @@ describe('openChannel, as time passes', () => {
       })
     }
 
+    it('keeps a small correction after one lost message', async () => {
+      const ann = new Browser('ann', time)
+      ann.clockMs = 3_000
+      const channel = await open(ann)
+      await feignSkew(0)
+      const { publish } = network
+      network.publish = () => {
+        network.publish = publish // Loses one message.
+      }
+      expect(await send(ann, channel, 45_000)).to.equal('stored')
+    })
+
     it('corrects more than it has estimated if nothing else is stored', async () => {
       const ann = new Browser('ann', time)
       ann.clockMs = 35_000

@@ -87,7 +87,6 @@ export class Needs {
     const archive = this.#archive
     const { contentTopic } = topic
     if (!this.#wanted.has(contentTopic)) {
-      this.#wanted.add(contentTopic)
       const since = (await loadScope(archive, topic)).saved?.since ?? 0n
       const dropped = await selectReceipts(
         archive,
@@ -95,6 +94,7 @@ export class Needs {
         (one) => one.isDropped && one.timestamp < since
       )
       await archive.updateReceipts(dropped, (receipt) => ({ ...receipt, isDropped: undefined }))
+      this.#wanted.add(contentTopic)
     }
   }
 

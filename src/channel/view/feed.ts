@@ -109,6 +109,7 @@ export class Feed<T> {
     this.#next ??= this.#turns.run(async () => {
       this.#next = undefined
       await this.#update().catch((error: unknown) => {
+        this.#fresh = [] // Their confirmations are lost with this update.
         this.#isStale = true
         throw error
       })

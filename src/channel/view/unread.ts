@@ -1,5 +1,6 @@
 import { readArrival, selectReceipts, wasUndecodable } from '../../archive/arrivals.ts'
 import { reportDecoding } from '../../archive/retention.ts'
+import { later } from '../../lib/ranges.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
@@ -127,7 +128,9 @@ export class Unread {
     const { stores, tabs, key, topic } = this.#context
     const { until: arrival, count, round = 0 } = this.tally
     if (count > 0) {
-      const mark: ReadMark = { arrival, since: this.#since, round: round + 1 }
+      // What the first fill has left out is older than what was read.
+      const since = later(this.#since, tabs.state.topics[key]?.skippedUntil ?? 0n)
+      const mark: ReadMark = { arrival, since, round: round + 1 }
       await stores.archive.setMark(READ + key, mark)
       tabs.emit({ type: 'marked', contentTopic: topic.contentTopic })
     }
