@@ -79,6 +79,11 @@ export function assertStoreKeys(values: object, known: readonly string[], prefix
 export function toCriteria(input: StoreCriteria): Criteria {
   assertObject('criteria', input)
   assertStoreKeys(input, ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd'], 'criteria.')
+  return normalizeCriteria(input)
+}
+
+/** Like {@link toCriteria}, for an object whose keys are known to be right. */
+export function normalizeCriteria(input: StoreCriteria): Criteria {
   const { contentTopics = [], pubsubTopic, timeStart, timeEnd } = input
   // Sorted, so that the same topics are always split into the same requests. Cursors are valid for the same request
   // only.

@@ -1,14 +1,8 @@
-import {
-  hasErrorCode,
-  InvalidArgumentError,
-  NoUsablePeerError,
-  UnsupportedError
-} from '../errors.ts'
+import { hasErrorCode, NoUsablePeerError, UnsupportedError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
-import { isBytes } from '../lib/checks.ts'
-import { assertTimeoutMs, withDeadline } from '../lib/deadline.ts'
+import { withDeadline } from '../lib/deadline.ts'
 import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
-import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
+import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
@@ -39,7 +33,6 @@ export interface LookUpInit extends FailuresInit {
 /**
  * Finds messages by their hashes, in batches. Messages that the node does not have are left out.
  *
- * @throws {@link InvalidArgumentError} at once
  * @throws {@link UnsupportedError} if no node looks up hashes and `within` is undefined
  * @throws {@link NoUsablePeerError} if no node answers, or the node's own error if there is only one
  */
@@ -47,20 +40,8 @@ export function lookUp(
   init: LookUpInit,
   hashes: readonly Uint8Array[]
 ): AsyncGenerator<StoredMessage> {
-  assertHashes(hashes)
-  assertTimeoutMs(init.timeoutMs ?? STORE_DEFAULTS.timeoutMs)
   const unique = new Map(hashes.map((hash) => [toHex(hash), new Uint8Array(hash)]))
   return lookUpBatches(init, [...unique.values()])
-}
-
-function assertHashes(hashes: readonly unknown[]): void {
-  if (!Array.isArray(hashes)) {
-    throw new InvalidArgumentError('hashes', 'must be an array')
-  }
-  if (hashes.some((hash) => !isBytes(hash) || hash.length !== MESSAGE_HASH_BYTES)) {
-    const problem = `must hold Uint8Arrays of ${MESSAGE_HASH_BYTES} bytes; use fromHex for text`
-    throw new InvalidArgumentError('hashes', problem)
-  }
 }
 
 async function* lookUpBatches(

@@ -1,15 +1,39 @@
 import { InvalidArgumentError } from '../errors.ts'
-import { assertInteger } from '../lib/checks.ts'
+import { assertInteger, assertKnownKeys, assertMethod, isBytes } from '../lib/checks.ts'
 import { assertTimeoutMs } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
-import type { StoredMessage } from '../message/message.ts'
-import { assertStoreKeys, type StoreCriteria, toCriteria } from './criteria.ts'
+import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
+import { upgradePeers } from '../peers/deprecated.ts'
+import type { ClientComponents } from '../peers/service-peers.ts'
+import {
+  type ClientContext,
+  createContext,
+  flatten,
+  STORE_PROTOCOLS,
+  toLookUpInit,
+  toPresence,
+  toWalkInit
+} from './calls.ts'
+import { assertStoreKeys, digestCriteria, type StoreCriteria, toCriteria } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
-import { upgradeWalker } from './deprecated.ts'
+import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
-import { CALL_OPTIONS, type FollowOptions, type LastOptions } from './options.ts'
+import { lookUp } from './look-up.ts'
+import {
+  CALL_OPTIONS,
+  type FollowOptions,
+  type LastOptions,
+  type LookupOptions,
+  type PagesOptions,
+  type StoreClientInit,
+  type WalkOptions
+} from './options.ts'
 import type { MessagePage } from './page.ts'
-import { StoreReader } from './store-reader.ts'
+import { decodePosition, encodePosition } from './position.ts'
+import { walk } from './walk.ts'
+
+/** Largest page that may be requested. */
+const MAX_PAGE_LIMIT = 1_000
 
 /**
  * Reads history from service nodes. Each match is delivered once and in order, and its hash is verified; or the call
@@ -26,7 +50,115 @@ import { StoreReader } from './store-reader.ts'
  * for await (const message of store.query({ contentTopics: ['/chat/1/lobby/proto'] })) render(message)
  * ```
  */
-export class StoreClient extends StoreReader {
+export class StoreClient {
+  readonly #context: ClientContext
+
+  /**
+   * Creates a client. You do not need to close it.
+   *
+   * @param components - a light node, or anything else with service peers
+   * @throws {@link InvalidArgumentError} if an option is invalid or the service peers are missing
+   */
+  constructor(components: ClientComponents, options: StoreClientInit = {}) {
+    const init = upgradeInit(options)
+    assertKnownKeys(init, ['protocols', 'requestTimeoutMs', 'platform'])
+    const { protocols = STORE_PROTOCOLS, requestTimeoutMs, platform } = init
+    if (protocols.length === 0) {
+      throw new InvalidArgumentError('protocols', 'must not be empty')
+    }
+    assertTimeoutMs(requestTimeoutMs === undefined ? 1 : requestTimeoutMs, 'requestTimeoutMs')
+    assertMethod('components.servicePeers', components?.servicePeers, 'request')
+    this.#context = {
+      ...createContext(upgradePeers(components.servicePeers), platform),
+      protocols: [...protocols],
+      requestTimeoutMs
+    }
+  }
+
+  /** Keeps Vue from wrapping the client in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'StoreClient'
+  }
+
+  /** @deprecated Use `strategy` instead of `walker`. */
+  queryPages<Page extends MessagePage>(
+    criteria: StoreCriteria,
+    options: Omit<PagesOptions<Page>, 'walker'> & { readonly walker: Walker<Page> }
+  ): AsyncGenerator<Page>
+  /**
+   * Reads history page by page. Each page is requested when you pull it. There is always a last page, even if it is
+   * empty, and its {@link MessagePage.completeness} says whether the history is complete.
+   *
+   * @param options - `timeoutMs` limits each page
+   * @throws {@link InvalidArgumentError} before any request
+   * @throws {@link IncompleteHistoryError} with the position to continue from
+   * @throws the signal's own reason
+   */
+  queryPages<Page extends MessagePage = MessagePage>(
+    criteria: StoreCriteria,
+    options?: PagesOptions<Page>
+  ): AsyncGenerator<Page>
+  queryPages(criteria: StoreCriteria, options: WalkOptions = {}): AsyncGenerator<MessagePage> {
+    return this.#walk(criteria, upgradeWalker(options), true)
+  }
+
+  /**
+   * Reads history message by message: oldest first, or newest first if `direction` is `backward`. Requests nothing
+   * more once you leave the loop.
+   *
+   * @throws the same errors as {@link queryPages}
+   */
+  query(criteria: StoreCriteria, options: WalkOptions = {}): AsyncGenerator<StoredMessage> {
+    return flatten(this.queryPages(criteria, options), options)
+  }
+
+  /**
+   * Lists the hashes of all matches without their content, for a tenth of the bytes. Use it to find out what an
+   * archive lacks, and {@link lookup} to fetch it.
+   *
+   * Hashes cannot be verified. If the criteria need several requests (several shards, or more than ten content
+   * topics), they come in no particular order. Reference nodes include messages with exactly the timestamp `timeEnd`.
+   *
+   * @param options - `position` must come from an error of this method; the only useful strategy is {@link readAhead}
+   * @throws {@link UnsupportedError} if no configured protocol version lists hashes
+   * @throws the same errors as {@link queryPages}. Only the node that started the list can continue it
+   */
+  queryHashes(
+    criteria: StoreCriteria,
+    options: WalkOptions = {}
+  ): AsyncGenerator<Pick<StoredMessage, 'messageHash'>> {
+    return flatten(this.#walk(criteria, upgradeWalker(options), false), options)
+  }
+
+  /**
+   * Fetches messages by their hashes. Messages that the node does not have are left out.
+   *
+   * @param hashes - any number, 32 bytes each
+   * @param options - `timeoutMs` limits each request
+   * @throws {@link InvalidArgumentError} before any request
+   * @throws {@link UnsupportedError} if no node looks up hashes and `within` is missing
+   * @throws {@link NoUsablePeerError} if no node answers, or the node's own error if there is only one
+   * @throws the signal's own reason
+   */
+  lookup(
+    hashes: readonly Uint8Array[],
+    options: LookupOptions = {}
+  ): AsyncGenerator<StoredMessage> {
+    return this.#lookUp(hashes, true, options)
+  }
+
+  /**
+   * Checks which messages a node has, without transferring them. Another node may have a message for which the result
+   * is `false`.
+   *
+   * @param hashes - any number, 32 bytes each
+   * @returns one value for each hash, in the same order
+   * @throws the same errors as {@link lookup}
+   */
+  async has(hashes: readonly Uint8Array[], options: LookupOptions = {}): Promise<boolean[]> {
+    return await toPresence(this.#lookUp(hashes, false, options), hashes)
+  }
+
   /**
    * Returns the newest messages, oldest first.
    *
@@ -81,7 +213,7 @@ export class StoreClient extends StoreReader {
     if (overlapMs === Infinity) {
       throw new InvalidArgumentError('overlapMs', 'must be finite')
     }
-    const { now } = this.platform
+    const { now } = this.#context
     const { timeStart = fromMilliseconds(now()), timeEnd, ...topics } = toCriteria(criteria)
     if (timeEnd !== undefined) {
       throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow()')
@@ -101,5 +233,66 @@ export class StoreClient extends StoreReader {
       maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs),
       now
     })
+  }
+
+  #walk(
+    criteria: StoreCriteria,
+    options: WalkOptions,
+    includeData: boolean,
+    context = this.#context
+  ): AsyncGenerator<MessagePage> {
+    const checked = toCriteria(criteria)
+    assertStoreKeys(options, [
+      ...CALL_OPTIONS,
+      ...['direction', 'pageLimit', 'position', 'strategy']
+    ])
+    const {
+      direction = 'forward',
+      pageLimit = STORE_DEFAULTS.pageLimit,
+      timeoutMs = STORE_DEFAULTS.timeoutMs
+    } = options
+    if (direction !== 'forward' && direction !== 'backward') {
+      throw new InvalidArgumentError('direction', "must be 'forward' or 'backward'")
+    }
+    assertInteger('pageLimit', pageLimit, 1, MAX_PAGE_LIMIT)
+    assertTimeoutMs(timeoutMs)
+    assertPriority(options)
+    const init = toWalkInit(context, checked, options, includeData)
+    const digest = digestCriteria(checked, init.forward, includeData)
+    return (options.strategy?.begin ?? walk)({
+      ...init,
+      encodePosition,
+      position:
+        options.position === undefined ? { digest } : decodePosition(options.position, digest)
+    })
+  }
+
+  #lookUp(
+    hashes: readonly Uint8Array[],
+    includeData: boolean,
+    options: LookupOptions
+  ): AsyncGenerator<StoredMessage> {
+    assertKnownKeys(options, [...CALL_OPTIONS, 'within', 'exceptPeerIds'])
+    assertPriority(options)
+    const init = toLookUpInit(this.#context, options, includeData, (...args) => this.#walk(...args))
+    assertHashes(hashes)
+    assertTimeoutMs(options.timeoutMs ?? STORE_DEFAULTS.timeoutMs)
+    return lookUp(init, hashes)
+  }
+}
+
+function assertHashes(hashes: readonly unknown[]): void {
+  if (!Array.isArray(hashes)) {
+    throw new InvalidArgumentError('hashes', 'must be an array')
+  }
+  if (hashes.some((hash) => !isBytes(hash) || hash.length !== MESSAGE_HASH_BYTES)) {
+    const problem = `must hold Uint8Arrays of ${MESSAGE_HASH_BYTES} bytes; use fromHex for text`
+    throw new InvalidArgumentError('hashes', problem)
+  }
+}
+
+function assertPriority({ priority = 'auto' }: LookupOptions): void {
+  if (priority !== 'auto' && priority !== 'low') {
+    throw new InvalidArgumentError('priority', "must be 'auto' or 'low'")
   }
 }

@@ -14,6 +14,8 @@ export interface WalkInit extends FailuresInit {
   readonly includeData: boolean
   /** Where to start. */
   readonly position: WalkPosition
+  /** Makes the token for a page or an error. */
+  readonly encodePosition: (position: WalkPosition) => string
   /** The only node to ask. */
   readonly peerId?: string
   /** False: does not ask a second node if the first one is silent. @default true */

@@ -12,7 +12,6 @@ import { canContinueByTime, chooseNode, Failures } from './failover.ts'
 import { MessageQueue, mergeQueues } from './merge.ts'
 import type { MessagePage, RejectedEntry } from './page.ts'
 import {
-  encodePosition,
   type NodePosition,
   type RequestPosition,
   toLastDelivered,
@@ -100,7 +99,10 @@ class SerialWalk implements Walk<MessagePage> {
       if (hasErrorCode(error, 'ERR_INVALID_ARGUMENT')) {
         throw error
       }
-      throw new IncompleteHistoryError(encodePosition(this.#toResumable(failures)), error)
+      throw new IncompleteHistoryError(
+        this.#init.encodePosition(this.#toResumable(failures)),
+        error
+      )
     }
   }
 
@@ -235,7 +237,7 @@ class SerialWalk implements Walk<MessagePage> {
     return {
       messages: forward ? messages : messages.toReversed(),
       rejected,
-      position: encodePosition(this.#position),
+      position: this.#init.encodePosition(this.#position),
       completeness,
       peerId,
       protocol

@@ -8,7 +8,7 @@ import { fromMilliseconds } from '../../lib/time.ts'
 import { LightPushClient } from '../../light-push/light-push-client.ts'
 import type { LightNode, NodeState } from '../../node/light-node.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
-import { StoreReader } from '../../store/store-reader.ts'
+import { createStoreReader, type StoreReader } from '../../store/store-reader.ts'
 import { toError } from '../tabs/tab-errors.ts'
 import type { LeaderWork } from '../tabs/tab-group.ts'
 import type { Call, LeaderState } from '../tabs/tab-messages.ts'
@@ -207,7 +207,7 @@ export class Connection implements LeaderWork {
       this.#clients = {
         node,
         lightPush: new LightPushClient(node, { maxMessageBytes }),
-        store: new StoreReader(reader),
+        store: createStoreReader(reader),
         filter: new FilterClient(reader)
       }
       this.#nodeStates.emit(node.state)

@@ -1,0 +1,115 @@
+// What `StoreClient` and `StoreReader` have in common. Nothing here checks an argument.
+import { toHex } from '../lib/bytes.ts'
+import { delay } from '../lib/deadline.ts'
+import type { StoredMessage } from '../message/message.ts'
+import { createPaces } from '../peers/pace.ts'
+import type { ServicePeers } from '../peers/service-peers.ts'
+import type { Criteria, StoreCriteria } from './criteria.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
+import { type LookUpInit, selectLookUpVersions } from './look-up.ts'
+import type { LookupOptions, StorePlatform, WalkOptions } from './options.ts'
+import type { MessagePage } from './page.ts'
+import type { StoreProtocol } from './protocol-version.ts'
+import { type RequestContext, withCandidates } from './session.ts'
+import { STORE_BETA4 } from './store-beta4.ts'
+import { STORE_QUERY_3 } from './store-query-3.ts'
+import type { WalkInit } from './strategy.ts'
+
+/** The default versions, preferred one first. */
+export const STORE_PROTOCOLS: readonly StoreProtocol[] = [STORE_QUERY_3, STORE_BETA4]
+
+/** What all calls of one client share. */
+export type ClientContext = RequestContext & StorePlatform
+
+/** Starts a walk through history. */
+export type StartWalk = (
+  criteria: StoreCriteria,
+  options: WalkOptions,
+  includeData: boolean,
+  context: ClientContext
+) => AsyncGenerator<MessagePage>
+
+export function createContext(
+  servicePeers: ServicePeers,
+  platform?: Partial<StorePlatform>
+): ClientContext {
+  const clock = { now: Date.now, sleep: delay, ...platform }
+  return {
+    ...clock,
+    servicePeers,
+    paceOf: createPaces(clock),
+    protocols: STORE_PROTOCOLS,
+    requestTimeoutMs: undefined
+  }
+}
+
+/** Fills in the defaults of a walk. */
+export function toWalkInit(
+  context: ClientContext,
+  criteria: Criteria,
+  options: WalkOptions,
+  includeData: boolean
+): Omit<WalkInit, 'position' | 'encodePosition'> {
+  const { protocols } = context
+  return {
+    ...options,
+    ...context,
+    // Without timestamps, the order of hashes cannot be checked.
+    protocols: includeData
+      ? protocols
+      : selectLookUpVersions(protocols).map((version) => ({ ...version, strictOrder: false })),
+    includeData,
+    criteria,
+    forward: options.direction !== 'backward',
+    pageLimit: options.pageLimit ?? STORE_DEFAULTS.pageLimit
+  }
+}
+
+/** Leaves out the nodes of `exceptPeerIds`, and prepares the search `within`. */
+export function toLookUpInit(
+  context: ClientContext,
+  { within, exceptPeerIds, ...options }: LookupOptions,
+  includeData: boolean,
+  startWalk: StartWalk
+): LookUpInit {
+  if (exceptPeerIds !== undefined) {
+    const excluded = exceptPeerIds.slice()
+    const servicePeers = withCandidates(context.servicePeers, (peers) =>
+      peers.filter(({ peerId }) => !excluded.includes(peerId))
+    )
+    context = { ...context, servicePeers }
+  }
+  return {
+    ...options,
+    ...context,
+    includeData,
+    within:
+      within === undefined ? undefined : flatten(startWalk(within, options, true, context), options)
+  }
+}
+
+/** Returns for each hash whether its message was found. */
+export async function toPresence(
+  found: AsyncIterable<StoredMessage>,
+  hashes: readonly Uint8Array[]
+): Promise<boolean[]> {
+  const wanted = hashes.map(toHex)
+  const present = new Set<string>()
+  for await (const { messageHash } of found) {
+    present.add(toHex(messageHash))
+  }
+  return wanted.map((hash) => present.has(hash))
+}
+
+/** The messages of pages, in the direction of the walk. */
+export async function* flatten(
+  pages: AsyncGenerator<MessagePage>,
+  { direction, signal }: WalkOptions
+): AsyncGenerator<StoredMessage> {
+  for await (const { messages } of pages) {
+    for (const message of direction === 'backward' ? messages.toReversed() : messages) {
+      signal?.throwIfAborted()
+      yield message
+    }
+  }
+}
