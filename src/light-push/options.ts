@@ -149,8 +149,25 @@ export function toSettings(
 ): PushSettings {
   assertMethod('components.servicePeers', components?.servicePeers, 'request')
   assertKnownKeys(options, [...Object.keys(LIGHT_PUSH_DEFAULTS), 'protocols'])
+  const settings = createSettings(components, options, platform)
+  if (settings.protocols.length === 0) {
+    throw new InvalidArgumentError('protocols', 'must not be empty')
+  }
+  if (!settings.protocols.every?.((version) => typeof version?.encode === 'function')) {
+    throw new InvalidArgumentError('protocols', 'must be a list such as [LIGHT_PUSH_3]')
+  }
+  assertPositive(settings, Object.keys(LIGHT_PUSH_DEFAULTS))
+  return { ...settings, protocols: [...settings.protocols] }
+}
+
+/** Fills in defaults, and checks nothing. */
+export function createSettings(
+  components: LightPushComponents,
+  options: Omit<LightPushClientInit, 'platform'>,
+  platform?: Partial<LightPushPlatform>
+): PushSettings {
   const now = platform?.now ?? Date.now
-  const settings: PushSettings = {
+  return {
     ...LIGHT_PUSH_DEFAULTS,
     maxMessageBytes: components.servicePeers.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES,
     protocols: [LIGHT_PUSH_3, LIGHT_PUSH_2],
@@ -163,12 +180,4 @@ export function toSettings(
     queue: new PushQueue({ now, sleep: platform?.sleep ?? delay }),
     ...platform
   }
-  if (settings.protocols.length === 0) {
-    throw new InvalidArgumentError('protocols', 'must not be empty')
-  }
-  if (!settings.protocols.every?.((version) => typeof version?.encode === 'function')) {
-    throw new InvalidArgumentError('protocols', 'must be a list such as [LIGHT_PUSH_3]')
-  }
-  assertPositive(settings, Object.keys(LIGHT_PUSH_DEFAULTS))
-  return { ...settings, protocols: [...settings.protocols] }
 }

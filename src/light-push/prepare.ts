@@ -58,6 +58,41 @@ export function checkMessage(
 ): WakuMessage {
   assertObject('message', message)
   assertObject('options', options)
+  const copy = copyMessage(message, settings)
+  if (copy.timestamp === 0n) {
+    // nodes replace 0 with their own time, which changes the hash
+    throw new InvalidArgumentError(
+      'message.timestamp',
+      'must not be 0; omit it to use the current time'
+    )
+  }
+  const { pubsubTopic, proof, maxAttempts = 1, redundancy = 1, confirm = 'published' } = options
+  if (pubsubTopic === undefined) {
+    parseContentTopic(copy.contentTopic, 'message.contentTopic')
+  } else {
+    assertText('pubsubTopic', pubsubTopic)
+  }
+  assertProver(proof)
+  assertPositive({ maxAttempts, redundancy }, ['maxAttempts', 'redundancy'])
+  const canConfirm = confirm === 'stored' && store !== undefined && copy.ephemeral !== true
+  if (confirm !== 'published' && !canConfirm) {
+    throw new InvalidArgumentError(
+      'confirm',
+      "can only be 'stored' with a store, and for a message that is not ephemeral"
+    )
+  }
+  warnAboutMessage(message, pubsubTopic)
+  warnAboutKeys(options, PUSH_OPTIONS, 'the push option ')
+  warnAboutSwitch('retry', options.retry)
+  return copy
+}
+
+/**
+ * Copies a message, and checks its fields and its size.
+ *
+ * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError}
+ */
+export function copyMessage(message: OutgoingMessage, settings: PushSettings): WakuMessage {
   const { payload, contentTopic, timestamp, meta, version, ephemeral } = message
   const copy = {
     payload: copyBytes(payload),
@@ -71,31 +106,6 @@ export function checkMessage(
     { ...copy, timestamp: copy.timestamp ?? fromMilliseconds(settings.now()) },
     settings.maxMessageBytes
   )
-  if (copy.timestamp === 0n) {
-    // nodes replace 0 with their own time, which changes the hash
-    throw new InvalidArgumentError(
-      'message.timestamp',
-      'must not be 0; omit it to use the current time'
-    )
-  }
-  const { pubsubTopic, proof, maxAttempts = 1, redundancy = 1, confirm = 'published' } = options
-  if (pubsubTopic === undefined) {
-    parseContentTopic(contentTopic, 'message.contentTopic')
-  } else {
-    assertText('pubsubTopic', pubsubTopic)
-  }
-  assertProver(proof)
-  assertPositive({ maxAttempts, redundancy }, ['maxAttempts', 'redundancy'])
-  const canConfirm = confirm === 'stored' && store !== undefined && ephemeral !== true
-  if (confirm !== 'published' && !canConfirm) {
-    throw new InvalidArgumentError(
-      'confirm',
-      "can only be 'stored' with a store, and for a message that is not ephemeral"
-    )
-  }
-  warnAboutMessage(message, pubsubTopic)
-  warnAboutKeys(options, PUSH_OPTIONS, 'the push option ')
-  warnAboutSwitch('retry', options.retry)
   return copy
 }
 

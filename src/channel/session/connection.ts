@@ -5,7 +5,7 @@ import { assertMethod } from '../../lib/checks.ts'
 import { delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
-import { LightPushClient } from '../../light-push/light-push-client.ts'
+import { createPusher, type Pusher } from '../../light-push/pusher.ts'
 import type { LightNode, NodeState } from '../../node/light-node.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
 import { createStoreReader, type StoreReader } from '../../store/store-reader.ts'
@@ -30,7 +30,7 @@ interface ConnectionComponents extends FollowingComponents {
 
 interface Clients {
   readonly node: LightNode
-  readonly lightPush: LightPushClient
+  readonly lightPush: Pusher
   readonly store: StoreReader
   readonly filter: FilterClient
 }
@@ -206,7 +206,7 @@ export class Connection implements LeaderWork {
       const { maxMessageBytes = Infinity } = node.servicePeers
       this.#clients = {
         node,
-        lightPush: new LightPushClient(node, { maxMessageBytes }),
+        lightPush: createPusher(node, maxMessageBytes),
         store: createStoreReader(reader),
         filter: new FilterClient(reader)
       }
