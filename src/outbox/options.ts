@@ -125,7 +125,29 @@ export function toSettings(
     ...Object.keys(OUTBOX_DEFAULTS),
     ...['confirm', 'restamp', 'proof', 'clock']
   ])
-  const settings: OutboxSettings = {
+  const settings = createSettings(components, options, {
+    locks:
+      globalThis.navigator?.locks ??
+      (components.storage.scope.startsWith('indexed-db') && globalThis.BroadcastChannel
+        ? { request: requestBroadcastLock }
+        : undefined),
+    ...platform
+  })
+  const maxFinished = settings.maxFinished === 0 ? 1 : settings.maxFinished // 0 is valid here.
+  assertPositive({ ...settings, maxFinished }, Object.keys(OUTBOX_DEFAULTS))
+  assertConfirmation(settings, components)
+  assertProver(settings.proof)
+  checkClock(settings.clock)
+  return settings
+}
+
+/** Fills in defaults, and checks nothing. */
+export function createSettings(
+  components: OutboxComponents,
+  options: Omit<OutboxOptions, 'platform'>,
+  platform: Partial<OutboxPlatform> & Pick<OutboxPlatform, 'locks'>
+): OutboxSettings {
+  return {
     ...OUTBOX_DEFAULTS,
     confirm: 'published',
     restamp: false,
@@ -136,24 +158,14 @@ export function toSettings(
     random: Math.random,
     sleep: delay,
     skewMs: () => 0,
-    onClockChange: platform?.sleep ? undefined : onClockChange, // Simulated time jumps all the time.
-    locks:
-      globalThis.navigator?.locks ??
-      (components.storage.scope.startsWith('indexed-db') && globalThis.BroadcastChannel
-        ? { request: requestBroadcastLock }
-        : undefined),
+    onClockChange: platform.sleep ? undefined : onClockChange, // Simulated time jumps all the time.
     createChannel: globalThis.BroadcastChannel && openChannel,
     ...platform
   }
-  const maxFinished = settings.maxFinished === 0 ? 1 : settings.maxFinished // 0 is valid here.
-  assertPositive({ ...settings, maxFinished }, Object.keys(OUTBOX_DEFAULTS))
-  assertConfirmation(settings, components)
-  assertProver(settings.proof)
-  checkClock(settings.clock)
-  return settings
 }
 
-function checkClock(clock: () => number): void {
+/** Rejects a clock that returns no number, and warns about one with another unit. */
+export function checkClock(clock: () => number): void {
   const nowMs = typeof clock === 'function' ? clock() : undefined
   const advice = 'a function that returns milliseconds since 1970, like Date.now'
   if (typeof nowMs === 'bigint' || !Number.isFinite(Number(nowMs))) {

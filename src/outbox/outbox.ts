@@ -2,7 +2,12 @@ import { type DeprecatedOutboxComponents, type OutboxInit, upgradeArguments } fr
 import { DurableOutbox } from './durable-outbox.ts'
 import type { EnqueueOptions } from './enqueue.ts'
 import type { OutboxChange, OutboxEntry, OutboxMessage } from './entry.ts'
-import { type OutboxComponents, type OutboxOptions, toSettings } from './options.ts'
+import {
+  type OutboxComponents,
+  type OutboxOptions,
+  type OutboxSettings,
+  toSettings
+} from './options.ts'
 
 /** Publishes messages reliably: entries survive network failures, reloads and crashes. */
 export interface Outbox {
@@ -86,7 +91,15 @@ export async function createOutbox(
   options: OutboxOptions = {}
 ): Promise<Outbox> {
   const upgraded = upgradeArguments(components as OutboxComponents, options)
-  const outbox = new DurableOutbox(upgraded[0], toSettings(...upgraded))
+  return await openOutbox(upgraded[0], toSettings(...upgraded))
+}
+
+/** Like {@link createOutbox}, for arguments that need no checks. */
+export async function openOutbox(
+  components: OutboxComponents,
+  settings: OutboxSettings
+): Promise<Outbox> {
+  const outbox = new DurableOutbox(components, settings)
   try {
     await outbox.open()
   } catch (error) {

@@ -1,4 +1,5 @@
-import { createOutbox, type Outbox } from '../../outbox/outbox.ts'
+import { checkClock, createSettings, type OutboxComponents } from '../../outbox/options.ts'
+import { type Outbox, openOutbox } from '../../outbox/outbox.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
 import type { Connection, ConnectionSettings } from './connection.ts'
 import type { Stores } from './stores.ts'
@@ -18,27 +19,32 @@ export async function startSending(
   { connection, stores, tabs, now }: SendingComponents,
   init: ConnectionSettings
 ): Promise<Outbox> {
-  const outbox = await createOutbox(
-    {
-      lightPush: { push: async (...args) => await connection.clients.lightPush.push(...args) },
-      store: { has: async (...args) => await connection.clients.store.has(...args) },
-      node: connection,
-      archive: stores.archive,
-      storage: stores.outbox
+  checkClock(now)
+  const components: OutboxComponents = {
+    lightPush: {
+      push: async (...args) => await connection.clients.lightPush.push(...args)
     },
+    store: { has: async (...args) => await connection.clients.store.has(...args) },
+    node: connection,
+    archive: stores.archive,
+    storage: stores.outbox
+  }
+  const settings = createSettings(
+    components,
     {
       confirm: 'stored',
       restamp: true,
       maxAgeMs: MAX_WAITING_MS,
       maxMessageBytes: Infinity, // Channels check the limit of the network.
       clock: now,
-      proof: init.proof,
-      platform: {
-        locks: { request: tabs.whileLeading },
-        skewMs: () => (init.clock ? 0 : (tabs.state.clockSkewMs ?? 0))
-      }
+      proof: init.proof
+    },
+    {
+      locks: { request: tabs.whileLeading },
+      skewMs: () => (init.clock ? 0 : (tabs.state.clockSkewMs ?? 0))
     }
   )
+  const outbox = await openOutbox(components, settings)
   keepOutboxCurrent(outbox, tabs, stores)
   return outbox
 }
