@@ -1,4 +1,4 @@
-import { hasErrorCode, InvalidArgumentError, NoUsablePeerError } from '../errors.ts'
+import { InvalidArgumentError } from '../errors.ts'
 import {
   assertInteger,
   assertKnownKeys,
@@ -6,13 +6,9 @@ import {
   assertObject,
   assertText
 } from '../lib/checks.ts'
-import { delay, until, withDeadline } from '../lib/deadline.ts'
-import { markProgress } from '../lib/progress.ts'
 import type { StoredMessage } from '../message/message.ts'
-import { toContentTopics, toPubsubTopic } from '../message/topics.ts'
-import { FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
+import { toContentTopics } from '../message/topics.ts'
 import type { FilterPlatform } from './filter-node.ts'
-import { FilterNodes } from './filter-nodes.ts'
 import {
   FILTER_DEFAULTS,
   type FilterComponents,
@@ -20,7 +16,7 @@ import {
   type FilterOptions,
   type FilterSubscription
 } from './options.ts'
-import { Subscription } from './subscription.ts'
+import { createSubscribe, type Subscribe } from './subscribe.ts'
 
 /** Options of {@link FilterClient}. */
 export interface FilterClientInit {
@@ -43,8 +39,7 @@ export interface FilterClientInit {
  * ```
  */
 export class FilterClient {
-  readonly #components: FilterComponents
-  readonly #nodes: FilterNodes
+  readonly #subscribe: Subscribe
 
   /**
    * Creates a client. You do not need to close it, only its subscriptions.
@@ -55,16 +50,7 @@ export class FilterClient {
   constructor(components: FilterComponents, { platform }: FilterClientInit = {}) {
     assertMethod('components.servicePeers', components?.servicePeers, 'request')
     assertObject('components.filterHost', components.filterHost)
-    this.#components = components
-    components.filterHost.receiver ??= new FilterNodes(components, {
-      minBackoffMs: 1_000,
-      maxBackoffMs: 60_000,
-      now: Date.now,
-      random: Math.random,
-      sleep: delay,
-      ...platform
-    })
-    this.#nodes = components.filterHost.receiver as FilterNodes // set here and nowhere else
+    this.#subscribe = createSubscribe(components, platform)
   }
 
   /** Keeps frameworks such as Vue from wrapping the client in a proxy. */
@@ -89,59 +75,14 @@ export class FilterClient {
     onMessage: (message: StoredMessage) => void,
     options: FilterOptions = {}
   ): Promise<FilterSubscription> {
-    const { contentTopics, pubsubTopic } = checkCriteria(criteria)
+    const checked = checkCriteria(criteria)
     if (typeof onMessage !== 'function') {
       throw new InvalidArgumentError('onMessage', 'must be a function')
     }
     assertKnownKeys(options, ['signal', 'timeoutMs', 'onProgress', 'redundancy'])
-    const { redundancy = FILTER_DEFAULTS.redundancy, onProgress } = options
+    const { redundancy = FILTER_DEFAULTS.redundancy } = options
     assertInteger('redundancy', redundancy, 1)
-
-    const { servicePeers } = this.#components
-    const subscription = new Subscription(this.#nodes, onMessage, { redundancy, onProgress })
-    let failure: Error | undefined
-    let removeListener: (() => void) | undefined
-    try {
-      await withDeadline('subscribe', options, FILTER_DEFAULTS.timeoutMs, async (signal) => {
-        removeListener = this.#nodes.moves.add(() => markProgress(signal))
-        const network = pubsubTopic === undefined ? await servicePeers.network(signal) : undefined
-        if (servicePeers.candidates().length === 0) {
-          await servicePeers.waitForConnection?.(signal)
-        }
-        signal.throwIfAborted()
-        subscription.open(
-          contentTopics.map((contentTopic) => ({
-            contentTopic,
-            pubsubTopic:
-              network === undefined
-                ? (pubsubTopic ?? '')
-                : toPubsubTopic(contentTopic, network, 'criteria.contentTopics')
-          }))
-        )
-        const searching = servicePeers
-          .waitForConnection?.(signal, [FILTER_SUBSCRIBE_PROTOCOL])
-          .catch(() => undefined) // the nodes' failures say more
-        await until(this.#nodes, () => subscription.isSettled, signal)
-        if (!subscription.isAccepted) {
-          await searching
-          await until(this.#nodes, () => subscription.isSettled, signal)
-        }
-      })
-    } catch (error) {
-      failure = error as Error
-    }
-    removeListener?.()
-    const isTimeout = hasErrorCode(failure, 'ERR_TIMEOUT')
-    if ((failure === undefined || isTimeout) && subscription.isAccepted) {
-      return subscription
-    }
-    const { failures } = subscription
-    subscription.close().catch(() => undefined) // not awaited: a silent node must not delay the error
-    if (failure !== undefined && !(isTimeout && failures.length > 0)) {
-      throw failure
-    }
-    const closed = failures.find(({ error }) => hasErrorCode(error, 'ERR_CLOSED'))
-    throw closed?.error ?? new NoUsablePeerError(failures)
+    return await this.#subscribe(checked, onMessage, options)
   }
 }
 

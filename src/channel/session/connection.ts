@@ -1,5 +1,5 @@
 import { ConnectionError, InvalidArgumentError, NoUsablePeerError } from '../../errors.ts'
-import { FilterClient } from '../../filter/filter-client.ts'
+import { createSubscribe, type Subscribe } from '../../filter/subscribe.ts'
 import { Pauses } from '../../lib/backoff.ts'
 import { assertMethod } from '../../lib/checks.ts'
 import { delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
@@ -32,7 +32,7 @@ interface Clients {
   readonly node: LightNode
   readonly lightPush: Pusher
   readonly store: StoreReader
-  readonly filter: FilterClient
+  readonly filter: { readonly subscribe: Subscribe }
 }
 
 /** The work of the leading tab: it keeps a node, the follower and retention running for the channels of all tabs. */
@@ -208,7 +208,7 @@ export class Connection implements LeaderWork {
         node,
         lightPush: createPusher(node, maxMessageBytes),
         store: createStoreReader(reader),
-        filter: new FilterClient(reader)
+        filter: { subscribe: createSubscribe(reader) }
       }
       this.#nodeStates.emit(node.state)
       await this.#following.follow(this.#clients, ended)

@@ -1,0 +1,88 @@
+import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
+import { delay, until, withDeadline } from '../lib/deadline.ts'
+import { markProgress } from '../lib/progress.ts'
+import type { StoredMessage } from '../message/message.ts'
+import { toPubsubTopic } from '../message/topics.ts'
+import { FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
+import type { FilterPlatform } from './filter-node.ts'
+import { FilterNodes } from './filter-nodes.ts'
+import {
+  FILTER_DEFAULTS,
+  type FilterComponents,
+  type FilterCriteria,
+  type FilterOptions,
+  type FilterSubscription
+} from './options.ts'
+import { Subscription } from './subscription.ts'
+
+/** `FilterClient.subscribe` for arguments that need no checks. The content topics must be distinct. */
+export type Subscribe = (
+  criteria: FilterCriteria,
+  onMessage: (message: StoredMessage) => void,
+  options?: FilterOptions
+) => Promise<FilterSubscription>
+
+/** Returns a function that subscribes. All such functions of one host share their nodes. */
+export function createSubscribe(
+  components: FilterComponents,
+  platform?: Partial<FilterPlatform>
+): Subscribe {
+  components.filterHost.receiver ??= new FilterNodes(components, {
+    minBackoffMs: 1_000,
+    maxBackoffMs: 60_000,
+    now: Date.now,
+    random: Math.random,
+    sleep: delay,
+    ...platform
+  })
+  const nodes = components.filterHost.receiver as FilterNodes // set here and nowhere else
+
+  return async ({ contentTopics, pubsubTopic }, onMessage, options = {}) => {
+    const { servicePeers } = components
+    const { redundancy = FILTER_DEFAULTS.redundancy, onProgress } = options
+    const subscription = new Subscription(nodes, onMessage, { redundancy, onProgress })
+    let failure: Error | undefined
+    let removeListener: (() => void) | undefined
+    try {
+      await withDeadline('subscribe', options, FILTER_DEFAULTS.timeoutMs, async (signal) => {
+        removeListener = nodes.moves.add(() => markProgress(signal))
+        const network = pubsubTopic === undefined ? await servicePeers.network(signal) : undefined
+        if (servicePeers.candidates().length === 0) {
+          await servicePeers.waitForConnection?.(signal)
+        }
+        signal.throwIfAborted()
+        subscription.open(
+          contentTopics.map((contentTopic) => ({
+            contentTopic,
+            pubsubTopic:
+              network === undefined
+                ? (pubsubTopic ?? '')
+                : toPubsubTopic(contentTopic, network, 'criteria.contentTopics')
+          }))
+        )
+        const searching = servicePeers
+          .waitForConnection?.(signal, [FILTER_SUBSCRIBE_PROTOCOL])
+          .catch(() => undefined) // the nodes' failures say more
+        await until(nodes, () => subscription.isSettled, signal)
+        if (!subscription.isAccepted) {
+          await searching
+          await until(nodes, () => subscription.isSettled, signal)
+        }
+      })
+    } catch (error) {
+      failure = error as Error
+    }
+    removeListener?.()
+    const isTimeout = hasErrorCode(failure, 'ERR_TIMEOUT')
+    if ((failure === undefined || isTimeout) && subscription.isAccepted) {
+      return subscription
+    }
+    const { failures } = subscription
+    subscription.close().catch(() => undefined) // not awaited: a silent node must not delay the error
+    if (failure !== undefined && !(isTimeout && failures.length > 0)) {
+      throw failure
+    }
+    const closed = failures.find(({ error }) => hasErrorCode(error, 'ERR_CLOSED'))
+    throw closed?.error ?? new NoUsablePeerError(failures)
+  }
+}
