@@ -4,8 +4,8 @@ import { backoffMs } from '../../lib/backoff.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
 import type { FollowerState } from '../../resume/follower.ts'
-import { toScopeName } from '../../resume/scope.ts'
 import type { ChannelContext } from '../context.ts'
+import { loadScope } from '../session/needs.ts'
 import { NEEDS } from '../topics.ts'
 import type { Feed } from '../view/feed.ts'
 import type { View } from '../view/view.ts'
@@ -131,9 +131,8 @@ export class History<T> {
   /** Retention may remove the oldest messages after they were fetched, and before the view has read them. */
   async #isStartPruned(): Promise<boolean> {
     const { stores, topic } = this.#context
-    const name = toScopeName([topic.contentTopic], topic.pubsubTopic)
-    const coverage = await stores.archive.getCoverage(name)
-    return (coverage?.compared.at(-1)?.from ?? 0n) > 0n
+    const { readSince = 0n } = await loadScope(stores.archive, topic)
+    return readSince > 0n
   }
 
   /** Goes on after the first fill if the page is larger, or if too many messages were undecodable. */
