@@ -6,7 +6,7 @@ import {
   json,
   openChannel
 } from 'waku-light/channel'
-import type { LightNode } from 'waku-light/node'
+import { createLightNode, type LightNode } from 'waku-light/node'
 
 /** What a message carries, as JSON. */
 export interface Chat {
@@ -40,7 +40,6 @@ let node: LightNode | undefined
 let isOffline = false
 
 async function connect(serviceNodes: readonly string[]): Promise<LightNode> {
-  const { createLightNode } = await import('waku-light/node') // the largest part of the page
   node = isOffline ? undefined : await createLightNode({ serviceNodes })
   if (node === undefined || isOffline) {
     await node?.close()

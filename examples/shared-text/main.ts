@@ -1,4 +1,5 @@
 // The address says which text this is: ?name=notes&node=MULTIADDR. The page asks for what is missing.
+import { createLightNode } from 'waku-light/node'
 import * as Y from 'yjs'
 import { cleanName, readNodes } from '../chat/address.ts'
 import { find, setText } from '../chat/dom.ts'
@@ -34,7 +35,7 @@ async function edit(): Promise<void> {
   await share(doc, `/waku-light-text/1/${encodeURIComponent(name)}/yjs`, {
     keptMs: KEPT_MS,
     storage: ['waku-light-text', ...serviceNodes].join(' '),
-    connect: async () => (await import('waku-light/node')).createLightNode({ serviceNodes }),
+    connect: () => createLightNode({ serviceNodes }),
     onState(state, error) {
       setText('#state', LABELS[state])
       setText('#problem', error?.message ?? '')
