@@ -2,19 +2,33 @@
 import { readFileSync } from 'node:fs'
 
 /**
- * The figures that each table shows, with their headings. A table that `isTurned` has a row for each figure. `bench` writes
- * the `files`; both default to the name of the table.
+ * The figures that each table shows, with their headings. A table that `isTurned` has a row for each figure. Its results
+ * are in `files`, which default to the name of the table.
  *
- * @type {Record<string, { files?: string[], bench?: string, isTurned?: boolean, columns: Record<string, string> }>}
+ * @type {Record<string, { files?: string[], isTurned?: boolean, columns: Record<string, string> }>}
  */
 const TABLES = {
+  visits: {
+    columns: {
+      client: '`createLightNode` of',
+      import: 'import',
+      kB: 'download (kB)',
+      firstMs: 'first visit (ms)',
+      firstTimesSdk: 'as a multiple',
+      secondMs: 'second visit (ms)',
+      secondTimesSdk: 'as a multiple',
+      missedMs: 'second visit, a message sent since the first (ms)'
+    }
+  },
+  weight: {
+    columns: { case: '', ours: 'waku-light', sdk: '@waku/sdk', timesSdk: 'as a multiple' }
+  },
   'round-trips': {
     columns: {
       node: 'service node',
       client: 'client',
       coldPush: 'connect and push (ms)',
       warmPush: 'a later push (ms)',
-      backToBackPush: 'a push right after another (ms)',
       nextPage: 'the next page of history (ms)'
     }
   },
@@ -25,9 +39,6 @@ const TABLES = {
       client: 'client',
       limitSeconds: "the link's limit (s)",
       seconds: 'time (s)',
-      timesLimit: 'as a multiple of the limit',
-      kB: 'on the link (kB)',
-      timesPayload: 'as a multiple of the payloads',
       result: 'result'
     }
   },
@@ -41,38 +52,7 @@ const TABLES = {
       messagesPerSecond: 'messages read a second, default options',
       messageCpuUs: 'CPU time to read a message, default options (µs)',
       fastestMessagesPerSecond: 'messages read a second, tuned',
-      fastestMessageCpuUs: 'CPU time to read a message, tuned (µs)',
-      memoryPeakMiB: 'growth of the process while reading (MiB)'
-    }
-  },
-  growth: {
-    isTurned: true,
-    columns: {
-      stored: 'messages at the node',
-      readUs: 'time to read one message (µs)',
-      clientCpuUs: "the client's CPU time for it (µs)",
-      nodeCpuUs: "the node's CPU time for it (µs)",
-      memoryPeakMiB: "growth of the client's process, garbage included (MiB)",
-      laterMemoryPeakMiB: 'the part of that growth in the second half of the history (MiB)'
-    }
-  },
-  channel: {
-    columns: {
-      messages: 'messages shown',
-      'median (ms)': 'median (ms)',
-      'slowest of 20 (ms)': 'slowest of 20 visits (ms)'
-    }
-  },
-  'channel-costs': {
-    bench: 'channel',
-    columns: { case: 'case', small: 'small', large: 'ten times as large' }
-  },
-  sending: {
-    columns: {
-      messages: 'messages',
-      ordered: '`ordered`',
-      roundTripsToPublish: 'round trips until all are published',
-      storeRequests: 'store requests to confirm them'
+      fastestMessageCpuUs: 'CPU time to read a message, tuned (µs)'
     }
   },
   load: {
@@ -99,13 +79,6 @@ const TABLES = {
       addedMB: 'added memory (MB)',
       longTasks: 'tasks over 50 ms on the page'
     }
-  },
-  'go-waku': {
-    columns: {
-      node: 'service node',
-      pushesPerSecond: 'pushes a second',
-      pagesPerSecond: 'pages of 100 messages a second'
-    }
   }
 }
 
@@ -115,26 +88,21 @@ const TABLES = {
  * @returns {{ name: string, cells: string[][], source: string }[]}
  */
 export function readBenchTables() {
-  return Object.entries(TABLES).map(
-    ([name, { bench = name, files = [name], isTurned, columns }]) => {
-      const results = files.map((file) =>
-        JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
-      )
-      const [{ date, machine }] = results
-      const rows = results.flatMap((result) => result.rows)
-      const turned = Object.entries(columns).map(([key, heading]) => {
-        if (!rows.some((row) => key in row))
-          throw new Error(`the results of ${name} have no ${key}`)
-        const values = rows.map((row) => (heading.endsWith('(%)') ? row[key] * 100 : row[key]))
-        return [heading, ...values.map((value) => value?.toLocaleString('en') ?? '')]
-      })
-      return {
-        name,
-        cells: isTurned
-          ? turned
-          : turned[0].map((_, index) => turned.map((column) => column[index])),
-        source: `Measured on ${date} with \`npm run bench -- ${bench}\`, on ${machine.cores} cores of ${machine.cpu}.`
-      }
+  return Object.entries(TABLES).map(([name, { files = [name], isTurned, columns }]) => {
+    const results = files.map((file) =>
+      JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
+    )
+    const [{ date, machine }] = results
+    const rows = results.flatMap((result) => result.rows)
+    const turned = Object.entries(columns).map(([key, heading]) => {
+      if (!rows.some((row) => key in row)) throw new Error(`the results of ${name} have no ${key}`)
+      const values = rows.map((row) => (heading.endsWith('(%)') ? row[key] * 100 : row[key]))
+      return [heading, ...values.map((value) => value?.toLocaleString('en') ?? '')]
+    })
+    return {
+      name,
+      cells: isTurned ? turned : turned[0].map((_, index) => turned.map((column) => column[index])),
+      source: `Measured on ${date} with \`npm run bench -- ${name}\`, on ${machine.cores} cores of ${machine.cpu}.`
     }
-  )
+  })
 }
