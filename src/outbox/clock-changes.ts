@@ -1,6 +1,5 @@
 import { toDate } from '../lib/time.ts'
 import { isFinished, type OutboxEntry } from './entry.ts'
-import type { OutboxSession } from './session.ts'
 
 const CHECK_INTERVAL_MS = 1_000
 /** Half of what store nodes tolerate. */
@@ -23,31 +22,6 @@ export function onClockChange(
   }, CHECK_INTERVAL_MS)
   ;(timer as { unref?: () => void }).unref?.() // Otherwise it would keep a Node process running.
   signal.addEventListener('abort', () => clearInterval(timer))
-}
-
-/** Runs {@link onClockChange} only while an entry may have to be sent, because its timer keeps an idle page busy. */
-export function watchClock(
-  { entries, settings, signal }: OutboxSession,
-  listener: () => void
-): void {
-  const { clock, maxAgeMs } = settings
-  let watching: AbortController | undefined
-  const check = (): void => {
-    const oldestMs = clock() - maxAgeMs
-    if (
-      signal.aborted ||
-      !entries.list().some((entry) => !isFinished(entry) || needsNewTimestamp(entry, oldestMs))
-    ) {
-      watching?.abort()
-      watching = undefined
-    } else if (watching === undefined) {
-      watching = new AbortController()
-      settings.onClockChange?.(clock, listener, watching.signal)
-    }
-  }
-  signal.addEventListener('abort', check)
-  signal.addEventListener('abort', entries.listeners.add(check))
-  check()
 }
 
 /** Whether store nodes may have dropped an entry's message for its timestamp, and the entry is still worth sending. */

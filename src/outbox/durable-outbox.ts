@@ -5,7 +5,7 @@ import { withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
-import { needsNewTimestamp, watchClock } from './clock-changes.ts'
+import { needsNewTimestamp } from './clock-changes.ts'
 import { upgradeEntry } from './deprecated.ts'
 import { assertCapacity, type EnqueueOptions, toEntry } from './enqueue.ts'
 import {
@@ -19,6 +19,7 @@ import { EntryList } from './entry-list.ts'
 import { type OutboxComponents, type OutboxSettings, type TabChannel } from './options.ts'
 import { changeEntry, type OutboxSession } from './session.ts'
 import { TopicQueues } from './topic-queues.ts'
+import { watchClock } from './watch-clock.ts'
 
 /** How long {@link Outbox.close} waits for pending requests. */
 const CLOSE_TIMEOUT_MS = 3_000

@@ -217,7 +217,10 @@ inBothRoles('a message that could not be decoded', (it) => {
     await world.publish('v2 a')
     await world.publish('v1 b')
     world.crash()
-    await archive.updateReceipts(await archive.receipts(), ({ refusedBy, ...receipt }) => receipt)
+    await archive.updateReceipts(await archive.receipts(), (receipt) => ({
+      ...receipt,
+      refusedBy: undefined
+    }))
     for (const [key, mark] of await archive.getMarks('waku-light/channel/')) {
       const { handled, movedAtMs, skipped, ...earlier } = mark as Record<string, unknown>
       await ((handled ?? movedAtMs ?? skipped) && archive.setMark(key, earlier))

@@ -139,7 +139,7 @@ describe('tabs without Web Locks', () => {
     await world.pass(20 * SECOND)
     await world.publish('two')
     await world.pass(2 * MINUTE)
-    await world.finish(chats[1]!.close())
+    await world.finish(chats[1].close())
     await world.pass(MINUTE)
     expect(handled).to.deep.equal(['one', 'one', 'two'])
   })

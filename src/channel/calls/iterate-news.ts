@@ -1,5 +1,5 @@
 import { until } from '../../lib/deadline.ts'
-import { Listeners } from '../../lib/listeners.ts'
+import type { Listeners } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
 import type { News } from '../view/feed.ts'

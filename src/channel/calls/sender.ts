@@ -224,7 +224,7 @@ export class Sender<T> {
     }
     const { id, meta } = createIdentity(content, stores.secret, now())
     const message = { contentTopic, payload: copyBytes(payload), version, meta }
-    assertMessage({ ...message, timestamp: writtenAt } as WakuMessage, limit)
+    assertMessage({ ...message, timestamp: writtenAt }, limit)
     return { id, message }
   }
 }
