@@ -11,11 +11,7 @@ import { delay, until, withDeadline } from '../../lib/deadline.ts'
 import { distinctTimes } from '../../lib/time.ts'
 import type { EncodedContent } from '../../message/codec.ts'
 import { createIdentity } from '../../message/identity.ts'
-import {
-  assertMessage,
-  DEFAULT_MAX_MESSAGE_BYTES,
-  type WakuMessage
-} from '../../message/message.ts'
+import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
 import { toKey } from '../topics.ts'
