@@ -167,7 +167,9 @@ export async function read(
       // A first fill that is full within a burst records one instant, from which the comparisons go on.
       const isFull = !scope.newest && -count >= scope.firstCount && from <= time.newest + 1n
       const end = isFull ? later(propagated, from + 1n) : propagated
-      const hasJoined = one.to === NO_END && passed.from <= scope.tail.from
+      // Older messages are wanted although they were compared before, because they have been pruned.
+      const hasJoined =
+        one.to === NO_END && passed.from <= (one.source === 'older' ? 0n : scope.tail.from)
       return {
         one,
         ...one,

@@ -6,7 +6,7 @@ import { simulate } from './simulation.ts'
 const FIRST = isLong ? seed : 1
 const RUNS = isLong ? 100 : 1
 /** Earlier versions lost or doubled messages, or ended the history early or never, with these seeds. */
-const INSTRUCTIVE = [11, 31, 35, 201428, 747126444]
+const INSTRUCTIVE = [11, 31, 35, 127, 201428, 747126444]
 
 describe(`openChannel in simulated time (seed ${FIRST})`, () => {
   it('shows the same messages everywhere, each one once, with a true status', async () => {
