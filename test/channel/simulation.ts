@@ -471,6 +471,7 @@ class Conversation {
 
   async #check(): Promise<void> {
     const lists: string[][] = []
+    const excused = new Set<string>()
     for (const browser of this.#browsers) {
       const view = this.#openViews().find(({ tab }) => tab.browser === browser)
       if (view === undefined) {
@@ -499,8 +500,15 @@ class Conversation {
         }
       }
       const stored = texts.filter((text) => this.#network.fates.get(text)?.isStored)
+      const dropped = await this.#droppedBehindJunk(browser)
+      dropped.forEach((text) => excused.add(text))
       for (const [text, { isStored }] of this.#network.fates) {
-        if (isStored && !texts.includes(text) && !text.startsWith(JUNK)) {
+        if (
+          isStored &&
+          !texts.includes(text) &&
+          !text.startsWith(JUNK) &&
+          !dropped.includes(text)
+        ) {
           this.#problem(`${browser.name} lacks ${text} of ${this.#holders(text)}`)
         }
       }
@@ -511,11 +519,29 @@ class Conversation {
       }
       lists.push(stored)
     }
+    const toText = (list: string[] = []): string =>
+      String(list.filter((text) => !excused.has(text)))
     for (const list of lists) {
-      if (String(list) !== String(lists[0])) {
+      if (toText(list) !== toText(lists[0])) {
         this.#problem(`different lists:\n${lists.join('\n')}`)
       }
     }
+  }
+
+  /**
+   * A full storage without a consumer keeps only the ten newest messages that it cannot decode. If those are junk, it never learns that
+   * the others can be decoded now. docs/security.md says so.
+   */
+  async #droppedBehindJunk(browser: Browser): Promise<string[]> {
+    const receipts = browser === this.#botBrowser ? [] : await browser.archive.receipts()
+    const times = receipts
+      .filter(({ isDropped, isDecoded }) => isDropped && isDecoded === false)
+      .map(({ timestamp }) => timestamp)
+    const junk = [...this.#network.fates.keys()].filter((text) => text.startsWith(JUNK))
+    return this.#network.published
+      .filter(({ timestamp = 0n }) => junk.length >= 10 && times.includes(timestamp))
+      .map(({ payload }) => decoder.decode(payload))
+      .filter((text) => text.startsWith(NEW_FORMAT))
   }
 
   /** Closes all channels. Nothing may keep running afterwards. */
