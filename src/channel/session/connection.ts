@@ -24,7 +24,7 @@ export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOption
 }
 
 interface ConnectionComponents extends FollowingComponents {
-  /** Whether a session of this tab has no node yet. */
+  /** Whether another session of this tab has no node yet. */
   readonly isNodeAwaited: () => boolean
 }
 

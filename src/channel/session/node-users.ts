@@ -17,7 +17,7 @@ const users = /* @__PURE__ */ new WeakMap<LightNode, Set<NodeUser>>()
 /**
  * Adds a user to a node. Returns a function that removes it, and closes the node if it was the last.
  *
- * @param isAwaited - whether a session of this tab has no node yet
+ * @param isAwaited - whether another session of this tab has no node yet
  */
 export function addUser(
   node: LightNode,

@@ -101,7 +101,9 @@ function startSession(
   const ending = new AbortController()
   const closed = Promise.withResolvers<void>()
   const isNodeAwaited = (): boolean =>
-    [...sessions.values()].some((one) => !one.ending.signal.aborted && !one.connection?.hasNode)
+    [...sessions.values()].some(
+      (one) => one !== session && !one.ending.signal.aborted && !one.connection?.hasNode
+    )
   const open = async (): OpenSession['opening'] => {
     // IndexedDB can be open twice, so a page does not wait for the last node to close.
     if (last !== undefined && typeof init.storage !== 'string') {
