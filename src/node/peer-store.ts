@@ -30,6 +30,7 @@ export function keepPeersInMemory(libp2p: Pick<Libp2p, 'peerStore' | 'addEventLi
 
   Object.assign(libp2p.peerStore, {
     all: async () => [...peers.values()],
+    forEach: async (visit) => peers.forEach((peer) => visit(peer)),
     has: async (id) => find(id) !== undefined,
     get: async (id) => {
       const peer = find(id)

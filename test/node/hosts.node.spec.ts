@@ -249,14 +249,12 @@ for (const name of HOST_NAMES) {
       expect(service.accepted()).to.equal(1)
     })
 
-    if (name === 'mini') {
-      it('visits the connected peers with peerStore.forEach', async () => {
-        const { host, service } = await connect({ optimisticNegotiation: false })
-        const ids: string[] = []
-        await host.peerStore.forEach(({ id }) => ids.push(id.toString()))
-        expect(ids).to.deep.equal([service.peerId])
-      })
-    }
+    it('visits the connected peers with peerStore.forEach', async () => {
+      const { host, service } = await connect({ optimisticNegotiation: false })
+      const ids: string[] = []
+      await host.peerStore.forEach(({ id }) => ids.push(id.toString()))
+      expect(ids).to.deep.equal([service.peerId])
+    })
   })
 }
 

@@ -4,7 +4,6 @@ import type { PeerStore } from '@libp2p/interface'
 export function createPeerStore(): PeerStore {
   const store = {} as PeerStore
   return Object.assign(store, {
-    forEach: async (visit) => (await store.all()).forEach((peer) => visit(peer)),
     getInfo: async (id) => ({ id: (await store.get(id)).id, multiaddrs: [] }),
     consumePeerRecord: async () => false // the store keeps no addresses
   } satisfies Partial<PeerStore>)
