@@ -5,7 +5,7 @@ const SIMILAR_MS = 5_000
 
 /**
  * Chooses what to subtract from the device's clock for a new timestamp. The estimate comes from messages of others and may be false, so
- * the attempts take turns: the estimate, nothing, and enough to matter.
+ * the attempts take turns: the estimate, no correction, and one of at least 25 s.
  *
  * @param tried - the corrections of earlier attempts
  */

@@ -13,15 +13,15 @@ const MAX_RANGES = 1_000
 interface Run {
   readonly from: bigint
   to: bigint
-  /** None that waits is older. */
+  /** A lower bound for the timestamps of its unhandled arrivals. */
   time: bigint
   /** The timestamp of the last one. */
   newest: bigint
 }
 
 /**
- * The arrivals that wait for a consumer. Hands them out oldest first, although the newest page arrives first. It keeps runs of
- * arrivals, and nothing for each of them.
+ * The arrivals that wait for a consumer. Hands them out oldest first, although the newest page arrives first. It stores
+ * runs of arrivals instead of single ones, so a long backlog takes little memory.
  */
 export class Backlog {
   /** Counts the arrivals that were removed before they were handled. */

@@ -86,36 +86,40 @@ async function run<T>(
     await archive.setMark(mark, saved)
   }
 
-  /** Passes an arrival to the handler, unless it has had a copy. */
+  const wasDelivered = (receipt: Receipt): boolean =>
+    isOnTopic(topic, receipt) &&
+    receipt.isDecoded !== false &&
+    backlog.isHandled(receipt.seq) &&
+    !isRefusedBy(receipt, name)
+
+  /** Passes an arrival to the handler, unless a copy of it was delivered before. */
   const deliver = async (arrival: Arrival): Promise<void> => {
     const { receipt, copies } = arrival
     const copy = toCopy(arrival, stores.secret)
     const isWanted =
       isOnTopic(topic, arrival) &&
       copy.timestamp >= position.skipBefore &&
-      !copies.some(
-        (one) =>
-          isOnTopic(topic, one) &&
-          one.isDecoded !== false &&
-          backlog.isHandled(one.seq) &&
-          !isRefusedBy(one, name)
-      )
+      !copies.some(wasDelivered)
     const content = isWanted ? await context.decoder.decode(arrival, copy.replayId) : undefined
     signal.throwIfAborted()
     if (content !== undefined) {
       await runHandler(context.settings.sessions, context.signal, () =>
         consumer.handler(fromCopy(copy, content))
       )
-    }
-    if (content !== undefined && receipt.isDecoded === false) {
-      await reportDecoding(archive, [arrival], []) // Its copies count as such from now on.
+      if (receipt.isDecoded === false) {
+        await reportDecoding(archive, [arrival], []) // Otherwise its copies would be delivered too.
+      }
     }
     const isRefused = isWanted && content === undefined
-    if (isRefused !== isRefusedBy(receipt, name)) {
-      await (isRefused ? refused.push(receipt) : noteRefusal(context, [receipt], name, false))
+    if (isRefused && !isRefusedBy(receipt, name)) {
+      refused.push(receipt)
+    } else if (!isRefused && isRefusedBy(receipt, name)) {
+      await noteRefusal(context, [receipt], name, false)
     }
     backlog.handle(receipt.seq)
-    await (content && save())
+    if (content !== undefined) {
+      await save()
+    }
   }
 
   await save()
@@ -141,7 +145,9 @@ async function run<T>(
       await until(feed, () => feed.arrival >= arrival.arrival, signal)
       await deliver(arrival)
     }
-    await ((refused.length > 0 || backlog.position.handled !== saved.handled) && save())
+    if (refused.length > 0 || backlog.position.handled !== saved.handled) {
+      await save() // Once for all that were skipped.
+    }
     if (arrivals.length === 0 && retry === undefined && hold === before) {
       const woken = new AbortController()
       const ended = AbortSignal.any([signal, woken.signal])
@@ -164,14 +170,17 @@ async function load<T>(
   const { stores, topic, now } = context
   const { archive } = stores
   const saved = (await archive.getMark(mark)) as Position | undefined
-  const since = fromMilliseconds(now() - RESUME_DEFAULTS.windowMs)
+  const fetchSince = fromMilliseconds(now() - RESUME_DEFAULTS.windowMs)
   if (saved === undefined) {
     let removedUntil = await archive.lastSeq(topic.contentTopic)
     const kept = await selectReceipts(archive, topic.contentTopic, isKept)
     for (const numbers = new Set(kept.map(({ seq }) => seq)); numbers.has(removedUntil); ) {
       removedUntil--
     }
-    return { position: { ...topic, afterArrival: 0, skipBefore, since, removedUntil }, retries: [] }
+    return {
+      position: { ...topic, afterArrival: 0, skipBefore, fetchSince, removedUntil },
+      retries: []
+    }
   }
   // Earlier releases did not note which consumer had skipped a message.
   const isOld = saved.handled === undefined
@@ -180,9 +189,11 @@ async function load<T>(
       ? receipt.seq <= saved.afterArrival && wasUndecodable(receipt)
       : isKept(receipt) && isRefusedBy(receipt, name) && !isAwaited(saved, receipt.seq)
   )
-  await (isOld && noteRefusal(context, refused, name, true))
+  if (isOld) {
+    await noteRefusal(context, refused, name, true)
+  }
   return {
-    position: { since, ...saved },
+    position: { fetchSince, ...saved },
     retries: refused.sort(compareMessages).map(({ seq }) => seq)
   }
 }

@@ -122,7 +122,7 @@ export class Following {
     this.follower = {
       ...follower,
       loadOlder: async (topic, ...others) => {
-        await this.#needs.wantPruned(topic)
+        await this.#needs.allowRefetch(topic)
         return await follower.loadOlder(topic, ...others)
       }
     }

@@ -11,7 +11,7 @@ import { NEEDS, type Topic, toKey } from '../topics.ts'
 const MAX_WAITING = MAX_NEEDED_MESSAGES / 2
 /** A consumer that has not moved for this long holds up no other. */
 const ABANDONED_MS = 600_000
-/** A first visit fetches about this many messages. A channel whose first page they do not fill asks for more. */
+/** A first visit fetches about this many messages. If they do not fill its first page, the channel asks for more. */
 const FIRST_COUNT = 200
 
 /** The saved position of a consumer. */
@@ -24,8 +24,8 @@ export interface Position extends Topic {
   readonly removedUntil: number
   /** Messages from before this time are skipped, in nanoseconds. */
   readonly skipBefore: bigint
-  /** Its messages begin at this time or earlier, also if no node had one at its first call. In nanoseconds. */
-  readonly since?: bigint
+  /** Messages are fetched from this time on, even if the topic was empty at the first call. In nanoseconds. */
+  readonly fetchSince?: bigint
   /** When it was saved, by the local clock. */
   readonly movedAtMs?: number
 }
@@ -34,8 +34,8 @@ export interface Position extends Topic {
 export class Needs {
   readonly #archive: ChannelArchive
   readonly #open: OpenTopics
-  /** Content topics that have not been pruned since {@link Needs.wantPruned}. */
-  readonly #wanted = new Set<string>()
+  /** Content topics that have not been pruned since {@link Needs.allowRefetch}. */
+  readonly #refetchable = new Set<string>()
 
   constructor(archive: ChannelArchive, open: OpenTopics) {
     this.#archive = archive
@@ -70,7 +70,7 @@ export class Needs {
       if (positions.length === 0) {
         return { ...topic, maxMessages: Math.max(maxMessages, MAX_NEEDED_MESSAGES) }
       }
-      const since = positions.map(({ since = NO_END }) => since).reduce(earlier)
+      const since = positions.map(({ fetchSince = NO_END }) => fetchSince).reduce(earlier)
       const room = (): Promise<number> => this.#room(topic)
       const backlog = { since, room, maxMessages: Math.min(maxMessages, MAX_WAITING / 2) }
       return { ...topic, maxMessages: Infinity, backlog }
@@ -79,14 +79,14 @@ export class Needs {
 
   /** Notes that retention has removed the oldest messages of a topic. */
   notePruned(contentTopic: string): void {
-    this.#wanted.delete(contentTopic)
+    this.#refetchable.delete(contentTopic)
   }
 
   /** Lets comparisons fetch dropped messages from before the archive's start again, because somebody scrolls back to them. */
-  async wantPruned(topic: Topic): Promise<void> {
+  async allowRefetch(topic: Topic): Promise<void> {
     const archive = this.#archive
     const { contentTopic } = topic
-    if (!this.#wanted.has(contentTopic)) {
+    if (!this.#refetchable.has(contentTopic)) {
       const since = (await loadScope(archive, topic)).saved?.since ?? 0n
       const dropped = await selectReceipts(
         archive,
@@ -94,7 +94,7 @@ export class Needs {
         (one) => one.isDropped && one.timestamp < since
       )
       await archive.updateReceipts(dropped, (receipt) => ({ ...receipt, isDropped: undefined }))
-      this.#wanted.add(contentTopic)
+      this.#refetchable.add(contentTopic)
     }
   }
 

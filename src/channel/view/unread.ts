@@ -76,9 +76,9 @@ export class Unread {
   }
 
   /** Tries arrivals again that could not be decoded before this start, and counts those that can be now. */
-  async retry(skipped: readonly number[]): Promise<void> {
+  async retry(arrivals: readonly number[]): Promise<void> {
     const { stores, topic, decoder, signal, notify } = this.#context
-    for (const seq of skipped) {
+    for (const seq of arrivals) {
       const [message] = await readArrival(stores.archive, topic.contentTopic, seq)
       signal.throwIfAborted()
       const content = message && (await decoder.decode(message))
