@@ -250,10 +250,11 @@ for (const name of HOST_NAMES) {
     })
 
     it('visits the connected peers with peerStore.forEach', async () => {
-      const { host, service } = await connect({ optimisticNegotiation: false })
+      const { node, host, service } = await connect({ optimisticNegotiation: false })
       const ids: string[] = []
       await host.peerStore.forEach(({ id }) => ids.push(id.toString()))
-      expect(ids).to.deep.equal([service.peerId])
+      const own = name === 'mini' ? [] : [node.peerId] // libp2p lists itself too.
+      expect(ids).to.deep.equal([...own, service.peerId])
     })
   })
 }
