@@ -1,4 +1,5 @@
 // mocha loads this file before the specs.
+import { inspect } from 'node:util'
 import { findChromium } from './helpers/browsers.ts'
 import './helpers/expected-errors.ts'
 
@@ -19,6 +20,18 @@ export const mochaHooks = {
     process.on('unhandledRejection', (reason) => {
       throw reason
     })
+  },
+
+  /** A parallel run sends failures as JSON. One with a bigint would hide itself, and all results of its file. */
+  afterEach(this: Mocha.Context): void {
+    const error = (this.currentTest?.err ?? {}) as Record<string, unknown>
+    for (const name of Object.getOwnPropertyNames(error)) {
+      try {
+        JSON.stringify(error[name])
+      } catch {
+        error[name] = inspect(error[name], { depth: 4 })
+      }
+    }
   },
 
   /** Fails if sockets, timers or child processes stay open. */

@@ -162,14 +162,6 @@ describe('a slow link', () => {
     expect(connections()).to.equal(1)
   })
 
-  it('uploads 100 kB at 50 kbit/s once, although a second node could be asked', async (resources) => {
-    const { link, node, stored } = await setUp(resources, 50, undefined, 2)
-    const result = await new LightPushClient(node).push(toMessage(100_000))
-    expect(result).to.include({ status: 'published' }).and.to.not.have.property('error')
-    expect(stored()).to.have.length(1)
-    expect(link.bytes.up).to.be.below(115_000)
-  })
-
   it('sends large messages one after the other, so that each is stored', async (resources) => {
     const { link, node, stored } = await setUp(resources, 200)
     const client = new LightPushClient(node)
@@ -291,5 +283,18 @@ describe('a slow link', () => {
     resources.add(() => sync.close())
     expect(await sync.syncNow()).to.include({ outcome: 'reconciled', received: 2 })
     expect(link.bytes.down).to.be.below(220_000)
+  })
+})
+
+// The upload takes 16 of the 20 s that stores allow. Beside the tests above, a busy machine uses up the rest.
+describe('a link that is just fast enough', () => {
+  const it = sideBySide(240_000)
+
+  it('uploads 100 kB at 50 kbit/s once, although a second node could be asked', async (resources) => {
+    const { link, node, stored } = await setUp(resources, 50, undefined, 2)
+    const result = await new LightPushClient(node).push(toMessage(100_000))
+    expect(result).to.include({ status: 'published' }).and.to.not.have.property('error')
+    expect(stored()).to.have.length(1)
+    expect(link.bytes.up).to.be.below(115_000)
   })
 })
