@@ -210,6 +210,38 @@ inBothRoles('a message that could not be decoded', (it) => {
     ])
   })
 
+  it('comes oldest first, although the newest page arrived first', async (world, open) => {
+    await visit(world, open)
+    await world.pass(DAY)
+    const missed = numbered('v2', 20)
+    missed.forEach((data, index) => world.store([data], HOUR - index * MINUTE))
+    collect(await open({ ...SMALL, codec: knowing(['v1']) }))
+    await world.pass(MINUTE)
+    world.crash()
+    const texts = collect(await open(SMALL))
+    await world.pass(MINUTE)
+    expect(texts).to.deep.equal(missed)
+  })
+
+  it('does not hide a good copy from a new consumer after it was dropped', async (world, open) => {
+    const meta = Uint8Array.of(...new TextEncoder().encode('wlc1'), ...new Uint8Array(24))
+    const { decode } = knowing(['v1'])
+    const codec: Codec<string> = {
+      ...text(),
+      decode: (message) => (message.version ? Promise.reject(new Error('no')) : decode(message))
+    }
+    const inbox = await open({ ...SMALL, codec })
+    await world.pass(5 * SECOND)
+    await world.publish('v1', { meta, version: 7 })
+    for (const data of numbered('junk', 30)) {
+      await world.publish(data)
+    }
+    await world.publish('v1', { meta })
+    const texts = collect(inbox)
+    await world.pass(MINUTE)
+    expect(texts).to.deep.equal(['v1'])
+  })
+
   it('is consumed and unread if an earlier release has skipped it', async (world, open) => {
     const { archive } = world.browser
     collect(await open({ codec: knowing(['v1']) }))

@@ -1,3 +1,4 @@
+import { existsSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,7 +18,7 @@ const TOPIC = '/bot/1/backlog/text'
 const UNLIMITED = { perService: { count: 1_000_000, periodMs: 1_000 } }
 
 describe('a bot on SQLite', () => {
-  it(`works off ${COUNT} messages of a service node in order, each one once`, async () => {
+  it(`works off ${COUNT} messages of a service node in order, each one once, and writes a few kB for each`, async () => {
     const folder = await mkdtemp(join(tmpdir(), 'waku-light-backlog-'))
     const database = join(folder, 'node.db')
     const texts = Array.from({ length: COUNT }, (_, index) => `message ${index}`)
@@ -38,12 +39,15 @@ describe('a bot on SQLite', () => {
     })
     try {
       const handled: string[] = []
+      const before = writtenBytes()
       await inbox.consume('bot', async ({ data }) => {
         if (handled.push(data) === COUNT) {
           await inbox.close()
         }
       })
       expect(handled).to.deep.equal(texts)
+      // Includes what the node in this process writes to its socket.
+      expect((writtenBytes() - before) / COUNT).to.be.below(isLong ? 9_000 : 6_000)
     } finally {
       await inbox.close()
       await server.close()
@@ -66,4 +70,10 @@ async function fill(database: string, texts: readonly string[]): Promise<void> {
     })
   )
   archive.close()
+}
+
+/** Only Linux counts them. */
+function writtenBytes(): number {
+  const file = '/proc/self/io'
+  return existsSync(file) ? Number(/wchar: (\d+)/.exec(readFileSync(file, 'utf8'))?.[1]) : 0
 }
