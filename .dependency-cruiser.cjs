@@ -2,11 +2,12 @@
 
 /** Imports run downwards: a layer may import the layers after it. Rooms that share a layer do not import each other. */
 const LAYERS = [
+  ['cli/'],
   ['bundle.ts'],
   ['index.ts'],
-  ['sqlite/'],
+  ['sqlite/', 'react/', 'key-file/'],
   ['channel/'],
-  ['outbox/', 'resume/', 'sync/'],
+  ['outbox/', 'resume/', 'sync/', 'files/'],
   ['archive/', 'store/', 'light-push/', 'filter/', 'encryption/', 'networks/', 'node/'],
   ['peers/'],
   ['wire/'],
@@ -69,7 +70,7 @@ module.exports = {
       name: 'no-node-built-ins',
       severity: 'error',
       comment: 'the library runs in browsers',
-      from: { path: '^src/', pathNot: '^src/sqlite/' },
+      from: { path: '^src/', pathNot: '^src/(cli|key-file|sqlite)/' },
       to: { dependencyTypes: ['core'] }
     },
     {
@@ -135,7 +136,7 @@ module.exports = {
       // what one workspace has at run time another may have for its tests
       to: {
         dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
-        dependencyTypesNot: ['npm'],
+        dependencyTypesNot: ['npm', 'npm-peer'],
         pathNot: 'node_modules/(@libp2p/crypto|@types/node)/'
       }
     }

@@ -10,6 +10,8 @@ export interface Retention {
   readonly maxAgeMs: number
   /** If there are more messages than this, the oldest are deleted. `Infinity` for no limit. */
   readonly maxCount: number
+  /** If the messages have more bytes than this, the oldest are deleted. @default no limit */
+  readonly maxBytes?: number
 }
 
 export interface ArchiveInit {

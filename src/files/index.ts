@@ -1,0 +1,6 @@
+/**
+ * `waku-light/files`
+ *
+ * @packageDocumentation
+ */
+export {}

@@ -1,0 +1,6 @@
+/**
+ * `waku-light/key-file`
+ *
+ * @packageDocumentation
+ */
+export {}

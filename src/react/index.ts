@@ -1,0 +1,6 @@
+/**
+ * `waku-light/react`
+ *
+ * @packageDocumentation
+ */
+export {}
