@@ -3,6 +3,8 @@
  *
  * @packageDocumentation
  */
+export type { AccessRequest, Authorize } from './access/authorize.ts'
+export type { Budget } from './access/budget.ts'
 export type { Retention } from './archive/archive.ts'
 export type { Clock } from './clock.ts'
 export { ServiceNodeError, type ServiceNodeErrorCode } from './errors.ts'

@@ -1,5 +1,7 @@
 import type { PrivateKey } from '@libp2p/interface'
 import { FILTER_LIMITS } from 'waku-light/wire'
+import type { Authorize } from './access/authorize.ts'
+import type { Budget, BudgetLimits } from './access/budget.ts'
 import type { Retention } from './archive/archive.ts'
 import type { Clock } from './clock.ts'
 import {
@@ -32,8 +34,30 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * @default in memory
    */
   readonly database?: string
-  /** Multiaddrs of peers to stay connected to. */
+  /** Multiaddrs of peers to stay connected to. `applications`, `requireContentTopics`, `authorize` and `budget` do not restrict them. */
   readonly peers?: readonly string[]
+  /**
+   * Serve only the content topics of these applications: `my-app` allows `/my-app/1/lobby/json`.
+   *
+   * @default all
+   */
+  readonly applications?: readonly string[]
+  /**
+   * Web pages that may connect, such as `https://app.example`. This stops only browsers: other programs can send any origin, or none.
+   *
+   * @default all
+   */
+  readonly origins?: readonly string[]
+  /**
+   * Refuse store queries that name neither content topics nor message hashes, so that nobody can list all conversations.
+   *
+   * @default false
+   */
+  readonly requireContentTopics?: boolean
+  /** Decides whether a client may push, query or subscribe. @default everybody may */
+  readonly authorize?: Authorize
+  /** How much each address may push. @default no limit */
+  readonly budget?: Budget
   /** @default {@link DEFAULT_OPTIONS} */
   readonly rateLimits?: {
     readonly lightPush?: RateLimits
@@ -87,6 +111,8 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly maxStreams?: number
   /** Total size of the responses that clients have not read yet, in bytes. Above this limit, the oldest responses are dropped. */
   readonly maxUnreadBytes?: number
+  /** Total size of the frames and requests that have not arrived in full, over all connections, in bytes. */
+  readonly maxIncomingBytes?: number
   /**
    * Time limit for a client to read the response to a request, counted from the start of the request, in milliseconds.
    *
@@ -181,6 +207,7 @@ export const DEFAULT_OPTIONS = withDeprecatedDefaults({
   maxConnectionsPerAddress: 100,
   maxStreams: 256,
   maxUnreadBytes: 256 * 1024 * 1024,
+  maxIncomingBytes: 64 * 1024 * 1024,
   requestTimeoutMs: 30_000,
   handshakeTimeoutMs: 30_000,
   idleTimeoutMs: 80_000
@@ -199,8 +226,18 @@ export interface ResolvedOptions
       | 'resume'
       | 'filter'
       | 'databaseFile'
+      | 'applications'
+      | 'origins'
+      | 'authorize'
+      | 'budget'
     >,
-    Pick<ServiceNodeOptions, 'shardCount' | 'privateKey' | 'keyFile' | 'tls' | 'admin'> {
+    Pick<
+      ServiceNodeOptions,
+      'shardCount' | 'privateKey' | 'keyFile' | 'tls' | 'admin' | 'applications' | 'authorize'
+    > {
+  /** As browsers send them: in lower case, without a default port or a slash at the end. Undefined allows all. */
+  readonly origins: readonly string[] | undefined
+  readonly budget: BudgetLimits | undefined
   readonly retention: Retention
   /** A limit is fixed if the operator gave it. */
   readonly timeLimits: Readonly<Record<'request' | 'metadata' | 'idle', TimeLimit>>

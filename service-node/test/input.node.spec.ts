@@ -38,6 +38,20 @@ describe('input as people type it', () => {
     'a retention of NaN': [{ retention: { maxCount: Number.NaN } }, 'Infinity to keep'],
     'a timeout that would fire at once': [{ requestTimeoutMs: 2 ** 31 }, '24 days'],
     'a subnet without its length': [{ trustedProxies: ['10.0.0.0/'] }, 'subnets'],
+    'an empty list of applications': [{ applications: [] }, 'applications is empty'],
+    'an application that is not set': [{ applications: [undefined as never] }, 'is empty'],
+    'a topic as an application': [{ applications: ['/app/1/a/json'] }, 'such as my-app'],
+    'an origin without its scheme': [{ origins: ['app.example:8080'] }, 'https://app.example'],
+    'an origin with a path': [{ origins: ['https://a.example/chat'] }, 'without a path'],
+    'an origin with a wildcard': [{ origins: ['https://*.example'] }, 'without a path or *'],
+    'the node as an origin': [{ origins: ['wss://node.example'] }, 'of your page'],
+    'a switch as text': [{ requireContentTopics: 'false' as never }, 'true or false'],
+    'an authorize of null': [{ authorize: null as never }, 'must be a function'],
+    'a budget without an amount': [{ budget: { periodMs: 1 } }, 'messages, bytes or both'],
+    'a budget of NaN': [{ budget: { messages: Number.NaN } }, 'budget.messages'],
+    'a budget below one message': [{ budget: { bytes: 50 } }, 'largest message fits'],
+    'a retention below one message': [{ retention: { maxBytes: 10 } }, 'largest message fits'],
+    'no room for requests': [{ maxIncomingBytes: 0 }, 'positive integer'],
     'an empty address': [{ listen: [''] }, 'listen is empty'],
     'wss without a certificate': [{ listen: [`${A}s`] }, 'needs a certificate'],
     'the key of another certificate': [
@@ -67,6 +81,7 @@ describe('input as people type it', () => {
       [{ peers: [`"${A}", "${B}"\n`] }, { peers: [A, B] }],
       [{ trustedProxies: ['10.0.0.1, ::1'] }, { trustedProxies: ['10.0.0.1', '::1'] }],
       [{ retention: { maxAgeMs: undefined } }, {}],
+      [{ applications: ['"/a/", b\r\n'] }, { applications: ['a', 'b'] }],
       [
         { tls: { cert: JSON.stringify(cert), key: key.replaceAll('\n', ' ') } },
         { tls: { cert, key } }
@@ -86,11 +101,36 @@ describe('input as people type it', () => {
       '--shard 1,2': '--shard 1 --shard 2',
       '--log-level=DEBUG': '--log-level debug',
       '--max-message-bytes 1MiB': '--max-message-bytes 1048576',
+      '--retention-bytes 1.5GB': '--retention-bytes 1500000000',
+      '--retention-bytes 2gib': '--retention-bytes 2147483648',
+      '--budget-bytes "50MB/hour"': '--budget-bytes 50000000/60min',
+      '--budget-messages 9/2days': '--budget-messages 9/48h',
+      '--require-content-topics=true': '--require-content-topics',
       '--store-rate-limit 5/s': '--store-rate-limit 5/1s',
       [`--peer ${A},${B}\r`]: `--peer ${A} --peer ${B}`
     })) {
       expect(parseCommand(odd.split(' '))).to.deep.equal(parseCommand(clean.split(' ')))
     }
+  })
+
+  it('writes origins as browsers send them', () => {
+    const given =
+      'HTTPS://App.Example:443/, http://[::1]:80 http://bücher.example:81 tauri://Localhost'
+    expect(resolveOptions({ origins: [given] }).origins).to.deep.equal([
+      'https://app.example',
+      'http://[::1]',
+      'http://xn--bcher-kva.example:81',
+      'tauri://localhost'
+    ])
+  })
+
+  it('reads a budget from two flags, which need the same period', () => {
+    expect(parseCommand(['--budget-messages=5000/1h', '--budget-bytes=50 MB / h']))
+      .to.have.nested.property('options.budget')
+      .that.deep.equals({ messages: 5000, bytes: 50_000_000, periodMs: 3_600_000 })
+    expect(() => parseCommand(['--budget-messages=5/1m', '--budget-bytes=5MB/1h'])).to.throw('same')
+    expect(() => parseCommand(['--budget-bytes=5MB'])).to.throw('for example 50MB/1h')
+    expect(() => parseCommand(['--retention-bytes=1,5GB'])).to.throw('must be a size')
   })
 
   it('names the right flag, and a peer id that is cut off', () => {

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import type { Budget } from '../access/budget.ts'
 import { errorMessage } from '../errors.ts'
 import { toMultiaddr } from '../input/addresses.ts'
 import { toPath } from '../input/locations.ts'
@@ -6,6 +7,7 @@ import { decodeText, toList, unwrap } from '../input/text.ts'
 import type { RateLimit } from '../limits/rate-limiter.ts'
 import type { ServiceNodeOptions } from '../options.ts'
 import { type Name, parseFlags, UsageError } from './flags.ts'
+import { parseBytes, parsePeriod } from './units.ts'
 
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug'] as const
 
@@ -40,6 +42,7 @@ export function parseCommand(args: string[]): Command {
     toInteger(name, values[name] as string | undefined, max)
   const hours = toRetention('retention-hours', values['retention-hours'])
   const maxCount = toRetention('retention-count', values['retention-count'])
+  const maxBytes = toRetention('retention-bytes', values['retention-bytes'], toBytes)
   const port = integer('admin-port', 0xffff)
   if (port === undefined && values['admin-host'] !== undefined) {
     throw new UsageError('--admin-host needs --admin-port')
@@ -62,6 +65,10 @@ export function parseCommand(args: string[]): Command {
     database: values.database,
     peers: toAddresses('peer', values.peer),
     standalone: values.standalone,
+    applications: values.application,
+    origins: values.origin,
+    requireContentTopics: values['require-content-topics'],
+    budget: toBudget(values['budget-messages'], values['budget-bytes']),
     maxMessageBytes: toBytes('max-message-bytes', values['max-message-bytes']),
     maxPageLimit: integer('max-page-limit'),
     maxConnections: integer('max-connections'),
@@ -88,7 +95,8 @@ export function parseCommand(args: string[]): Command {
     },
     retention: {
       ...(hours === undefined ? undefined : { maxAgeMs: hours * MS_PER_HOUR }),
-      ...(maxCount === undefined ? undefined : { maxCount })
+      ...(maxCount === undefined ? undefined : { maxCount }),
+      ...(maxBytes === undefined ? undefined : { maxBytes })
     },
     sync: values.sync && {
       ...(intervalS === undefined ? undefined : { intervalMs: intervalS * MS_PER_SECOND }),
@@ -131,16 +139,58 @@ function toAddresses(name: Name, texts: string[] | undefined): string[] | undefi
 }
 
 /** Accepts the units of logos-delivery, as in `150KiB`. */
-function toBytes(name: Name, text: string | undefined): number | undefined {
-  const [, count, prefix = '', binary] =
-    /^(\d{1,9}) ?(?:([km])(i)?)?b$/.exec(unwrap(text ?? '').toLowerCase()) ?? []
-  return count === undefined
-    ? toInteger(name, text)
-    : Number(count) * (binary ? 1024 : 1000) ** ['', 'k', 'm'].indexOf(prefix)
+function toBytes(name: Name, given: string | undefined): number | undefined {
+  const text = unwrap(given ?? '').normalize('NFKC')
+  if (given === undefined || /^\d+$/.test(text)) {
+    return toInteger(name, given)
+  }
+  const bytes = parseBytes(text)
+  if (bytes === undefined) {
+    throw new UsageError(`--${name} must be a size, for example 150KiB or 10GB, not '${text}'`)
+  }
+  return bytes
 }
 
-function toRetention(name: Name, text: string | undefined): number | undefined {
-  return /^(unlimited|infinity)$/i.test(unwrap(text ?? '')) ? Infinity : toInteger(name, text)
+function toRetention(
+  name: Name,
+  text: string | undefined,
+  toNumber: typeof toBytes = toInteger
+): number | undefined {
+  return /^(unlimited|infinity)$/i.test(unwrap(text ?? '')) ? Infinity : toNumber(name, text)
+}
+
+function toBudget(
+  messagesText: string | undefined,
+  bytesText: string | undefined
+): Budget | undefined {
+  const messages = toAllowance('budget-messages', messagesText, toInteger, '5000/1h')
+  const bytes = toAllowance('budget-bytes', bytesText, toBytes, '50MB/1h')
+  if (messages && bytes && messages.periodMs !== bytes.periodMs) {
+    throw new UsageError('--budget-messages and --budget-bytes must have the same period')
+  }
+  const periodMs = (messages ?? bytes)?.periodMs
+  return periodMs === undefined
+    ? undefined
+    : { messages: messages?.count, bytes: bytes?.count, periodMs }
+}
+
+function toAllowance(
+  name: Name,
+  text: string | undefined,
+  toNumber: typeof toBytes,
+  example: string
+): RateLimit | undefined {
+  if (text === undefined) {
+    return undefined
+  }
+  const [amount, ...period] = unwrap(text).split('/')
+  const periodMs = parsePeriod(period.join('/').trim())
+  if (periodMs === undefined) {
+    throw new UsageError(
+      `--${name} must be an amount and a period, for example ${example}, not '${unwrap(text)}'`
+    )
+  }
+  return { count: toNumber(name, amount) ?? 0, periodMs }
 }
 
 function toRateLimit(name: Name, text: string | undefined): RateLimit | undefined {

@@ -16,6 +16,11 @@ const DEFINITIONS = {
   database: { type: 'string' },
   peer: { type: 'string', multiple: true },
   standalone: { type: 'boolean' },
+  application: { type: 'string', multiple: true },
+  origin: { type: 'string', multiple: true },
+  'require-content-topics': { type: 'boolean' },
+  'budget-messages': { type: 'string' },
+  'budget-bytes': { type: 'string' },
   'max-message-bytes': { type: 'string' },
   'max-page-limit': { type: 'string' },
   'max-connections': { type: 'string' },
@@ -30,6 +35,7 @@ const DEFINITIONS = {
   'filter-subscription-timeout': { type: 'string' },
   'retention-hours': { type: 'string' },
   'retention-count': { type: 'string' },
+  'retention-bytes': { type: 'string' },
   'key-file': { type: 'string' },
   'tls-cert': { type: 'string' },
   'tls-key': { type: 'string' },
@@ -67,6 +73,9 @@ const OTHER_NAMES: Readonly<Record<string, Name>> = {
   trustedProxies: 'trusted-proxy',
   'retention.maxAgeMs': 'retention-hours',
   'retention.maxCount': 'retention-count',
+  'retention.maxBytes': 'retention-bytes',
+  budget: 'budget-bytes',
+  'content-topic': 'application',
   'filter.subscriptionMs': 'filter-subscription-timeout'
 }
 
@@ -79,9 +88,11 @@ export function parseFlags(
 ): ReturnType<typeof parseArgs<{ options: typeof DEFINITIONS }>>['values'] {
   // A script with Windows line ends adds a CR to its last word, and word processors turn two hyphens into a dash.
   const args = given
-    .filter((word) => word !== '\r' && !/^--(standalone|sync)=false\s*$/.test(word))
+    .filter(
+      (word) => word !== '\r' && !/^--(standalone|sync|require-content-topics)=false\s*$/.test(word)
+    )
     .map((word) => word.replace(/^(?:--|[–—]-?)([a-z-]+)(?:\s*$|(?==))/, '--$1'))
-    .map((word) => word.replace(/^(--standalone|--sync)=true\s*$/, '$1'))
+    .map((word) => word.replace(/^(--standalone|--sync|--require-content-topics)=true\s*$/, '$1'))
   try {
     return parseArgs({ args, options: DEFINITIONS, allowPositionals: false }).values
   } catch (error) {

@@ -13,6 +13,7 @@ const {
 
 /** The output of `--help`. */
 export const HELP = `Usage: waku-light-service-node [options]
+       waku-light-service-node backup --database <file> --to <file>
 
 A small Waku service node (relay, light push, store, filter) for development, tests and small private networks.
 
@@ -32,6 +33,15 @@ Archive
   --database <file|url>           SQLite file of one node, or postgres://… to share (default: in memory)
   --retention-hours <n>           delete messages older than this, or 'unlimited' (default: ${retention.maxAgeMs / 3_600_000})
   --retention-count <n>           maximum number of messages to keep, or 'unlimited' (default: ${retention.maxCount})
+  --retention-bytes <size>        maximum size of the messages to keep, such as 10GB (default: unlimited)
+
+Access (by default, anybody may do anything; peers of --peer always may)
+  --application <name>            serve only content topics /<name>/…; may be repeated
+  --origin <url>                  web page that may connect, such as https://app.example; may be repeated
+                                  (stops only browsers)
+  --require-content-topics        refuse store queries that would list all topics
+  --budget-messages <n/t>         messages that each address may push, such as 5000/1h
+  --budget-bytes <size/t>         bytes that each address may push, such as 50MB/1h
 
 Sync and resume
   --sync                          sync the archive with those of other nodes

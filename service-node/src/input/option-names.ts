@@ -9,6 +9,9 @@ const SHAPE: Record<keyof ServiceNodeOptions, unknown> = {
   ...DEFAULT_OPTIONS,
   ...{ listen: 0, shards: 0, shardCount: 0, peers: 0, standalone: 0, trustedProxies: 0 },
   ...{ privateKey: 0, keyFile: 0, tls: 0, now: 0, logger: 0, metadataTimeoutMs: 0 },
+  ...{ applications: 0, origins: 0, requireContentTopics: 0, authorize: 0 },
+  budget: { messages: 0, bytes: 0, periodMs: 0 },
+  retention: { ...DEFAULT_OPTIONS.retention, maxBytes: 0 },
   admin: { host: 0, port: 0 },
   sync: { intervalMs: 0, rangeMs: 0, jitterMs: 0 },
   rateLimits: { lightPush: RATES, store: RATES, filter: RATES }
@@ -35,7 +38,10 @@ const SYNONYMS = {
   adminPort: 'admin.port',
   trustedProxy: 'trustedProxies',
   retentionHours: 'retention.maxAgeMs',
-  retentionCount: 'retention.maxCount'
+  retentionCount: 'retention.maxCount',
+  retentionBytes: 'retention.maxBytes',
+  contentTopics: 'applications',
+  allowedOrigins: 'origins'
 }
 
 /** Warns about each name that is not an option, at any depth. */

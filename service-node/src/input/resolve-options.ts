@@ -9,6 +9,7 @@ import { toListenAddresses, toPeerAddresses } from './addresses.ts'
 import { toCertificate } from './certificate.ts'
 import { toDatabase, toPath } from './locations.ts'
 import { warnAboutUnknownOptions } from './option-names.ts'
+import { toRestrictions } from './restrictions.ts'
 import { toList, unwrap, warnOnce } from './text.ts'
 
 const MAX_SHARDS = 1024
@@ -25,6 +26,7 @@ const LIMITS = [
   'maxConnectionsPerAddress',
   'maxStreams',
   'maxUnreadBytes',
+  'maxIncomingBytes',
   'requestTimeoutMs',
   'handshakeTimeoutMs',
   'metadataTimeoutMs',
@@ -56,6 +58,7 @@ export function resolveOptions(given: ServiceNodeOptions): ResolvedOptions {
       idle: toTimeLimit(options.idleTimeoutMs, DEFAULT_OPTIONS.idleTimeoutMs)
     },
     ...toSharding(options),
+    ...toRestrictions(options, options.maxMessageBytes ?? DEFAULT_OPTIONS.maxMessageBytes),
     tls,
     listen: toListenAddresses(listen ?? defaultListen(tls !== undefined), tls !== undefined),
     peers: toPeerAddresses(options.peers ?? []),
@@ -114,7 +117,7 @@ function checkLimits(options: ResolvedOptions): void {
   }
 }
 
-function checkRetention({ retention }: ResolvedOptions): void {
+function checkRetention({ retention, maxMessageBytes }: ResolvedOptions): void {
   for (const name of ['maxAgeMs', 'maxCount'] as const) {
     if (!(retention[name] >= 0)) {
       throw new InvalidArgumentError(
@@ -122,6 +125,13 @@ function checkRetention({ retention }: ResolvedOptions): void {
         'must be a positive number, or Infinity to keep everything'
       )
     }
+  }
+  const { maxBytes = Infinity } = retention
+  if (typeof maxBytes !== 'number' || !(maxBytes >= maxMessageBytes)) {
+    throw new InvalidArgumentError(
+      'retention.maxBytes',
+      `must be at least ${maxMessageBytes} bytes, so that the largest message fits. For no limit, leave it out`
+    )
   }
   if (retention.maxAgeMs <= 0 || retention.maxCount <= 0) {
     warnOnce(

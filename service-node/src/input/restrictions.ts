@@ -1,0 +1,90 @@
+import { InvalidArgumentError } from 'waku-light/errors'
+import type { Budget, BudgetLimits } from '../access/budget.ts'
+import type { ResolvedOptions, ServiceNodeOptions } from '../options.ts'
+import { hideSecrets, IS_EMPTY, toList, unwrap } from './text.ts'
+
+const HOUR_MS = 3_600_000
+
+/**
+ * Cleans and checks the options that restrict who may use the node. A slip is an error, because it could leave the node open.
+ *
+ * @throws {@link InvalidArgumentError} naming the invalid option
+ */
+export function toRestrictions(
+  { applications, origins, requireContentTopics = false, authorize, budget }: ServiceNodeOptions,
+  maxMessageBytes: number
+): Pick<
+  ResolvedOptions,
+  'applications' | 'origins' | 'requireContentTopics' | 'authorize' | 'budget'
+> {
+  if (typeof requireContentTopics !== 'boolean') {
+    throw new InvalidArgumentError('requireContentTopics', 'must be true or false')
+  }
+  if (authorize !== undefined && typeof authorize !== 'function') {
+    throw new InvalidArgumentError('authorize', 'must be a function that returns true to admit')
+  }
+  return {
+    applications: toItems('applications', applications)?.map(toApplication),
+    origins: toItems('origins', origins)?.map(toOrigin),
+    requireContentTopics,
+    authorize,
+    budget: budget === undefined ? undefined : toBudget(budget, maxMessageBytes)
+  }
+}
+
+function toItems(parameter: string, given: readonly string[] | undefined): string[] | undefined {
+  if (given === undefined) {
+    return undefined
+  }
+  // An environment variable that is not set arrives as undefined or as empty text.
+  const texts = [given].flat().map((text: unknown) => (typeof text === 'string' ? text : ''))
+  const items = toList(texts)
+  if (items.length === 0 || items.includes('')) {
+    throw new InvalidArgumentError(parameter, IS_EMPTY)
+  }
+  return items
+}
+
+function toApplication(text: string): string {
+  const name = /^\/?([^/*]+)\/?$/.exec(text)?.[1]
+  if (name === undefined) {
+    throw new InvalidArgumentError(
+      'applications',
+      `must be a name, such as my-app for /my-app/1/lobby/json, not '${hideSecrets(text)}'`
+    )
+  }
+  return name
+}
+
+/** Returns an origin as browsers send it. */
+function toOrigin(text: string): string {
+  const url = /^[a-z][a-z\d+.-]*:\/\/[^/*@?#]+\/*$/i.test(text) ? URL.parse(unwrap(text)) : null
+  if (url === null || /^wss?:$/.test(url.protocol)) {
+    throw new InvalidArgumentError(
+      'origins',
+      `must be the scheme and host of your page, such as https://app.example, without a path or *, not '${hideSecrets(text)}'`
+    )
+  }
+  // `url.origin` is 'null' for the schemes of extensions and app shells.
+  return `${url.protocol}//${url.host}`.toLowerCase()
+}
+
+function toBudget(budget: Budget, maxMessageBytes: number): BudgetLimits {
+  if ((budget?.messages ?? budget?.bytes) === undefined) {
+    throw new InvalidArgumentError('budget', 'must have messages, bytes or both')
+  }
+  const { messages = Infinity, bytes = Infinity, periodMs = HOUR_MS } = budget
+  if (typeof messages !== 'number' || !(messages >= 1)) {
+    throw new InvalidArgumentError('budget.messages', 'must be a number of at least 1')
+  }
+  if (typeof bytes !== 'number' || !(bytes >= maxMessageBytes)) {
+    throw new InvalidArgumentError(
+      'budget.bytes',
+      `must be at least ${maxMessageBytes} bytes, so that the largest message fits`
+    )
+  }
+  if (!Number.isFinite(periodMs) || periodMs <= 0) {
+    throw new InvalidArgumentError('budget.periodMs', 'must be a positive number')
+  }
+  return { messages, bytes, periodMs }
+}
