@@ -6,7 +6,8 @@ import {
   assertObject,
   assertPositive,
   assertText,
-  definedOnly
+  definedOnly,
+  isBytes
 } from '../lib/checks.ts'
 import { assertTimeoutMs } from '../lib/deadline.ts'
 import { unwrap, warnOnce } from '../lib/input.ts'
@@ -47,6 +48,11 @@ export interface ChannelOptions<T> {
    * each network and account. In Node, pass `sqliteStorage(file)`. @default messages are kept in memory until the channel is closed
    */
   readonly storage?: string | ChannelStorage | undefined
+  /**
+   * Your public key, compressed or not. Messages with this `signer` are your own, also those from your other devices.
+   * @default only messages that were sent from this storage are your own
+   */
+  readonly ownSigner?: Uint8Array | undefined
   /** @default derived from the content topic */
   readonly pubsubTopic?: string | undefined
   /** How many messages {@link Channel.messages} has at first. @default 50 */
@@ -103,6 +109,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     clock,
     history,
     ordered,
+    ownSigner,
     maxMessageBytes = Infinity
   } = options
   if (typeof codec === 'function' && !('decode' in codec)) {
@@ -113,6 +120,9 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   if (clock !== undefined) {
     assertMethod('options', { clock }, 'clock')
   }
+  if (ownSigner !== undefined && !(isBytes(ownSigner) && [33, 65].includes(ownSigner.length))) {
+    throw new InvalidArgumentError('ownSigner', 'must be a public key of 33 or 65 bytes')
+  }
   assertProver(options.proof)
   assertTopic(contentTopic, pubsubTopic)
   assertOneOf('history', history, ['all'])
@@ -120,7 +130,8 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   const names = [...Object.keys(CHANNEL_DEFAULTS), 'maxMessageBytes']
   assertKnownKeys(options, [
     ...names,
-    ...['codec', 'connect', 'storage', 'pubsubTopic', 'clock', 'history', 'ordered', 'proof']
+    ...['codec', 'connect', 'storage', 'pubsubTopic', 'clock', 'history', 'ordered', 'proof'],
+    'ownSigner'
   ])
   const settings = {
     ...CHANNEL_DEFAULTS,

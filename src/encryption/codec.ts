@@ -1,5 +1,5 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
-import { DecryptionError } from '../errors.ts'
+import { DecryptionError, UnsupportedError } from '../errors.ts'
 import { copyBytes, isSame } from '../lib/bytes.ts'
 import { assertMethod, assertObject } from '../lib/checks.ts'
 import type { Codec, EncodedContent } from '../message/codec.ts'
@@ -11,6 +11,7 @@ import {
   openEnvelope,
   sealEnvelope
 } from './encryption.ts'
+import { assertPublicKey } from './keys.ts'
 import { readStamp } from './stamp.ts'
 
 /** Keys of a room, which everybody with `key` can read. */
@@ -29,9 +30,17 @@ export interface ConversationKeys {
   readonly publicKey: Uint8Array
 }
 
+/** The key of an inbox: anybody may write to its public key, signed or not. An inbox only receives. */
+export interface InboxKeys {
+  /** The private key of this user. */
+  readonly privateKey: Uint8Array
+  /** With a public key it is a conversation, and `undefined` is refused. */
+  readonly publicKey?: never
+}
+
 /**
  * Encrypts the payloads of another codec. Signed messages have a `signer`. In a channel, each message is tied to its topic and its time of
- * writing, so that a replay does not pass for a new message.
+ * writing, so that a replay does not pass for a new message. With {@link InboxKeys}, sending fails with an {@link UnsupportedError}.
  *
  * @throws {@link InvalidArgumentError} for a key of the wrong length or form
  * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
@@ -44,24 +53,39 @@ export interface ConversationKeys {
  * })
  * ```
  */
-export function encrypted<T>(codec: Codec<T>, keys: RoomKeys | ConversationKeys): Codec<T> {
+export function encrypted<T>(
+  codec: Codec<T>,
+  keys: RoomKeys | ConversationKeys | InboxKeys
+): Codec<T> {
   assertMethod('codec', codec, 'decode')
   assertObject('keys', keys)
   const isRoom = 'key' in keys
   const reading = isRoom ? { key: keys.key } : keys
-  const writing = isRoom ? keys : { publicKey: keys.publicKey, signingKey: keys.privateKey }
   assertDecryptOptions(reading)
-  assertEncryptOptions(writing)
+  let writing: EncryptOptions | undefined
+  let authors: readonly Uint8Array[] | undefined
+  if (isRoom) {
+    assertEncryptOptions(keys)
+    writing = keys
+  } else if ('publicKey' in keys) {
+    // Also if it is undefined: a key that is missing by mistake must not let everybody in.
+    const { privateKey, publicKey } = keys as ConversationKeys
+    assertPublicKey('publicKey', publicKey)
+    writing = { publicKey, signingKey: privateKey }
+    authors = [
+      secp256k1.getPublicKey(privateKey, false),
+      secp256k1.Point.fromBytes(publicKey).toBytes(false)
+    ]
+  }
   const readingKeys = copyKeys(reading)
-  const writingKeys = copyKeys(writing)
-  const authors = isRoom
-    ? undefined
-    : [
-        secp256k1.getPublicKey(keys.privateKey, false),
-        secp256k1.Point.fromBytes(keys.publicKey).toBytes(false)
-      ]
+  const writingKeys = writing && copyKeys(writing)
   return {
     async encode(data, context) {
+      if (writingKeys === undefined) {
+        throw new UnsupportedError(
+          'an inbox only receives; to answer, open a channel with { privateKey, publicKey: message.signer }'
+        )
+      }
       const atCall = typeof context === 'object' ? { ...context } : context
       const encoded = codec.encode(data, context)
       // A needless `await` would give the caller time to reuse the bytes.

@@ -138,7 +138,9 @@ export async function openEnvelope(
       ? decryptAsymmetric(payload, privateKey as Uint8Array, publicKey)
       : decryptSymmetric(payload, key))
   } catch (cause) {
-    throw new DecryptionError('wrong key, or the message was altered', { cause })
+    const error = new DecryptionError('wrong key, or the message was altered', { cause })
+    // Many recipients share a topic, each with their own key pair. The members of a room share one key.
+    throw Object.assign(error, { isForOthers: key === undefined })
   }
   const envelope = decodeEnvelope(deciphered.plain)
   assertBinding(envelope, deciphered.parameters)

@@ -3,7 +3,7 @@
  *
  * @packageDocumentation
  */
-export { type ConversationKeys, encrypted, type RoomKeys } from './codec.ts'
+export { type ConversationKeys, encrypted, type InboxKeys, type RoomKeys } from './codec.ts'
 export {
   type DecryptOptions,
   decrypt,

@@ -1,10 +1,11 @@
-import { InvalidArgumentError } from '../errors.ts'
+import { DecryptionError, InvalidArgumentError } from '../errors.ts'
 import { copyBytes, encodeText } from '../lib/bytes.ts'
 import { warnOnce } from '../lib/input.ts'
 import type { WakuMessage } from './message.ts'
 
 /** Deeper JSON overflows the stack of code that copies or renders it. */
 const MAX_JSON_DEPTH = 1000
+const IS_ENCRYPTED = 'the message is encrypted; use encrypted(codec, keys)'
 
 /** What a channel knows about the message that it asks a codec to encode. */
 export interface EncodeContext {
@@ -35,7 +36,9 @@ export interface DecodedContent<T> {
 export interface Codec<T> {
   /** Throws if the data cannot be sent. A codec that wraps another one should pass `context` on. */
   encode(data: T, context?: EncodeContext): EncodedContent | Promise<EncodedContent>
-  /** Throws if the message does not come from this app. */
+  /**
+   * Throws if the message does not come from this app. A channel does not report an error that has `isForOthers: true` in its status.
+   */
   decode(message: WakuMessage): DecodedContent<T> | Promise<DecodedContent<T>>
 }
 
@@ -63,8 +66,8 @@ export function json<T>(isValid?: (value: unknown) => boolean): Codec<T> {
       assertDepth(encoded.slice(0, context?.maxPayloadBytes))
       return { payload: encodeText(encoded) }
     },
-    decode({ payload }) {
-      const encoded = decodeText(payload)
+    decode(message) {
+      const encoded = decodeText(message)
       assertDepth(encoded)
       const data: unknown = JSON.parse(encoded)
       check(data)
@@ -77,20 +80,30 @@ export function json<T>(isValid?: (value: unknown) => boolean): Codec<T> {
 export function text(): Codec<string> {
   return {
     encode: (data) => ({ payload: encodeText(toText(data)) }),
-    decode: ({ payload }) => ({ data: decodeText(payload) })
+    decode: (message) => ({ data: decodeText(message) })
   }
 }
 
-/** Uses payloads as they are. `encode` copies them, so you may reuse your buffer. */
+/** Uses payloads as they are, also encrypted ones. `encode` copies them, so you may reuse your buffer. */
 export function bytes(): Codec<Uint8Array> {
   return {
     encode: (data) => ({ payload: copyBytes(data) }),
-    decode: ({ payload }) => ({ data: payload })
+    decode({ payload, version }) {
+      if (version === 1) {
+        warnOnce(`bytes(): ${IS_ENCRYPTED}`)
+      }
+      return { data: payload }
+    }
   }
 }
 
-function decodeText(payload: Uint8Array): string {
-  return new TextDecoder('utf-8', { fatal: true }).decode(payload)
+/** Tries whatever the version, because anybody can change that field. Cipher text is never valid UTF-8. */
+function decodeText({ payload, version }: WakuMessage): string {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(payload)
+  } catch (error) {
+    throw version === 1 ? new DecryptionError(IS_ENCRYPTED) : error
+  }
 }
 
 function toText(data: unknown): string {

@@ -81,7 +81,7 @@ class OpenChannel<T> implements Channel<T> {
       topic,
       key: toKey(topic),
       settings,
-      decoder: new Decoder(settings.codec),
+      decoder: new Decoder(settings.codec, settings.ownSigner),
       signal: this.#closing.signal,
       notify: () =>
         this.#show(

@@ -1,5 +1,6 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import { InvalidArgumentError } from '../../errors.ts'
+import { toHex } from '../../lib/bytes.ts'
 import { delay } from '../../lib/deadline.ts'
 import { isHidden } from '../../lib/listeners.ts'
 import type { Codec } from '../../message/codec.ts'
@@ -17,12 +18,15 @@ const SLICE_MS = 15
 export class Decoder<T> {
   /** Ids of undecodable messages. A set, because a message can arrive several times. */
   readonly undecodable = new Set<string>()
-  /** The most recent decoding error. */
+  /** The most recent decoding error, except those of messages for other people. */
   error: Error | undefined
+  /** Names the key whose signature makes a message the user's own. */
+  readonly owner: string | undefined
   readonly #codec: Codec<T>
   #spentMs = 0
 
-  constructor(codec: Codec<T>) {
+  constructor(codec: Codec<T>, ownSigner?: Uint8Array) {
+    this.owner = ownSigner && toKeyName(ownSigner)
     this.#codec = codec
   }
 
@@ -43,17 +47,25 @@ export class Decoder<T> {
         throw new InvalidArgumentError('codec.decode', 'must return { data }')
       }
       const { data, signer, writtenAt } = content
-      return { data, signer, writtenAt, sizeBytes: message.payload.length }
+      const isOwn = this.owner !== undefined && this.owner === (signer && toKeyName(signer))
+      return { data, signer, writtenAt, isOwn, sizeBytes: message.payload.length }
     } catch (error) {
       if (id !== undefined && this.undecodable.size < MAX_UNDECODABLE) {
         this.undecodable.add(id)
-        this.error = toError(error)
+        if (!(error as { isForOthers?: boolean } | undefined)?.isForOthers) {
+          this.error = toError(error)
+        }
       }
       return undefined
     } finally {
       this.#spentMs += performance.now() - startMs
     }
   }
+}
+
+/** The same for both forms of a public key: x, and whether y is odd. A compressed key says that in its first byte. */
+function toKeyName(key: Uint8Array): string {
+  return toHex(key.subarray(1, 33)) + ((key[64] ?? key[0] ?? 0) % 2)
 }
 
 /** Describes a message as one of its copies. */

@@ -217,7 +217,7 @@ export class Feed<T> {
       const storedAt = copy.isStored ? copy.timestamp : undefined
       this.#announce({ message: fromCopy(copy, content), sizeBytes: content.sizeBytes, storedAt })
     }
-    return copy
+    return content.isOwn ? { ...copy, isOwn: true } : copy
   }
 
   #announce(news: News<T>): void {

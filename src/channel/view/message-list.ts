@@ -6,7 +6,7 @@ import { isFinished, type OutboxEntry } from '../../outbox/entry.ts'
 import { SortedItems } from './sorted-items.ts'
 
 /**
- * The delivery status of a message that was written in this browser.
+ * The delivery status of an own message. One from another device is `published` or `stored`.
  *
  * - `sending`: stored here. It is sent as soon as there is a connection, and again until a node accepts it.
  * - `published`: a service node has accepted it and passed it on.
@@ -23,13 +23,13 @@ export interface ChannelMessage<T> {
   readonly data: T
   /** When the message was sent, by its author's clock; if it is encrypted, when it was written. If that clock is wrong, when it arrived. */
   readonly sentAt: Date
-  /** True if the message was written in this browser. */
+  /** True if the message was written in this browser, or signed by the channel's `ownSigner`. */
   readonly isOwn: boolean
   /** True if the message was inserted above messages that the user may have read already. Never set for your own messages. */
   readonly isLate?: boolean | undefined
   /** Public key of the author, if the codec checks signatures. */
   readonly signer?: Uint8Array | undefined
-  /** Only set for messages that were written in this browser. */
+  /** Only set for your own messages. */
   readonly status?: MessageStatus | undefined
   /** Why the status is `unknown` or `failed`, why a `published` message is not stored, why a `stored` one may not reach other nodes, or why one that is `sending` has no valid proof. */
   readonly reason?: string | undefined
@@ -48,6 +48,8 @@ export interface Copy extends Identity {
 
 /** The decoded content of a message. */
 export interface Content<T> extends DecodedContent<T> {
+  /** Its signer is the channel's `ownSigner`. */
+  readonly isOwn?: boolean | undefined
   /** Size of the payload. */
   readonly sizeBytes: number
 }
@@ -234,7 +236,8 @@ function toOrder(facts: Facts<unknown>): bigint {
 }
 
 function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
-  const { id, isOwn, content, copy, entry } = facts
+  const { id, content, copy, entry } = facts
+  const isOwn = content.isOwn || facts.isOwn
   const time = toTime(facts) ?? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
   const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_DELAY
   const status = isOwn ? toStatus(entry, copy) : undefined

@@ -27,6 +27,8 @@ interface Tally {
   readonly until: number
   readonly count: number
   readonly round?: number | undefined
+  /** The `ownSigner` that it was counted with. */
+  readonly owner?: string | undefined
   /** The newest arrivals that could not be decoded, also from before `read`. Earlier releases saved none. */
   readonly skipped?: readonly number[] | undefined
 }
@@ -47,7 +49,7 @@ export class Unread {
    * @param arrival - where to start if there is no mark yet
    */
   async load(arrival: number): Promise<void> {
-    const { stores, topic, key, now } = this.#context
+    const { stores, topic, key, now, decoder } = this.#context
     let mark = (await stores.archive.getMark(READ + key)) as ReadMark | undefined
     if (mark === undefined && this.tally.read < 0) {
       mark = { arrival, since: fromMilliseconds(now() - RESUME_DEFAULTS.windowMs) }
@@ -60,9 +62,10 @@ export class Unread {
       const { arrival: read, round } = mark
       const saved = (await stores.archive.getMark(TALLY + key)) as Tally | undefined
       const skipped = (saved?.skipped ?? this.tally.skipped)?.filter((one) => one <= read)
-      const isCurrent = saved?.read === read && saved.round === round
+      const { owner } = decoder
+      const isCurrent = saved?.read === read && saved.round === round && saved.owner === owner
       this.#since = mark.since
-      this.tally = isCurrent ? saved : { read, round, until: read, count: 0, skipped }
+      this.tally = isCurrent ? saved : { read, round, owner, until: read, count: 0, skipped }
     }
     if (this.tally.skipped === undefined) {
       const { until } = this.tally
@@ -88,7 +91,10 @@ export class Unread {
       const copy = message && !message.isCopy ? toCopy(message, stores.secret) : undefined
       const { count, skipped = [] } = this.tally
       const isUnread =
-        skipped.includes(seq) && copy?.isOwn === false && copy.timestamp >= this.#since
+        skipped.includes(seq) &&
+        copy?.isOwn === false &&
+        !content?.isOwn &&
+        copy.timestamp >= this.#since
       this.tally = {
         ...this.tally,
         count: count + Number(isUnread),
