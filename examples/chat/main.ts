@@ -10,7 +10,7 @@ import { recall, remember } from './storage.ts'
 
 const parameters = new URLSearchParams(location.search)
 const nick = parameters.get('nick')?.trim() ?? ''
-const roomName = parameters.get('room')?.trim().replace(/^#/, '') ?? ''
+const roomName = cleanName(parameters.get('room') ?? '')
 const nodes = readNodes(parameters)
 // Two people can use one browser, and other nodes may belong to another network.
 const storage = ['waku-light-chat', nick, ...nodes].join(' ')
@@ -62,11 +62,6 @@ async function enterRoom(): Promise<void> {
     history.replaceState(null, '', `#${await createRoomKey()}`)
   }
   find('#private', HTMLElement).hidden = location.hash === ''
-  if (roomName !== cleanName(roomName)) {
-    console.warn(
-      'The room in this link is spelled unusually. Those who type its name get to another room.'
-    )
-  }
   // A link that was copied from a sentence may end with its punctuation.
   const key = location.hash.slice(1).replace(/^([\w-]{43})[^\w-].*/, '$1')
   const room = await open({ name: roomName, key, serviceNodes: nodes })

@@ -1,5 +1,6 @@
 import type { Author } from './authors.ts'
 import { find } from './dom.ts'
+import { toNodes } from './links.ts'
 import type { Message, Room } from './room.ts'
 
 /** Messages of one author within this time form a group. */
@@ -97,21 +98,4 @@ function toDay(date: Date): string {
     : date.toDateString() === yesterday.toDateString()
       ? 'Yesterday'
       : calendar.format(date)
-}
-
-/** Makes links of web addresses. Everything else stays text. */
-function toNodes(text: string): (string | Node)[] {
-  return text.split(/(https?:\/\/[^\s<>"\p{C}]*[^\s<>"\p{C}.,:;!?')\]])/u).map((part, index) => {
-    const url = index % 2 === 1 && URL.canParse(part) ? new URL(part) : undefined
-    if (url === undefined || url.username !== '') {
-      return part // https://bank.example@evil.example leads to evil.example
-    }
-    const link = document.createElement('a')
-    link.href = url.href
-    link.rel = 'noopener noreferrer nofollow'
-    link.target = '_blank'
-    // Letters of other alphabets can look like Latin ones. The browser's form of the address gives them away.
-    link.textContent = url.hostname.includes('xn--') ? url.href : part
-    return link
-  })
 }

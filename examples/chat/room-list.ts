@@ -7,8 +7,11 @@ type Entry = Pick<RoomOptions, 'name' | 'key'>
 
 /** Lists the rooms that this user has joined, and keeps them open to count their unread messages. They share one connection. */
 export function showRooms(current: RoomOptions): void {
-  const isCurrent = ({ name, key }: Entry): boolean => name === current.name && key === current.key
-  const load = (): Entry[] => JSON.parse(recall(`rooms ${current.storage}`) || '[]') as Entry[]
+  const isCurrent = (entry: Entry): boolean => isSame(entry, current)
+  const load = (): Entry[] =>
+    (JSON.parse(recall(`rooms ${current.storage}`) || '[]') as Entry[])
+      .map(({ name, key }) => ({ name: cleanName(name), key }))
+      .filter((entry, index, all) => all.findIndex((other) => isSame(entry, other)) === index)
   const save = (entries: Entry[]): void =>
     remember(`rooms ${current.storage}`, JSON.stringify(entries))
   const entries = load()
@@ -41,6 +44,10 @@ export function showRooms(current: RoomOptions): void {
     if (name !== '') location.assign(toLink({ name, key: '' }))
   })
   addEventListener('hashchange', () => location.reload()) // Another key is another room.
+}
+
+function isSame(a: Entry, b: Entry): boolean {
+  return a.name === b.name && a.key === b.key
 }
 
 async function countUnread(options: RoomOptions, badge: HTMLElement): Promise<void> {

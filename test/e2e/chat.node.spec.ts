@@ -134,6 +134,36 @@ describe('the example page', () => {
     await Promise.all([ada, grace, other, stranger, inPublic].map((page) => page.context().close()))
   })
 
+  it('keeps the brackets of a link, but not those of the sentence around it', async () => {
+    const links = {
+      'https://wiki.example/Rust_(language)': 'https://wiki.example/Rust_(language)',
+      '(see https://wiki.example/Go_(game)).': 'https://wiki.example/Go_(game)',
+      '(https://wiki.example/plain), then': 'https://wiki.example/plain',
+      '[name](https://wiki.example/C_(a_(b)))s': 'https://wiki.example/C_(a_(b))',
+      'https://shop.example/?ids[]': 'https://shop.example/?ids[]',
+      '“https://wiki.example/quoted”': 'https://wiki.example/quoted'
+    }
+    const text = Object.keys(links).join(' ')
+    await publish('links', [text])
+    const ada = await join('Ada', first!, 'links')
+    await message(ada, 'Rust').waitFor()
+    expect(await ada.locator('#messages .text a').allTextContents()).to.deep.equal(
+      Object.values(links)
+    )
+    expect(await ada.locator('#messages .text').textContent()).to.equal(text)
+    await ada.context().close()
+  })
+
+  it('opens one room however its name is spelled in the link', async () => {
+    await publish('th\u00e9', ['Bonjour'])
+    for (const room of ['the\u0301', '# th\u00e9\u200b']) {
+      const ada = await join('Ada', first!, room)
+      await ada.locator('#empty:not([hidden]), #messages li').first().waitFor()
+      expect(await ada.locator('#messages .text').allTextContents()).to.deep.equal(['Bonjour'])
+      await ada.context().close()
+    }
+  })
+
   it('shows markup as text, and links only where they show their host', async () => {
     const ada = await join('<b>Ada</b>', first!)
     await say(
