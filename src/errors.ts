@@ -84,9 +84,15 @@ export const ERROR_CODES = {
     whatToDo: 'continue: pass `position` to a new query with the same criteria'
   },
   ERR_NOT_STORED: {
-    cause: 'messages of a channel are not known to have reached a store node',
+    cause: 'messages of a channel, or parts of a file, are not known to have reached a store node',
     retryHelps: true,
-    whatToDo: 'call `flush` again, or `retry` for each of `ids` that was given up'
+    whatToDo:
+      'call `flush` again, or `retry` for each of `ids` that was given up; for a file, check the clock'
+  },
+  ERR_FILE_EXPIRED: {
+    cause: 'every store node has answered, and none has all parts of the file',
+    retryHelps: false,
+    whatToDo: 'ask the sender to upload the file again'
   },
   ERR_DECRYPTION: {
     cause: 'the message is not encrypted, was encrypted with another key, or was altered',
@@ -320,7 +326,7 @@ export class IncompleteHistoryError extends WakuLightError {
   }
 }
 
-/** Messages of a channel are not known to have reached a store node. */
+/** Messages of a channel, or parts of a file, are not known to have reached a store node. */
 export class NotStoredError extends WakuLightError {
   override readonly name: string = 'NotStoredError'
   override readonly code = 'ERR_NOT_STORED'
@@ -330,6 +336,16 @@ export class NotStoredError extends WakuLightError {
   constructor(ids: readonly string[], reason: string) {
     super(`${ids.length} ${ids.length === 1 ? 'message is' : 'messages are'} not stored: ${reason}`)
     this.ids = ids
+  }
+}
+
+/** Every store node has answered, and none has all parts of a file. */
+export class FileExpiredError extends WakuLightError {
+  override readonly name: string = 'FileExpiredError'
+  override readonly code = 'ERR_FILE_EXPIRED'
+
+  constructor() {
+    super('the file has expired, or is on another network: no store node has all of its parts')
   }
 }
 
@@ -391,6 +407,7 @@ interface ErrorByCode {
   ERR_CLOSED: ClosedError
   ERR_INCOMPLETE_HISTORY: IncompleteHistoryError
   ERR_NOT_STORED: NotStoredError
+  ERR_FILE_EXPIRED: FileExpiredError
   ERR_DECRYPTION: DecryptionError
   ERR_STORAGE: StorageError
   ERR_STORAGE_FULL: StorageFullError

@@ -8,6 +8,7 @@ import {
   DecryptionError,
   ERROR_CODES,
   type ErrorCode,
+  FileExpiredError,
   hasErrorCode,
   IncompleteHistoryError,
   InvalidArgumentError,
@@ -29,6 +30,11 @@ import {
 /** One error of each class, with its fields. */
 const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
   [new NotStoredError(['a'], 'offline'), '1 message is not stored: offline', { ids: ['a'] }],
+  [
+    new FileExpiredError(),
+    'the file has expired, or is on another network: no store node has all of its parts',
+    {}
+  ],
   [new DecryptionError('wrong key'), 'wrong key', {}],
   [new StorageError('lost', 'gone'), 'gone', { reason: 'lost' }],
   [new StorageFullError(), 'the local database is out of space', {}],

@@ -1,0 +1,131 @@
+import { hasErrorCode, isWakuLightError, LimitExceededError } from '../errors.ts'
+import { withSignals } from '../lib/deadline.ts'
+import type { LookupOptions } from '../store/options.ts'
+import type { StoreProgress } from '../store/page.ts'
+import { type Part, sumBytes } from './parts.ts'
+import { type Place, toPartsTopic } from './reference.ts'
+import type { Transfer } from './transfer.ts'
+
+/** How many bytes of other messages a transfer reads at most. Only nodes that cannot look up hashes send any. */
+const MAX_JUNK_BYTES = 8_000_000
+
+/** Asks one store node for parts, and calls `onFound` for each that it has. */
+export type Ask = (
+  parts: readonly Part[],
+  options: LookupOptions,
+  onFound: (part: Part) => void
+) => Promise<void>
+
+/** The end of a search. */
+export interface Search {
+  /** The parts that no node has among those that answered. */
+  readonly missing: readonly Part[]
+  /** Why other nodes could not be asked, if that may change. */
+  readonly error?: unknown
+}
+
+/** Looks for the parts of one file at all store nodes. */
+export class Finder {
+  readonly #transfer: Transfer
+  readonly #contentTopic: string
+  readonly #pubsubTopic: string | undefined
+  #junkBytes = 0
+
+  constructor(transfer: Transfer, place: Place) {
+    this.#transfer = transfer
+    this.#contentTopic = toPartsTopic(place)
+    this.#pubsubTopic = place.pubsubTopic
+  }
+
+  /**
+   * Asks one node after the other, until all parts are found or no node is left. Waits while none answers.
+   *
+   * @throws a failure that waiting does not cure, unless another node has answered
+   */
+  async find(parts: readonly Part[], ask: Ask): Promise<Search> {
+    const missing = new Set(parts)
+    const lacking = new Set<string>()
+    for (let failures = 0; missing.size > 0; ) {
+      try {
+        if (!(await this.#askNext(missing, lacking, ask))) {
+          break
+        }
+      } catch (thrown) {
+        this.#transfer.signal.throwIfAborted()
+        const error = hasErrorCode(thrown, 'ERR_INCOMPLETE_HISTORY') ? thrown.cause : thrown
+        const isFatal =
+          !isWakuLightError(error) ||
+          hasErrorCode(error, 'ERR_CLOSED', 'ERR_DECRYPTION') ||
+          this.#junkBytes > MAX_JUNK_BYTES
+        if (lacking.size > 0 && !isFatal) {
+          return { missing: [...missing], error: isLasting(error) ? undefined : error }
+        }
+        if (isFatal || isLasting(error)) {
+          throw error
+        }
+        await this.#transfer.pause(failures++, error)
+      }
+    }
+    return { missing: [...missing] }
+  }
+
+  /**
+   * Removes the parts that the best remaining node has from `missing`. If it has none, adds the node to `lacking`.
+   *
+   * @returns false if neither has changed
+   */
+  async #askNext(missing: Set<Part>, lacking: Set<string>, ask: Ask): Promise<boolean> {
+    const parts = [...missing]
+    const times = parts.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
+    const within = {
+      contentTopics: [this.#contentTopic],
+      pubsubTopic: this.#pubsubTopic,
+      timeStart: times[0],
+      timeEnd: (times.at(-1) ?? 0n) + 1n
+    }
+    const answered = new Set<string>()
+    const flooded = new AbortController()
+    // Two nodes may answer at once, and each part comes with a hash and its topics.
+    let expectedBytes = 3 * sumBytes(parts)
+    const onProgress = (event: StoreProgress): void => {
+      if (event.type === 'store:peer-failed') {
+        answered.delete(event.detail.peerId)
+      } else if (event.type === 'store:page') {
+        answered.add(event.detail.peerId)
+        this.#junkBytes += Math.max(0, event.detail.bytes - expectedBytes)
+        expectedBytes = Math.max(0, expectedBytes - event.detail.bytes)
+        if (this.#junkBytes > MAX_JUNK_BYTES) {
+          const message = 'too many other messages lie between the parts of the file'
+          flooded.abort(new LimitExceededError(message, MAX_JUNK_BYTES))
+        }
+      }
+    }
+    await withSignals([this.#transfer.signal, flooded.signal], (signal) =>
+      ask(parts, { signal, within, exceptPeerIds: [...lacking], onProgress }, (part) =>
+        missing.delete(part)
+      )
+    )
+    if (missing.size < parts.length) {
+      return true
+    }
+    const known = lacking.size
+    answered.forEach((peerId) => lacking.add(peerId))
+    return lacking.size > known
+  }
+}
+
+/** True if the same request would fail again at every node. */
+export function isLasting(error: unknown): boolean {
+  if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
+    return error.failures.every((failure) => isLasting(failure.error))
+  }
+  return hasErrorCode(error, 'ERR_REMOTE_STATUS')
+    ? error.statusCode >= 400 && error.statusCode < 500 && error.statusCode !== 429
+    : hasErrorCode(
+        error,
+        'ERR_ADDRESS',
+        'ERR_CLUSTER_MISMATCH',
+        'ERR_INVALID_ARGUMENT',
+        'ERR_UNSUPPORTED'
+      )
+}
