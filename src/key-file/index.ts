@@ -1,6 +1,6 @@
 /**
- * `waku-light/key-file`
+ * `waku-light/key-file`: keep a key pair in a file, in Node.js.
  *
  * @packageDocumentation
  */
-export {}
+export { loadKeyFile, saveKeyFile } from './key-file.ts'
