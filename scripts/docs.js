@@ -7,6 +7,9 @@ import { ERROR_CODES } from '../dist/errors.js'
 import { readBenchTables } from './lib/bench-tables.js'
 import { toHeadingId } from './lib/headings.js'
 
+/** The samples of earlier releases are a test of our API, and were not written against React's types. */
+const LOOSE_JSX = '/** @jsxRuntime classic */ /** @jsx looseJsx */'
+
 const documents = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...globSync('docs/*.md')]
 const problems = [
   ...updateTables(),
@@ -133,14 +136,14 @@ function checkSamples() {
     for (const { 1: type, 2: code, index } of text.matchAll(/^```(tsx?)\n([^]*?)^```/gm)) {
       const line = text.slice(0, index).split('\n').length
       const name = `${document.replace(/[/\\]/g, '-')}-${line}.${type}`
-      writeFileSync(`${folder}/${name}`, `${'\n'.repeat(line)}${code}export {}\n`) // keeps the line numbers
+      const head = type === 'tsx' && !documents.includes(document) ? LOOSE_JSX : ''
+      writeFileSync(`${folder}/${name}`, `${head}${'\n'.repeat(line)}${code}export {}\n`) // keeps the line numbers
     }
   }
   writeFileSync(
     `${folder}/tsconfig.json`,
     JSON.stringify({
       extends: '../../tsconfig.json',
-      compilerOptions: { jsx: 'preserve' },
       include: ['*.ts', '*.tsx', '../../scripts/lib/doc-samples.d.ts']
     })
   )

@@ -30,11 +30,11 @@ declare global {
   const encrypt: typeof import('waku-light/encryption').encrypt
   const decrypt: typeof import('waku-light/encryption').decrypt
   const createLightNode: typeof import('waku-light/node').createLightNode
-  /** Of React. */
-  namespace JSX {
+  function looseJsx(...parts: unknown[]): object
+  namespace looseJsx.JSX {
     type IntrinsicElements = Record<string, object>
   }
-  function useSyncExternalStore<T>(subscribe: (listener: () => void) => () => void, get: () => T): T
+  const useSyncExternalStore: typeof import('react').useSyncExternalStore
 
   const node: import('waku-light/node').LightNode
   const store: import('waku-light/store').StoreClient

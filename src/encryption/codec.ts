@@ -1,6 +1,7 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
+import { sha256 } from '@noble/hashes/sha2.js'
 import { DecryptionError, UnsupportedError } from '../errors.ts'
-import { copyBytes, isSame } from '../lib/bytes.ts'
+import { copyBytes, encodeText, isSame, toHex } from '../lib/bytes.ts'
 import { assertMethod, assertObject } from '../lib/checks.ts'
 import type { Codec, EncodedContent } from '../message/codec.ts'
 import {
@@ -80,6 +81,7 @@ export function encrypted<T>(
   const readingKeys = copyKeys(reading)
   const writingKeys = writing && copyKeys(writing)
   return {
+    keyId: toHex(sha256(encodeText(JSON.stringify([codec.keyId, readingKeys, writingKeys])))),
     async encode(data, context) {
       if (writingKeys === undefined) {
         throw new UnsupportedError(

@@ -34,6 +34,8 @@ export interface DecodedContent<T> {
 
 /** Turns the data of an app into payloads, and back. Both methods may be asynchronous. */
 export interface Codec<T> {
+  /** Is the same for codecs with the same keys, and reveals none. `useChannel` opens another channel when it changes. */
+  readonly keyId?: string | undefined
   /** Throws if the data cannot be sent. A codec that wraps another one should pass `context` on. */
   encode(data: T, context?: EncodeContext): EncodedContent | Promise<EncodedContent>
   /**

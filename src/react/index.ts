@@ -1,6 +1,9 @@
 /**
- * `waku-light/react`
+ * `waku-light/react`: a channel as the state of a component.
  *
  * @packageDocumentation
  */
-export {}
+'use client'
+
+export type { ChannelState } from './channel-source.ts'
+export { useChannel } from './use-channel.ts'

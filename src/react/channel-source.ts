@@ -1,0 +1,135 @@
+import { openChannel } from '../channel/calls/channel.ts'
+import type { ChannelOptions } from '../channel/options.ts'
+import type { Channel, ChannelStatus, SendOptions } from '../channel/types.ts'
+import type { ChannelMessage } from '../channel/view/message-list.ts'
+import { InvalidArgumentError } from '../errors.ts'
+import { Listeners } from '../lib/listeners.ts'
+
+/** What {@link useChannel} returns. All of it belongs to the topic and the options of that render. */
+export interface ChannelState<T> {
+  /** The newest messages, oldest first. Empty until the channel is open. */
+  readonly messages: readonly ChannelMessage<T>[]
+  /** `offline` until the channel is open. */
+  readonly status: ChannelStatus
+  /** Why the channel could not be opened, or else {@link ChannelStatus.error}. */
+  readonly error: Error | undefined
+  /**
+   * Like {@link Channel.send}, but waits until the channel is open, and encodes the data then. Always sends to its own topic, also if the
+   * component has moved to another one or is gone. Stays the same function until the topic or the options change.
+   */
+  readonly send: (data: T, options?: SendOptions) => Promise<string>
+  /** For all other calls. Undefined until it is open. The hook closes it. */
+  readonly channel: Channel<T> | undefined
+}
+
+/** A channel in the form that `useSyncExternalStore` takes. */
+export interface ChannelSource<T> {
+  readonly subscribe: (listener: () => void) => () => void
+  readonly getState: () => ChannelState<T>
+  readonly getClosedState: () => ChannelState<T>
+}
+
+const CLOSED_STATUS: ChannelStatus = {
+  connection: 'offline',
+  completeSince: undefined,
+  checkedUntil: undefined,
+  gaps: [],
+  clockSkewMs: undefined,
+  unread: 0,
+  undecodable: 0,
+  error: undefined
+}
+
+/** Keeps a channel open while it has a subscriber or a call of `send`. Does nothing before that, because React may discard a render. */
+export function createChannelSource<T>(
+  contentTopic: string | undefined,
+  options: ChannelOptions<T> | undefined
+): ChannelSource<T> {
+  const listeners = new Listeners<void>()
+  const closed: ChannelState<T> = {
+    messages: [],
+    status: CLOSED_STATUS,
+    error: undefined,
+    send,
+    channel: undefined
+  }
+  let state = closed
+  let opening: Promise<Channel<T>> | undefined
+  let users = 0
+  let waitingSends = 0
+
+  function open(topic: string, settings: ChannelOptions<T>): Promise<Channel<T>> {
+    const attempt = openChannel(topic, settings)
+    const show = (changes: Partial<ChannelState<T>>): void => {
+      if (opening === attempt) {
+        state = { ...closed, ...changes }
+        listeners.emit()
+      }
+    }
+    attempt.then(
+      (channel) => {
+        const update = (): void => {
+          const { messages, status } = channel
+          show({ messages, status, error: status.error, channel })
+        }
+        channel.onChange(update)
+        update()
+      },
+      (error: Error) => show({ error, status: { ...CLOSED_STATUS, error } })
+    )
+    return attempt
+  }
+
+  function acquire(): void {
+    users++
+    if (contentTopic !== undefined && options !== undefined) {
+      opening ??= open(contentTopic, options)
+    }
+  }
+
+  /** Waits for React's next effect: strict mode then keeps the channel, and the next topic takes over the connection of the storage. */
+  function release(): void {
+    queueMicrotask(() => {
+      if (--users === 0) {
+        opening?.then((channel) => channel.close()).catch(() => {}) // It was never open.
+        opening = undefined
+        state = closed
+      }
+    })
+  }
+
+  async function send(data: T, sendOptions?: SendOptions): Promise<string> {
+    acquire()
+    try {
+      let { channel } = state
+      if (channel === undefined || waitingSends > 0) {
+        waitingSends++
+        try {
+          channel = await opening
+        } finally {
+          waitingSends--
+        }
+      }
+      if (channel === undefined) {
+        const missing = contentTopic === undefined ? 'contentTopic' : 'options'
+        throw new InvalidArgumentError(missing, 'is undefined, so there is no channel to send to')
+      }
+      return await channel.send(data, sendOptions)
+    } finally {
+      release()
+    }
+  }
+
+  return {
+    subscribe(listener) {
+      const remove = listeners.add(listener)
+      acquire()
+      return () => {
+        remove()
+        release()
+      }
+    },
+    getState: () => state,
+    getClosedState: () => closed
+  }
+}

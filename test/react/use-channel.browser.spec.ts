@@ -1,0 +1,180 @@
+import { expect } from 'chai'
+import { createElement, StrictMode, useLayoutEffect } from 'react'
+import { flushSync } from 'react-dom'
+import { createRoot, hydrateRoot, type Root } from 'react-dom/client'
+import { type ChannelOptions, deleteStorage, openChannel, text } from 'waku-light/channel'
+import { createKey, encrypted } from 'waku-light/encryption'
+import { createLightNode, type LightNode } from 'waku-light/node'
+import { type ChannelState, useChannel } from 'waku-light/react'
+import { serviceNodes } from '../browser/service-nodes.ts'
+import type { ServiceNodes } from '../browser/start-service-nodes.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+
+interface Props {
+  readonly topic: string | undefined
+  readonly secret?: Uint8Array
+  readonly options?: Partial<ChannelOptions<string>>
+  /** Sent before the hook's own effect has run. */
+  readonly greeting?: string
+}
+
+describe('useChannel', () => {
+  let servers: ServiceNodes
+  let root: Root
+  let container: HTMLElement
+  let storage: string
+  let [a, b] = ['', '']
+  let renders: { readonly props: Props; readonly state: ChannelState<string> }[]
+  let nodes: LightNode[]
+
+  before(async () => {
+    servers = await serviceNodes()
+  })
+  after(async () => await servers.close())
+  beforeEach(() => {
+    storage = `react-${crypto.randomUUID()}`
+    a = `/react/1/a-${storage}/text`
+    b = `/react/1/b-${storage}/text`
+    renders = []
+    nodes = []
+    container = document.createElement('div')
+    root = createRoot(container)
+  })
+  afterEach(async () => {
+    root.unmount()
+    await allClosed()
+    await Promise.all([storage, `${storage}-2`].map(deleteStorage))
+  })
+
+  async function connect(): Promise<LightNode> {
+    const { clusterId, shards, addresses } = servers
+    const network = { clusterId, shards }
+    const node = await createLightNode({ network, serviceNodes: addresses.flat() })
+    nodes.push(node)
+    return node
+  }
+
+  function Room(props: Props) {
+    const { topic, secret, options, greeting } = props
+    const state = useChannel(topic, {
+      codec: secret ? encrypted(text(), { key: secret.slice() }) : text(),
+      storage,
+      connect: () => connect(),
+      ...options
+    })
+    const { send } = state
+    useLayoutEffect(() => {
+      if (greeting) send(greeting, { key: greeting }).catch(reportError)
+    }, [send, greeting])
+    renders.push({ props, state })
+    return createElement('p', null, `${state.status.connection}: ${textsOf(state).join()}`)
+  }
+
+  const toElement = (props: Props) => createElement(StrictMode, null, createElement(Room, props))
+  const latest = () => renders.at(-1)!.state
+  const textsOf = ({ messages }: Pick<ChannelState<string>, 'messages'>) =>
+    messages.map(({ data }) => data)
+  const shows = (expected: string) => waitFor(expected, () => container.textContent === expected)
+  const allClosed = () =>
+    waitFor('all nodes are closed', () => nodes.every(({ state }) => state.status === 'closed'))
+
+  function render(props: Props): ChannelState<string> {
+    flushSync(() => root.render(toElement(props)))
+    return latest()
+  }
+
+  it('opens one channel in strict mode, with inline options, and closes it', async () => {
+    const props = { topic: a, secret: createKey(), options: { storage: undefined } }
+    const { send } = render(props)
+    await send('hello')
+    await shows('live: hello')
+    const { channel } = latest()
+    expect(render({ ...props })).to.include({ channel, send })
+    expect(nodes).to.have.length(1)
+    root.unmount()
+    await allClosed()
+  })
+
+  it('sends in order what was written before the channel was open', async () => {
+    const { send, channel } = render({ topic: a, greeting: 'one' })
+    expect(channel).to.equal(undefined)
+    await Promise.all([send('two'), send('three')])
+    await shows('live: one,two,three')
+  })
+
+  it('never shows or sends under the wrong topic, and keeps the connection', async () => {
+    const first = render({ topic: a })
+    await first.send('in a')
+    await shows('live: in a')
+    await render({ topic: b }).send('in b')
+    await first.send('late in a')
+    await shows('live: in b')
+    render({ topic: a })
+    await shows('live: in a,late in a')
+    for (const { props, state } of renders) {
+      const letter = props.topic === a ? 'a' : 'b'
+      expect(textsOf(state).filter((one) => !one.endsWith(letter))).to.deep.equal([])
+    }
+    expect(nodes).to.have.length(1)
+  })
+
+  it('opens another channel for another key or storage', async () => {
+    const [secret, other] = [createKey(), createKey()]
+    await render({ topic: a, secret }).send('secret')
+    expect(render({ topic: a, secret: other }).messages).to.deep.equal([])
+    await latest().send('other')
+    await shows('live: other')
+    await latest().channel!.flush()
+    const second = render({ topic: a, secret: other, options: { storage: `${storage}-2` } })
+    expect(second.messages).to.deep.equal([])
+    await shows('live: other')
+    expect(latest().messages[0]?.isOwn).to.equal(false)
+  })
+
+  it('opens nothing without a topic, and refuses to send', async () => {
+    const error = await render({ topic: undefined })
+      .send('lost?')
+      .catch((one) => one)
+    expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'contentTopic' })
+    expect((await indexedDB.databases()).map(({ name }) => name)).to.not.include(storage)
+  })
+
+  it('reports why opening has failed, until the topic is right', async () => {
+    const sending = render({ topic: 'lobby' })
+      .send('hello')
+      .catch((one) => one)
+    const error = await waitFor('the error', () => latest().error)
+    expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT' })
+    expect(await sending).to.equal(error)
+    expect(render({ topic: a }).error).to.equal(undefined)
+    await shows('live: ')
+  })
+
+  it('shows that the storage was deleted', async () => {
+    await render({ topic: a }).send('hello')
+    await deleteStorage(storage)
+    await shows('offline: ')
+    expect(latest().error).to.include({ code: 'ERR_STORAGE' })
+  })
+
+  it('keeps a message, and closes the channel, if it is unmounted while opening', async () => {
+    const sending = render({ topic: a }).send('goodbye')
+    root.unmount()
+    await sending
+    const channel = await openChannel(a, { codec: text(), storage, connect })
+    expect(textsOf(channel)).to.deep.equal(['goodbye'])
+    await channel.flush()
+    await channel.close()
+    await allClosed() // The storage would keep its node for a channel that is still open.
+  })
+
+  it('hydrates what a server has rendered', async () => {
+    await render({ topic: a }).send('stored')
+    root.unmount()
+    container = Object.assign(document.createElement('div'), { innerHTML: '<p>offline: </p>' })
+    const paragraph = container.firstChild
+    root = hydrateRoot(container, toElement({ topic: a }), { onRecoverableError: reportError })
+    await shows('live: stored')
+    expect(container.firstChild).to.equal(paragraph)
+  })
+})
