@@ -27,7 +27,12 @@ export interface Receipt extends ArchiveKey {
    * its time is still compared for a consumer.
    */
   readonly isDropped?: boolean | undefined
+  /** The user has removed the message. Each further copy gets such a receipt instead of being stored. */
+  readonly isRemoved?: boolean | undefined
 }
+
+/** Functions that compute new marks from the current ones, by key. They may run twice. */
+export type MarkUpdates = Readonly<Record<string, (mark: unknown) => unknown>>
 
 /** Which receipts of a content topic to read. */
 export interface ReceiptQuery {
@@ -54,15 +59,18 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
   /** Returns the highest {@link Receipt.seq} that a topic has ever had, or 0. */
   lastSeq(contentTopic: string): Promise<number>
   /**
-   * Changes receipts, and every coverage, in one transaction. Removes the message of each receipt that gains `prunedAtMs`.
+   * Changes receipts, every coverage and some marks in one transaction. Removes the message of each receipt that gains `prunedAtMs`.
    *
    * @param update - gets the receipt as it is stored now; returns undefined to forget that of a removed message
    */
   updateReceipts(
     receipts: readonly Pick<Receipt, 'contentTopic' | 'seq'>[],
     update: (receipt: Receipt) => Receipt | undefined,
-    updateCoverage?: (coverage: Coverage, name: string) => Coverage
+    updateCoverage?: (coverage: Coverage, name: string) => Coverage,
+    marks?: MarkUpdates
   ): Promise<void>
+  /** Overwrites what is left of deleted data in a file. */
+  scrub?(): Promise<void>
   /** Returns the marks whose keys start with a prefix. */
   getMarks(prefix: string): Promise<Map<string, unknown>>
   /** Like {@link Archive.onAdd}, but reads no messages. */

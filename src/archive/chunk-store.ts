@@ -27,11 +27,13 @@ export type Key = Uint8Array<ArrayBuffer>
 /** Runs an operation on the database, aborts it with the call or the archive, and converts its errors. */
 export type Run = <T>(operation: (database: IDBDatabase) => Promise<T>) => Promise<T>
 
-/** Writes the receipts of new messages in their transaction. */
-export type AddReceipts = (
-  transaction: IDBTransaction,
-  messages: readonly ArchivedMessage[]
-) => Promise<Receipt[]>
+/** What the archive of channels adds to the transaction that stores messages. */
+export interface ReceiptKeeper {
+  /** Returns the messages that may be stored. */
+  admit(transaction: IDBTransaction, messages: ArchivedMessage[]): Promise<ArchivedMessage[]>
+  /** Writes the receipts of new messages. */
+  add(transaction: IDBTransaction, messages: readonly ArchivedMessage[]): Promise<Receipt[]>
+}
 
 /** The changes made by a transaction. */
 export interface Changes {
@@ -46,7 +48,7 @@ export interface Changes {
 export async function addMessages(
   database: IDBDatabase,
   { entries, confirmed, marks, coverage }: Omit<PutInput, 'messages'>,
-  addReceipts: AddReceipts | undefined
+  keeper: ReceiptKeeper | undefined
 ): Promise<Changes> {
   const unconfirmed = new Map(confirmed.map((hash) => [toHex(hash), hash]))
   const messages = entries.map((entry) =>
@@ -59,14 +61,15 @@ export async function addMessages(
     for (const [key, value] of marks) {
       putValue(markStore, key, value)
     }
-    const chunked = toChunks(messages, addReceipts ? undefined : 1).map((chunk) =>
+    const admitted = keeper ? await keeper.admit(chunks.transaction, messages) : messages
+    const chunked = toChunks(admitted, keeper ? undefined : 1).map((chunk) =>
       addChunk(chunks, chunk)
     )
     const added = (await Promise.all(chunked)).flat()
     for (const hash of added.flatMap(({ hashes }) => hashes)) {
       unconfirmed.delete(toHex(hash))
     }
-    const receipts = (await addReceipts?.(chunks.transaction, added.flatMap(fromChunk))) ?? []
+    const receipts = (await keeper?.add(chunks.transaction, added.flatMap(fromChunk))) ?? []
     return { added, receipts, confirmed: await confirmMessages(chunks, unconfirmed) }
   })
 }

@@ -12,7 +12,7 @@ import type { Archive, ArchiveCallOptions, ArchivedMessage, PutOptions } from '.
 import type { ArrivalEvent, Receipt } from './channel-archive.ts'
 import { fromChunk } from './chunk.ts'
 import {
-  type AddReceipts,
+  type ReceiptKeeper,
   addMessages,
   countMessages,
   hasMessages,
@@ -106,12 +106,12 @@ export interface ArchiveStoreInit
     ArchiveCallOptions {
   /** Runs before the archive is used. */
   readonly prepare?: (database: IDBDatabase) => Promise<void>
-  readonly addReceipts?: AddReceipts
+  readonly keeper?: ReceiptKeeper
 }
 
 export async function openArchiveStore(
   name: string,
-  { signal, prepare = async () => {}, addReceipts, ...options }: ArchiveStoreInit
+  { signal, prepare = async () => {}, keeper, ...options }: ArchiveStoreInit
 ): Promise<ArchiveStore> {
   const ended = new AbortController()
   const connection = new Database(name, {
@@ -133,7 +133,7 @@ export async function openArchiveStore(
     connection.close().catch(() => {})
     throw error
   }
-  return toStore(connection, new BroadcastChannel(`waku-light/archive/${name}`), ended, addReceipts)
+  return toStore(connection, new BroadcastChannel(`waku-light/archive/${name}`), ended, keeper)
 }
 
 /** Notifies other tabs of a transaction. */
@@ -155,7 +155,7 @@ function toStore(
   connection: Database,
   channel: BroadcastChannel,
   ended: AbortController,
-  addReceipts: AddReceipts | undefined
+  keeper: ReceiptKeeper | undefined
 ): ArchiveStore {
   const arrivals: ArchiveStore['arrivals'] = new Listeners()
   const addListeners = new Listeners<readonly ArchivedMessage[]>()
@@ -201,7 +201,7 @@ function toStore(
 
   async function commit(input: Omit<PutInput, 'messages'>): Promise<ReadonlySet<Uint8Array>> {
     const { added, confirmed, receipts } = await connection.use((database) =>
-      addMessages(database, input, addReceipts)
+      addMessages(database, input, keeper)
     )
     if (added.length + confirmed.length > 0 && !ended.signal.aborted) {
       channel.postMessage({

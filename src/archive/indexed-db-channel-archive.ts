@@ -9,7 +9,8 @@ import {
   isDropped,
   readEntries,
   readReceipts,
-  updateReceipts
+  updateReceipts,
+  withoutRemoved
 } from './receipt-store.ts'
 import { pruneByReceipts } from './receipts.ts'
 
@@ -26,7 +27,10 @@ export async function openChannelArchive(
     survives: ['cleared'],
     onLost,
     prepare: (database) => addMissingReceipts(database, identify),
-    addReceipts: (transaction, messages) => addReceipts(transaction, messages, identify)
+    keeper: {
+      admit: (transaction, messages) => withoutRemoved(transaction, messages, identify),
+      add: (transaction, messages) => addReceipts(transaction, messages, identify)
+    }
   })
   const run = runner()
   const result: ChannelArchive = {

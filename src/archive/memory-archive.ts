@@ -40,7 +40,7 @@ export function createMemoryArchive(): Archive & EarlierArchiveMethods {
 /** An archive in memory, and the access to it that the archive of channels needs. */
 export interface MemoryStore {
   readonly archive: Archive
-  readonly marks: ReadonlyMap<string, unknown>
+  readonly marks: Map<string, unknown>
   /** Removes messages, and changes every coverage. */
   readonly remove: (
     messages: readonly ArchivePosition[],
@@ -48,7 +48,8 @@ export interface MemoryStore {
   ) => void
 }
 
-export function createMemoryStore(): MemoryStore {
+/** @param admit - is asked whether to store each new message */
+export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean): MemoryStore {
   const addListeners = new Listeners<readonly ArchivedMessage[]>()
   const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
   const byHash = new Map<string, ArchivedMessage>()
@@ -123,7 +124,7 @@ export function createMemoryStore(): MemoryStore {
       const entries: ArchivedMessage[] = []
       for (const [index, given] of input.entries.entries()) {
         const hash = toHex(given.messageHash)
-        if (!byHash.has(hash)) {
+        if (!byHash.has(hash) && admit?.(given) !== false) {
           const entry = hashes.has(hash) ? { ...given, isConfirmed: true } : given
           byHash.set(hash, entry)
           entries.push(entry)

@@ -1,5 +1,6 @@
 import { toHex } from '../lib/bytes.ts'
 import { Listeners } from '../lib/listeners.ts'
+import type { ArchivedMessage } from './archive.ts'
 import type {
   ArrivalEvent,
   ChannelArchive,
@@ -9,6 +10,7 @@ import type {
 import { toHashes } from './input.ts'
 import { createMemoryStore } from './memory-archive.ts'
 import { byTopic, isKept, pruneByReceipts, toReceipts } from './receipts.ts'
+import { toRemovalKey, toRemovalKeys, toRemoved } from './removals.ts'
 
 interface TopicReceipts {
   lastSeq: number
@@ -18,7 +20,7 @@ interface TopicReceipts {
 
 /** Creates the archive of a channel that has no storage. */
 export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): ChannelArchive {
-  const { archive, marks, remove } = createMemoryStore()
+  const { archive, marks, remove } = createMemoryStore(admit)
   const arrivals = new Listeners<ArrivalEvent>()
   const topics = new Map<string, TopicReceipts>()
   const dropped = new Set<string>()
@@ -29,17 +31,32 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
     return topic
   }
 
+  function addReceipts(contentTopic: string, messages: readonly ArchivedMessage[]): Receipt[] {
+    const topic = topicOf(contentTopic)
+    const receipts = toReceipts(messages, topic.lastSeq, identify)
+    for (const receipt of receipts) {
+      const { id, seq } = receipt
+      topic.lastSeq = seq
+      topic.bySeq.set(seq, receipt)
+      topic.seqsById.set(id, (topic.seqsById.get(id) ?? new Set<number>()).add(seq))
+    }
+    return receipts
+  }
+
+  function admit(message: ArchivedMessage): boolean {
+    const { contentTopic, messageHash } = message
+    const isRemoved =
+      marks.has(toRemovalKey(contentTopic)) &&
+      toRemovalKeys(message, identify(message)).some((key) => marks.has(key))
+    if (isRemoved && !dropped.has(toHex(messageHash))) {
+      addReceipts(contentTopic, [message]).forEach((one) => replace(one, toRemoved(one)))
+    }
+    return !isRemoved
+  }
+
   archive.onAdd((added) => {
     for (const [contentTopic, messages] of byTopic(added)) {
-      const topic = topicOf(contentTopic)
-      const receipts = toReceipts(messages, topic.lastSeq, identify)
-      for (const receipt of receipts) {
-        const { id, seq } = receipt
-        topic.lastSeq = seq
-        topic.bySeq.set(seq, receipt)
-        topic.seqsById.set(id, (topic.seqsById.get(id) ?? new Set<number>()).add(seq))
-      }
-      arrivals.emit([contentTopic, receipts, messages])
+      arrivals.emit([contentTopic, addReceipts(contentTopic, messages), messages])
     }
   })
 
@@ -89,7 +106,7 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
         .map((seq) => bySeq.get(seq) as Receipt)
     },
     lastSeq: async (contentTopic) => topicOf(contentTopic).lastSeq,
-    async updateReceipts(receipts, update, updateCoverage) {
+    async updateReceipts(receipts, update, updateCoverage, updateMarks = {}) {
       const changes = receipts
         .flatMap(({ contentTopic, seq }) => topicOf(contentTopic).bySeq.get(seq) ?? [])
         .map((old) => [old, update(old)] as const)
@@ -99,6 +116,9 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
       )
       for (const change of changes) {
         replace(...change)
+      }
+      for (const [key, updateMark] of Object.entries(updateMarks)) {
+        marks.set(key, updateMark(marks.get(key)))
       }
     },
     getMarks: async (prefix) =>

@@ -10,6 +10,7 @@ import type {
 import { type Chunk, fromChunk } from './chunk.ts'
 import { MAX_READ_CHUNKS, removeMessages, STORES } from './chunk-store.ts'
 import { byTopic, isKept, toReceipts } from './receipts.ts'
+import { toRemovalKey, toRemovalKeys, toRemoved } from './removals.ts'
 
 /** Receipts with consecutive numbers share a record, for the same reason as messages do. Part of the format. */
 const PAGE_RECEIPTS = 16
@@ -30,13 +31,13 @@ export async function addReceipts(
   transaction: IDBTransaction,
   messages: readonly ArchivedMessage[],
   identify: ChannelArchiveInit['identify'],
-  arrivedAtMs?: number
+  adjust = (receipt: Receipt): Receipt => receipt
 ): Promise<Receipt[]> {
   const lastSeqs = transaction.objectStore('lastSeqs')
   const numbering = [...byTopic(messages)].map(async ([topic, added]) => {
     const lastSeq = (await resultOf<number | undefined>(lastSeqs.get(topic))) ?? 0
     lastSeqs.put(lastSeq + added.length, topic)
-    return toReceipts(added, lastSeq, identify, arrivedAtMs)
+    return toReceipts(added, lastSeq, identify).map(adjust)
   })
   const receipts = (await Promise.all(numbering)).flat()
   await changePages(transaction.objectStore('receipts'), receipts, (old, added) => [
@@ -44,6 +45,33 @@ export async function addReceipts(
     ...added
   ])
   return receipts
+}
+
+/** Leaves out the copies of messages that the user has removed, and writes a receipt for each that is new. */
+export async function withoutRemoved(
+  transaction: IDBTransaction,
+  messages: readonly ArchivedMessage[],
+  identify: ChannelArchiveInit['identify']
+): Promise<ArchivedMessage[]> {
+  const hasMark = (key: string): Promise<unknown> =>
+    resultOf(transaction.objectStore('marks').getKey(key))
+  const removed = new Set<ArchivedMessage>()
+  const unknown: ArchivedMessage[] = []
+  const check = async (message: ArchivedMessage): Promise<void> => {
+    if ((await Promise.all(toRemovalKeys(message, identify(message)).map(hasMark))).some(Boolean)) {
+      removed.add(message)
+      if (!(await isDropped(transaction.objectStore('receipts'), message.messageHash))) {
+        unknown.push(message)
+      }
+    }
+  }
+  await Promise.all(
+    [...byTopic(messages)].map(
+      async ([topic, some]) => (await hasMark(toRemovalKey(topic))) && Promise.all(some.map(check))
+    )
+  )
+  await addReceipts(transaction, unknown, identify, toRemoved)
+  return messages.filter((message) => !removed.has(message))
 }
 
 /** Writes receipts for the messages that an earlier version stored, or a plain archive. Continues where a killed tab has stopped. */
@@ -59,7 +87,7 @@ export async function addMissingReceipts(
       for (const chunk of chunks) {
         store.put({ ...chunk, lacksReceipts: undefined })
       }
-      await addReceipts(store.transaction, chunks.flatMap(fromChunk), identify, 0)
+      await addReceipts(store.transaction, chunks.flatMap(fromChunk), identify, (receipt) => ({ ...receipt, arrivedAtMs: 0 }))
     })
   }
 }
@@ -106,7 +134,7 @@ export async function findReceipts(
   return pages.flatMap((page) => page.receipts).filter(({ id }) => wanted.has(id))
 }
 
-/** Whether a message was removed as undecodable. */
+/** See {@link Receipt.isDropped}. */
 export async function isDropped(store: IDBObjectStore, hash: Uint8Array): Promise<boolean> {
   return (await resultOf(store.index('ids').getKey(toDroppedId(hash)))) !== undefined
 }
@@ -114,9 +142,12 @@ export async function isDropped(store: IDBObjectStore, hash: Uint8Array): Promis
 /** See {@link ChannelArchive.updateReceipts}. */
 export async function updateReceipts(
   database: IDBDatabase,
-  ...[receipts, update, updateCoverage]: Parameters<ChannelArchive['updateReceipts']>
+  ...[receipts, update, updateCoverage, marks = {}]: Parameters<ChannelArchive['updateReceipts']>
 ): Promise<void> {
-  await change(database, STORES, async (chunks, _, coverageStore, pages) => {
+  await change(database, STORES, async (chunks, markStore, coverageStore, pages) => {
+    for (const [key, updateMark] of Object.entries(marks)) {
+      markStore.put(updateMark(await resultOf(markStore.get(key))), key)
+    }
     const removed: Uint8Array<ArrayBuffer>[] = []
     await changePages(pages, receipts, (all, wanted) =>
       all.flatMap((old) => {

@@ -14,9 +14,9 @@ export function byTopic<T extends { readonly contentTopic: string }>(
 export function toReceipts(
   messages: readonly ArchivedMessage[],
   lastSeq: number,
-  identify: ChannelArchiveInit['identify'],
-  arrivedAtMs = Date.now()
+  identify: ChannelArchiveInit['identify']
 ): Receipt[] {
+  const arrivedAtMs = Date.now()
   return messages.toSorted(compareMessages).map((message, index) => ({
     seq: lastSeq + index + 1,
     id: identify(message),

@@ -134,7 +134,7 @@ export function planRetention(
     }
     return all.slice(0, count)
   })
-  const forgotten = selectForgotten(receipts, needs, localMs)
+  const forgotten = selectForgotten(receipts, needs, isNeeded, localMs)
   return { dropped: [...dropped], pruned, forgotten, overflowed, isWaiting: young.some(isUntried) }
 }
 
@@ -172,10 +172,14 @@ function shrink(
 function selectForgotten(
   receipts: readonly Receipt[],
   needs: readonly Need[],
+  isNeeded: (receipt: Receipt) => boolean,
   nowMs: number
 ): Receipt[] {
   const ageOf = ({ prunedAtMs = 0 }: Receipt): number => nowMs - prunedAtMs
-  const removed = receipts.filter((receipt) => !isKept(receipt))
+  // Without the receipt of what the user has removed, a consumer would count it as missed.
+  const removed = receipts.filter(
+    (receipt) => !isKept(receipt) && !(receipt.isRemoved && isNeeded(receipt))
+  )
   removed.sort((a, b) => ageOf(a) - ageOf(b) || b.seq - a.seq)
   return [...Map.groupBy(removed, isUndecodable).values()].flatMap((kind) =>
     kind.filter(

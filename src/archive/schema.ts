@@ -2,13 +2,16 @@ import { resultOf } from '../lib/indexed-db.ts'
 import { type Chunk, fromChunk, toChunks } from './chunk.ts'
 import { MAX_READ_CHUNKS } from './chunk-store.ts'
 
-export const SCHEMA_VERSION = 4
+export const SCHEMA_VERSION = 5
 
 /** Creates or upgrades the object stores of an archive. */
 export async function upgradeSchema(
   { result, transaction }: IDBOpenDBRequest,
   oldVersion: number
 ): Promise<void> {
+  if (oldVersion === 4) {
+    return // Version 5 only keeps out releases that would fetch removed messages again.
+  }
   if (oldVersion < 1) {
     result
       .createObjectStore('chunks', { keyPath: 'start' })

@@ -5,6 +5,7 @@ import { withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
+import { cancelEntry, toRetried } from './app-changes.ts'
 import { needsNewTimestamp } from './clock-changes.ts'
 import { upgradeEntry } from './deprecated.ts'
 import { assertCapacity, type EnqueueOptions, toEntry } from './enqueue.ts'
@@ -124,6 +125,18 @@ export class DurableOutbox {
         await this.#reload(id)
       })
     }
+  }
+
+  /** For channels; see {@link cancelEntry}. In the tab that sends, it also ends a running attempt. */
+  async cancel(id: string, dropContent = false): Promise<OutboxEntry | undefined> {
+    return await withSignals([this.#closing.signal], async () => {
+      const entry = await cancelEntry(this.#components.storage, id, dropContent, this.#settings.clock())
+      if (entry?.isCancelled) {
+        this.#update(entry)
+        this.#notifyTabs([id])
+      }
+      return entry
+    })
   }
 
   retryNow(): void {
@@ -292,23 +305,14 @@ export class DurableOutbox {
     this.#entries.delete(id)
   }
 
-  /** The tab that sends has the latest state of its unfinished entries, and only needs to learn about new and retried ones. */
+  /** The tab that sends has the latest state of its unfinished entries, and only needs to learn about new, retried and cancelled ones. */
   #update(entry: OutboxEntry): void {
     const known = this.#entries.get(entry.id)
     if (this.#queues === undefined || known === undefined || isFinished(known)) {
       this.#entries.set(upgradeEntry(entry))
       this.#queues?.add(entry.id)
+    } else if (entry.isCancelled) {
+      this.#entries.overrule(entry)
     }
   }
-}
-
-/** Returns the revision of a finished entry that makes the outbox send it again. */
-function toRetried(entry: OutboxEntry, nowMs: number): OutboxEntry {
-  const state = entry.state === 'unknown' ? 'sending' : entry.state
-  return changeEntry(entry, {
-    state: state === 'failed' ? 'queued' : state,
-    enqueuedAtMs: nowMs,
-    isRetried: true,
-    finishedAtMs: undefined
-  })
 }

@@ -9,6 +9,8 @@ export class EntryList {
   readonly adding = new Set<NewEntry>()
   /** Ids of unfinished entries that {@link Outbox.retry} was called for. */
   readonly retried = new Set<string>()
+  /** Ends the running delivery of an entry, by its id. */
+  readonly deliveries = new Map<string, AbortController>()
   readonly #entries = new Map<string, OutboxEntry>()
 
   get(id: string): OutboxEntry | undefined {
@@ -37,6 +39,12 @@ export class EntryList {
     }
     this.#entries.set(entry.id, entry)
     this.listeners.emit({ entry, previousState: previous?.state })
+  }
+
+  /** Takes a change that the running delivery has not made, and ends that delivery. */
+  overrule(entry: OutboxEntry): void {
+    this.deliveries.get(entry.id)?.abort()
+    this.set(entry)
   }
 
   delete(id: string): void {

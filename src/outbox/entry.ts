@@ -93,6 +93,12 @@ export interface OutboxEntry {
   readonly waitingUntilMs?: number | undefined
   /** Set while the entry waits because the prover fails, or nodes refuse its proofs. `detail` says more. */
   readonly needsProof?: true | undefined
+  /**
+   * A channel has stopped the entry.
+   *
+   * @internal
+   */
+  readonly isCancelled?: true | undefined
   /** Set when the state is final. */
   readonly finishedAtMs?: number | undefined
 }

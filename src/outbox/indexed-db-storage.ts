@@ -83,12 +83,13 @@ export function indexedDbStorage(
     put: (entry, dropContent) =>
       write(async (entries, messages) => {
         if (!isReplacedBy(await resultOf(entries.get(entry.seq)), entry)) {
-          return
+          return false
         }
         entries.put(entry)
         if (dropContent) {
           messages.delete(entry.id)
         }
+        return true
       }),
     entries: () => read('entries', (entries) => entries.getAll()),
     entry: (id) => read('entries', (entries) => entries.index('id').get(id)),

@@ -98,7 +98,7 @@ export async function createOutbox(
 export async function openOutbox(
   components: OutboxComponents,
   settings: OutboxSettings
-): Promise<Outbox> {
+): Promise<DurableOutbox> {
   const outbox = new DurableOutbox(components, settings)
   try {
     await outbox.open()

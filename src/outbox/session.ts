@@ -1,3 +1,4 @@
+import { StorageError } from '../errors.ts'
 import type { Pauses } from '../lib/backoff.ts'
 import { definedOnly } from '../lib/checks.ts'
 import type { Semaphore } from '../lib/concurrency.ts'
@@ -20,6 +21,7 @@ export type EntryChange = Partial<
     | 'nextAttemptAtMs'
     | 'waitingUntilMs'
     | 'needsProof'
+    | 'isCancelled'
     | 'finishedAtMs'
   >
 >
@@ -30,10 +32,11 @@ const NO_DETAILS: EntryChange = {
   detail: undefined,
   nextAttemptAtMs: undefined,
   waitingUntilMs: undefined,
-  needsProof: undefined
+  needsProof: undefined,
+  isCancelled: undefined
 }
 
-/** The time during which this tab is the one that sends. Only a session changes unfinished entries. */
+/** The time during which this tab is the one that sends. Only a session changes unfinished entries, but any tab can cancel one. */
 export interface OutboxSession {
   readonly components: OutboxComponents
   readonly settings: OutboxSettings
@@ -47,7 +50,7 @@ export interface OutboxSession {
   readonly notifyTabs: (ids: readonly string[]) => void
   /** Stops sending. */
   readonly signal: AbortSignal
-  /** Aborted once another tab may send. Nothing may be written afterwards. */
+  /** Aborted once another tab may send, or has changed the entry of this delivery. Nothing may be written afterwards. */
   readonly lost: AbortSignal
 }
 
@@ -65,7 +68,15 @@ export async function writeEntry(
   lost.throwIfAborted()
   const changed = changeEntry(entry, change)
   const dropContent = isFinished(changed) && !isRetryable(changed)
-  await components.storage.put(changed, dropContent)
+  if ((await components.storage.put(changed, dropContent)) === false) {
+    const stored = await components.storage.entry(entry.id)
+    if (stored !== undefined) {
+      lost.throwIfAborted()
+      entries.overrule(stored) // Another tab was faster. This aborts `lost`.
+    } else if (change.attempts !== undefined) {
+      throw new StorageError('lost', 'the message was deleted')
+    }
+  }
   lost.throwIfAborted()
   entries.set(changed)
   notifyTabs([changed.id])

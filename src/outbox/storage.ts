@@ -37,8 +37,10 @@ export interface OutboxStorage {
   /**
    * Replaces an entry, unless it was removed or the stored one has the same `revision` or a higher one: another tab was faster.
    * `dropContent` deletes its content in the same transaction.
+   *
+   * @returns false if the entry was not replaced. Any other result counts as replaced
    */
-  put(entry: OutboxEntry, dropContent: boolean): Promise<void>
+  put(entry: OutboxEntry, dropContent: boolean): Promise<unknown>
   /** Returns all entries, ordered by `seq`. */
   entries(): Promise<OutboxEntry[]>
   /** Returns one entry, if it exists. */
@@ -94,12 +96,13 @@ export function memoryStorage(): OutboxStorage {
     },
     async put(entry, dropContent) {
       if (!isReplacedBy(entries.get(entry.id), entry)) {
-        return
+        return false
       }
       entries.set(entry.id, structuredClone(entry))
       if (dropContent) {
         messages.delete(entry.id)
       }
+      return true
     },
     entries: async () => structuredClone([...entries.values()]),
     entry: async (id) => structuredClone(entries.get(id)),

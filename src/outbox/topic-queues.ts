@@ -1,4 +1,4 @@
-import { delay } from '../lib/deadline.ts'
+import { delay, withSignals } from '../lib/deadline.ts'
 import { Delivery } from './delivery.ts'
 import { isFinished, type OutboxEntry } from './entry.ts'
 import { LookUps } from './look-ups.ts'
@@ -61,16 +61,27 @@ export class TopicQueues {
         topic = undefined
       }
     }
+    const { entries, signal, lost } = this.#session
+    const overruled = new AbortController()
+    const session = {
+      ...this.#session,
+      signal: AbortSignal.any([signal, overruled.signal]),
+      lost: AbortSignal.any([lost, overruled.signal])
+    }
+    entries.deliveries.set(id, overruled)
     const delivery = Promise.resolve() // Otherwise a long queue of published entries would be one deep recursion.
-      .then(() => new Delivery(this.#session, this.#lookUps, id, unblock).run())
-      .then(
-        () => {
+      .then(() => withSignals([overruled.signal], () => new Delivery(session, this.#lookUps, id, unblock).run()))
+      .catch(() => {}) // It was overruled, or the session has ended.
+      .then(() => {
+        if (entries.deliveries.get(id) === overruled) {
+          entries.deliveries.delete(id)
+        }
+        if (!signal.aborted) {
           this.#deliveries.delete(id)
           this.add(id) // The app may have retried it just now.
           unblock()
-        },
-        () => {} // The session has ended.
-      )
+        }
+      })
     this.#deliveries.set(id, delivery)
   }
 }

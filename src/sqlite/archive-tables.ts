@@ -8,6 +8,7 @@ import type {
 import { toKey, toTimeKey } from '../archive/chunk.ts'
 import type { PutInput, Selection } from '../archive/input.ts'
 import { byTopic, isKept, toReceipts } from '../archive/receipts.ts'
+import { toRemovalKey, toRemovalKeys, toRemoved } from '../archive/removals.ts'
 import { toHex } from '../lib/bytes.ts'
 import { compareMessages } from '../message/order.ts'
 import { encode, type SqliteFile } from './sqlite-file.ts'
@@ -38,8 +39,8 @@ export function addMessages(
     const message = readMessage(file, hash)
     return message === undefined || message.isConfirmed ? [] : { ...message, isConfirmed: true }
   })
-  const added = input.entries
-    .filter(({ messageHash }) => !isStored(file, messageHash))
+  const unknown = input.entries.filter(({ messageHash }) => !isStored(file, messageHash))
+  const added = withoutRemoved(file, unknown, identify)
     .map((entry) =>
       hashes.has(toHex(entry.messageHash)) ? { ...entry, isConfirmed: true } : entry
     )
@@ -50,6 +51,19 @@ export function addMessages(
     const row = [message.messageHash, toKey(message), message.contentTopic, encode(message)]
     file.run('REPLACE INTO messages VALUES (?, ?, ?, ?)', ...row)
   }
+  const receipts = addReceipts(file, added, identify)
+  return {
+    added: added.sort(compareMessages),
+    confirmed: confirmed.sort(compareMessages),
+    receipts
+  }
+}
+
+function addReceipts(
+  file: SqliteFile,
+  added: readonly ArchivedMessage[],
+  identify: ChannelArchiveInit['identify']
+): Receipt[] {
   const receipts = [...byTopic(added)].flatMap(([topic, messages]) => {
     const lastSeq = file.get<number>('last_seqs', topic) ?? 0
     file.set('last_seqs', topic, lastSeq + messages.length)
@@ -59,11 +73,24 @@ export function addMessages(
     const row = [receipt.contentTopic, receipt.seq, receipt.id, encode(receipt)]
     file.run('INSERT INTO receipts VALUES (?, ?, ?, NULL, ?)', ...row)
   }
-  return {
-    added: added.sort(compareMessages),
-    confirmed: confirmed.sort(compareMessages),
-    receipts
-  }
+  return receipts
+}
+
+/** Leaves out the copies of messages that the user has removed, and writes a receipt for each that is new. */
+function withoutRemoved(
+  file: SqliteFile,
+  messages: readonly ArchivedMessage[],
+  identify: ChannelArchiveInit['identify']
+): ArchivedMessage[] {
+  const hasMark = (key: string): boolean => file.get('marks', key) !== undefined
+  const removed = new Set(
+    [...byTopic(messages)]
+      .flatMap(([topic, some]) => (hasMark(toRemovalKey(topic)) ? some : []))
+      .filter((message) => toRemovalKeys(message, identify(message)).some(hasMark))
+  )
+  const unknown = [...removed].filter(({ messageHash }) => !isDropped(file, messageHash))
+  updateReceipts(file, addReceipts(file, unknown, identify), toRemoved)
+  return messages.filter((message) => !removed.has(message))
 }
 
 export function isStored(file: SqliteFile, hash: Uint8Array): boolean {
@@ -123,7 +150,7 @@ export function findReceipts(file: SqliteFile, topic: string, ids: readonly stri
 /** See {@link ChannelArchive.updateReceipts}. Runs in a transaction. */
 export function updateReceipts(
   file: SqliteFile,
-  ...[receipts, update, updateCoverage]: Parameters<ChannelArchive['updateReceipts']>
+  ...[receipts, update, updateCoverage, marks = {}]: Parameters<ChannelArchive['updateReceipts']>
 ): void {
   const where = 'WHERE topic = ? AND seq = ?'
   for (const { contentTopic, seq } of receipts) {
@@ -146,6 +173,9 @@ export function updateReceipts(
     if (isKept(old) && !isKept(receipt)) {
       file.run('DELETE FROM messages WHERE hash = ?', old.messageHash)
     }
+  }
+  for (const [key, updateMark] of Object.entries(marks)) {
+    file.set('marks', key, updateMark(file.get('marks', key)))
   }
   if (updateCoverage !== undefined) {
     for (const name of file.keys('coverage')) {

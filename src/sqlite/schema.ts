@@ -3,7 +3,8 @@ import { StorageError } from '../errors.ts'
 
 /** "wlch", which tells our files from those of other programs. */
 const APPLICATION_ID = 0x776c6368
-const SCHEMA_VERSION = 1
+/** Version 2 has the same tables. It keeps out releases that would fetch removed messages again. */
+const SCHEMA_VERSION = 2
 
 /** Each `value` is a record made by `encode`. The other columns are there to find it. */
 const SCHEMA = `
@@ -34,5 +35,7 @@ export function prepareSchema(database: DatabaseSync, path: string): void {
     )
   } else if (read('PRAGMA user_version') > SCHEMA_VERSION) {
     throw new StorageError('newer-schema', `${path} was written by a newer version of this package`)
+  } else if (read('PRAGMA user_version') < SCHEMA_VERSION) {
+    database.exec(`PRAGMA user_version = ${SCHEMA_VERSION}`)
   }
 }

@@ -90,9 +90,7 @@ export function createSqliteArchive(
     getCoverage: async (name, options) => use(options).get('coverage', name),
     getMark: async (key, options) => use(options).get('marks', key),
     async getMarks(prefix) {
-      const keys = use()
-        .keys('marks')
-        .filter((key) => key.startsWith(prefix))
+      const keys = use().keys('marks', prefix)
       return new Map(keys.map((key) => [key, file.get('marks', key)]))
     },
     async setMark(key, value, options) {
@@ -102,6 +100,7 @@ export function createSqliteArchive(
     findReceipts: async (...args) => findReceipts(use(), ...args),
     lastSeq: async (topic) => use().get<number>('last_seqs', topic) ?? 0,
     updateReceipts: async (...args) => use().change(() => updateReceipts(file, ...args)),
+    scrub: async () => use().scrub(),
     onAdd(listener) {
       use()
       return addListeners.add(listener)

@@ -64,8 +64,11 @@ export class SqliteFile {
     }
   }
 
-  keys(table: Dictionary): string[] {
-    return this.run<{ key: string }>(`SELECT key FROM ${table}`).map(
+  keys(table: Dictionary, prefix = ''): string[] {
+    // The prefix comes as JSON too, and loses its closing quote here.
+    const start = 'substr(?, 1, length(?) - 1)'
+    const sql = `SELECT key FROM ${table} WHERE key BETWEEN ${start} AND ${start} || char(0x10ffff)`
+    return this.run<{ key: string }>(sql, prefix, prefix, prefix, prefix).map(
       ({ key }) => JSON.parse(key) as string
     )
   }
@@ -85,6 +88,16 @@ export class SqliteFile {
         // SQLite has rolled back by itself, as it does when the disk is full.
       }
       throw toFileError(error, this.#init.path)
+    } finally {
+      this.#init.guard?.accept()
+    }
+  }
+
+  /** Leaves nothing of deleted records in the files. SQLite overwrites them with zeros, but the log has their earlier pages. */
+  scrub(): void {
+    this.#checkLog()
+    try {
+      this.run('PRAGMA wal_checkpoint(TRUNCATE)')
     } finally {
       this.#init.guard?.accept()
     }

@@ -44,12 +44,14 @@ export function createSqliteOutbox(file: SqliteFile, scope: string): OutboxStora
       }),
     put: async (entry, dropContent) =>
       file.change(() => {
-        if (isReplacedBy(read(entry.id), entry)) {
-          write(entry)
-          if (dropContent) {
-            file.set('outbox_messages', entry.id, undefined)
-          }
+        if (!isReplacedBy(read(entry.id), entry)) {
+          return false
         }
+        write(entry)
+        if (dropContent) {
+          file.set('outbox_messages', entry.id, undefined)
+        }
+        return true
       }),
     entries: async () => file.values('SELECT value FROM outbox_entries ORDER BY seq'),
     entry: async (id) => read(id),

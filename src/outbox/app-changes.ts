@@ -1,0 +1,47 @@
+import { isRetryable, type OutboxEntry } from './entry.ts'
+import { changeEntry } from './session.ts'
+import type { OutboxStorage } from './storage.ts'
+
+/** Returns the revision of a finished entry that makes the outbox send it again. */
+export function toRetried(entry: OutboxEntry, nowMs: number): OutboxEntry {
+  const state = entry.state === 'unknown' ? 'sending' : entry.state
+  return changeEntry(entry, {
+    state: state === 'failed' ? 'queued' : state,
+    enqueuedAtMs: nowMs,
+    isRetried: true,
+    finishedAtMs: undefined
+  })
+}
+
+/**
+ * Ends an entry in the storage, from any tab. A delivery saves each attempt before it sends, and only one of two changes of a revision
+ * is accepted. So an entry that ends as `failed` has not left, and never will.
+ *
+ * @param dropContent - otherwise the content of a message that may have left is kept, so that it can be shown and retried
+ * @returns the final entry, or undefined if there is none
+ */
+export async function cancelEntry(
+  storage: OutboxStorage,
+  id: string,
+  dropContent: boolean,
+  nowMs: number
+): Promise<OutboxEntry | undefined> {
+  for (;;) {
+    const entry = await storage.entry(id)
+    const isDelivered = entry?.state === 'stored' && !(dropContent && !entry.finishedAtMs)
+    if (!entry || isDelivered || (entry.isCancelled && !(dropContent && isRetryable(entry)))) {
+      return entry
+    }
+    const state = entry.state === 'sending' ? 'unknown' : entry.state === 'queued' ? 'failed' : entry.state
+    const isKept = !dropContent && state !== 'failed'
+    const cancelled = changeEntry(entry, {
+      ...(isKept && { reason: 'unconfirmed', detail: 'sending was cancelled' }),
+      state,
+      isCancelled: true,
+      finishedAtMs: nowMs
+    })
+    if ((await storage.put(cancelled, !isKept)) !== false) {
+      return cancelled
+    }
+  }
+}
