@@ -12,10 +12,10 @@ import type { Archive, ArchiveCallOptions, ArchivedMessage, PutOptions } from '.
 import type { ArrivalEvent, Receipt } from './channel-archive.ts'
 import { fromChunk } from './chunk.ts'
 import {
-  type ReceiptKeeper,
   addMessages,
   countMessages,
   hasMessages,
+  type ReceiptKeeper,
   type Run,
   readChunks,
   readMessages,

@@ -87,7 +87,10 @@ export async function addMissingReceipts(
       for (const chunk of chunks) {
         store.put({ ...chunk, lacksReceipts: undefined })
       }
-      await addReceipts(store.transaction, chunks.flatMap(fromChunk), identify, (receipt) => ({ ...receipt, arrivedAtMs: 0 }))
+      await addReceipts(store.transaction, chunks.flatMap(fromChunk), identify, (receipt) => ({
+        ...receipt,
+        arrivedAtMs: 0
+      }))
     })
   }
 }

@@ -17,6 +17,7 @@ export { deleteStorage } from './calls/delete-storage.ts'
 export { CHANNEL_DEFAULTS, type ChannelOptions } from './options.ts'
 export type { ChannelStorage } from './session/stores.ts'
 export type {
+  CancelOutcome,
   Channel,
   ChannelStatus,
   ConsumeOptions,

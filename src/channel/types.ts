@@ -41,6 +41,16 @@ export interface SendOptions {
   readonly key?: string | undefined
 }
 
+/**
+ * What {@link Channel.cancel} has found.
+ *
+ * - `cancelled`: the message has not left this device. It is gone from `messages`.
+ * - `may-have-left`: an attempt had started, and nobody knows how it ended. The message stays, with the status `unknown` until a node
+ *   delivers it.
+ * - `sent`: a node has accepted it. The message stays.
+ */
+export type CancelOutcome = 'cancelled' | 'may-have-left' | 'sent'
+
 /** Options of {@link Channel.synced} and {@link Channel.flush}. */
 export interface WaitOptions {
   /** Ends the wait, which then rejects with the signal's reason. */
@@ -81,6 +91,20 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   send(data: T, options?: SendOptions): Promise<string>
   /** Resends a message whose status is `unknown` or `failed`. Recipients do not see it twice. */
   retry(id: string): Promise<void>
+  /**
+   * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless the outcome is `cancelled`.
+   *
+   * @throws {@link InvalidArgumentError} if there is no such message
+   * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}
+   */
+  cancel(id: string): Promise<CancelOutcome>
+  /**
+   * Deletes a message from this device, in all tabs, and stops sending it. It is never fetched again. If the storage does not have it
+   * yet, it is refused when it arrives. Nodes and other readers keep their copies.
+   *
+   * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}; the message may still be there
+   */
+  remove(id: string): Promise<void>
   /**
    * Waits until a store node has every message that was sent so far.
    *

@@ -32,7 +32,8 @@ export async function cancelEntry(
     if (!entry || isDelivered || (entry.isCancelled && !(dropContent && isRetryable(entry)))) {
       return entry
     }
-    const state = entry.state === 'sending' ? 'unknown' : entry.state === 'queued' ? 'failed' : entry.state
+    const state =
+      entry.state === 'sending' ? 'unknown' : entry.state === 'queued' ? 'failed' : entry.state
     const isKept = !dropContent && state !== 'failed'
     const cancelled = changeEntry(entry, {
       ...(isKept && { reason: 'unconfirmed', detail: 'sending was cancelled' }),

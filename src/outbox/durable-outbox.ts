@@ -130,7 +130,12 @@ export class DurableOutbox {
   /** For channels; see {@link cancelEntry}. In the tab that sends, it also ends a running attempt. */
   async cancel(id: string, dropContent = false): Promise<OutboxEntry | undefined> {
     return await withSignals([this.#closing.signal], async () => {
-      const entry = await cancelEntry(this.#components.storage, id, dropContent, this.#settings.clock())
+      const entry = await cancelEntry(
+        this.#components.storage,
+        id,
+        dropContent,
+        this.#settings.clock()
+      )
       if (entry?.isCancelled) {
         this.#update(entry)
         this.#notifyTabs([id])

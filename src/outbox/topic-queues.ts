@@ -70,7 +70,11 @@ export class TopicQueues {
     }
     entries.deliveries.set(id, overruled)
     const delivery = Promise.resolve() // Otherwise a long queue of published entries would be one deep recursion.
-      .then(() => withSignals([overruled.signal], () => new Delivery(session, this.#lookUps, id, unblock).run()))
+      .then(() =>
+        withSignals([overruled.signal], () =>
+          new Delivery(session, this.#lookUps, id, unblock).run()
+        )
+      )
       .catch(() => {}) // It was overruled, or the session has ended.
       .then(() => {
         if (entries.deliveries.get(id) === overruled) {

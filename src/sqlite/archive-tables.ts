@@ -40,10 +40,9 @@ export function addMessages(
     return message === undefined || message.isConfirmed ? [] : { ...message, isConfirmed: true }
   })
   const unknown = input.entries.filter(({ messageHash }) => !isStored(file, messageHash))
-  const added = withoutRemoved(file, unknown, identify)
-    .map((entry) =>
-      hashes.has(toHex(entry.messageHash)) ? { ...entry, isConfirmed: true } : entry
-    )
+  const added = withoutRemoved(file, unknown, identify).map((entry) =>
+    hashes.has(toHex(entry.messageHash)) ? { ...entry, isConfirmed: true } : entry
+  )
   for (const message of confirmed) {
     file.run('UPDATE messages SET value = ? WHERE hash = ?', encode(message), message.messageHash)
   }

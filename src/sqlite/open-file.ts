@@ -92,7 +92,9 @@ export async function connect(path: string): Promise<LockedDatabase> {
     const id = toFileId(path)
     unlock = await lockFile(id)
     // Each commit writes whole pages, and a consumer commits a few bytes for each message. An existing file keeps its page size.
-    database.exec('PRAGMA page_size = 512; PRAGMA secure_delete = ON; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE')
+    database.exec(
+      'PRAGMA page_size = 512; PRAGMA secure_delete = ON; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE'
+    )
     return { id, database, close }
   } catch (error) {
     close()

@@ -21,6 +21,8 @@ export class World {
   readonly browser = new Browser('ann', this.time)
   /** The tab of each call of `connect`. */
   readonly connects: Tab[] = []
+  /** While set, `connect` rejects with it. */
+  connectError: Error | undefined
   readonly end = simulateGlobals(this.time, new Random(2))
 
   constructor() {
@@ -68,7 +70,9 @@ export class World {
         storage: browser.name,
         connect: async () => {
           this.connects.push(tab)
-          return Link.connect(tab, this.network)
+          return this.connectError
+            ? Promise.reject(this.connectError)
+            : Link.connect(tab, this.network)
         },
         platform: { sessions, locks: browser.locks.of(tab), openStorage },
         ...options

@@ -121,9 +121,18 @@ export class Backlog {
       if (lastRemoved === afterSeq) {
         return arrivals.filter(({ arrival }, index) => arrival === afterSeq + 1 + index)
       }
-      this.missed += Math.max(0, lastRemoved - Math.max(afterSeq, removedUntil))
+      this.missed += await this.#countMissed(Math.max(afterSeq, removedUntil), lastRemoved)
       this.handle(afterSeq + 1, lastRemoved)
     }
+  }
+
+  /** Counts the arrivals of a span that is gone, except those that the user has removed. */
+  async #countMissed(afterSeq: number, last: number): Promise<number> {
+    const { contentTopic } = this.#saved
+    const limit = last - afterSeq
+    const receipts =
+      limit > 0 ? await this.#archive.receipts({ contentTopic, afterSeq, limit }) : []
+    return Math.max(0, limit) - receipts.filter((one) => one.seq <= last && one.isRemoved).length
   }
 
   #insert(run: Run): void {

@@ -14,7 +14,14 @@ import {
 } from '../options.ts'
 import { joinSession, type Session } from '../session/session.ts'
 import { toKey } from '../topics.ts'
-import type { Channel, ChannelStatus, ConsumeOptions, SendOptions, WaitOptions } from '../types.ts'
+import type {
+  CancelOutcome,
+  Channel,
+  ChannelStatus,
+  ConsumeOptions,
+  SendOptions,
+  WaitOptions
+} from '../types.ts'
 import { Decoder } from '../view/decoder.ts'
 import { Feed } from '../view/feed.ts'
 import type { ChannelMessage } from '../view/message-list.ts'
@@ -23,6 +30,7 @@ import { consume } from './consumer.ts'
 import { receiveEphemeral } from './ephemeral.ts'
 import { History } from './history.ts'
 import { iterateNews } from './iterate-news.ts'
+import { cancelMessage, removeMessage } from './removing.ts'
 import { Sender } from './sender.ts'
 import { isSameStatus, toStatus } from './status.ts'
 
@@ -142,6 +150,14 @@ class OpenChannel<T> implements Channel<T> {
     await this.#sender.shown()
   }
 
+  async cancel(id: string): Promise<CancelOutcome> {
+    return await cancelMessage(this.#context, this.#view, id)
+  }
+
+  async remove(id: string): Promise<void> {
+    await removeMessage(this.#context, this.#view, this.#feed, id)
+  }
+
   async flush(options: WaitOptions = {}): Promise<void> {
     const { timeoutMs, patienceMs } = toWaitSettings(options)
     await withSignals([options.signal, this.#closing.signal], (signal) =>
@@ -206,7 +222,7 @@ class OpenChannel<T> implements Channel<T> {
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<ChannelMessage<T>> {
-    return iterateNews(this.#context, this.#feed.news)
+    return iterateNews(this.#context, this.#feed)
   }
 
   async close(): Promise<void> {

@@ -102,7 +102,7 @@ async function run<T>(
       !copies.some(wasDelivered)
     const content = isWanted ? await context.decoder.decode(arrival, copy.replayId) : undefined
     signal.throwIfAborted()
-    if (content !== undefined) {
+    if (content !== undefined && !feed.removed.has(receipt.id)) {
       await runHandler(context.settings.sessions, context.signal, () =>
         consumer.handler(fromCopy(copy, content))
       )
@@ -173,7 +173,11 @@ async function load<T>(
   const fetchSince = fromMilliseconds(now() - RESUME_DEFAULTS.windowMs)
   if (saved === undefined) {
     let removedUntil = await archive.lastSeq(topic.contentTopic)
-    const kept = await selectReceipts(archive, topic.contentTopic, isKept)
+    const kept = await selectReceipts(
+      archive,
+      topic.contentTopic,
+      (one) => isKept(one) || one.isRemoved
+    )
     for (const numbers = new Set(kept.map(({ seq }) => seq)); numbers.has(removedUntil); ) {
       removedUntil--
     }

@@ -1,14 +1,13 @@
 import { until } from '../../lib/deadline.ts'
-import type { Listeners } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
-import type { News } from '../view/feed.ts'
+import type { Feed, News } from '../view/feed.ts'
 import { type ChannelMessage } from '../view/message-list.ts'
 
 /** Yields the messages that are sent from now on, until the channel is closed. Skips the oldest if more wait than a view holds. */
 export async function* iterateNews<T>(
   { settings, signal, now }: ChannelContext<T>,
-  news: Listeners<News<T>>
+  { news, removed }: Feed<T>
 ): AsyncGenerator<ChannelMessage<T>> {
   const startMs = Date.now()
   const waiting: News<T>[] = []
@@ -32,7 +31,7 @@ export async function* iterateNews<T>(
   try {
     while (!signal.aborted) {
       const message = take()
-      if (message !== undefined) {
+      if (message !== undefined && !removed.has(message.id)) {
         yield message
       }
       await until(changing, () => waiting.length > 0, signal).catch(() => {}) // The channel is closed.

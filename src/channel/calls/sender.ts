@@ -95,7 +95,8 @@ export class Sender<T> {
     )
     const missing = (): OutboxEntry[] =>
       [...entries.values()].filter(
-        ({ id, state }) => state !== 'stored' && this.#view.list.get(id)?.status !== 'stored'
+        ({ id, state, isCancelled }) =>
+          !isCancelled && state !== 'stored' && this.#view.list.get(id)?.status !== 'stored'
       )
     const countPending = (): number => missing().filter((entry) => !isFinished(entry)).length
     try {
@@ -176,7 +177,7 @@ export class Sender<T> {
 
   #entries(): OutboxEntry[] {
     const { outbox, key } = this.#context
-    return outbox.list().filter((entry) => toKey(entry) === key)
+    return outbox.list().filter((entry) => toKey(entry) === key && !entry.isCancelled)
   }
 
   async #encode(data: T): Promise<Encoded> {

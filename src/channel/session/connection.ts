@@ -26,6 +26,7 @@ export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOption
 interface ConnectionComponents extends FollowingComponents {
   /** Whether another session of this tab has no node yet. */
   readonly isNodeAwaited: () => boolean
+  readonly refreshOutbox: () => Promise<void>
 }
 
 interface Clients {
@@ -101,6 +102,9 @@ export class Connection implements LeaderWork {
 
   async answer(call: Call, signal: AbortSignal): Promise<unknown> {
     const { topic } = call
+    if (call.name === 'refresh') {
+      return await this.#components.refreshOutbox()
+    }
     await withDeadline('connect', { signal }, CONNECT_TIMEOUT_MS, (ended) =>
       until(
         this,

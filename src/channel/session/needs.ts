@@ -91,7 +91,7 @@ export class Needs {
       const dropped = await selectReceipts(
         archive,
         contentTopic,
-        (one) => one.isDropped && one.timestamp < since
+        (one) => one.isDropped && !one.isRemoved && one.timestamp < since
       )
       await archive.updateReceipts(dropped, (receipt) => ({ ...receipt, isDropped: undefined }))
       this.#refetchable.add(contentTopic)

@@ -1,3 +1,4 @@
+import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import { checkClock, createSettings, type OutboxComponents } from '../../outbox/options.ts'
 import { type Outbox, openOutbox } from '../../outbox/outbox.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
@@ -18,7 +19,7 @@ interface SendingComponents {
 export async function startSending(
   { connection, stores, tabs, now }: SendingComponents,
   init: ConnectionSettings
-): Promise<Outbox> {
+): Promise<DurableOutbox> {
   checkClock(now)
   const components: OutboxComponents = {
     lightPush: {

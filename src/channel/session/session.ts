@@ -1,7 +1,7 @@
 import { ClosedError, StorageError } from '../../errors.ts'
 import type { Semaphore } from '../../lib/concurrency.ts'
 import { warnOnce } from '../../lib/input.ts'
-import { type Outbox } from '../../outbox/outbox.ts'
+import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import { OpenTopics } from '../tabs/open-topics.ts'
 import { TabGroup } from '../tabs/tab-group.ts'
 import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
@@ -13,7 +13,7 @@ import { openStores, type Stores, type StoresInit } from './stores.ts'
 /** The state shared by the channels of a tab that use the same `storage`. */
 export interface Session {
   readonly stores: Stores
-  readonly outbox: Outbox
+  readonly outbox: DurableOutbox
   readonly tabs: TabGroup
   readonly topics: OpenTopics
   /** Lets the calls of a consumer take turns in this tab, by the name of its mark. */
@@ -155,7 +155,11 @@ async function connectParts(
   const emit = (event: TabEvent): void => tabs.emit(event)
   const now = createClock(init, () => tabs.state)
   const topics = new OpenTopics(scope, locks, () => emit({ type: 'needs' }))
-  const connection = new Connection({ stores, topics, emit, now, isNodeAwaited }, init)
+  const refreshOutbox = (): Promise<void> => outbox.refresh()
+  const connection = new Connection(
+    { stores, topics, emit, now, isNodeAwaited, refreshOutbox },
+    init
+  )
   const isShared = typeof init.storage === 'string'
   const tabs = new TabGroup({ scope, locks, isShared, stores, work: connection })
   tabs.messages.add(({ type }) => {

@@ -22,6 +22,8 @@ export type Call = {
 } /** Results in false if there are no older messages. */ & (
   | { readonly name: 'loadOlder'; readonly count: number }
   | { readonly name: 'sync' }
+  /** Reads the outbox again, and ends the attempts of cancelled messages. */
+  | { readonly name: 'refresh' }
   | { readonly name: 'push'; readonly message: OutboxMessage; readonly untilMs: number }
 )
 

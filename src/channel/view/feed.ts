@@ -1,6 +1,7 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import { type Arrival, type FreshReceipt, readArrivals } from '../../archive/arrivals.ts'
 import type { ArrivalEvent, Receipt } from '../../archive/channel-archive.ts'
+import { readRemovals, removeForGood } from '../../archive/removals.ts'
 import { reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { Listeners } from '../../lib/listeners.ts'
@@ -44,6 +45,10 @@ export class Feed<T> {
   checked: FollowerState | undefined
   /** Whether retention had to remove a part of a history that should be kept whole. */
   hasOverflowed = false
+  /** See {@link MessageList.removed}. */
+  readonly removed: Set<string>
+  /** How many ids the topic had lost at the last update. */
+  #removals = 0
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
   readonly #turns = new Semaphore(1, Infinity)
@@ -63,6 +68,7 @@ export class Feed<T> {
   constructor(context: ChannelContext<T>, view: View<T>) {
     this.#context = context
     this.#view = view
+    this.removed = view.list.removed
     this.#cleared = context.stores.cleared
     this.unread = new Unread(context)
   }
@@ -97,6 +103,18 @@ export class Feed<T> {
   /** Resolves when the view has everything that the archive has now. */
   async update(): Promise<void> {
     await this.#schedule(true)
+  }
+
+  /** Removes a message from the storage and the views of all tabs, given all its ids. */
+  async remove(ids: readonly string[]): Promise<void> {
+    const { stores, tabs, topic, signal } = this.#context
+    const { contentTopic } = topic
+    await this.#turns.run(async () => {
+      const marks = await this.unread.without(ids)
+      await removeForGood(stores.archive, contentTopic, ids, marks)
+      tabs.emit({ type: 'marked', contentTopic })
+    }, signal)
+    await this.update()
   }
 
   /** Calls a listener when {@link Feed.arrival} has grown. Returns a function that removes it. */
@@ -137,6 +155,8 @@ export class Feed<T> {
     if (this.#cleared.aborted) {
       this.#cleared = stores.cleared
       this.arrival = 0
+      this.#removals = 0
+      this.removed.clear()
       this.unread = new Unread(this.#context)
       this.#fresh = []
       this.#isStale = true
@@ -149,7 +169,7 @@ export class Feed<T> {
       ? await Promise.all([
           archive.lastSeq(topic.contentTopic),
           settings.history && archive.getMark(OVERFLOW + topic.contentTopic),
-          unread.load(this.arrival)
+          this.#applyRemovals().then(() => unread.load(this.arrival, this.#removals))
         ])
       : [this.#fresh.at(-1)?.seq]
     for (let after = Math.min(this.arrival, unread.tally.until); after < last; ) {
@@ -179,6 +199,15 @@ export class Feed<T> {
         this.hasOverflowed = overflow === true
       }
     })
+  }
+
+  async #applyRemovals(): Promise<void> {
+    const { stores, topic } = this.#context
+    const { count, recent } = await readRemovals(stores.archive, topic.contentTopic, this.#removals)
+    if (count !== this.#removals) {
+      await this.#view.change(async () => recent.forEach((id) => this.#view.list.remove(id)))
+      this.#removals = count
+    }
   }
 
   /** Returns whether the tally of unread messages has to be saved. */

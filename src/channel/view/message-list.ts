@@ -2,7 +2,7 @@ import { definedOnly } from '../../lib/checks.ts'
 import { fromMilliseconds, toDate } from '../../lib/time.ts'
 import type { DecodedContent } from '../../message/codec.ts'
 import type { Identity } from '../../message/identity.ts'
-import { isFinished, type OutboxEntry } from '../../outbox/entry.ts'
+import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
 import { SortedItems } from './sorted-items.ts'
 
 /**
@@ -84,6 +84,8 @@ const MAX_BACKDATING = 40_000_000_000n
 export class MessageList<T> {
   /** Size of all payloads. */
   sizeBytes = 0
+  /** Ids and replay ids that the list refuses, because the user has removed their messages. */
+  readonly removed = new Set<string>()
   /** By id, and by replay id. */
   readonly #items = new Map<string, Item<T>>()
   /** Messages are shown in one order and paged in another, because the archive does not know the time of writing. */
@@ -109,6 +111,19 @@ export class MessageList<T> {
   /** Returns a message, by its id or its replay id. */
   get(id: string): ChannelMessage<T> | undefined {
     return this.#items.get(id)?.message
+  }
+
+  replayIdOf(id: string): string | undefined {
+    return this.#items.get(id)?.replayId
+  }
+
+  /** Removes a message for good, by its id or its replay id. */
+  remove(id: string): void {
+    const item = this.#items.get(id)
+    this.removed.add(id)
+    if (item !== undefined) {
+      this.#remove(item)
+    }
   }
 
   /** Counts the messages whose timestamp is before a time. */
@@ -168,6 +183,11 @@ export class MessageList<T> {
     const previous = this.#items.get(facts.replayId)
     if (previous !== undefined) {
       this.#remove(previous)
+    }
+    const { id, replayId, copy, entry } = facts
+    const isDiscarded = copy === undefined && entry?.isCancelled && !isRetryable(entry)
+    if (isDiscarded || this.removed.has(id) || this.removed.has(replayId)) {
+      return
     }
     const item = { ...facts, order: toOrder(facts), message: toMessage(facts) }
     this.#shown.add(item)

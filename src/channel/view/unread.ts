@@ -1,4 +1,10 @@
-import { readArrival, selectReceipts, wasUndecodable } from '../../archive/arrivals.ts'
+import {
+  type Arrival,
+  readArrival,
+  selectReceipts,
+  wasUndecodable
+} from '../../archive/arrivals.ts'
+import type { MarkUpdates } from '../../archive/channel-archive.ts'
 import { reportDecoding } from '../../archive/retention.ts'
 import { later } from '../../lib/ranges.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
@@ -6,6 +12,7 @@ import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
 import { isOnTopic } from '../topics.ts'
 import { toCopy } from './decoder.ts'
+import type { Content } from './message-list.ts'
 
 const READ = 'waku-light/channel/read/'
 const TALLY = 'waku-light/channel/unread/'
@@ -27,6 +34,8 @@ interface Tally {
   readonly until: number
   readonly count: number
   readonly round?: number | undefined
+  /** How many removed ids of the topic it allows for. After any further one, the messages are counted again. */
+  readonly removals?: number | undefined
   /** The `ownSigner` that it was counted with. */
   readonly owner?: string | undefined
   /** The newest arrivals that could not be decoded, also from before `read`. Earlier releases saved none. */
@@ -47,25 +56,29 @@ export class Unread {
    * Reads the mark, which any tab may have moved.
    *
    * @param arrival - where to start if there is no mark yet
+   * @param removals - how many ids the topic has lost so far
    */
-  async load(arrival: number): Promise<void> {
+  async load(arrival: number, removals: number): Promise<void> {
     const { stores, topic, key, now, decoder } = this.#context
     let mark = (await stores.archive.getMark(READ + key)) as ReadMark | undefined
     if (mark === undefined && this.tally.read < 0) {
       mark = { arrival, since: fromMilliseconds(now() - RESUME_DEFAULTS.windowMs) }
       stores.archive.setMark(READ + key, mark).catch(stores.report)
     }
-    if (
-      mark !== undefined &&
-      (mark.arrival !== this.tally.read || mark.round !== this.tally.round)
-    ) {
+    const fits = (tally: Tally): boolean =>
+      tally.read === mark?.arrival &&
+      tally.round === mark.round &&
+      (tally.removals ?? 0) >= removals
+    if (mark !== undefined && !fits(this.tally)) {
       const { arrival: read, round } = mark
       const saved = (await stores.archive.getMark(TALLY + key)) as Tally | undefined
       const skipped = (saved?.skipped ?? this.tally.skipped)?.filter((one) => one <= read)
       const { owner } = decoder
-      const isCurrent = saved?.read === read && saved.round === round && saved.owner === owner
+      const isCurrent = saved !== undefined && fits(saved) && saved.owner === owner
       this.#since = mark.since
-      this.tally = isCurrent ? saved : { read, round, owner, until: read, count: 0, skipped }
+      this.tally = isCurrent
+        ? saved
+        : { read, round, owner, removals, until: read, count: 0, skipped }
     }
     if (this.tally.skipped === undefined) {
       const { until } = this.tally
@@ -88,13 +101,8 @@ export class Unread {
       if (message !== undefined && content === undefined) {
         continue
       }
-      const copy = message && !message.isCopy ? toCopy(message, stores.secret) : undefined
       const { count, skipped = [] } = this.tally
-      const isUnread =
-        skipped.includes(seq) &&
-        copy?.isOwn === false &&
-        !content?.isOwn &&
-        copy.timestamp >= this.#since
+      const isUnread = skipped.includes(seq) && this.#counts(message, content)
       this.tally = {
         ...this.tally,
         count: count + Number(isUnread),
@@ -124,6 +132,31 @@ export class Unread {
     }
   }
 
+  /** Returns the mark that spares all tabs a new count when a message is removed, or none if it is unclear whether that was counted. */
+  async without(ids: readonly string[]): Promise<MarkUpdates | undefined> {
+    const { stores, topic, key, decoder } = this.#context
+    const { tally } = this
+    let { count, removals = 0 } = tally
+    for (const { seq, isDecodedLate } of await stores.archive.findReceipts(
+      topic.contentTopic,
+      ids
+    )) {
+      if (
+        (seq > tally.read || isDecodedLate) &&
+        seq <= tally.until &&
+        !tally.skipped?.includes(seq)
+      ) {
+        const [message] = await readArrival(stores.archive, topic.contentTopic, seq)
+        if (message === undefined || isDecodedLate) {
+          return undefined
+        }
+        count -= Number(this.#counts(message, await decoder.decode(message)))
+      }
+    }
+    removals += ids.length
+    return { [TALLY + key]: (): Tally => ({ ...tally, count, removals }) }
+  }
+
   save(): void {
     const { stores, key } = this.#context
     stores.archive.setMark(TALLY + key, this.tally).catch(stores.report)
@@ -140,5 +173,15 @@ export class Unread {
       await stores.archive.setMark(READ + key, mark)
       tabs.emit({ type: 'marked', contentTopic: topic.contentTopic })
     }
+  }
+
+  /** Whether an arrival is a new message of somebody else. */
+  #counts(message: Arrival | undefined, content: Content<unknown> | undefined): boolean {
+    const { stores, topic } = this.#context
+    if (!message || !content || message.isCopy || content.isOwn || !isOnTopic(topic, message)) {
+      return false
+    }
+    const { isOwn, timestamp } = toCopy(message, stores.secret)
+    return !isOwn && timestamp >= this.#since
   }
 }
