@@ -7,8 +7,10 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
-  rmSync
+  rmSync,
+  writeFileSync
 } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -144,6 +146,71 @@ export async function startPostgres(home: string): Promise<Postgres> {
       rmSync(directory, { recursive: true, force: true })
     }
   }
+}
+
+/** Returns the path of an installed PgBouncer, or undefined. With REQUIRE_POSTGRES, it throws instead. */
+export function findPgBouncer(): string | undefined {
+  const found = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin']
+    .map((directory) => join(directory, 'pgbouncer'))
+    .find((file) => existsSync(file))
+  if (found === undefined && process.env.REQUIRE_POSTGRES !== undefined) {
+    throw new Error('PgBouncer is not installed. Run `apt-get install pgbouncer`')
+  }
+  return found
+}
+
+/**
+ * Starts PgBouncer on loopback, in front of one database.
+ *
+ * @param program - see {@link findPgBouncer}
+ * @param database - from {@link createDatabase}
+ * @param settings - lines of its configuration, such as `pool_mode = transaction`
+ */
+export async function startPgBouncer(
+  program: string,
+  database: string,
+  settings: readonly string[]
+): Promise<{ readonly url: string; stop(): Promise<void> }> {
+  const { pathname, searchParams } = new URL(database)
+  const directory = searchParams.get('host') ?? ''
+  const users = join(directory, 'pgbouncer-users.txt')
+  writeFileSync(users, '"postgres" ""\n', { mode: 0o644 })
+  for (let attempts = 0; attempts < MAX_ATTEMPTS / 10; attempts++) {
+    const probe = createServer().listen(0, '127.0.0.1')
+    await once(probe, 'listening')
+    const { port } = probe.address() as AddressInfo
+    await once(probe.close(), 'close')
+    const file = join(directory, `pgbouncer-${port}.ini`)
+    const lines = [
+      '[databases]',
+      `waku = host=${directory} dbname=${pathname.slice(1)}`,
+      '[pgbouncer]',
+      'listen_addr = 127.0.0.1',
+      `listen_port = ${port}`,
+      'unix_socket_dir =',
+      'auth_type = trust',
+      `auth_file = ${users}`,
+      ...settings
+    ]
+    writeFileSync(file, `${lines.join('\n')}\n`, { mode: 0o644 })
+    const pooler = spawn(program, [file], { ...UNPRIVILEGED, stdio: ['ignore', 'ignore', 'pipe'] })
+    const abandon = (): void => void pooler.kill('SIGKILL')
+    process.on('exit', abandon)
+    const ended = once(pooler, 'exit').then(() => void process.off('exit', abandon))
+    const isReady = new Promise<boolean>((resolve) => {
+      createInterface(pooler.stderr).on('line', (line) => /process up/.test(line) && resolve(true))
+    })
+    if (await Promise.race([isReady, ended])) {
+      return {
+        url: `postgres://postgres@127.0.0.1:${port}/waku`,
+        async stop() {
+          abandon()
+          await ended
+        }
+      }
+    }
+  }
+  throw new Error(`${program} does not start`)
 }
 
 /** The processes of the server that answer queries go on for a moment without it. Linux only. */

@@ -10,7 +10,12 @@ export interface Retention {
   readonly maxAgeMs: number
   /** If there are more messages than this, the oldest are deleted. `Infinity` for no limit. */
   readonly maxCount: number
-  /** If the messages have more bytes than this, the oldest are deleted. @default no limit */
+  /**
+   * The most that the database may take on disk, with its indexes. The oldest messages are deleted to stay below it. It must be at
+   * least twice `maxMessageBytes`, and at least 256 KiB.
+   *
+   * @default Infinity
+   */
   readonly maxBytes?: number
 }
 
@@ -19,6 +24,8 @@ export interface ArchiveInit {
   readonly database: string
   readonly retention: Retention
   readonly now: Clock
+  /** The size of the largest message. */
+  readonly maxMessageBytes?: number
 }
 
 /** Small values to store by key, or functions that update a value within the transaction. Undefined removes the key. */
@@ -50,6 +57,8 @@ export interface Archive {
   }
   /** The number of messages. If several nodes share the archive, messages from the other nodes are counted at the next {@link Archive.prune}. */
   readonly count: number
+  /** Whether `maxCount` or `maxBytes` is reached, so that messages before the oldest one may have been deleted. */
+  readonly isFull: boolean
   /** The current failure of the archive. Undefined while the archive works. */
   readonly lastError: Error | undefined
   /** Returns the timestamp of the oldest message, or 0 without messages. */

@@ -3,6 +3,24 @@ import { errorMessage, ServiceNodeError } from '../errors.ts'
 const SQLITE_FULL = 13
 const POSTGRES_DISK_FULL = '53100'
 
+/** PgBouncer has one code for all its errors. These do not pass by waiting. */
+const POOLER_REFUSALS: readonly (readonly [RegExp, string])[] = [
+  [
+    /statement pooling/,
+    'The node needs transactions: set pool_mode = transaction in PgBouncer, or connect to PostgreSQL directly'
+  ],
+  [
+    /unsupported startup parameter/,
+    'This setting needs a direct connection to PostgreSQL. Behind PgBouncer, remove it from the URL and from PGOPTIONS, and use ALTER ROLE … SET'
+  ],
+  [
+    /no such database|bouncer config error/,
+    'Add the database to [databases] in the settings of PgBouncer'
+  ],
+  [/no such user/, 'Add the user to the auth_file of PgBouncer'],
+  [/SSL required/, 'Add sslmode=require to the URL']
+]
+
 interface DatabaseError {
   /** PostgreSQL's SQLSTATE, or a code of Node.js. */
   readonly code?: string
@@ -23,6 +41,9 @@ export function isDown(error: unknown): boolean {
   const text = errorMessage(error)
   if (code === undefined) {
     return /Connection terminated|connection error|timeout/.test(text) // pg's own errors have no code
+  }
+  if (findPoolerAdvice(text) !== undefined) {
+    return false
   }
   if (code === 'ENOENT') {
     return syscall === 'connect' // otherwise, the file of a certificate is missing
@@ -57,7 +78,11 @@ function findAdvice(error: unknown): string | undefined {
   if (/does not support SSL/.test(text)) {
     return 'Turn on SSL in PostgreSQL, or remove sslmode from the URL'
   }
-  return /password (must|authentication)/.test(text)
+  return /password (must|authentication)|SASL authentication/.test(text)
     ? 'Put the right password into the URL (postgres://user:…@host/name) or into PGPASSWORD'
-    : undefined
+    : findPoolerAdvice(text)
+}
+
+function findPoolerAdvice(text: string): string | undefined {
+  return POOLER_REFUSALS.find(([pattern]) => pattern.test(text))?.[1]
 }

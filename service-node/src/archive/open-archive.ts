@@ -1,6 +1,8 @@
+import { existsSync } from 'node:fs'
 import type { Archive, ArchiveInit } from './archive.ts'
-import { assertKeepsMessages } from './retention.ts'
+import { assertHoldsMessages } from './retention.ts'
 import { SqliteArchive } from './sqlite-archive.ts'
+import { claimDatabase } from './sqlite-lock.ts'
 
 /**
  * Opens the archive at a PostgreSQL URL or an SQLite path.
@@ -8,19 +10,23 @@ import { SqliteArchive } from './sqlite-archive.ts'
  * @throws {@link ServiceNodeError} if it cannot be opened, or if another node has locked the file
  */
 export async function openArchive(init: ArchiveInit): Promise<Archive> {
+  assertHoldsMessages(init)
   if (/^postgres(ql)?:/.test(init.database)) {
     // Loaded only here, because most nodes do not need the client library.
     const { openPostgresArchive } = await import('./postgres-archive.ts')
     return await openPostgresArchive(init)
   }
-  const archive = new SqliteArchive(init)
+  // A file that exists is claimed before anything touches it, and a new one as soon as it is there.
+  let release = existsSync(init.database) ? await claimDatabase(init.database) : undefined
+  let archive: SqliteArchive | undefined
   try {
-    if (archive.count > 0) {
-      assertKeepsMessages(init.retention)
-    }
+    archive = new SqliteArchive(init, () => release?.())
+    release ??= await claimDatabase(init.database)
+    archive.applyRetention()
     return archive
   } catch (error) {
-    archive.close()
+    archive?.close()
+    release?.()
     throw error
   }
 }

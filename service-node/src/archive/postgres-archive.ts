@@ -7,8 +7,9 @@ import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
 import { PostgresDatabase, type Queryable, query } from './postgres-database.ts'
 import { PostgresPages } from './postgres-pages.ts'
 import { prepareSchema, readMark, setMarks } from './postgres-schema.ts'
+import { MAX_DELETED, PostgresSpace } from './postgres-space.ts'
 import { DIGEST_PREFIX, toColumn } from './postgres-topics.ts'
-import { assertKeepsMessages, findRetentionStart } from './retention.ts'
+import { assertKeepsMessages, findRetentionStart, isNearLimit } from './retention.ts'
 
 const KEYS_SQL = toKeysSql(`starts_with(content_topic, '${DIGEST_PREFIX}')`)
 const INSERT = `
@@ -22,8 +23,6 @@ const RETRY_MS = 1_000
 const MAX_BATCH = 500
 /** Largest number of pending insertions. More are refused, because the database is too slow or down. */
 const MAX_PENDING = 10_000
-/** Messages that one statement deletes, so that it ends within its time limit. */
-const MAX_DELETED = 2_000
 
 /**
  * Connects to a PostgreSQL database, and creates the tables if they do not exist. If the database is down, this happens later.
@@ -49,6 +48,8 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   readonly keys: KeyReader
   readonly #database: PostgresDatabase
   readonly #init: ArchiveInit
+  /** Undefined without a limit on bytes. */
+  readonly #space: PostgresSpace | undefined
   readonly #closed = new AbortController()
   #pending: Insertion[] = []
   #writing: Promise<void> | undefined
@@ -56,12 +57,16 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   /** Nothing is written or deleted before the schema and the retention have been checked. */
   #isPrepared = false
   #count = 0
+  /** What is left of the limit on bytes. */
+  #room = Infinity
   #lastError: Error | undefined
 
   constructor(init: ArchiveInit) {
     super()
     this.#database = new PostgresDatabase(init.database, (cause) => this.#onFailure(cause))
     this.#init = init
+    const { maxBytes = Infinity } = init.retention
+    this.#space = maxBytes === Infinity ? undefined : new PostgresSpace(this.#database, maxBytes)
     this.pages = new PostgresPages(this.#database)
     this.keys = new KeyReader((...values) => query<KeyRow>(this.#database, KEYS_SQL, values))
   }
@@ -81,6 +86,10 @@ export class PostgresArchive extends BatchingArchive implements Archive {
 
   get count(): number {
     return this.#count
+  }
+
+  get isFull(): boolean {
+    return this.#count >= this.#init.retention.maxCount || isNearLimit(this.#init, this.#room)
   }
 
   get lastError(): Error | undefined {
@@ -113,6 +122,10 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       return
     }
     await this.#deleteUntil(findRetentionStart(this.#init), new Uint8Array())
+    if (this.#space !== undefined) {
+      await this.#trim()
+      return
+    }
     const [excess] = await query<{ timestamp: bigint; hash: Uint8Array }>(
       this.#database,
       'SELECT timestamp, hash FROM messages ORDER BY timestamp DESC, hash DESC OFFSET ? LIMIT 1',
@@ -139,7 +152,18 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       }
       await setMarks(client, PROBE)
     })
+    if (!this.#isPrepared) {
+      await this.#space?.measure()
+    }
     this.#isPrepared = true
+  }
+
+  async #trim(): Promise<void> {
+    if (this.#space !== undefined && this.#isPrepared) {
+      const usage = await this.#space.trim(this.#init.retention.maxCount, this.#closed.signal)
+      this.#count = usage.count
+      this.#room = this.#space.budget - usage.bytes
+    }
   }
 
   async #deleteUntil(timestamp: bigint, hash: Uint8Array): Promise<void> {
@@ -174,6 +198,9 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     await setImmediate()
     while (this.#pending.length > 0) {
       await this.#commit(this.#pending.splice(0, MAX_BATCH))
+      if (this.#lastError === undefined) {
+        await this.#trim().catch(() => {}) // `lastError` has the reason.
+      }
     }
     this.#writing = undefined
   }

@@ -1,51 +1,113 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
+import { warnOnce } from '../input/text.ts'
 import type { Archive, ArchiveInit, Marks } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
-import { toDatabaseError } from './database-errors.ts'
+import { isDiskFull, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
 import { PageReader } from './page-reader.ts'
-import { findRetentionStart } from './retention.ts'
-import { openDatabase } from './sqlite-schema.ts'
+import { assertKeepsMessages, findRetentionStart, isNearLimit } from './retention.ts'
+import { SqliteFile } from './sqlite-file.ts'
+import { toOpenError } from './sqlite-schema.ts'
+import { SqliteSpace } from './sqlite-space.ts'
 
 /** Some versions of Node.js read a text only up to its first NUL. */
 const KEYS_SQL = toKeysSql("instr(CAST(content_topic AS BLOB), x'00') > 0")
+
+const INSERT = `INSERT INTO messages (hash, timestamp, received_time, digest, pubsub_topic, content_topic, message)
+  VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (hash) DO NOTHING`
+const DELETE_OLDEST =
+  'DELETE FROM messages WHERE id IN (SELECT id FROM messages ORDER BY timestamp, hash LIMIT ?)'
+const DELETE_EXPIRED =
+  'DELETE FROM messages WHERE id IN (SELECT id FROM messages WHERE timestamp < ? LIMIT ?)'
+
+/** Messages that one transaction deletes when many have to go, so that the log stays small. */
+const MAX_DELETED = 5_000
+
+/** What belongs to one connection. */
+interface Prepared {
+  readonly pages: PageReader
+  readonly space: SqliteSpace
+  readonly keys: StatementSync
+  readonly insert: StatementSync
+  readonly deleteOldest: StatementSync
+  readonly version: StatementSync
+}
 
 /**
  * An archive on SQLite, which only one node can use. Messages that arrive in one turn of the event loop share a transaction, and every insertion
  * resolves after its commit.
  */
 export class SqliteArchive extends BatchingArchive implements Archive {
-  readonly pages: PageReader
   readonly keys: KeyReader
-  readonly #database: DatabaseSync
+  readonly #file: SqliteFile
   readonly #init: ArchiveInit
-  readonly #insert: StatementSync
+  readonly #onClose: (() => void) | undefined
+  #prepared: Prepared
   #pending: Insertion[] = []
-  #count: number
+  #count = 0
+  /** Changes when another program writes to the database. */
+  #version: unknown
   #isClosed = false
   #lastError: Error | undefined
 
   /** @throws {@link ServiceNodeError} if the file cannot be opened, or another node has locked it */
-  constructor(init: ArchiveInit) {
+  constructor(init: ArchiveInit, onClose?: () => void) {
     super()
     this.#init = init
-    this.#database = openDatabase(init.database)
-    this.pages = new PageReader(this.#database)
-    const keys = this.#database.prepare(KEYS_SQL)
-    keys.setReadBigInts(true)
-    this.keys = new KeyReader((...values) => keys.all(...values) as unknown as KeyRow[])
-    this.#insert = this.#database.prepare(
-      `INSERT INTO messages (hash, timestamp, received_time, digest, pubsub_topic, content_topic, message)
-       VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (hash) DO NOTHING`
+    this.#onClose = onClose
+    this.#file = new SqliteFile(init.database)
+    try {
+      this.#prepared = this.#prepare()
+      this.#recount()
+    } catch (cause) {
+      this.#file.close()
+      throw toOpenError(init.database, cause)
+    }
+    this.keys = new KeyReader(
+      (...values) => this.#prepared.keys.all(...values) as unknown as KeyRow[]
     )
-    this.#count = Number(
-      this.#database.prepare('SELECT count(*) AS count FROM messages').get()?.count
-    )
+  }
+
+  get pages(): PageReader {
+    return this.#prepared.pages
   }
 
   get count(): number {
     return this.#count
+  }
+
+  get isFull(): boolean {
+    return (
+      this.#count >= this.#init.retention.maxCount ||
+      isNearLimit(this.#init, this.#prepared.space.room)
+    )
+  }
+
+  /**
+   * Brings a database that has just been opened below `maxBytes`.
+   *
+   * @throws {@link InvalidArgumentError} if the retention would delete every message
+   */
+  applyRetention(): void {
+    if (this.#count > 0) {
+      assertKeepsMessages(this.#init.retention)
+    }
+    try {
+      while (this.#prepared.space.room < 0 && this.#count > 1) {
+        this.#transact(() => this.#deleteBeyondBytes(MAX_DELETED))
+      }
+      if (this.#prepared.space.needsRewrite) {
+        this.#prepared.space.rewrite()
+        this.#file.limitLog(0)
+      }
+      this.#transact(() => {})
+    } catch (cause) {
+      if (!isDiskFull(cause)) {
+        throw toOpenError(this.#init.database, cause)
+      }
+      warnOnce('the disk is too full to shrink the database. Make space, and restart the node')
+    }
   }
 
   findOldestTimestamp(): bigint {
@@ -71,10 +133,14 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   }
 
   prune(): void {
-    const { changes } = this.#database
-      .prepare('DELETE FROM messages WHERE timestamp < ?')
-      .run(findRetentionStart(this.#init))
-    this.#count -= Number(changes)
+    const start = findRetentionStart(this.#init)
+    for (let deleted = MAX_DELETED; deleted === MAX_DELETED; ) {
+      deleted = this.#transact(() => {
+        const { changes } = this.#database.prepare(DELETE_EXPIRED).run(start, MAX_DELETED)
+        this.#count -= Number(changes)
+        return Number(changes)
+      })
+    }
   }
 
   /** Limits the size of the database, in pages. Beyond it, commits fail as on a full disk. For tests. */
@@ -86,7 +152,46 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     if (!this.#isClosed) {
       this.#commit()
       this.#isClosed = true
-      this.#database.close()
+      try {
+        this.#file.close()
+      } finally {
+        this.#onClose?.()
+      }
+    }
+  }
+
+  get #database(): DatabaseSync {
+    return this.#file.database
+  }
+
+  #prepare(): Prepared {
+    const database = this.#database
+    const keys = database.prepare(KEYS_SQL)
+    keys.setReadBigInts(true)
+    return {
+      pages: new PageReader(database),
+      space: new SqliteSpace(database, this.#init.retention.maxBytes),
+      keys,
+      insert: database.prepare(INSERT),
+      deleteOldest: database.prepare(DELETE_OLDEST),
+      version: database.prepare('PRAGMA data_version')
+    }
+  }
+
+  /** Counts the messages if another program has changed them. */
+  #recount(): void {
+    const version = this.#prepared.version.get()?.data_version
+    if (version !== this.#version) {
+      this.#count = Number(this.#database.prepare('SELECT count(*) AS n FROM messages').get()?.n)
+      this.#version = version
+    }
+  }
+
+  #replaceLostLog(): void {
+    if (this.#file.hasLostLog && !this.#isClosed) {
+      this.#file.reconnect()
+      this.#prepared = this.#prepare()
+      this.#version = undefined
     }
   }
 
@@ -97,7 +202,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       return
     }
     try {
-      const areNew = this.#isClosed ? this.#fail() : this.#transact(batch)
+      const areNew = this.#isClosed ? this.#fail() : this.#transact(() => this.#write(batch))
       this.#lastError = undefined
       this.settle(batch, areNew)
     } catch (cause) {
@@ -113,19 +218,29 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   }
 
   /** @returns for each insertion, which of its messages were new */
-  #transact(batch: readonly Insertion[]): readonly (readonly boolean[])[] {
+  #write(batch: readonly Insertion[]): readonly (readonly boolean[])[] {
+    const areNew = batch.map(({ messages, marks }) => {
+      this.#setMarks(marks)
+      return messages.map((message) => this.#insertOne(message) > 0)
+    })
+    this.#count += areNew.flat().filter(Boolean).length
+    this.#deleteOldest(this.#count - this.#init.retention.maxCount)
+    this.#deleteBeyondBytes(Infinity)
+    return areNew
+  }
+
+  #transact<T>(change: () => T): T {
+    this.#replaceLostLog()
     this.#database.exec('BEGIN IMMEDIATE')
+    let [count, result] = [this.#count, undefined as T]
     try {
-      const areNew = batch.map(({ messages, marks }) => {
-        this.#setMarks(marks)
-        return messages.map((message) => this.#insertOne(message) > 0)
-      })
-      const addedCount = areNew.flat().filter(Boolean).length
-      const removed = this.#deleteBeyondCount(this.#count + addedCount)
+      this.#recount()
+      count = this.#count
+      result = change()
+      this.#prepared.space.shrink()
       this.#database.exec('COMMIT')
-      this.#count += addedCount - removed
-      return areNew
     } catch (error) {
+      this.#count = count
       try {
         this.#database.exec('ROLLBACK')
       } catch {
@@ -133,6 +248,9 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       }
       throw error
     }
+    this.#replaceLostLog()
+    this.#file.limitLog(this.#prepared.space.maxLogBytes)
+    return result
   }
 
   #insertOne({
@@ -144,7 +262,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     contentTopic,
     encoded
   }: ArchivedMessage): number {
-    const result = this.#insert.run(
+    const result = this.#prepared.insert.run(
       hash,
       timestamp,
       receivedTime,
@@ -168,13 +286,17 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     }
   }
 
-  #deleteBeyondCount(count: number): number {
-    const excess = count - this.#init.retention.maxCount
-    if (excess <= 0) {
-      return 0
+  #deleteOldest(count: number): void {
+    if (count > 0) {
+      this.#count -= Number(this.#prepared.deleteOldest.run(count).changes)
     }
-    const sql =
-      'DELETE FROM messages WHERE id IN (SELECT id FROM messages ORDER BY timestamp, hash LIMIT ?)'
-    return Number(this.#database.prepare(sql).run(excess).changes)
+  }
+
+  /** Only deleting shows how many pages a message frees. The last message always stays. */
+  #deleteBeyondBytes(maxDeleted: number): void {
+    const minCount = Math.max(this.#count - maxDeleted, 1)
+    while (this.#count > minCount && this.#prepared.space.room < 0) {
+      this.#deleteOldest(1)
+    }
   }
 }

@@ -1,5 +1,6 @@
 import { DatabaseSync } from 'node:sqlite'
 import { errorMessage, ServiceNodeError } from '../errors.ts'
+import { toInUseError } from './sqlite-lock.ts'
 
 const SCHEMA_VERSION = 1
 
@@ -30,26 +31,26 @@ const MARKS = `
   CREATE TABLE IF NOT EXISTS marks (key TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT, WITHOUT ROWID
 `
 
+/** A reader holds up a writer only for a moment: when it repairs the index of the log, or closes as the last connection. */
+export const BUSY_TIMEOUT_MS = 1_000
+
 const SQLITE_BUSY = 5
 const SQLITE_LOCKED = 6
 const SQLITE_CANTOPEN = 14
 
 /**
- * Opens the database of an archive and locks it. No other process can read or write the file until it is closed.
+ * Opens the database of an archive, and creates its tables.
  *
  * @param file - path, or `:memory:`
- * @throws {@link ServiceNodeError} `ERR_DATABASE_IN_USE` if another node has locked it, `ERR_DATABASE` for other errors
  */
 export function openDatabase(file: string): DatabaseSync {
-  let database: DatabaseSync | undefined
+  const database = new DatabaseSync(file)
   try {
-    database = new DatabaseSync(file)
-    // In exclusive mode, the first transaction takes the lock, and the end of the process releases it. With FULL, a commit returns only
-    // when it is on disk, so acknowledged messages survive a crash or a power failure.
+    // With FULL, a commit returns only when it is on disk, so acknowledged messages survive a crash or a power failure.
     database.exec(
-      'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL'
+      `PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL`
     )
-    database.exec('BEGIN EXCLUSIVE; COMMIT')
+    database.exec('BEGIN IMMEDIATE; COMMIT')
     const version = Number(database.prepare('PRAGMA user_version').get()?.user_version)
     if (version === 0) {
       database.exec(`BEGIN; ${SCHEMA} COMMIT`)
@@ -60,26 +61,22 @@ export function openDatabase(file: string): DatabaseSync {
     }
     database.exec(MARKS)
     return database
-  } catch (cause) {
-    database?.close()
-    const errcode = (cause as { errcode?: number }).errcode ?? 0
-    if ([SQLITE_BUSY, SQLITE_LOCKED].includes(errcode & 0xff)) {
-      throw new ServiceNodeError(
-        'ERR_DATABASE_IN_USE',
-        `${file} is in use by another service node`,
-        { cause }
-      )
-    }
-    const advice =
-      (errcode & 0xff) === SQLITE_CANTOPEN
-        ? '. Name a file in a directory that exists, and that the node may write to'
-        : ''
-    throw new ServiceNodeError(
-      'ERR_DATABASE',
-      `${file} cannot be opened: ${errorMessage(cause)}${advice}`,
-      {
-        cause
-      }
-    )
+  } catch (error) {
+    database.close()
+    throw error
   }
+}
+
+/** Returns `ERR_DATABASE_IN_USE` if another node has locked the file, and `ERR_DATABASE` for other errors. */
+export function toOpenError(file: string, cause: unknown): ServiceNodeError {
+  const errcode = ((cause as { errcode?: number }).errcode ?? 0) & 0xff
+  if ([SQLITE_BUSY, SQLITE_LOCKED].includes(errcode)) {
+    return toInUseError(file, cause)
+  }
+  const advice =
+    errcode === SQLITE_CANTOPEN
+      ? '. Name a file in a directory that exists, and that the node may write to'
+      : ''
+  const text = `${file} cannot be opened: ${errorMessage(cause)}${advice}`
+  return new ServiceNodeError('ERR_DATABASE', text, { cause })
 }

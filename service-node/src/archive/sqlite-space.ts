@@ -1,0 +1,59 @@
+import type { DatabaseSync, StatementSync } from 'node:sqlite'
+
+/** The log may have a tenth of the limit, but no more than this. Without a limit, it shrinks to this after a backup. */
+const MAX_LOG_BYTES = 2 ** 25
+/** The `-shm` file. */
+const LOG_INDEX_BYTES = 2 ** 16
+const INCREMENTAL = 2
+
+/** Measures a database against `retention.maxBytes`. It counts pages, so indexes and gaps count too, and no row is read. */
+export class SqliteSpace {
+  /** The part of the limit that is for the write-ahead log. */
+  readonly maxLogBytes: number
+  readonly #database: DatabaseSync
+  readonly #pageBytes: number
+  readonly #maxPages: number
+  readonly #allPages: StatementSync
+  readonly #freePages: StatementSync
+
+  constructor(database: DatabaseSync, maxBytes = Infinity) {
+    this.#database = database
+    this.maxLogBytes = Math.min(maxBytes / 10, MAX_LOG_BYTES)
+    this.#pageBytes = read(database.prepare('PRAGMA page_size'))
+    this.#maxPages = Math.floor((maxBytes - this.maxLogBytes - LOG_INDEX_BYTES) / this.#pageBytes)
+    this.#allPages = database.prepare('PRAGMA page_count')
+    this.#freePages = database.prepare('PRAGMA freelist_count')
+  }
+
+  /** The bytes that are left. Negative if messages have to be deleted. */
+  get room(): number {
+    return this.#maxPages === Infinity
+      ? Infinity
+      : (this.#maxPages - read(this.#allPages) + read(this.#freePages)) * this.#pageBytes
+  }
+
+  /** Whether there is a limit, but the file cannot shrink. Only a VACUUM changes that. */
+  get needsRewrite(): boolean {
+    return (
+      this.#maxPages !== Infinity &&
+      read(this.#database.prepare('PRAGMA auto_vacuum')) !== INCREMENTAL
+    )
+  }
+
+  /** Writes the file anew, without its free pages. */
+  rewrite(): void {
+    this.#database.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}; VACUUM`)
+  }
+
+  /** Gives the free pages beyond the limit back to the system. */
+  shrink(): void {
+    const excess = this.#maxPages === Infinity ? 0 : read(this.#allPages) - this.#maxPages
+    if (excess > 0) {
+      this.#database.exec(`PRAGMA incremental_vacuum(${excess})`)
+    }
+  }
+}
+
+function read(pragma: StatementSync): number {
+  return Number(Object.values(pragma.get() ?? {})[0])
+}
