@@ -4,6 +4,7 @@ import { InvalidArgumentError } from 'waku-light/errors'
 import { errorMessage } from '../errors.ts'
 import { hideSecrets } from '../input/text.ts'
 import type { ServiceNode } from '../service-node.ts'
+import { runBackup } from './backup.ts'
 import { parseCommand, type RunCommand, readTls } from './cli-options.ts'
 import { toFlagMessage, UsageError } from './flags.ts'
 import { HELP } from './help.ts'
@@ -19,6 +20,10 @@ const WATCH_INTERVAL_MS = 5_000
  */
 export async function main(args: string[]): Promise<void> {
   try {
+    if (args[0]?.trim() === 'backup') {
+      process.stdout.write(`${await runBackup(args.slice(1))}\n`)
+      return
+    }
     const command = parseCommand(args)
     if (command.kind === 'run') {
       await serve(command)

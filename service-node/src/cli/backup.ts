@@ -1,0 +1,53 @@
+import { parseArgs } from 'node:util'
+import { errorMessage } from '../errors.ts'
+import { toDatabase, toPath } from '../input/locations.ts'
+import { UsageError } from './flags.ts'
+
+const USAGE = 'waku-light-service-node backup --database messages.sqlite --to backup.sqlite'
+
+/**
+ * Runs the command `backup`.
+ *
+ * @param args - the arguments after its name
+ * @returns the line to print
+ */
+export async function runBackup(args: readonly string[]): Promise<string> {
+  const { database, to, help } = parseBackupFlags(args)
+  if (help === true) {
+    return `Usage: ${USAGE}\n\nCopies the SQLite database of a node into one file, also while the node runs.`
+  }
+  const source = database === undefined ? undefined : toDatabase(database)
+  if (source !== undefined && /^postgres(ql)?:/.test(source)) {
+    throw new UsageError('backup copies SQLite files. For PostgreSQL, use pg_dump')
+  }
+  if (source === undefined || to === undefined) {
+    throw new UsageError(`backup needs --${source === undefined ? 'database' : 'to'}: ${USAGE}`)
+  }
+  const target = toPath('--to', to)
+  if (target === '-' || target.includes('://')) {
+    throw new UsageError('--to must be the path of a file')
+  }
+  const { backUp } = await import('../archive/sqlite-backup.ts')
+  const count = backUp(source, target)
+  return `${target} has ${count} ${count === 1 ? 'message' : 'messages'}`
+}
+
+function parseBackupFlags(given: readonly string[]): {
+  database?: string
+  to?: string
+  help?: boolean
+} {
+  // A script with Windows line ends adds a CR to its last word, and word processors turn two hyphens into a dash.
+  const args = given
+    .filter((word) => word !== '\r')
+    .map((word) => word.replace(/^(?:--|[–—]-?)([a-z-]+)(?:\s*$|(?==))/, '--$1'))
+  const text = { type: 'string' } as const
+  try {
+    const options = { database: text, to: text, help: { type: 'boolean', short: 'h' } } as const
+    return parseArgs({ args, options }).values
+  } catch (error) {
+    // A stray argument may be a part of a password.
+    const [problem] = errorMessage(error).split(/\. |\n|(?<=^Unexpected argument)/)
+    throw new UsageError(`${problem}. Usage: ${USAGE}`)
+  }
+}
