@@ -4,13 +4,25 @@ import type { Stream } from '@libp2p/interface'
 // The reference node has a smaller receive window than js-libp2p's yamux assumes. It closes the connection if it gets more at once.
 const PIECE_BYTES = 64 * 1024
 
+const MAX_PREFIX_BYTES = 5
+
 /** How long to wait for the peer to close its side of a stream. */
 const LINGER_MS = 5000
 
 /** Adds the length of the body as a varint prefix. */
 export function toFrame(body: Uint8Array): Uint8Array {
+  return addPrefix(body, body.length)
+}
+
+/** Returns the frame of a body in two parts, so that a large body is not copied. */
+export function toFrameParts(body: Uint8Array): Uint8Array[] {
+  const head = body.subarray(0, PIECE_BYTES - MAX_PREFIX_BYTES)
+  return [addPrefix(head, body.length), body.subarray(head.length)]
+}
+
+function addPrefix(body: Uint8Array, frameBytes: number): Uint8Array {
   const length: number[] = []
-  let rest = body.length
+  let rest = frameBytes
   for (; rest > 0x7f; rest = Math.floor(rest / 128)) {
     length.push((rest % 128) | 0x80)
   }

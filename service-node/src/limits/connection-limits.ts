@@ -1,6 +1,11 @@
 import type { IncomingMessage } from 'node:http'
 import { BlockList, isIP, type Socket, SocketAddress } from 'node:net'
+import type { MultiaddrConnection } from '@libp2p/interface'
 import { InvalidArgumentError } from 'waku-light/errors'
+import { DEFAULT_OPTIONS } from '../options.ts'
+import { BufferBudget } from './buffer-budget.ts'
+import { ConnectionBuffers } from './connection-buffers.ts'
+import { PageTurns } from './page-turns.ts'
 
 /** Why the node refused or closed a connection. */
 export type ConnectionLimit =
@@ -12,30 +17,40 @@ export type ConnectionLimit =
   | 'handshake'
   /** The client did not answer a ping within `idleTimeoutMs`. */
   | 'idle'
+  /** The buffers of all connections exceeded `maxIncomingBytes`, and the client's address held most. */
+  | 'memory'
+  /** The client is a web page that is not in `origins`. */
+  | 'origin'
 
 export interface ConnectionLimitsInit {
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
   readonly handshakeTimeoutMs: number
   readonly maxStreams: number
+  readonly maxMessageBytes: number
+  readonly maxPageBytes: number
+  readonly maxIncomingBytes: number
+  readonly origins: readonly string[] | undefined
   readonly trustedProxies: readonly string[]
 }
 
-/** What a client may send on a new stream before the node has read any of it. */
-const STREAM_WINDOW_BYTES = 256 * 1024
-
-/** Leaves room for relay and sync, whose windows grow. */
-const MIN_WEBSOCKET_BYTES = 16 * 1024 * 1024
+/**
+ * On a slow link, the light node sends its waiting requests as one websocket message: up to 32 streams, with a window of 256 KiB each.
+ * Other peers send at most one request or one RPC of relay in a message.
+ */
+const WEBSOCKET_BYTES = 32 * 256 * 1024
 
 /** Counts sockets, in total and by the address of the client, as soon as they are accepted. */
 export class ConnectionLimits {
   readonly #init: ConnectionLimitsInit
   readonly #proxies = new BlockList()
   readonly #byAddress = new Map<string, number>()
+  readonly #budget: BufferBudget
+  readonly #pageTurns: PageTurns
   /** How many connections were refused or closed, by limit. */
   readonly counts = new Map<ConnectionLimit, number>()
   readonly handshakeTimeoutMs: number
-  /** The largest websocket message after the handshake. On a slow link, a client sends all its waiting requests as one. */
+  /** The largest websocket message after the handshake. */
   readonly maxWebSocketBytes: number
   #total = 0
 
@@ -43,7 +58,9 @@ export class ConnectionLimits {
   constructor(init: ConnectionLimitsInit) {
     this.#init = init
     this.handshakeTimeoutMs = init.handshakeTimeoutMs
-    this.maxWebSocketBytes = Math.max(MIN_WEBSOCKET_BYTES, init.maxStreams * STREAM_WINDOW_BYTES)
+    this.maxWebSocketBytes = Math.max(WEBSOCKET_BYTES, 2 * init.maxMessageBytes)
+    this.#budget = new BufferBudget(toBudgetBytes(init))
+    this.#pageTurns = new PageTurns(Math.min(init.maxPageBytes, DEFAULT_OPTIONS.maxPageBytes))
     for (const proxy of init.trustedProxies) {
       const [address = '', prefix] = proxy.split('/')
       const family = familyOf(address)
@@ -101,6 +118,29 @@ export class ConnectionLimits {
     return this.#countAddress(socket, address) ? address : undefined
   }
 
+  /** Whether a websocket may come from its origin. Only browsers have to send one. */
+  acceptOrigin({ headers }: IncomingMessage): boolean {
+    const { origins } = this.#init
+    // Version 8 of the protocol, which `ws` still accepts, has another name for the header.
+    const origin = headers.origin ?? headers['sec-websocket-origin']
+    if (origins === undefined || origin === undefined || origins.includes(String(origin))) {
+      return true
+    }
+    this.recordHit('origin')
+    return false
+  }
+
+  /** Counts the buffers of an incoming connection until its socket closes. */
+  countBuffers(connection: MultiaddrConnection, socket: Socket): ConnectionBuffers {
+    return new ConnectionBuffers(connection, {
+      socket,
+      network: toNetwork(socket.remoteAddress ?? ''),
+      budget: this.#budget,
+      pageTurns: this.#pageTurns,
+      onEvicted: () => this.recordHit('memory')
+    })
+  }
+
   #isProxy(address = ''): boolean {
     return isIP(address) > 0 && this.#proxies.check(address, familyOf(address))
   }
@@ -123,6 +163,14 @@ export class ConnectionLimits {
     })
     return true
   }
+}
+
+/** The default grows with the largest message and the number of streams, so that one client can use all of them at once. */
+function toBudgetBytes(init: ConnectionLimitsInit): number {
+  const { maxIncomingBytes, maxStreams, maxMessageBytes } = init
+  return maxIncomingBytes === DEFAULT_OPTIONS.maxIncomingBytes
+    ? Math.max(maxIncomingBytes, 1.5 * maxStreams * maxMessageBytes)
+    : maxIncomingBytes
 }
 
 /** Some proxies write `203.0.113.7:51234` or `[2001:db8::7]:51234`. */

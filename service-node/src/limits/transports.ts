@@ -1,8 +1,8 @@
 import type { EventEmitter } from 'node:events'
-import type { IncomingMessage } from 'node:http'
+import { type IncomingMessage, STATUS_CODES } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
-import type { Listener, Transport, Upgrader } from '@libp2p/interface'
+import type { Listener, MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { webSockets } from '@libp2p/websockets'
 import type { ConnectionLimits } from './connection-limits.ts'
@@ -10,9 +10,26 @@ import type { ConnectionLimits } from './connection-limits.ts'
 /** The largest websocket message before the handshake is done. A message of Noise has at most 64 KiB. */
 const MAX_HANDSHAKE_BYTES = 256 * 1024
 
+/** Streams pause while this much waits in a websocket. With libp2p's 4 MiB, a few slow clients would fill `maxIncomingBytes`. */
+const MAX_UNSENT_BYTES = 128 * 1024
+
+/** The `drain` event of the socket comes first. */
+const UNSENT_POLL_MS = 1000
+
+/** The internals of a connection of @libp2p/tcp. */
+interface TcpConnection extends MultiaddrConnection {
+  readonly socket: Socket
+  readonly websocket?: undefined
+}
+
 /** The internals of a connection of @libp2p/websockets, and of its socket of `ws`. */
-interface WebSocketConnection {
-  readonly websocket?: { readonly _receiver: { _maxPayload: number }; terminate(): void }
+interface WebSocketConnection extends MultiaddrConnection {
+  readonly websocket: {
+    readonly _receiver: { _maxPayload: number }
+    readonly _socket: Socket
+    terminate(): void
+  }
+  checkBufferedAmount(): void
 }
 
 /** Creates a transport from the components of a libp2p node. */
@@ -27,6 +44,8 @@ interface WebSocketListener extends SocketListener {
   /** Undefined without a certificate, and before the listener starts. */
   readonly https?: TlsServer
   readonly wsServer: { readonly options: { maxPayload: number } }
+  maxBufferedAmount: number
+  bufferedAmountPollInterval: number
   onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void
   onWsServerConnection(websocket: EventEmitter, request: IncomingMessage): void
 }
@@ -64,14 +83,18 @@ function applyLimits(
     const createListener = transport.createListener.bind(transport)
     transport.createListener = (options) => {
       const { upgrader } = options
-      const upgradeInbound: typeof upgrader.upgradeInbound = async (connection, init) => {
-        const { websocket } = connection as WebSocketConnection
-        if (websocket !== undefined) {
-          // libp2p aborts with the close code 1006, which `ws` refuses. The socket and its buffers would stay.
-          Object.assign(connection, { sendReset: () => websocket.terminate() })
-        }
+      const upgradeInbound: typeof upgrader.upgradeInbound = async (given, init) => {
+        const connection = given as TcpConnection | WebSocketConnection
+        const { websocket } = connection
+        limits.countBuffers(
+          connection,
+          websocket === undefined ? connection.socket : patchWebSocket(connection)
+        )
         await upgrader.upgradeInbound(connection, init).catch((error: unknown) => {
           limits.recordHit('handshake')
+          if (connection.writableNeedsDrain) {
+            connection.abort(error as Error) // libp2p would wait forever for a client that does not read.
+          }
           throw error
         })
         if (websocket !== undefined) {
@@ -87,12 +110,26 @@ function applyLimits(
   }
 }
 
+/** Returns the socket of the connection. */
+function patchWebSocket(connection: WebSocketConnection): Socket {
+  const { websocket } = connection
+  // libp2p aborts with the close code 1006, which `ws` refuses. The socket and its buffers would stay.
+  Object.assign(connection, { sendReset: () => websocket.terminate() })
+  return websocket._socket.on('drain', () => {
+    if (connection.writableNeedsDrain) {
+      connection.checkBufferedAmount()
+    }
+  })
+}
+
 /**
  * Patches the listener of @libp2p/websockets (10.1.21). It does not handle errors of its sockets, so a malformed frame would end the
  * process. And it ignores a connection before its first byte, so a silent one would stay open forever and block closing.
  */
 function patchListener(listener: WebSocketListener, limits: ConnectionLimits): Listener {
   listener.wsServer.options.maxPayload = MAX_HANDSHAKE_BYTES
+  listener.maxBufferedAmount = MAX_UNSENT_BYTES
+  listener.bufferedAmountPollInterval = UNSENT_POLL_MS
   /** Connections that are not websockets yet, by {@link toKey}, because TLS wraps the socket. */
   const sockets = new Map<string, Socket>()
   listener.server.on('connection', (socket: Socket) => {
@@ -113,9 +150,13 @@ function patchListener(listener: WebSocketListener, limits: ConnectionLimits): L
   const onConnection = listener.onWsServerConnection.bind(listener)
   listener.onUpgrade = (request, socket, head) => {
     sockets.delete(toKey(socket))
+    if (!limits.acceptOrigin(request)) {
+      refuse(socket, 403)
+      return
+    }
     const client = limits.acceptRequest(request)
     if (client === undefined) {
-      socket.end('HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\n\r\n')
+      refuse(socket, 429)
       return
     }
     Object.defineProperty(socket, 'remoteAddress', { value: client }) // libp2p reads the client's address from here.
@@ -134,6 +175,13 @@ function patchListener(listener: WebSocketListener, limits: ConnectionLimits): L
     await closing
   }
   return listener
+}
+
+/** Answers a request for a websocket, and closes the socket even if the client keeps its side open. */
+function refuse(socket: Socket, status: number): void {
+  socket.on('error', () => undefined)
+  socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n\r\n`)
+  socket.destroySoon()
 }
 
 function toKey({ remoteAddress, remotePort }: Socket): string {

@@ -2,10 +2,12 @@ import type { Connection, Stream, StreamMessageEvent } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { ConnectionError, LimitExceededError, UnsupportedError } from 'waku-light/errors'
 import type { Link, TimeLimit } from '../limits/link.ts'
+import type { Turn } from '../limits/page-turns.ts'
+import { buffersOf } from '../limits/stream-buffers.ts'
 import {
   closeGracefully,
   discard,
-  toFrame,
+  toFrameParts,
   waitForClose,
   waitForDrain,
   writeFrame
@@ -60,17 +62,28 @@ export async function serveExchange(
     start()
   }
   stream.addEventListener('message', onData)
+  const buffers = buffersOf(stream)
+  let turn: Turn | undefined
+  const respond: ExchangeOptions['respond'] = async (request) => {
+    turn = await buffers?.startAnswering(deadline.signal)
+    return options.respond(request)
+  }
   try {
-    const answer = options.refusal ?? (await answerRequest(stream, options, deadline.signal))
+    const answer =
+      options.refusal ?? (await answerRequest(stream, { ...options, respond }, deadline.signal))
+    turn?.resize(answer.length)
+    buffers?.startDiscarding()
     // Without a listener, libp2p buffers unread data and finally resets the stream, which may lose the response.
     stream.addEventListener('message', discard)
     deadline.signal.throwIfAborted()
-    await writeFrame(
-      stream,
-      toFrame(answer),
-      () => waitForDrain(stream, deadline.signal),
-      (bytes) => (writtenBytes += bytes)
-    )
+    for (const part of toFrameParts(answer)) {
+      await writeFrame(
+        stream,
+        part,
+        () => waitForDrain(stream, deadline.signal),
+        (bytes) => (writtenBytes += bytes)
+      )
+    }
     await stream.close({ signal: deadline.signal })
     await waitForClose(stream, deadline.signal)
     return undefined
@@ -82,6 +95,8 @@ export async function serveExchange(
     stream.removeEventListener('message', onData)
     clearTimeout(idleTimer)
     endLimit?.()
+    buffers?.startDiscarding()
+    turn?.end()
   }
 }
 

@@ -16,7 +16,9 @@ import { mplex } from '@libp2p/mplex'
 import { ping } from '@libp2p/ping'
 import { createLibp2p } from 'libp2p'
 import { adaptWindows, batchWrites } from 'waku-light'
+import { countEncryption, countMuxer } from '../limits/connection-buffers.ts'
 import { ConnectionLimits } from '../limits/connection-limits.ts'
+import { limitGossipsub } from '../limits/gossipsub-limits.ts'
 import { linkOf, type TimeLimit } from '../limits/link.ts'
 import { createTransports } from '../limits/transports.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -71,7 +73,7 @@ export async function createRelayNode(
       ),
       // By default, mplex closes a connection that opens more than five streams per second.
       mplex({ disconnectThreshold: MAX_NEW_STREAMS_PER_SECOND })
-    ],
+    ].map(countMuxer),
     // Allows private addresses, which the browser build of libp2p refuses by default.
     connectionGater: { denyDialMultiaddr: () => false },
     connectionManager: {
@@ -91,6 +93,7 @@ export async function createRelayNode(
     }
   })
   prepareForManyClients(node)
+  limitGossipsub(node.services.pubsub, options.pubsubTopics.length)
   delayRejoining(node, options)
   node.addEventListener('connection:open', ({ detail }: CustomEvent<Connection>) => {
     closeWhenIdle(detail, options.timeLimits.idle, () => limits.recordHit('idle'))
@@ -171,8 +174,11 @@ function createNoise(): (
   return (components) => {
     const encrypter = factory(components)
     const secureInbound = encrypter.secureInbound.bind(encrypter)
-    encrypter.secureInbound = (connection, options) =>
-      secureInbound(connection, { ...options, skipStreamMuxerNegotiation: true })
+    encrypter.secureInbound = async (wire, options) => {
+      const secured = await secureInbound(wire, { ...options, skipStreamMuxerNegotiation: true })
+      countEncryption(wire, secured.connection)
+      return secured
+    }
     return encrypter
   }
 }
