@@ -52,12 +52,24 @@ describe('the installed libp2p packages', () => {
             'components.transportManager.getListeners'
           ]
         ],
-        ['connection', connection, ['muxer.ping', 'muxer._newStream']],
+        [
+          'connection',
+          connection,
+          [
+            'muxer.ping',
+            'muxer._newStream',
+            'muxer.onRemoteStream',
+            'muxer.decoder.buffer.bufs',
+            'muxer.maConn.decoder.buffer.bufs'
+          ]
+        ],
         [
           'yamux stream',
           stream,
           [
             'onData',
+            'readBuffer.bufs',
+            'writeBuffer.bufs',
             'maxStreamWindowSize',
             'sendWindowCapacity',
             'recvWindow',
@@ -74,9 +86,32 @@ describe('the installed libp2p packages', () => {
         [
           'websocket connection',
           socket,
-          ['onData', 'sendReset', 'websocket._receiver._maxPayload', 'websocket._socket.bytesRead']
+          [
+            'onData',
+            'sendReset',
+            'checkBufferedAmount',
+            'maxBufferedAmount',
+            'websocket._receiver._maxPayload',
+            'websocket._receiver._buffers',
+            'websocket._receiver._fragments',
+            'websocket._socket.bytesRead',
+            'websocket._socket._writableState.bufferedRequestCount'
+          ]
         ],
-        ['gossipsub', relay.libp2p.services.pubsub, ['mesh', 'backoff']]
+        [
+          'gossipsub',
+          relay.libp2p.services.pubsub,
+          [
+            'mesh',
+            'backoff',
+            'decodeRpc',
+            'decodeRpcLimits.maxControlMessages',
+            'mcache.msgs',
+            'seenCache.entries',
+            'score.deliveryRecords.records',
+            'score.deliveryRecords.queue'
+          ]
+        ]
       ]
       const missing = used.flatMap(([owner, value, paths]) =>
         paths.filter((path) => get(value, path) === undefined).map((path) => `${owner}: ${path}`)

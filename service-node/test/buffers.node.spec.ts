@@ -1,0 +1,179 @@
+import { once } from 'node:events'
+import { lpStream } from '@libp2p/utils'
+import { expect } from 'chai'
+import { LightPushClient } from 'waku-light/light-push'
+import { createLightNode } from 'waku-light/node'
+import {
+  decodeLightPushResponse,
+  encodeLightPushRequest,
+  encodeStoreQueryRequest,
+  LIGHT_PUSH_3_PROTOCOL,
+  STORE_QUERY_3_PROTOCOL
+} from 'waku-light/wire'
+import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
+import { isLong } from '../../test/helpers/property.ts'
+import { waitFor } from '../../test/helpers/wait-for.ts'
+import { toFrame } from '../src/streams.ts'
+import { HOARDINGS, webSocketHeader } from './helpers/hoarding.ts'
+import { CLUSTER, CONTENT_TOPIC, encodeMessage, TOPIC } from './helpers/messages.ts'
+import { metric } from './helpers/metric.ts'
+import { push } from './helpers/push.ts'
+import { Resources } from './helpers/resources.ts'
+import { query } from './helpers/store.ts'
+import { connectStranger, type Route, type Stranger } from './helpers/stranger.ts'
+
+const MAX_BYTES = 1_000_000
+
+describe('the buffers of a node', () => {
+  const resources = new Resources()
+  afterEach(() => resources.release())
+  before(function () {
+    if (process.platform !== 'linux') {
+      this.skip() // Only Linux has more than one loopback address.
+    }
+  })
+
+  const start = (options?: ServiceNodeOptions) =>
+    resources.node({ standalone: true, admin: { port: 0 }, ...options })
+  const evictions = async (node: ServiceNode) =>
+    (await metric(node, 'waku_connections_closed_total\\{limit="memory"\\}')) || 0
+  const addressOf = ({ multiaddrs }: ServiceNode, transport = 'ws') =>
+    multiaddrs.find((each) => each.includes('/ws/') === (transport === 'ws')) ?? ''
+
+  function connect(node: ServiceNode, from: string, route: Partial<Route> = {}): Promise<Stranger> {
+    const port = Number(addressOf(node, route.transport).split('/')[4])
+    return connectStranger(resources, { port, clusterId: CLUSTER, from, ...route })
+  }
+
+  /** Sends a push but for its last byte. Returns a function that sends the rest, and returns the status. */
+  async function startPush({ open }: Stranger, bytes: number): Promise<() => Promise<number>> {
+    const message = encodeMessage({ payload: new Uint8Array(bytes) })
+    const frame = toFrame(encodeLightPushRequest({ requestId: 'a', pubsubTopic: TOPIC, message }))
+    const stream = await open(LIGHT_PUSH_3_PROTOCOL)
+    stream.send(frame.subarray(0, -1))
+    return async () => {
+      stream.send(frame.subarray(-1))
+      return decodeLightPushResponse((await lpStream(stream).read()).subarray()).statusCode
+    }
+  }
+
+  for (const [name, { muxer, needsWebSocket, run }] of Object.entries(HOARDINGS)) {
+    const isOverTcp = !needsWebSocket && (isLong || name.startsWith('an unfinished'))
+    for (const transport of isOverTcp ? (['ws', 'tcp'] as const) : (['ws'] as const)) {
+      it(`count ${name} over ${transport}, and a slow client stays`, async () => {
+        const node = await start({ maxIncomingBytes: MAX_BYTES })
+        const finishPush = await startPush(await connect(node, '127.0.0.3'), 100_000)
+        const stranger = await connect(node, '127.0.0.2', { transport, muxer })
+        await Promise.resolve(run(stranger, 2 * MAX_BYTES)).catch(() => undefined)
+        await waitFor('the eviction', async () => (await evictions(node)) === 1)
+        stranger.socket.resume()
+        await waitFor('the socket to close', () => stranger.socket.destroyed)
+        expect(await finishPush()).to.equal(200)
+      })
+    }
+  }
+
+  it('are taken from the address that holds most, even if another has the largest connection', async () => {
+    const node = await start({ maxIncomingBytes: MAX_BYTES })
+    const slow = await connect(node, '127.0.0.3')
+    const finishers = [await startPush(slow, 140_000), await startPush(slow, 140_000)]
+    for (let count = 0; count < 10; count++) {
+      await startPush(await connect(node, '127.0.0.2'), 100_000)
+    }
+    await waitFor('evictions', async () => (await evictions(node)) >= 3)
+    expect(await Promise.all(finishers.map((finish) => finish()))).to.deep.equal([200, 200])
+    expect(await evictions(node)).to.be.at.most(4)
+  })
+
+  it('do not count what has been handled', async () => {
+    const node = await start({ maxIncomingBytes: MAX_BYTES })
+    const peer = await start({ standalone: false, peers: [addressOf(node)] })
+    await waitFor('the relay', () => peer.relayPeerCount(TOPIC) === 1)
+    const client = await resources.client()
+    for (let count = 0; count < 24; count++) {
+      const message = encodeMessage({ payload: new Uint8Array(100_000).fill(count) })
+      await push(client, addressOf(count % 2 === 0 ? node : peer), message)
+    }
+    await waitFor('all messages', () => node.messageCount() === 24)
+    expect(await evictions(node)).to.equal(0)
+  })
+
+  it('take a large push on every stream at once, with a raised maxMessageBytes', async function () {
+    if (!isLong) {
+      this.skip()
+    }
+    const node = await start({ maxMessageBytes: 2 ** 20 })
+    const stranger = await connect(node, '127.0.0.2', { muxer: 'mplex', transport: 'tcp' })
+    const finishers = []
+    for (let count = 0; count < 200; count++) {
+      finishers.push(await startPush(stranger, 1_000_000))
+    }
+    for (const finish of finishers) {
+      expect(await finish()).to.equal(200)
+    }
+  })
+
+  it('take many large pushes of a light node at once', async () => {
+    const network = { clusterId: CLUSTER, shards: [0] }
+    const node = await start()
+    const light = await createLightNode({ serviceNodes: [addressOf(node)], network })
+    resources.add(() => light.close())
+    const client = new LightPushClient(light)
+    await Promise.all(
+      Array.from({ length: isLong ? 250 : 50 }, async (_, mark) => {
+        const payload = new Uint8Array(150_000).fill(mark)
+        const { status } = await client.push({ contentTopic: CONTENT_TOPIC, payload })
+        expect(status).to.equal('published')
+      })
+    )
+    expect(await evictions(node)).to.equal(0)
+  })
+
+  it('take no websocket message of more than 8 MiB', async () => {
+    const { socket, mute, stopReading } = await connect(await start(), '127.0.0.2')
+    mute()
+    stopReading()
+    socket.write(webSocketHeader(0x82, 8 * 2 ** 20 + 1))
+    const tooBig = Buffer.of(0x88, 2, 1009 >> 8, 1009 & 0xff)
+    for (let data = Buffer.alloc(0); !data.includes(tooBig); ) {
+      ;[data] = await once(socket.resume(), 'data')
+    }
+  })
+
+  it('hold eight unread pages for an address, whose other queries wait without loss', async () => {
+    const node = await start({ maxPageBytes: 600_000 })
+    const reader = await resources.client()
+    for (let mark = 0; mark < 4; mark++) {
+      const payload = new Uint8Array(149_000).fill(mark)
+      await push(reader, addressOf(node), encodeMessage({ payload }))
+    }
+    const request = encodeStoreQueryRequest({
+      requestId: 'q',
+      includeData: true,
+      contentTopics: [],
+      messageHashes: [],
+      paginationForward: true
+    })
+    const { open } = await connect(node, '127.0.0.2')
+    const streams = await Promise.all(
+      Array.from({ length: 20 }, () => open(STORE_QUERY_3_PROTOCOL))
+    )
+    const answered = () =>
+      metric(node, `waku_request_duration_seconds_count\\{protocol="${STORE_QUERY_3_PROTOCOL}"\\}`)
+    for (const stream of streams) {
+      stream.pause()
+      stream.send(toFrame(request))
+    }
+    await waitFor('eight pages', async () => (await answered()) >= 8)
+    expect((await query(reader, addressOf(node))).hashes).to.have.length(4)
+    expect(await answered()).to.equal(8 + 1)
+    await Promise.all(
+      streams.map(async (stream) => {
+        const page = lpStream(stream).read()
+        stream.resume()
+        expect((await page).byteLength).to.be.above(4 * 149_000)
+        await stream.close()
+      })
+    )
+  })
+})
