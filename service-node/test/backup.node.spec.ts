@@ -208,6 +208,8 @@ describe('the SQLite file of a node', () => {
       const archive = await fill(7)
       await sqlite3(this, `.backup ${copy}`)
       expect((await open(copy)).count).to.equal(7)
+      await sqlite3(this, `VACUUM INTO '${copy}2'`)
+      expect((await open(`${copy}2`)).count).to.equal(7)
       await sqlite3(this, 'DELETE FROM messages')
       await archive.insertAll(makeRows(2))
       expect(archive.count).to.equal(2)

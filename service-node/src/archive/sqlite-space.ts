@@ -2,7 +2,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite'
 
 /** The log may have a tenth of the limit, but no more than this. Without a limit, it shrinks to this after a backup. */
 const MAX_LOG_BYTES = 2 ** 25
-/** The `-shm` file. */
+/** The `-shm` file has up to this, and a 500th of the largest log so far. A rewrite puts the whole database into the log. */
 const LOG_INDEX_BYTES = 2 ** 16
 const INCREMENTAL = 2
 
@@ -20,7 +20,8 @@ export class SqliteSpace {
     this.#database = database
     this.maxLogBytes = Math.min(maxBytes / 10, MAX_LOG_BYTES)
     this.#pageBytes = read(database.prepare('PRAGMA page_size'))
-    this.#maxPages = Math.floor((maxBytes - this.maxLogBytes - LOG_INDEX_BYTES) / this.#pageBytes)
+    const fileBytes = maxBytes * (1 - 1 / 500) - LOG_INDEX_BYTES - this.maxLogBytes
+    this.#maxPages = Math.floor(fileBytes / this.#pageBytes)
     this.#allPages = database.prepare('PRAGMA page_count')
     this.#freePages = database.prepare('PRAGMA freelist_count')
   }
