@@ -1,3 +1,4 @@
+import { describeOpenFailure } from './open-failure.ts'
 import type { OpenSocket, openSocket as openInBrowser } from './open-socket.browser.ts'
 
 interface Destroyable {
@@ -20,6 +21,8 @@ export const openSocket: typeof openInBrowser = (url): OpenSocket => {
       ? [1, 2].flatMap((version) => global[Symbol.for(`undici.globalDispatcher.${version}`)] ?? [])
       : []
   const sockets: Destroyable[] = []
+  let cause: string | undefined
+  let isDispatched = false
   const get = (handler: Record<string, unknown>, name: string): unknown => {
     const method = handler[name]
     return typeof method !== 'function'
@@ -28,13 +31,27 @@ export const openSocket: typeof openInBrowser = (url): OpenSocket => {
           if (/^on(Request)?Upgrade$/.test(String(name))) {
             sockets.push(...args.filter(isDestroyable))
           }
+          cause ??= describeOpenFailure(String(name), args)
           return method.apply(handler, args) as unknown
         }
   }
-  const dispatch = (options: unknown, handler: Record<string, unknown>): unknown =>
-    dispatcher?.dispatch(options, new Proxy(handler, { get }))
+  const dispatch = (options: unknown, handler: Record<string, unknown>): unknown => {
+    isDispatched = true
+    cause = undefined
+    return dispatcher?.dispatch(options, new Proxy(handler, { get }))
+  }
+  const socket = open(url, dispatcher && { dispatcher: { dispatch } })
+  // Node's event says nothing about the cause. Later listeners read it from `message`.
+  socket.addEventListener('error', (event) => {
+    const { message } = event as { message?: unknown }
+    const isBlocked = dispatcher && !isDispatched && /^$|non-101/.test(String(message))
+    const value = isBlocked ? 'browsers and Node.js block this port' : cause
+    if (value !== undefined) {
+      Object.defineProperty(event, 'message', { value })
+    }
+  })
   return {
-    socket: open(url, dispatcher && { dispatcher: { dispatch } }),
+    socket,
     destroy: () => {
       for (const socket of sockets) {
         socket.destroy()

@@ -1,0 +1,46 @@
+/** Causes by the code of Node's error. The texts are fixed, so that nothing a server sends gets into an error. */
+const CAUSES: readonly (readonly [RegExp, string])[] = [
+  [/^ECONNREFUSED$/, 'nothing listens on this port: the node is stopped, or the port is wrong'],
+  [/^ENOTFOUND$/, 'the host name is not known'],
+  [/^EAI_/, 'the host name could not be looked up'],
+  [/^E(HOST|NET)UNREACH$/, 'there is no route to the host'],
+  [/^(ETIMEDOUT|UND_ERR_\w+_TIMEOUT)$/, 'the host does not answer'],
+  [/^CERT_HAS_EXPIRED$/, 'the certificate has expired'],
+  [/^CERT_NOT_YET_VALID$/, 'the certificate is not valid yet'],
+  [/^ERR_TLS_CERT_ALTNAME_INVALID$/, 'the certificate is for another name'],
+  [/SELF_SIGNED/, 'the certificate is self-signed'],
+  [/^UNABLE_TO_(VERIFY|GET_ISSUER)/, 'the issuer of the certificate is not known'],
+  [/^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/, 'the port does not speak TLS'],
+  [/^ERR_SSL_/, 'the TLS handshake failed'],
+  [
+    /^(ECONNRESET|EPIPE|UND_ERR_SOCKET|HPE_\w+)$/,
+    "no HTTP answer came: the port may be libp2p's tcp port, or ws and wss are mixed up"
+  ]
+]
+
+/** Says why a websocket does not open, given a call of undici to its handler. Returns undefined if the call is no failure. */
+export function describeOpenFailure(method: string, args: readonly unknown[]): string | undefined {
+  if (/^on(Headers|ResponseStart)$/.test(method)) {
+    const status = args.find((value) => typeof value === 'number') ?? 0
+    return status < 200 ? undefined : `HTTP ${status}: ${describeStatus(status)}`
+  }
+  if (!/^on(Response)?Error$/.test(method)) {
+    return undefined
+  }
+  const { code, name } = (args.at(-1) ?? {}) as { code?: unknown; name?: unknown }
+  const known = name === 'HTTPParserError' ? 'HPE_INVALID' : code
+  if (typeof known !== 'string') {
+    return undefined
+  }
+  const cause = CAUSES.find(([pattern]) => pattern.test(known))?.[1]
+  return cause === undefined ? known : `${known}: ${cause}`
+}
+
+function describeStatus(status: number): string {
+  if (status === 401 || status === 403 || status === 429) {
+    return 'the server refuses this client'
+  }
+  return status >= 500
+    ? 'the server is overloaded, or is a proxy that cannot reach the node'
+    : "a web server answers, but no websocket: the path is wrong, or this is the node's admin port"
+}
