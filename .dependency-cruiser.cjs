@@ -60,6 +60,13 @@ module.exports = {
       to: { path: `^src/channel/(${CHANNEL_PARTS.slice(0, index + 1).join('|')})/` }
     })),
     {
+      name: 'command-uses-public-api',
+      severity: 'error',
+      comment: 'the command can do nothing that an app cannot',
+      from: { path: '^src/cli/' },
+      to: { path: '^src/', pathNot: '^src/(cli/|errors\\.ts$|index\\.ts$|[^/]+/index\\.ts$)' }
+    },
+    {
       name: 'generated-stays-in-wire',
       severity: 'error',
       comment: 'generated types never leave wire/',

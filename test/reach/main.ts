@@ -175,7 +175,7 @@ function inEmptyProject(name: string, installLibrary: string): Setup {
     `trap 'rm -rf "$EMPTY"' EXIT`,
     `echo '{ "type": "module" }' > package.json`,
     `${installLibrary} "$PROJECT"/waku-light-service-node-*.tgz >&2`,
-    'cp "$PROJECT"/pages.js . && node pages.js'
+    'cp "$PROJECT"/pages.js "$PROJECT"/command.js . && node command.js && node pages.js'
   ]
   return { name, command: steps.join(' && ') }
 }

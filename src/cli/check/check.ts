@@ -1,0 +1,93 @@
+import { createLightNode } from '../../node/index.ts'
+import type { Context } from '../context.ts'
+import { EXIT, UsageError } from '../failures.ts'
+import { readTarget, type Target } from '../target.ts'
+import { checkNode } from './node-steps.ts'
+import { toEndpoint } from './probes.ts'
+import { checkServices } from './service-steps.ts'
+import { StepFailed, Steps } from './steps.ts'
+import { checkTransport } from './transport-steps.ts'
+
+/** `waku-light check`. */
+export async function check(context: Context): Promise<number> {
+  const { line, terminal } = context
+  const { topic, json } = line.flags
+  const origin = readOrigin(line.flags.origin)
+  const target = await readTarget(context, topic === undefined ? [] : [topic], [
+    ...line.operands,
+    ...line.nodes
+  ])
+  if (target.addresses.length === 0) {
+    throw new UsageError('check needs the address of a node')
+  }
+  const exitCodes: number[] = []
+  for (const address of target.addresses) {
+    context.signal.throwIfAborted()
+    const steps = new Steps(context, address)
+    await terminal.report(json === undefined ? [address] : [])
+    await checkAddress(context, steps, { target, address, origin }).catch((error: unknown) => {
+      if (!(error instanceof StepFailed)) {
+        throw error
+      }
+    })
+    const [exitCode, verdict] = judge(steps, line.flags.publish !== undefined)
+    exitCodes.push(exitCode)
+    await terminal.report(json === undefined ? [verdict] : [])
+  }
+  return exitCodes.includes(EXIT.failed) ? EXIT.failed : Math.max(...exitCodes)
+}
+
+function readOrigin(text: string | undefined): string | undefined {
+  if (text !== undefined && !(/^https?:\/\//i.test(text) && URL.canParse(text))) {
+    throw new UsageError('--origin must be a URL such as https://app.example')
+  }
+  return text && new URL(text).origin
+}
+
+async function checkAddress(
+  context: Context,
+  steps: Steps,
+  { target, address: full, origin }: { target: Target; address: string; origin: string | undefined }
+): Promise<void> {
+  const { topic, publish } = context.line.flags
+  const endpoint = toEndpoint(full)
+  await checkTransport(context, steps, endpoint, origin)
+  const address = full.replace(/\/p2p\/\w+$/, '')
+  const node = await createLightNode({
+    serviceNodes: [address],
+    network: target.network,
+    allowPrivateAddresses: true
+  })
+  try {
+    const offer = await checkNode(steps, {
+      node,
+      target,
+      address,
+      expectedPeerId: endpoint.peerId,
+      topic
+    })
+    await checkServices(steps, { ...offer, node, topic, mayPublish: publish !== undefined })
+  } finally {
+    await node.close()
+  }
+}
+
+function judge({ statuses }: Steps, hasPublished: boolean): [exitCode: number, verdict: string] {
+  const failed = [...statuses].find(([, status]) => status === 'failed')
+  const all = [...statuses.values()]
+  if (failed !== undefined) {
+    return [EXIT.failed, `The step "${failed[0]}" failed.`]
+  }
+  if (all.includes('refused')) {
+    return hasPublished
+      ? [EXIT.unknown, 'The node is up, but its restrictions did not allow the whole test.']
+      : [EXIT.ok, 'The node is up, and restricts who may use it.']
+  }
+  const verdict = all.includes('warn')
+    ? 'The node works, with the limits above.'
+    : 'The node works.'
+  return [
+    EXIT.ok,
+    hasPublished ? verdict : `${verdict} Publishing was not tried: --publish does that.`
+  ]
+}

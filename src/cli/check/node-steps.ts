@@ -1,0 +1,141 @@
+import { hasErrorCode } from '../../errors.ts'
+import type { Service } from '../../index.ts'
+import { formatPubsubTopic, type NetworkConfig } from '../../message/index.ts'
+import type { LightNode } from '../../node/index.ts'
+import { describeError, listCauses } from '../failures.ts'
+import { chosenPubsubTopic, findPubsubTopic, type Target } from '../target.ts'
+import { Fault, type Steps } from './steps.ts'
+
+/** What {@link checkNode} needs. */
+export interface NodeCheck {
+  readonly node: LightNode
+  readonly target: Target
+  /** The node's multiaddr without its peer id, so that the handshake shows who really answers. */
+  readonly address: string
+  readonly expectedPeerId: string | undefined
+  /** The content topic that the user asks about. */
+  readonly topic: string | undefined
+}
+
+/** What a node offers, and the shard on which to try it. */
+export interface Offer {
+  readonly services: readonly Service[]
+  readonly pubsubTopic: string
+}
+
+/** The services that apps need, and what they lack without each. */
+const NEEDED: ReadonlyMap<Service, string> = new Map([
+  ['light-push', 'publish'],
+  ['filter', 'receive live messages'],
+  ['store', 'read history']
+])
+
+const GIVE_NETWORK =
+  'Give --cluster-id, and --shard or --shard-count. Apps need the option "network" for this node.'
+
+/** Checks handshake, cluster, shards and services. */
+export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> {
+  const { node, target } = check
+  let statedClusterId: number | undefined
+  let network!: NetworkConfig
+  let pubsubTopic = ''
+  let services: readonly Service[] = []
+  const noLibp2p =
+    'A websocket opens, but no node completes the handshake. Check where the proxy forwards to, and the log of the node.'
+  await steps.run('handshake', noLibp2p, async (signal) => {
+    const { peerId } = await node.dial(check.address, { signal }).catch((error: unknown) => {
+      const mismatch = listCauses(error).find((cause) =>
+        hasErrorCode(cause, 'ERR_CLUSTER_MISMATCH')
+      )
+      if (mismatch !== undefined) {
+        statedClusterId = mismatch.remoteClusterId ?? 0
+        return mismatch
+      }
+      throw describeError(error).includes('block this port')
+        ? new Fault(
+            'browsers and Node.js block this port',
+            'Move the node to another port, such as 443 or 8000.'
+          )
+        : error
+    })
+    if (peerId !== (check.expectedPeerId ?? peerId)) {
+      throw new Fault(
+        `the node has the peer id ${peerId}, not ${check.expectedPeerId}`,
+        'If this is your node, correct the address. A node without a key file gets a new peer id at each start.'
+      )
+    }
+    return `the peer id is ${peerId}`
+  })
+  await steps.run('cluster', GIVE_NETWORK, async (signal) => {
+    if (statedClusterId === undefined) {
+      network = await node.network({ signal })
+    }
+    const clusterId = statedClusterId ?? network.clusterId
+    if (clusterId !== (target.clusterId ?? clusterId)) {
+      throw new Fault(
+        `the node is in cluster ${clusterId}, not in cluster ${target.clusterId}`,
+        `Use --cluster-id ${clusterId}, or a node of the other cluster.`
+      )
+    }
+    return listShards(node) === undefined
+      ? { status: 'warn', detail: `the node does not state it; assuming ${clusterId}` }
+      : String(clusterId)
+  })
+  await steps.run('shards', GIVE_NETWORK, async () => {
+    const shards = listShards(node) ?? []
+    const served = shards.map((shard) => formatPubsubTopic({ clusterId: network.clusterId, shard }))
+    const wanted =
+      check.topic === undefined
+        ? chosenPubsubTopic(target, network)
+        : findPubsubTopic(target, network, check.topic)
+    pubsubTopic =
+      wanted ?? served[0] ?? findPubsubTopic(target, network, '/waku-light/1/check/plain')
+    if (shards.length === 0) {
+      return { status: 'warn', detail: `the node states none; trying ${pubsubTopic}` }
+    }
+    if (!served.includes(pubsubTopic)) {
+      throw new Fault(
+        `the node serves ${shards.join(', ')}, but not ${pubsubTopic}`,
+        'Use a node that serves this shard, or add the shard to this one.'
+      )
+    }
+    return `${shards.join(', ')}${check.topic === undefined ? '' : `; ${check.topic} is on ${pubsubTopic}`}`
+  })
+  await steps.run(
+    'services',
+    'Turn on light push, filter and store at the node, or use another one.',
+    async (signal) => {
+      services = await waitForServices(node, signal)
+      const missing = [...NEEDED].filter(([service]) => !services.includes(service))
+      if (missing.length === NEEDED.size) {
+        throw new Error('the node offers neither light push, nor filter, nor store')
+      }
+      return missing.length === 0
+        ? services.join(', ')
+        : {
+            status: 'warn',
+            detail: `${services.join(', ')}; no ${missing.map(([service]) => service).join(', no ')}`,
+            advice: `Apps need another node to ${missing.map(([, use]) => use).join(' and to ')}.`
+          }
+    }
+  )
+  return { services, pubsubTopic }
+}
+
+function listShards(node: LightNode): readonly number[] | undefined {
+  return node.servicePeers.candidates()[0]?.shards
+}
+
+async function waitForServices(node: LightNode, signal: AbortSignal): Promise<readonly Service[]> {
+  const { promise, resolve, reject } = Promise.withResolvers<readonly Service[]>()
+  const look = (): void => {
+    const { status, services } = node.state
+    if (status === 'ready' || status === 'incompatible') {
+      resolve(services)
+    }
+  }
+  const stop = node.onStateChange(look)
+  signal.addEventListener('abort', () => reject(signal.reason))
+  look()
+  return await promise.finally(stop)
+}

@@ -1,0 +1,164 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http'
+import { connect, isIP, type Socket } from 'node:net'
+import { connect as connectTls, type TLSSocket } from 'node:tls'
+import { multiaddr } from '@multiformats/multiaddr'
+import { readStream } from '../read-stream.ts'
+
+/** Where a websocket address leads. */
+export interface Endpoint {
+  readonly host: string
+  readonly port: number
+  readonly isSecure: boolean
+  readonly url: URL
+  readonly peerId: string | undefined
+}
+
+/** An endpoint, and the IP address of its host that is tried. */
+export type Route = Endpoint & { readonly ip: string }
+
+/** The first message of a libp2p connection, which both sides send. */
+const MULTISTREAM = '\x13/multistream/1.0.0\n'
+const MAX_HEALTH_BYTES = 1_000_000
+
+/** Time limit of a probe that only explains a failure, in milliseconds. */
+const GUESS_MS = 3_000
+
+/** Reads a multiaddr that a light node has accepted. */
+export function toEndpoint(address: string): Endpoint {
+  const components = multiaddr(address).getComponents()
+  const find = (wanted: string): string | undefined =>
+    components.find(({ name }) => name === wanted)?.value
+  const host = find('sni') ?? components[0]?.value ?? ''
+  const port = Number(find('tcp'))
+  const isSecure = components.some(({ name }) => name === 'wss' || name === 'tls')
+  const path = (find('http-path') ?? '').replace(/^\/*/, '/')
+  const url = new URL(
+    `${isSecure ? 'wss' : 'ws'}://${host.includes(':') ? `[${host}]` : host}:${port}${path}`
+  )
+  return { host, port, isSecure, url, peerId: find('p2p') }
+}
+
+/** Opens a TCP connection, which lasts until the signal is aborted. */
+export async function openTcp({ ip, port }: Route, signal: AbortSignal): Promise<Socket> {
+  return await whenReady(connect({ host: ip, port }), 'connect', signal)
+}
+
+/** Completes a TLS handshake with any certificate, so that the caller can say what is wrong with it. */
+export async function openTls(route: Route, signal: AbortSignal): Promise<TLSSocket> {
+  const { host, ip, port } = route
+  // Not over a socket of `openTcp`: Node crashes if that one is destroyed first.
+  const options = {
+    host: ip,
+    port,
+    servername: isIP(host) ? undefined : host,
+    rejectUnauthorized: false
+  }
+  return await whenReady(connectTls(options), 'secureConnect', signal)
+}
+
+async function whenReady<T extends Socket>(
+  socket: T,
+  event: string,
+  signal: AbortSignal
+): Promise<T> {
+  socket.on('error', () => undefined) // whoever waits for the socket sees it
+  signal.addEventListener('abort', () => socket.destroy())
+  try {
+    await once(socket, event, { signal })
+    return socket
+  } catch (error) {
+    socket.destroy()
+    throw error
+  }
+}
+
+/** Asks for a websocket, and returns the response. */
+export async function askForWebSocket(
+  route: Route,
+  origin: string | undefined,
+  signal: AbortSignal
+): Promise<IncomingMessage> {
+  const headers = {
+    connection: 'Upgrade',
+    upgrade: 'websocket',
+    'sec-websocket-version': '13',
+    'sec-websocket-key': randomBytes(16).toString('base64'),
+    ...(origin && { origin })
+  }
+  return await get(route, route.url.pathname, headers, signal)
+}
+
+async function get(
+  route: Route,
+  path: string,
+  headers: OutgoingHttpHeaders,
+  signal: AbortSignal
+): Promise<IncomingMessage> {
+  const socket = await (route.isSecure ? openTls : openTcp)(route, signal)
+  return await new Promise((resolve, reject) => {
+    request({
+      path,
+      headers: { host: route.url.host, ...headers },
+      createConnection: () => socket,
+      signal
+    })
+      .on('upgrade', resolve)
+      .on('response', (response) => resolve(response.on('error', () => undefined)))
+      .on('error', reject)
+      .end()
+  })
+}
+
+/** Runs a probe that only explains a failure. Returns undefined if it fails too. */
+async function guess<T>(
+  signal: AbortSignal,
+  probe: (signal: AbortSignal) => Promise<T>
+): Promise<T | undefined> {
+  const ended = new AbortController()
+  const timer = setTimeout(() => ended.abort(), GUESS_MS)
+  try {
+    return await probe(AbortSignal.any([signal, ended.signal]))
+  } catch {
+    return undefined
+  } finally {
+    clearTimeout(timer)
+    ended.abort()
+  }
+}
+
+/** Finds out what a port speaks. */
+export async function guessProtocol(
+  route: Route,
+  signal: AbortSignal
+): Promise<'libp2p' | 'tls' | 'http' | undefined> {
+  const greeting = await guess(signal, async (inner) => {
+    const socket = await openTcp(route, inner)
+    socket.write(MULTISTREAM)
+    const [first] = (await Promise.race([once(socket, 'data'), once(socket, 'close')])) as [unknown]
+    return String(first)
+  })
+  if (greeting?.includes('/multistream/')) {
+    return 'libp2p'
+  }
+  if (await guess(signal, (inner) => openTls(route, inner))) {
+    return 'tls'
+  }
+  const response = await guess(signal, (inner) =>
+    askForWebSocket({ ...route, isSecure: false }, undefined, inner)
+  )
+  return response && 'http'
+}
+
+/** If the port is the admin port of our service node, returns the websocket addresses that the node lists there. */
+export async function guessAdminPort(
+  route: Route,
+  signal: AbortSignal
+): Promise<string[] | undefined> {
+  return await guess(signal, async (inner) => {
+    const body = await readStream(await get(route, '/health', {}, inner), MAX_HEALTH_BYTES, inner)
+    const { multiaddrs } = JSON.parse(String(body)) as { multiaddrs: string[] }
+    return multiaddrs.filter((address) => /\/wss?\//.test(address))
+  })
+}

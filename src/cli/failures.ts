@@ -1,0 +1,62 @@
+import { hasErrorCode } from '../errors.ts'
+
+/** Exit codes, apart from those of signals. */
+export const EXIT = { ok: 0, failed: 1, usage: 2, unknown: 3 } as const
+
+/** The command line, or a key that it names, is wrong. */
+export class UsageError extends Error {}
+
+/** The process got a signal. */
+export class Interrupt extends Error {
+  readonly exitCode: number
+
+  constructor(exitCode: number) {
+    super('interrupted')
+    this.exitCode = exitCode
+  }
+}
+
+/** Nobody reads standard output any more, as after `| head`. */
+export class OutputClosed extends Error {}
+
+/** Says what status 403 means, with the node's own words. */
+export function describeRefusal(statusDesc: string | undefined): string {
+  return `the node does not allow this (403${statusDesc ? `: ${statusDesc}` : ''})`
+}
+
+/** Returns an error, its causes, and the failures of all nodes in it. */
+export function listCauses(error: unknown): unknown[] {
+  const inner = hasErrorCode(error, 'ERR_NO_USABLE_PEER')
+    ? error.failures.map((failure) => failure.error)
+    : error instanceof Error && error.cause !== undefined
+      ? [error.cause]
+      : []
+  return [error, ...inner.flatMap(listCauses)]
+}
+
+/** True if a restricted node has refused. Such a node is not broken, and asking again does not help. */
+export function isRefusal(error: unknown): boolean {
+  return listCauses(error).some(
+    (cause) => hasErrorCode(cause, 'ERR_REMOTE_STATUS') && cause.statusCode === 403
+  )
+}
+
+/** Describes an error for the user. The text may hold a node's words, so it still has to be escaped. */
+export function describeError(error: unknown): string {
+  if (hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 403) {
+    return describeRefusal(error.statusDesc)
+  }
+  if (hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) {
+    return describeError(error.cause)
+  }
+  if (hasErrorCode(error, 'ERR_NO_USABLE_PEER') && error.failures.length > 0) {
+    const { failures } = error
+    const describe = ({ peerId, error: cause }: (typeof failures)[number]): string =>
+      `${failures.length > 1 ? `${peerId}: ` : ''}${describeError(cause)}`
+    return [...new Set(failures.map(describe))].join('; ')
+  }
+  return (error instanceof Error ? error.message : String(error)).replace(
+    'set network: { clusterId, shards }',
+    'give --cluster-id, and --shard or --shard-count'
+  )
+}

@@ -1,0 +1,175 @@
+import { parseArgs } from 'node:util'
+import { UsageError } from './failures.ts'
+
+/** The commands, with their arguments and what they do. */
+export const COMMANDS = {
+  check: ['[ADDRESS...]', 'find out whether a node works, and what to do if not'],
+  pub: ['TOPIC [PAYLOAD]', 'publish a message; without PAYLOAD, or with -, from standard input'],
+  sub: ['TOPIC...', 'print new messages, also those that were sent during an outage'],
+  history: ['[TOPIC...]', 'print stored messages, oldest first']
+} as const
+
+export type CommandName = keyof typeof COMMANDS
+
+/** A flag. Without `value` it is a switch, and without `of` all commands have it. */
+export interface Flag {
+  readonly help: string
+  readonly value?: string
+  readonly short?: string
+  readonly of?: readonly CommandName[]
+}
+
+const READERS = ['sub', 'history'] as const
+const KEYED = ['pub', ...READERS] as const
+
+/** All flags, in the order of the help. */
+export const FLAGS = {
+  node: {
+    value: 'ADDRESS',
+    short: 'n',
+    help: 'wss:// URL or multiaddr; can be repeated (or WAKU_LIGHT_NODE)'
+  },
+  since: { value: 'TIME', of: ['history'], help: 'from this time on: 2h, 7d, 2026-05-01T12:00Z' },
+  until: { value: 'TIME', of: ['history'], help: 'before this time' },
+  limit: { value: 'N', of: ['history'], help: 'only the oldest N messages' },
+  last: { value: 'N', of: ['history'], help: 'only the newest N messages' },
+  count: { value: 'N', short: 'c', of: ['sub'], help: 'end after N messages' },
+  ephemeral: { of: ['pub'], help: 'tell nodes not to store the message' },
+  publish: { of: ['check'], help: 'publish a test message, receive it, and find it in the store' },
+  topic: { value: 'TOPIC', of: ['check'], help: 'the content topic to try' },
+  origin: { value: 'URL', of: ['check'], help: 'open the websocket as a page from there would' },
+  json: { help: 'print lines of JSON' },
+  verbose: { short: 'v', of: READERS, help: 'print time, topic and signer before each payload' },
+  quiet: { short: 'q', help: 'print no progress' },
+  timeout: { value: 'DURATION', help: 'end after this time, such as 30s' },
+  'key-file': { value: 'FILE', of: KEYED, help: 'the key of a room (or WAKU_LIGHT_KEY)' },
+  'passphrase-file': {
+    value: 'FILE',
+    of: KEYED,
+    help: 'the passphrase of a room (or WAKU_LIGHT_PASSPHRASE)'
+  },
+  'private-key-file': {
+    value: 'FILE',
+    of: KEYED,
+    help: 'your private key (or WAKU_LIGHT_PRIVATE_KEY)'
+  },
+  'public-key-file': {
+    value: 'FILE',
+    of: KEYED,
+    help: "the other person's public key (or WAKU_LIGHT_PUBLIC_KEY)"
+  },
+  'cluster-id': { value: 'N', help: 'the cluster; by default the node says it' },
+  'shard-count': { value: 'N', help: 'the number of shards, if the node serves only some' },
+  shard: { value: 'N', help: 'the shard, for static sharding' },
+  'pubsub-topic': { value: 'TOPIC', help: 'the same as a pubsub topic, such as /waku/2/rs/42/0' },
+  network: { value: 'NAME', help: 'a public network, such as waku-network or logos-test' },
+  help: { short: 'h', help: 'print this help' },
+  version: { help: 'print the version' }
+} as const satisfies Record<string, Flag>
+
+export type FlagName = keyof typeof FLAGS
+
+/** A parsed command line. */
+export interface CommandLine {
+  readonly command: CommandName | undefined
+  readonly operands: readonly string[]
+  /** Switches that were given have an empty text. */
+  readonly flags: Readonly<Partial<Record<FlagName, string>>>
+  /** The values of all `--node` flags. */
+  readonly nodes: readonly string[]
+}
+
+/** Returns the flags of a command. */
+export function listFlags(command: CommandName | undefined): [string, Flag][] {
+  return Object.entries<Flag>(FLAGS).filter(
+    ([, { of }]) => of === undefined || (command !== undefined && of.includes(command))
+  )
+}
+
+/** @throws {@link UsageError} that names the wrong flag, but never the value of an unknown one, which may be a key */
+export function parseCommandLine(args: readonly string[]): CommandLine {
+  const options = Object.fromEntries(
+    Object.entries<Flag>(FLAGS).map(([name, { value, short }]) => [
+      name,
+      { type: value === undefined ? 'boolean' : 'string', ...(short && { short }) } as const
+    ])
+  )
+  // The errors of strict parsing take several lines.
+  const { tokens, positionals } = parseArgs({
+    args: [...args],
+    options,
+    strict: false,
+    tokens: true
+  })
+  const flags: Partial<Record<FlagName, string>> = {}
+  const nodes: string[] = []
+  for (const token of tokens.filter((each) => each.kind === 'option')) {
+    const name = toFlagName(token.name, token.rawName)
+    const { value: placeholder }: Flag = FLAGS[name]
+    const { value = '' } = token
+    if (placeholder === undefined ? token.value !== undefined : /^(--|-[a-z]$|$)/.test(value)) {
+      const problem = placeholder ? `needs a value: --${name} ${placeholder}` : 'takes no value'
+      throw new UsageError(`${token.rawName} ${problem}`)
+    }
+    if (name === 'node') {
+      nodes.push(value)
+    } else if ((flags[name] ?? value) !== value) {
+      throw new UsageError(`${token.rawName} is given twice`)
+    }
+    flags[name] = value
+  }
+  if (positionals[0] === 'help') {
+    flags.help = ''
+    positionals.shift()
+  }
+  const [word, ...operands] = positionals
+  if (word !== undefined && !Object.hasOwn(COMMANDS, word)) {
+    throw new UsageError(`${word} is not a command; use check, pub, sub or history`)
+  }
+  const command = word as CommandName | undefined
+  const known = listFlags(command).map(([name]) => name)
+  const foreign = Object.keys(flags).find((name) => !known.includes(name))
+  if (command !== undefined && foreign !== undefined) {
+    throw new UsageError(`--${foreign} is not a flag of ${command}; see ${command} --help`)
+  }
+  return { command, operands, flags, nodes }
+}
+
+function toFlagName(name: string, rawName: string): FlagName {
+  if (Object.hasOwn(FLAGS, name)) {
+    return name as FlagName
+  }
+  if (Object.hasOwn(FLAGS, `${name}-file`)) {
+    throw new UsageError(
+      `${rawName} is not a flag, because other users can see arguments; use --${name}-file`
+    )
+  }
+  const similar = Object.keys(FLAGS).find((known) => known.startsWith(name.slice(0, 4)))
+  const advice = rawName.startsWith('--')
+    ? similar && `did you mean --${similar}?`
+    : 'put -- before a payload that starts with a dash'
+  throw new UsageError(`${rawName} is not a flag; ${advice ?? 'see --help'}`)
+}
+
+/** Reads a flag as a whole number. Returns undefined if it was not given. */
+export function readInteger(
+  { flags }: CommandLine,
+  name: FlagName,
+  min: number,
+  max = Number.MAX_SAFE_INTEGER
+): number | undefined {
+  const text = flags[name]
+  if (text !== undefined && !(/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max)) {
+    const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
+    throw new UsageError(`--${name} must be a whole number ${range}, not "${text}"`)
+  }
+  return text === undefined ? undefined : Number(text)
+}
+
+/** @throws {@link UsageError} if more than one of the flags was given */
+export function assertAtMostOne({ flags }: CommandLine, ...names: FlagName[]): void {
+  const [first, second] = names.filter((name) => flags[name] !== undefined)
+  if (second !== undefined) {
+    throw new UsageError(`--${first} and --${second} cannot be used together`)
+  }
+}

@@ -1,0 +1,175 @@
+import { toHex } from '../message/index.ts'
+import { StoreClient, type StoreCriteria, type StoredMessage } from '../store/index.ts'
+import { withConnection } from './connect.ts'
+import type { Context } from './context.ts'
+import { describeError, EXIT, isRefusal, OutputClosed, UsageError } from './failures.ts'
+import { assertAtMostOne, type CommandLine, readInteger } from './flags.ts'
+import { readCipher } from './keys.ts'
+import { Printer } from './printer.ts'
+import { chosenPubsubTopic, findPubsubTopic, readTarget } from './target.ts'
+import { formatTime, parseTime } from './times.ts'
+
+/** `--last` keeps this much in memory to turn it around. More is read a second time, forward. */
+const MAX_KEPT_BYTES = 8_000_000
+/** What a message takes in memory besides its payload, roughly. */
+const OVERHEAD_BYTES = 1_000
+const PAGE_LIMIT = 100
+const MAX_WARNINGS = 10
+
+type Pages = AsyncGenerator<readonly StoredMessage[]>
+
+/** `waku-light history`. */
+export async function history(context: Context): Promise<number> {
+  const { line, terminal } = context
+  const contentTopics = line.operands
+  assertAtMostOne(line, 'limit', 'last')
+  const limit = readInteger(line, 'limit', 1) ?? Infinity
+  const last = readInteger(line, 'last', 1)
+  const range = readRange(line)
+  const target = await readTarget(context, contentTopics)
+  const printer = new Printer(context, await readCipher(context, contentTopics), MAX_WARNINGS)
+  return await withConnection(context, target, async ({ node, network }) => {
+    const pubsubTopics = new Set(
+      contentTopics.map((topic) => findPubsubTopic(target, network, topic))
+    )
+    const criteria = { contentTopics, pubsubTopic: chosenPubsubTopic(target, network), ...range }
+    const reader = new Reader(context, new StoreClient(node))
+    terminal.showProgress(() => reader.progress)
+    let newest: bigint | undefined
+    try {
+      for await (const messages of last === undefined
+        ? reader.read(criteria, 'forward', limit)
+        : readLast(reader, criteria, last)) {
+        await printer.print(messages)
+        newest = messages.at(-1)?.timestamp ?? newest
+      }
+    } catch (error) {
+      if (error instanceof OutputClosed) {
+        throw error
+      }
+      const advice =
+        newest !== undefined
+          ? `. Continue with --since ${newest}, which repeats the messages of that instant`
+          : isRefusal(error) && contentTopics.length === 0
+            ? '. Name a content topic'
+            : ''
+      const count = printer.readCount + printer.undecryptedCount
+      throw new Error(
+        `the history is incomplete after ${count} message${count === 1 ? '' : 's'}: ${describeError(error)}${advice}`
+      )
+    }
+    return summarize(context, reader, printer, [...pubsubTopics])
+  })
+}
+
+function readRange({ flags: { since, until } }: CommandLine): StoreCriteria {
+  const nowMs = Date.now()
+  const timeStart = since === undefined ? undefined : parseTime('--since', since, nowMs)
+  const timeEnd = until === undefined ? undefined : parseTime('--until', until, nowMs)
+  if (timeEnd !== undefined && timeEnd <= (timeStart ?? 0n)) {
+    throw new UsageError(`--until must be later than ${since === undefined ? '1970' : '--since'}`)
+  }
+  return { timeStart, timeEnd }
+}
+
+/** Reads pages, and keeps count of what was wrong with them. */
+class Reader {
+  damagedCount = 0
+  isUnverifiable = false
+  readonly #context: Context
+  readonly #store: StoreClient
+  #count = 0
+  #reached: bigint | undefined
+
+  constructor(context: Context, store: StoreClient) {
+    this.#context = context
+    this.#store = store
+  }
+
+  get progress(): string {
+    const reached = this.#reached === undefined ? '' : `, now at ${formatTime(this.#reached)}`
+    return `${this.#count} messages so far${reached}`
+  }
+
+  /** Yields at most `limit` messages, in the order of the direction. Requests a page only when the one before was taken. */
+  async *read(criteria: StoreCriteria, direction: 'forward' | 'backward', limit: number): Pages {
+    const options = {
+      direction,
+      pageLimit: Math.min(limit, PAGE_LIMIT),
+      signal: this.#context.signal
+    }
+    this.#count = 0
+    this.damagedCount = 0
+    for await (const page of this.#store.queryPages(criteria, options)) {
+      const ordered = direction === 'forward' ? page.messages : page.messages.toReversed()
+      const messages = ordered.slice(0, limit - this.#count)
+      this.damagedCount += page.rejected.filter(
+        ({ reason }) => reason === 'undecodable' || reason === 'hash-mismatch'
+      ).length
+      this.isUnverifiable = page.completeness === 'unverifiable'
+      this.#count += messages.length
+      this.#reached = messages.at(-1)?.timestamp ?? this.#reached
+      yield messages
+      if (this.#count === limit) {
+        return
+      }
+    }
+  }
+}
+
+/** Yields the newest messages, oldest first, in bounded memory. */
+async function* readLast(reader: Reader, criteria: StoreCriteria, count: number): Pages {
+  let kept: StoredMessage[] = []
+  let bytes = 0
+  let timeEnd: bigint | undefined
+  let timeStart = 0n
+  /** Only some of the messages with the oldest timestamp may be among the newest. */
+  const oldest = new Set<string>()
+  for await (const messages of reader.read(criteria, 'backward', count)) {
+    for (const { timestamp = 0n, messageHash, payload } of messages) {
+      timeEnd ??= timestamp + 1n
+      if (timestamp !== timeStart) {
+        timeStart = timestamp
+        oldest.clear()
+      }
+      oldest.add(toHex(messageHash))
+      bytes += payload.length + OVERHEAD_BYTES
+    }
+    kept = bytes > MAX_KEPT_BYTES ? [] : [...kept, ...messages]
+  }
+  if (bytes <= MAX_KEPT_BYTES) {
+    yield kept.reverse()
+    return
+  }
+  for await (const messages of reader.read(
+    { ...criteria, timeStart, timeEnd },
+    'forward',
+    Infinity
+  )) {
+    yield messages.filter(
+      ({ timestamp = 0n, messageHash }) => timestamp > timeStart || oldest.has(toHex(messageHash))
+    )
+  }
+}
+
+function summarize(
+  { terminal }: Context,
+  { damagedCount, isUnverifiable }: Reader,
+  { readCount, undecryptedCount }: Printer,
+  pubsubTopics: readonly string[]
+): number {
+  const count = readCount + undecryptedCount
+  if (undecryptedCount > 0) {
+    terminal.warn(`${undecryptedCount} of ${count} messages could not be decrypted`)
+  }
+  if (damagedCount > 0) {
+    terminal.warn(`the history is incomplete: ${damagedCount} of the node's entries were damaged`)
+  } else if (isUnverifiable) {
+    terminal.warn(
+      `the node sent no ${count === 0 ? 'messages' : 'more'}, but its old store protocol answers in the same way if it fails`
+    )
+  } else if (count === 0) {
+    terminal.note(`no messages${pubsubTopics.length > 0 ? ` on ${pubsubTopics.join(', ')}` : ''}`)
+  }
+  return damagedCount > 0 || (undecryptedCount > 0 && readCount === 0) ? EXIT.failed : EXIT.ok
+}

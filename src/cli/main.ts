@@ -1,0 +1,38 @@
+/// <reference types="node" />
+import { fstatSync } from 'node:fs'
+import { constants } from 'node:os'
+import { setTimeout as delay } from 'node:timers/promises'
+import { Interrupt, UsageError } from './failures.ts'
+import { run } from './run.ts'
+
+/** How long the command may take to report and flush after Ctrl-C, in milliseconds. */
+const GRACE_MS = 3_000
+
+/** Runs the command in this process, and ends the process. */
+export async function main(args: readonly string[]): Promise<never> {
+  const interrupted = new AbortController()
+  // npx passes on a signal that the terminal has sent to both, so a second one does not mean "at once".
+  for (const name of ['SIGINT', 'SIGTERM'] as const) {
+    process.on(name, () => {
+      const interrupt = new Interrupt(128 + constants.signals[name])
+      interrupted.abort(interrupt)
+      setTimeout(() => process.exit(interrupt.exitCode), GRACE_MS)
+    })
+  }
+  const { stdout, stderr, env } = process
+  const { signal } = interrupted
+  const exitCode = await run(args, { openStdin, stdout, stderr, env, signal })
+  const flushed = Promise.all(
+    [stdout, stderr].map((stream) => new Promise((resolve) => stream.write('', resolve)))
+  )
+  await (signal.aborted ? Promise.race([flushed, delay(GRACE_MS / 3)]) : flushed)
+  process.exit(exitCode)
+}
+
+function openStdin(): NodeJS.ReadStream {
+  // Node would read it as empty.
+  if (fstatSync(0).isDirectory()) {
+    throw new UsageError('standard input is a folder')
+  }
+  return process.stdin
+}

@@ -1,0 +1,226 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
+import { expect } from 'chai'
+import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
+import { caught } from '../node/helpers/caught.ts'
+import { selfSignedCertificate } from '../node/helpers/certificate.ts'
+import { closedPort } from '../node/helpers/raw-server.ts'
+import { startScriptedNode } from '../node/helpers/scripted-node.ts'
+import { cleanUp, command, onCleanUp, parseLines, startNode, TOPIC } from './command.ts'
+import { startAnswering } from './scripted-service.ts'
+
+const OTHER_PEER = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
+
+/** Starts a web server that answers with the status in the path. */
+async function startWebServer(): Promise<string> {
+  const server = createServer(({ url = '', headers }, response) => {
+    const status = headers.origin === 'https://app.example' ? 403 : Number(url.slice(1)) || 404
+    response.writeHead(status, { location: 'https://elsewhere.example/\x9b' }).end()
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  onCleanUp(() => server.close().closeAllConnections())
+  return `ws://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+async function startAllPorts(tls = selfSignedCertificate()) {
+  const { service, port } = await startNode({ tls, admin: { port: 0 } })
+  const find = (pattern: RegExp): string =>
+    service.multiaddrs.find((address) => pattern.test(address))!.split('/')[4]!
+  return {
+    service,
+    ws: port,
+    tcp: find(/\d\/p2p/),
+    wss: find(/tls/),
+    admin: new URL(service.adminUrl!).port
+  }
+}
+
+function trust(cert: string): void {
+  const before = getCACertificates()
+  setDefaultCACertificates([cert])
+  onCleanUp(() => setDefaultCACertificates(before))
+}
+
+/** Expects that the check stops at a step, and gives advice. */
+async function expectFailure(
+  args: string[],
+  step: string,
+  text: string,
+  ips?: string[]
+): Promise<void> {
+  const lookUp = async () =>
+    ips ?? Promise.reject(Object.assign(new Error(), { code: 'ENOTFOUND' }))
+  const { code, stdout } = await command(['check', '--json', ...args], { lookUp })
+  const steps = parseLines(stdout)
+  const last = steps.pop()!
+  expect(last, stdout).to.include({ step, status: 'failed' })
+  expect(`${last.detail}\n${last.advice}`).to.include(text)
+  expect(last.advice).to.be.a('string')
+  expect(steps.filter(({ status }) => status !== 'ok')).to.deep.equal([])
+  expect(stdout).to.match(/^[ -~\n]+$/)
+  expect(code).to.equal(1)
+}
+
+describe('waku-light check', () => {
+  afterEach(cleanUp)
+
+  it('goes through all steps, and publishes only if asked', async () => {
+    const tls = selfSignedCertificate()
+    trust(tls.cert)
+    const { service, wss } = await startAllPorts(tls)
+    const address = `wss://127.0.0.1:${wss}/p2p/${service.peerId}`
+    const listSteps = (stdout: string) =>
+      [...stdout.matchAll(/^ {2}ok +(\w+)/gm)].map(([, step]) => step)
+    const steps = [
+      'name',
+      'port',
+      'tls',
+      'websocket',
+      'handshake',
+      'cluster',
+      'shards',
+      'services',
+      'store',
+      'filter'
+    ]
+    const quiet = await command(['check', address])
+    expect(listSteps(quiet.stdout), quiet.stdout).to.deep.equal(steps)
+    expect([quiet.code, service.messageCount()]).to.deep.equal([0, 0])
+    const loud = await command(['check', address, '--publish'])
+    expect(listSteps(loud.stdout)).to.deep.equal([...steps, 'publish', 'received', 'stored'])
+    expect([loud.code, service.messageCount()]).to.deep.equal([0, 1])
+  })
+
+  it('names an unknown host, a closed port, and each wrong port of a node', async () => {
+    const { ws, wss, tcp, admin } = await startAllPorts()
+    await expectFailure(['wss://node.localhost'], 'name', 'cannot be looked up (ENOTFOUND)')
+    await expectFailure([`ws://127.0.0.1:${await closedPort()}`], 'port', 'nothing listens')
+    await expectFailure([`wss://127.0.0.1:${ws}`], 'tls', 'Use ws:// instead')
+    await expectFailure([`ws://127.0.0.1:${wss}`], 'websocket', 'Use wss:// instead')
+    for (const [scheme, step] of [
+      ['ws', 'websocket'],
+      ['wss', 'tls']
+    ] as const) {
+      await expectFailure([`${scheme}://127.0.0.1:${tcp}`], step, "libp2p's plain tcp port")
+      await expectFailure(
+        [`${scheme}://127.0.0.1:${admin}`],
+        step,
+        `admin port, for health and metrics\nUse the port of the node's /ws or /wss address. It listens on /ip4/127.0.0.1/tcp/${ws}/ws`
+      )
+    }
+  })
+
+  it('says what is wrong with a certificate', async () => {
+    const tls = selfSignedCertificate()
+    const { service, wss } = await startAllPorts(tls)
+    await expectFailure([`wss://127.0.0.1:${wss}`], 'tls', 'self-signed')
+    trust(tls.cert)
+    await expectFailure(
+      [`wss://localhost:${wss}`],
+      'tls',
+      'is for IP Address:127.0.0.1, not for localhost',
+      ['127.0.0.1']
+    )
+    const { now } = Date
+    Date.now = () => now() - 3 * 86_400_000
+    const expired = selfSignedCertificate()
+    Date.now = now
+    trust(expired.cert)
+    service.setCertificate(expired)
+    await expectFailure([`wss://127.0.0.1:${wss}`], 'tls', 'the certificate expired on')
+  })
+
+  it('explains the answers of web servers and proxies', async () => {
+    const url = await startWebServer()
+    await expectFailure(
+      [`${url}/waku`],
+      'websocket',
+      'HTTP 404: a web server answers, but has no websocket at the path /waku'
+    )
+    await expectFailure([`${url}/200`], 'websocket', 'Upgrade and Connection')
+    await expectFailure([`${url}/301`], 'websocket', 'a redirect to https://elsewhere.example/')
+    await expectFailure([`${url}/403`], 'websocket', 'the server is up, but refuses this client')
+    await expectFailure(
+      [url, '--origin', 'https://app.example/'],
+      'websocket',
+      'refuses pages from https://app.example'
+    )
+    await expectFailure([`${url}/502`], 'websocket', 'the node behind it does not')
+  })
+
+  it('names a wrong peer id, cluster or shard, and missing services', async () => {
+    const { service, url } = await startNode({ shards: [1] })
+    await expectFailure(
+      [`${url}/p2p/${OTHER_PEER}`],
+      'handshake',
+      `has the peer id ${service.peerId}, not ${OTHER_PEER}`
+    )
+    await expectFailure([url, '--cluster-id', '7'], 'cluster', 'Use --cluster-id 66')
+    await expectFailure(
+      [url, '--cluster-id', '7', '--shard', '1'],
+      'cluster',
+      'Use --cluster-id 66'
+    )
+    await expectFailure([url, '--shard', '2'], 'shards', 'serves 1, but not /waku/2/rs/66/2')
+    const bare = await startScriptedNode()
+    onCleanUp(() => bare.stop())
+    await expectFailure([bare.address], 'services', 'offers neither')
+    await expectFailure(
+      [(await startNode({ standalone: false })).url, '--publish'],
+      'publish',
+      'no relay peer'
+    )
+  })
+
+  it('does not call a restricted node broken', async () => {
+    const address = await startAnswering({ statusCode: 403, statusDesc: 'not\x1b yours' })
+    const { code, stdout } = await command(['check', address])
+    expect(stdout).to.match(
+      /refused +store +the node does not allow this \(403: not\\u001b yours\)\n.*--topic/
+    )
+    expect(stdout)
+      .to.match(/refused +filter/)
+      .and.include('The node is up')
+      .and.not.include('failed')
+    expect(code).to.equal(0)
+    expect(await command(['check', address, '--publish', '--topic', TOPIC])).to.include({ code: 3 })
+  })
+
+  it('checks every address, and fails if one does', async () => {
+    const { url } = await startNode()
+    const { code, stdout } = await command(['check', `ws://127.0.0.1:${await closedPort()}`, url])
+    expect(stdout).to.match(/The step "port" failed[^]*The node works/)
+    expect(code).to.equal(1)
+  })
+})
+
+describe('a websocket that does not open, in Node', () => {
+  afterEach(cleanUp)
+
+  for (const host of HOST_NAMES) {
+    it(`has the cause in its error, on the host ${host}`, async () => {
+      const { ws, wss, tcp, admin } = await startAllPorts()
+      const web = await startWebServer()
+      const causes = {
+        [`ws://127.0.0.1:${await closedPort()}`]: 'ECONNREFUSED: nothing listens on this port',
+        [`ws://127.0.0.1:${admin}`]:
+          "HTTP 404: a web server answers, but no websocket: the path is wrong, or this is the node's admin port",
+        [`ws://127.0.0.1:${tcp}`]: "libp2p's tcp port",
+        [`wss://127.0.0.1:${ws}`]: 'ws and wss are mixed up',
+        [`wss://127.0.0.1:${admin}`]: 'does not speak TLS',
+        [`wss://127.0.0.1:${wss}`]: 'the certificate is self-signed',
+        [`${web}/403`]: 'HTTP 403: the server refuses this client',
+        [`${web}/502`]: 'a proxy that cannot reach the node',
+        'ws://127.0.0.1:1': 'browsers and Node.js block this port'
+      }
+      for (const [address, cause] of Object.entries(causes)) {
+        const node = await HOSTS[host]({ serviceNodes: [address] })
+        const { message } = await caught(node.network())
+        await node.close()
+        expect(message).to.include('did not open').and.include(cause)
+      }
+    })
+  }
+})

@@ -1,0 +1,137 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { openChannel, text } from 'waku-light/channel'
+import {
+  type ConversationKeys,
+  createKey,
+  createKeyPair,
+  deriveKey,
+  encrypted,
+  formatKey,
+  type RoomKeys
+} from 'waku-light/encryption'
+import { loadKeyFile } from 'waku-light/key-file'
+import { createLightNode } from 'waku-light/node'
+import { waitFor } from '../helpers/wait-for.ts'
+import {
+  cleanUp,
+  command,
+  createFolder,
+  onCleanUp,
+  parseLines,
+  start,
+  startNode,
+  TOPIC
+} from './command.ts'
+
+function save(content: string | Buffer): string {
+  const file = join(createFolder(), 'key')
+  writeFileSync(file, content)
+  return file
+}
+
+describe('waku-light: keys', () => {
+  afterEach(cleanUp)
+
+  /** A channel and the command each write a message. Returns what the command reads. */
+  async function talk(keys: RoomKeys | ConversationKeys, args: string[], env = {}) {
+    const { url } = await startNode()
+    const channel = await openChannel(TOPIC, {
+      codec: encrypted(text(), keys),
+      connect: () => createLightNode({ serviceNodes: [url] })
+    })
+    onCleanUp(() => channel.close())
+    await channel.send('from the app')
+    await channel.flush()
+    expect(await command(['pub', TOPIC, 'from the shell', '-n', url, ...args], { env })).to.include(
+      { code: 0 }
+    )
+    await waitFor('the channel has it', () =>
+      channel.messages.some(({ data }) => data === 'from the shell')
+    )
+    const lines = parseLines(
+      (await command(['history', TOPIC, '--json', '-n', url, ...args], { env })).stdout
+    )
+    expect(lines.map((line) => line.text)).to.deep.equal(['from the app', 'from the shell'])
+    return lines
+  }
+
+  it('talks in a room, and signs with the key of a key file', async () => {
+    const key = createKey()
+    const file = join(createFolder(), 'me.key')
+    const { publicKey } = await loadKeyFile(file)
+    const lines = await talk({ key }, [
+      '--key-file',
+      save(`\ufeff"${formatKey(key)}"\r\n`),
+      '--private-key-file',
+      file
+    ])
+    expect(lines.map(({ signer }) => signer)).to.deep.equal([undefined, formatKey(publicKey)])
+    expect(lines[1]).to.include({ decrypted: btoa('from the shell'), version: 1 })
+  })
+
+  it('talks with a passphrase that PowerShell has saved', async () => {
+    const file = save(Buffer.from('\ufeffcorrect hörse\r\n', 'utf16le'))
+    await talk({ key: await deriveKey('correct hörse', TOPIC) }, ['--passphrase-file', file])
+  })
+
+  it('talks to one person, with keys from the environment', async () => {
+    const [app, shell] = [createKeyPair(), createKeyPair()]
+    const env = {
+      WAKU_LIGHT_PRIVATE_KEY: formatKey(shell.privateKey),
+      WAKU_LIGHT_PUBLIC_KEY: formatKey(app.publicKey)
+    }
+    await talk({ privateKey: app.privateKey, publicKey: shell.publicKey }, [], env)
+  })
+
+  it('reports each message that it cannot decrypt, and fails if it can read none', async () => {
+    const { url } = await startNode()
+    const { privateKey, publicKey } = createKeyPair()
+    const env = { WAKU_LIGHT_PRIVATE_KEY: formatKey(privateKey) }
+    const listening = start(['sub', TOPIC, '-n', url, '-c', '1', '-v'], { env })
+    await listening.says('listening on')
+    await command(['pub', TOPIC, 'spam', '-n', url])
+    await listening.says('the message is not encrypted')
+    await command(['pub', TOPIC, 'secret', '-n', url], {
+      env: { WAKU_LIGHT_PUBLIC_KEY: formatKey(publicKey) }
+    })
+    expect((await listening.ended).stdout).to.match(/^\S+ \/app\/1\/lobby\/json unsigned secret\n$/)
+    const mixed = await command(['history', TOPIC, '-n', url, '--json'], { env })
+    expect(mixed.code).to.equal(0)
+    expect(mixed.stderr).to.include('1 of 2 messages could not be decrypted')
+    expect(parseLines(mixed.stdout)[0])
+      .to.include({ payload: btoa('spam'), error: 'the message is not encrypted' })
+      .and.not.have.property('text')
+    const wrong = await command(['history', TOPIC, '-n', url], {
+      env: { WAKU_LIGHT_KEY: formatKey(createKey()) }
+    })
+    expect(wrong).to.include({ code: 1, stdout: '' })
+    expect((await command(['history', TOPIC, '-n', url])).stdout).to.match(
+      /^spam\n\[encrypted, \d+ bytes\]\n$/
+    )
+  })
+
+  it('refuses keys in arguments and keys that do not fit, and never shows them', async () => {
+    const key = `k${formatKey(createKey()).slice(1)}`
+    const cases: [string[], Record<string, string>, string][] = [
+      [['--key', key], {}, 'use --key-file'],
+      [[`--private-key=${key}`], {}, 'use --private-key-file'],
+      [['--key-file', key], {}, '--key-file must name a file'],
+      [['--key-file', save(key.slice(0, 40))], {}, 'the key in --key-file has 40 characters'],
+      [['--key-file', save(key.repeat(100))], {}, '--key-file is too large'],
+      [[], { WAKU_LIGHT_KEY: '' }, 'WAKU_LIGHT_KEY is empty'],
+      [[], { WAKU_LIGHT_PUBLIC_KEY: key }, 'WAKU_LIGHT_PUBLIC_KEY must be a secp256k1 public key'],
+      [[], { WAKU_LIGHT_PRIVATE_KEY: key }, 'a private key only signs'],
+      [[], { WAKU_LIGHT_KEY: key, WAKU_LIGHT_PASSPHRASE: key }, 'give only one']
+    ]
+    for (const [args, env, named] of cases) {
+      const { code, stderr } = await command(
+        ['pub', TOPIC, 'hi', '-n', 'ws://127.0.0.1:2', ...args],
+        { env }
+      )
+      expect(stderr).to.include(named).and.not.include(key.slice(0, 20))
+      expect(code).to.equal(2)
+    }
+  })
+})

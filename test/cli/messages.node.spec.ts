@@ -1,0 +1,352 @@
+import { join } from 'node:path'
+import { Readable, Writable } from 'node:stream'
+import { expect } from 'chai'
+import { LightPushClient } from 'waku-light/light-push'
+import { messageHash, toHex, toShard } from 'waku-light/message'
+import { LOGOS_TEST } from 'waku-light/networks'
+import { createLightNode } from 'waku-light/node'
+import { encodeWakuMessage, encodeWakuMessageKeyValue } from 'waku-light/wire'
+import { Backlog } from '../../src/cli/backlog.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+import { closedPort } from '../node/helpers/raw-server.ts'
+import {
+  cleanUp,
+  command,
+  createFolder,
+  onCleanUp,
+  parseLines,
+  start,
+  startNode,
+  TOPIC
+} from './command.ts'
+import { startAnswering } from './scripted-service.ts'
+
+const NASTY = '\x1b[2J\x9b\x7f\u202e\r\n'
+const ESCAPED = '\\u001b[2J\\u009b\\u007f\\u202e\\r\\n'
+
+async function openPusher(url: string): Promise<LightPushClient> {
+  const node = await createLightNode({ serviceNodes: [url] })
+  onCleanUp(() => node.close())
+  return new LightPushClient(node)
+}
+
+describe('waku-light pub, sub and history', () => {
+  afterEach(cleanUp)
+
+  it('publishes the exact bytes of standard input, and prints them as text and as JSON', async () => {
+    const { url } = await startNode()
+    const env = { WAKU_LIGHT_NODE: `"${url}"\r\n` }
+    const payloads = [
+      Buffer.from('\ufeffhi\r\n'),
+      Buffer.of(0xff, 0, 0xc0),
+      Buffer.of(),
+      Buffer.from(NASTY)
+    ]
+    const listening = start(['sub', TOPIC, '--json', '--count', '4'], { env })
+    await listening.says(`listening on ${TOPIC}`)
+    const hashes: string[] = []
+    for (const payload of payloads) {
+      const { code, stdout } = await command(['pub', TOPIC], {
+        env,
+        openStdin: () => Readable.from([payload])
+      })
+      expect(code).to.equal(0)
+      hashes.push(/^published (\w{64})\n$/.exec(stdout)![1]!)
+    }
+    const live = await listening.ended
+    const stored = await command(['history', TOPIC, '--json', '--since', '1h'], { env })
+    expect(stored).to.deep.equal({ ...live, code: 0, stderr: '' })
+    expect(stored.stdout).to.match(/^[ -~\n]+$/)
+    const lines = parseLines(stored.stdout)
+    expect(lines.map(({ hash }) => hash)).to.deep.equal(hashes)
+    expect(lines.map(({ payload }) => Buffer.from(payload!, 'base64'))).to.deep.equal(payloads)
+    expect(lines.map(({ text }) => text)).to.deep.equal(['\ufeffhi\r\n', undefined, '', NASTY])
+    expect((await command(['history', TOPIC], { env })).stdout).to.equal(
+      `\\ufeffhi\\r\\n\n[binary, 3 bytes] /wDA\n\n${ESCAPED}\n`
+    )
+  })
+
+  it('keeps meta and nanoseconds, and escapes topics', async () => {
+    const { url } = await startNode()
+    const contentTopic = '/app/1/a\u009b b/json'
+    const message = {
+      contentTopic,
+      payload: Uint8Array.of(65),
+      meta: Uint8Array.of(0, 255),
+      timestamp: BigInt(Date.now()) * 1_000_000n + 1n
+    }
+    const { pubsubTopic = '' } = await (await openPusher(url)).push(message, {
+      pubsubTopic: '/waku/2/rs/66/0'
+    })
+    const [line] = parseLines((await command(['history', '--json', '-n', url])).stdout)
+    expect(line).to.include({
+      contentTopic,
+      pubsubTopic,
+      meta: 'AP8=',
+      timestamp: String(message.timestamp),
+      hash: toHex(messageHash(pubsubTopic, message))
+    })
+    expect((await command(['history', '-n', url])).stdout).to.equal(
+      `${line!.time} /app/1/a\\u009b\\u0020b/json A\n`
+    )
+  })
+
+  it('selects by time and number', async () => {
+    const { url } = await startNode()
+    const pusher = await openPusher(url)
+    const first = BigInt(Date.now()) * 1_000_000n
+    await Promise.all(
+      [0, 1, 2, 3].map((index) =>
+        pusher.push({
+          contentTopic: TOPIC,
+          payload: Buffer.from(`${index}`),
+          timestamp: first + BigInt(index)
+        })
+      )
+    )
+    const read = async (...args: string[]) =>
+      (await command(['history', TOPIC, '-n', url, ...args])).stdout
+    expect(await read('--limit', '3')).to.equal('0\n1\n2\n')
+    expect(await read('--last', '3')).to.equal('1\n2\n3\n')
+    expect(await read('--since', `${first + 1n}`, '--until', `${first + 3n}`)).to.equal('1\n2\n')
+    const none = await command(['history', TOPIC, '-n', url, '--until', '1h'])
+    expect(none).to.include({ code: 0, stdout: '' })
+    expect(none.stderr).to.include('no messages on /waku/2/rs/66/')
+  })
+
+  it('uses the first of several nodes that answers, and says why none does', async () => {
+    const { service } = await startNode()
+    const closed = `ws://127.0.0.1:${await closedPort()}`
+    expect(
+      await command(['pub', TOPIC, 'hi', '-n', closed, '-n', service.multiaddrs.join(',')])
+    ).to.include({ code: 0 })
+    for (const args of [
+      ['pub', TOPIC, 'hi'],
+      ['sub', TOPIC],
+      ['history', TOPIC]
+    ]) {
+      const { code, stdout, stderr } = await command([...args, '-n', closed])
+      expect({ code, stdout }).to.deep.equal({ code: 1, stdout: '' })
+      expect(stderr).to.include('nothing listens on this port')
+    }
+  })
+
+  it('takes the shard from flags, and refuses another cluster', async () => {
+    const { url } = await startNode({ shardCount: undefined, shards: [3, 5] })
+    const unchosen = await command(['pub', TOPIC, 'hi', '-n', url])
+    expect(unchosen.code).to.equal(2)
+    expect(await command(['check', url, '--topic', TOPIC])).to.include({ code: 2 })
+    expect(unchosen.stderr).to.include('choose a shard with --shard')
+    expect(await command(['pub', 'any name', 'hi', '-n', url, '--shard', '5'])).to.include({
+      code: 0
+    })
+    for (const flags of [
+      ['--pubsub-topic', '/waku/2/rs/66/5'],
+      ['--cluster-id', '66', '--shard', '5']
+    ]) {
+      expect(await command(['history', 'any name', '-n', url, ...flags])).to.include({
+        code: 0,
+        stdout: 'hi\n'
+      })
+    }
+    for (const flags of [
+      ['--cluster-id', '7'],
+      ['--cluster-id', '7', '--shard-count', '8']
+    ]) {
+      const { code, stderr } = await command(['history', TOPIC, '-n', url, ...flags])
+      expect(code).to.equal(1)
+      expect(stderr).to.include('in cluster 66, not in cluster 7')
+    }
+  })
+
+  it('takes cluster and shards from a named network, and stays with the given node', async () => {
+    const { url } = await startNode({
+      clusterId: LOGOS_TEST.clusterId,
+      shards: [toShard(TOPIC, 8)]
+    })
+    const args = ['-n', url, '--network', 'logos-test']
+    expect(await command(['pub', TOPIC, 'hi', ...args])).to.include({ code: 0 })
+    expect(await command(['history', TOPIC, ...args])).to.include({ code: 0, stdout: 'hi\n' })
+  })
+
+  it('loses no live message while its reader waits', async () => {
+    const { url } = await startNode()
+    const firsts: string[] = []
+    const stdout = new Writable({
+      write(line, _encoding, done) {
+        firsts.push(String(line).slice(0, 2))
+        done()
+      }
+    })
+    stdout.cork()
+    const numbers = Array.from({ length: 40 }, (_, index) => String(10 + index))
+    const args = ['sub', TOPIC, '-n', url, '-c', '40']
+    const [slow, fast] = [start(args, { stdout }), start(args)]
+    await Promise.all([slow.says('listening on'), fast.says('listening on')])
+    const pusher = await openPusher(url)
+    for (const number of numbers) {
+      await pusher.push({ contentTopic: TOPIC, payload: Buffer.alloc(140_000, number) })
+    }
+    await fast.ended
+    stdout.uncork()
+    expect(await slow.ended).to.include({ code: 0 })
+    expect(firsts).to.have.members(numbers)
+  })
+
+  it('tells an unknown outcome from a failure', async () => {
+    const { url } = await startNode({ standalone: false })
+    const lonely = await command(['pub', TOPIC, 'hi', '-n', url, '--json'])
+    expect(lonely.code).to.equal(3)
+    expect(parseLines(lonely.stdout)[0]).to.include({ status: 'unknown' })
+    expect(lonely.stderr).to.include('no relay peer')
+    const refusing = await startAnswering({ statusCode: 400, statusDesc: NASTY })
+    const refused = await command(['pub', TOPIC, 'hi', '-n', refusing])
+    expect(refused).to.include({ code: 1, stdout: '' })
+    expect(refused.stderr)
+      .to.match(/^waku-light: failed: [ -~]+\n$/)
+      .and.include(ESCAPED)
+  })
+
+  it('stops reading endless input at the limit', async () => {
+    let chunks = 0
+    const endless = new Readable({
+      read() {
+        chunks++
+        this.push(Buffer.alloc(65_536))
+      }
+    })
+    const { code, stderr } = await command(['pub', TOPIC, '-', '-n', 'ws://127.0.0.1:2'], {
+      openStdin: () => endless
+    })
+    expect(code).to.equal(1)
+    expect(stderr).to.include('exceeds the limit of 152576 bytes')
+    expect(chunks).to.be.below(10)
+  })
+
+  it('says plainly that a restricted node refuses', async () => {
+    const address = await startAnswering({ statusCode: 403, statusDesc: NASTY })
+    const { status } = await (await openPusher(address)).push({
+      contentTopic: TOPIC,
+      payload: Buffer.of()
+    })
+    for (const args of [['pub', TOPIC, 'hi'], ['sub', TOPIC], ['history', TOPIC], ['history']]) {
+      const { code, stderr } = await command([...args, '-n', address])
+      expect(stderr)
+        .to.include(`the node does not allow this (403: ${ESCAPED})`)
+        .and.not.include('listening')
+      expect(code, stderr).to.equal(args[0] === 'pub' && status === 'unknown' ? 3 : 1)
+    }
+  })
+
+  it('says that a history is incomplete if the node fails or sends damaged entries', async () => {
+    const pubsubTopic = '/waku/2/rs/66/0'
+    const message = {
+      contentTopic: TOPIC,
+      payload: Uint8Array.of(65),
+      timestamp: 1_800_000_000_000_000_000n
+    }
+    const hash = messageHash(pubsubTopic, message)
+    const toEntry = (stated: Uint8Array<ArrayBuffer>) =>
+      encodeWakuMessageKeyValue({
+        messageHash: stated,
+        pubsubTopic,
+        message: encodeWakuMessage(message)
+      })
+    const status = { statusCode: 400, statusDesc: 'broken' }
+    const failing = await startAnswering(status, ({ paginationCursor }) =>
+      paginationCursor ? {} : { statusCode: 200, messages: [toEntry(hash)], paginationCursor: hash }
+    )
+    const cut = await command(['history', TOPIC, '-n', failing])
+    expect(cut).to.include({ code: 1, stdout: 'A\n' })
+    expect(cut.stderr)
+      .to.include('the history is incomplete after 1 message')
+      .and.include(`--since ${message.timestamp}`)
+    const damaging = await startAnswering(status, () => ({
+      statusCode: 200,
+      messages: [toEntry(hash), toEntry(new Uint8Array(32))]
+    }))
+    const damaged = await command(['history', TOPIC, '-n', damaging])
+    expect(damaged).to.include({ code: 1, stdout: 'A\n' })
+    expect(damaged.stderr).to.include('the history is incomplete')
+  })
+
+  it('polls the store if the filter refuses, and warns if the store does', async () => {
+    const noFilter = await startAnswering({ statusCode: 403, statusDesc: '' }, () => ({
+      statusCode: 200
+    }))
+    await start(['sub', TOPIC, '-n', noFilter]).says('by polling the store')
+    const noStore = await startAnswering({ statusCode: 200, statusDesc: '' }, () => ({
+      statusCode: 403
+    }))
+    await start(['sub', TOPIC, '-n', noStore]).says('may be missed')
+  })
+
+  it('misses nothing while the node restarts', async () => {
+    const folder = createFolder()
+    const files = { database: join(folder, 'node.sqlite'), keyFile: join(folder, 'node.key') }
+    const { service, url, port } = await startNode(files)
+    await command(['pub', TOPIC, 'old', '-n', url])
+    const listening = start(['sub', TOPIC, '-n', url, '--count', '3'])
+    await listening.says('listening on')
+    await command(['pub', TOPIC, 'before', '-n', url, '--ephemeral'])
+    await waitFor('the first message', () => listening.output.stdout)
+    await service.close()
+    await listening.says('trying again')
+    const elsewhere = await startNode(files)
+    await command(['pub', TOPIC, 'during', '-n', elsewhere.url])
+    await elsewhere.service.close()
+    await startNode({ ...files, listen: [`/ip4/127.0.0.1/tcp/${port}/ws`] })
+    await listening.says('listening again')
+    await waitFor('the missed message', () => listening.output.stdout.includes('during'))
+    await command(['pub', TOPIC, 'after', '-n', url])
+    expect(await listening.ended).to.include({ code: 0, stdout: 'before\nduring\nafter\n' })
+    expect((await command(['history', TOPIC, '-n', url])).stdout).to.equal('old\nduring\nafter\n')
+  })
+
+  it('fails if the count is not reached in time', async () => {
+    const { url } = await startNode()
+    const { code, stderr } = await command([
+      'sub',
+      TOPIC,
+      '-n',
+      url,
+      '-c',
+      '1',
+      '--timeout',
+      '300ms'
+    ])
+    expect(code).to.equal(1)
+    expect(stderr).to.include('--timeout 300ms has passed')
+  })
+
+  it('reports a full disk', async () => {
+    const stdout = new Writable({
+      write: (_chunk, _encoding, done) =>
+        done(Object.assign(new Error('no space'), { code: 'ENOSPC' }))
+    })
+    expect(await command(['--version'], { stdout })).to.include({
+      code: 1,
+      stderr: 'waku-light: cannot write the output: no space\n'
+    })
+  })
+
+  it('keeps live messages in order for a slow reader, in a file when memory is full, and says when that is full too', () => {
+    const backlog = new Backlog(3_000, 6_000)
+    const messages = Array.from({ length: 20 }, (_, index) => ({
+      contentTopic: TOPIC,
+      pubsubTopic: 'p',
+      messageHash: new Uint8Array(32),
+      payload: new Uint8Array(1_000).fill(index),
+      timestamp: BigInt(index)
+    }))
+    for (let round = 0; round < 2; round++) {
+      messages.slice(0, 4).forEach((message) => backlog.add(message))
+      const taken = [backlog.take()]
+      expect(() => messages.slice(4).forEach((message) => backlog.add(message))).to.throw('no room')
+      for (let message = backlog.take(); message; message = backlog.take()) {
+        taken.push(message)
+      }
+      expect(taken).to.deep.equal(messages.slice(0, 7))
+    }
+  })
+})

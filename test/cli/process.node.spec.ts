@@ -1,0 +1,102 @@
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Writable } from 'node:stream'
+import { promisify } from 'node:util'
+import { expect } from 'chai'
+import { isLong } from '../helpers/property.ts'
+import {
+  cleanUp,
+  command,
+  createFolder,
+  parseLines,
+  start,
+  startNode,
+  startShell,
+  TOPIC
+} from './command.ts'
+
+/** More than `--last` keeps in memory. */
+const COUNT = isLong ? 100_000 : 7_000
+
+describe('waku-light with a long history, and as a process', () => {
+  let folder: string
+  let env: Record<string, string>
+
+  before(async () => {
+    folder = createFolder()
+    const database = join(folder, 'node.sqlite')
+    const fill = [
+      '--import=./scripts/use-sources.js',
+      'bench/lib/fill-archive.ts',
+      database,
+      `${COUNT}`,
+      TOPIC
+    ]
+    await promisify(execFile)(process.execPath, fill)
+    env = { WAKU_LIGHT_NODE: (await startNode({ database })).url }
+  })
+
+  after(cleanUp)
+
+  it('ends quietly when the reader does', async () => {
+    const { code, stdout, stderr } = await startShell(
+      `waku history ${TOPIC} -q --json | head -n 1`,
+      env
+    ).ended
+    expect({ code, stderr }).to.deep.equal({ code: 0, stderr: '' })
+    expect(parseLines(stdout)).to.have.length(1)
+  })
+
+  it('flushes its output into a slow pipe', async () => {
+    const line = `waku history ${TOPIC} --limit 500 | { read -r first; sleep 0.3; wc -l; }`
+    expect(await startShell(line, env).ended).to.include({ code: 0, stdout: '499\n' })
+  })
+
+  it('ends with 130 after Ctrl-C', async () => {
+    const listening = startShell(`waku sub ${TOPIC}`, env)
+    await listening.says('listening on')
+    listening.interrupt()
+    expect(await listening.ended).to.include({ code: 130, stdout: '' })
+  })
+
+  it('reads no further while its reader waits, shows progress, and can be interrupted then', async () => {
+    const stdout = new Writable({ write: () => undefined })
+    const running = start(['history', TOPIC], { env, stdout, progressMs: 20 })
+    await running.says('now at')
+    const [, stuck] = /(\d+ messages so far, now at .*\n)/.exec(running.output.stderr)!
+    await running.says(`${stuck}waku-light: ${stuck}waku-light: ${stuck}`)
+    expect(Number.parseInt(stuck!)).to.be.at.most(100)
+    running.interrupt()
+    expect(await running.ended).to.include({ code: 130 })
+  })
+
+  it('prints more of the last messages than it keeps in memory', async () => {
+    const read = async (...args: string[]) =>
+      parseLines((await command(['history', TOPIC, '--json', ...args], { env })).stdout)
+    const times = (await read('--last', '6500')).map(({ timestamp }) => BigInt(timestamp!))
+    const newest = BigInt((await read('--last', '1'))[0]!.timestamp!)
+    expect(times).to.deep.equal(
+      Array.from({ length: 6_500 }, (_, index) => newest - BigInt(6_499 - index) * 1_000_000_000n)
+    )
+  })
+
+  if (isLong) {
+    it('needs no more memory for 100,000 messages than for 10,000', async () => {
+      const MEMORY_FILE = join(folder, 'memory.json')
+      const measure = async (flag: string, count: number): Promise<number> => {
+        const line = `waku history ${TOPIC} --json ${flag} ${count} | wc -l`
+        expect(await startShell(line, { ...env, MEMORY_FILE }).ended).to.include({
+          code: 0,
+          stdout: `${count}\n`
+        })
+        if (process.env.SHOW)
+          console.log(flag, count, readFileSync(MEMORY_FILE, 'utf8'), new Date())
+        return JSON.parse(readFileSync(MEMORY_FILE, 'utf8')).keptBytes
+      }
+      const baseline = await measure('--limit', 10_000)
+      expect(await measure('--limit', COUNT)).to.be.below(baseline + 5e6)
+      expect(await measure('--last', COUNT)).to.be.below(baseline + 20e6)
+    })
+  }
+})

@@ -1,0 +1,146 @@
+import { spawnSync } from 'node:child_process'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { FLAGS } from '../../src/cli/flags.ts'
+import { escapeControls } from '../../src/cli/terminal.ts'
+import { parseTime } from '../../src/cli/times.ts'
+import { cleanUp, command, createFolder, TOPIC } from './command.ts'
+
+/** No test here gets as far as connecting. */
+const NODE = ['--node', 'ws://127.0.0.1:2']
+
+describe('waku-light: usage', () => {
+  afterEach(cleanUp)
+
+  const WRONG: readonly (readonly [args: string[], named: string])[] = [
+    [[], 'name a command'],
+    [['publish'], 'publish is not a command'],
+    [['sub', TOPIC, '--nodes', 'x'], '--nodes is not a flag; did you mean --node?'],
+    [['sub', TOPIC, '--\x1b[2J'], '--\\u001b[2J is not a flag'],
+    [['pub', TOPIC, '-5', ...NODE], 'put -- before'],
+    [['sub', TOPIC, '--node'], '--node needs a value'],
+    [['sub', TOPIC, '--node', '--json'], '--node needs a value'],
+    [['sub', TOPIC, '--json=no', ...NODE], '--json takes no value'],
+    [['sub', TOPIC, '--since', '2h', ...NODE], '--since is not a flag of sub'],
+    [['sub', TOPIC, '--count', '0', ...NODE], '--count must be'],
+    [['sub', TOPIC, '--timeout', '5', ...NODE], '--timeout must be'],
+    [['sub', TOPIC], 'name a node with --node'],
+    [['sub', ...NODE], 'sub needs a topic'],
+    [['sub', 'lobby', ...NODE], 'the topic "lobby" must have the form'],
+    [['sub', TOPIC, '--node', 'https://localhost'], '--node https://localhost'],
+    [['sub', TOPIC, '--network', 'mars'], '--network must be one of'],
+    [['sub', TOPIC, '--shard-count', '8', ...NODE], '--shard-count needs --cluster-id'],
+    [['sub', TOPIC, '--shard', '1024', ...NODE], '--shard must be'],
+    [
+      ['sub', TOPIC, '--cluster-id', '1', '--pubsub-topic', '/waku/2/rs/2/0', ...NODE],
+      '--pubsub-topic is in cluster 2'
+    ],
+    [['pub', TOPIC, 'two', 'words', ...NODE], 'in quotes'],
+    [['pub', TOPIC, 'caf\ufffd', ...NODE], 'standard input'],
+    [['history', TOPIC, '--since', '2026-02-30', ...NODE], '--since must be'],
+    [['history', TOPIC, '--since', '1h', '--since', '2h', ...NODE], '--since is given twice'],
+    [['history', TOPIC, '--since', '1h', '--until', '2h', ...NODE], '--until must be later'],
+    [['history', TOPIC, '--limit', '1', '--last', '1', ...NODE], '--limit and --last'],
+    [['check'], 'name a node'],
+    [['check', '/ip4/127.0.0.1/tcp/2'], 'is not a websocket address'],
+    [['check', 'ws://127.0.0.1:2', '--origin', 'app.example'], '--origin must be']
+  ]
+  for (const [args, named] of WRONG) {
+    it(`refuses ${JSON.stringify(args.join(' '))} in one line`, async () => {
+      const { code, stdout, stderr } = await command(args)
+      expect(stderr)
+        .to.match(/^waku-light: .*\n$/)
+        .and.include(named)
+      expect({ code, stdout }).to.deep.equal({ code: 2, stdout: '' })
+    })
+  }
+
+  it('prints its version, and help for each command', async () => {
+    const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
+    expect(await command(['--version'])).to.deep.equal({
+      code: 0,
+      stdout: `${version}\n`,
+      stderr: ''
+    })
+    expect((await command(['--help'])).stdout).to.match(/check[^]*pub[^]*sub[^]*history/)
+    const { code, stdout } = await command(['history', '-h'])
+    expect(code).to.equal(0)
+    expect(stdout).to.include('--since TIME').and.not.include('--publish')
+  })
+
+  it('has every flag in the guide, and no others', () => {
+    const named = readFileSync('docs/command.md', 'utf8').match(/(?<=[ `]--)[a-z][a-z-]*/g)
+    expect([...new Set(named)]).to.have.members([...Object.keys(FLAGS), 'no'])
+  })
+
+  it('reads times', () => {
+    const nowMs = Date.UTC(2026, 4, 1, 12)
+    const now = BigInt(nowMs) * 1_000_000n
+    const times = {
+      now,
+      '2h': now - 7_200_000_000_000n,
+      '1h30m': now - 5_400_000_000_000n,
+      '1.5s': now - 1_500_000_000n,
+      '9999w': 0n,
+      '2026-05-01T12:00Z': now,
+      '2026-05-01 14:00:00+02': now,
+      '2026-05-01T17:30:00.000000001+0530': now + 1n,
+      '2026-05-01': BigInt(new Date(2026, 4, 1).getTime()) * 1_000_000n,
+      [nowMs / 1_000]: now,
+      [nowMs]: now,
+      [String(now + 1n)]: now + 1n
+    }
+    for (const [text, time] of Object.entries(times)) {
+      expect(parseTime('--since', text, nowMs), text).to.equal(time)
+    }
+    for (const text of [
+      '2',
+      '2 hours',
+      'h',
+      '2026-13-01',
+      '2026-05-32',
+      '2026-05-01T25:00',
+      '05/01/2026'
+    ]) {
+      expect(() => parseTime('--since', text, nowMs), text).to.throw('--since must be')
+    }
+  })
+
+  it('escapes every control character so that JSON keeps its meaning, and leaves other text alone', () => {
+    const range = (from: number, to: number): number[] =>
+      Array.from({ length: to - from + 1 }, (_, index) => from + index)
+    const text = String.fromCharCode(
+      ...range(0, 0x1f),
+      ...range(0x7f, 0x9f),
+      ...range(0x2028, 0x202e),
+      ...range(0x2066, 0x2069),
+      0x61c,
+      0x200e,
+      0x200f
+    )
+    expect(escapeControls(text)).to.match(/^[ -~]+$/)
+    expect(JSON.parse(escapeControls(JSON.stringify(text)))).to.equal(text)
+    expect(escapeControls('é 日本 שלום 👩‍👧')).to.equal('é 日本 שלום 👩‍👧')
+  })
+
+  it('says so if it was not built, or Node.js is too old', () => {
+    const folder = createFolder()
+    cpSync('cli.js', join(folder, 'cli.mjs'))
+    writeFileSync(
+      join(folder, 'old.cjs'),
+      "Object.defineProperty(process.versions, 'node', { value: '22.12.0' })"
+    )
+    const start = (...args: string[]) =>
+      spawnSync(process.execPath, [...args, 'cli.mjs'], { cwd: folder, encoding: 'utf8', env: {} })
+    expect(start()).to.include({
+      status: 1,
+      stderr:
+        'waku-light: dist/ is missing. In a checkout of the repository, run `npm run build` first.\n'
+    })
+    expect(start('--require=./old.cjs')).to.include({
+      status: 1,
+      stderr: 'waku-light: Node.js 22.13 or newer is needed, but this is 22.12.0\n'
+    })
+  })
+})
