@@ -2,6 +2,7 @@ import type { Connection, Listener, PeerId } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { STORE_DEFAULTS, STORE_QUERY_3, StoreClient } from 'waku-light/store'
 import type { Sync } from 'waku-light/sync'
+import { Access, findPeerId } from './access/access.ts'
 import { AdminServer, type Health } from './admin/admin-server.ts'
 import { Metrics } from './admin/metrics.ts'
 import { type Archive, PROBE } from './archive/archive.ts'
@@ -15,9 +16,10 @@ import { resolveOptions } from './input/resolve-options.ts'
 import { ConnectionLimits } from './limits/connection-limits.ts'
 import { setCertificate } from './limits/transports.ts'
 import type { ResolvedOptions, ServiceNodeOptions } from './options.ts'
-import { MetadataGuard } from './protocols/metadata.ts'
+import { MetadataGuard, PeerLeftError } from './protocols/metadata.ts'
 import { ServiceHost } from './protocols/service-host.ts'
 import { createServices } from './protocols/services.ts'
+import { relayWithNamedPeersOnly } from './relay/named-peers-only.ts'
 import { Publisher } from './relay/publisher.ts'
 import { Reconnector } from './relay/reconnector.ts'
 import { Relay, type RelayResult } from './relay/relay.ts'
@@ -109,6 +111,7 @@ class RunningNode implements ServiceNode {
   readonly #node: RelayNode
   readonly #relay: Relay
   readonly #metrics: Metrics
+  readonly #access: Access
   readonly #subscriptions: FilterSubscriptions
   readonly #guard: MetadataGuard
   readonly #reconnector: Reconnector
@@ -141,11 +144,19 @@ class RunningNode implements ServiceNode {
       relayPeerCounts: () => this.#relay.peerCounts(),
       meshPeerCounts: () => this.#relay.meshPeerCounts()
     })
+    const access = new Access({
+      options,
+      nowMs: this.#nowMs,
+      onRefused: (reason) => this.#metrics.refusals.inc({ reason })
+    })
+    this.#access = access
+    relayWithNamedPeersOnly(node.services.pubsub, access)
     this.#subscriptions = new FilterSubscriptions({
       limits: options.filter,
       idleTimeoutMs: options.idleTimeoutMs,
       nowMs: this.#nowMs,
       connectionTo: (peer) => node.getConnections(peer).findLast(({ status }) => status === 'open'),
+      check: options.authorize && ((caller, topic) => access.check(caller, 'subscribe', [topic])),
       onPushed: () => this.#metrics.filterPushes.inc(),
       onDropped: (reason) => this.#metrics.filterDrops.inc({ reason })
     })
@@ -160,6 +171,7 @@ class RunningNode implements ServiceNode {
       network: { clusterId, pubsubTopics: options.pubsubTopics },
       maxMessageBytes: options.maxMessageBytes,
       hasConfiguredPeers: options.peers.length > 0,
+      configuredPeerIds: access.namedPeers,
       check: (connection) => this.#guard.check(connection)
     })
     this.#store = new StoreClient(
@@ -244,15 +256,18 @@ class RunningNode implements ServiceNode {
       node: this.#node,
       metrics: this.#metrics,
       options: this.#options,
-      nowMs: this.#nowMs
+      nowMs: this.#nowMs,
+      isClosing: () => this.#closing !== undefined
     })
     const publisher = await this.#addServices(host)
     this.#node.addEventListener('connection:open', ({ detail }: CustomEvent<Connection>) => {
       this.#guard.check(detail).catch((error: unknown) => {
-        logger.info(
-          { peerId: detail.remotePeer.toString(), reason: errorMessage(error) },
-          'peer disconnected'
-        )
+        if (!(error instanceof PeerLeftError) && this.#closing === undefined) {
+          logger.info(
+            { peerId: detail.remotePeer.toString(), reason: errorMessage(error) },
+            'peer disconnected'
+          )
+        }
       })
     })
     await this.#startSync()
@@ -268,17 +283,23 @@ class RunningNode implements ServiceNode {
     this.#maintain(host)
     await this.#startAdmin()
     for (const address of this.#options.peers) {
-      this.#reconnector.add(address)
+      // All nodes of a fleet may be given the same list.
+      if (findPeerId(address) !== this.peerId) {
+        this.#reconnector.add(address)
+      }
     }
     const { peerId, multiaddrs, pubsubTopics, adminUrl } = this
     logger.info({ peerId, multiaddrs, pubsubTopics, adminUrl }, 'node started')
   }
 
   async #addServices(host: ServiceHost): Promise<Publisher> {
-    const { standalone, now } = this.#options
+    const { standalone, now, applications } = this.#options
+    const access = this.#access
     const archive = this.#archive
     const publisher = new Publisher(
       {
+        access,
+        applications,
         archive,
         relay: { publish: this.#publish.bind(this) },
         subscriptions: this.#subscriptions,
@@ -287,6 +308,7 @@ class RunningNode implements ServiceNode {
       standalone
     )
     const services = createServices(this.#options, {
+      access,
       archive,
       subscriptions: this.#subscriptions,
       serves: this.#relay.serves.bind(this.#relay),
@@ -313,6 +335,7 @@ class RunningNode implements ServiceNode {
     try {
       this.#sync = await startSync({
         options: this.#options,
+        access: this.#access,
         archive: this.#archive,
         node: this.#node,
         store: this.#store,
@@ -340,6 +363,14 @@ class RunningNode implements ServiceNode {
 
   async #dial(address: string, signal?: AbortSignal): Promise<Connection> {
     const connection = await this.#node.dial(multiaddr(address), { signal })
+    const peer = connection.remotePeer
+    const wasTrusted = this.#access.isTrusted(peer)
+    this.#access.addNamedPeer(peer)
+    if (!wasTrusted && this.#node.getConnections(peer).some((one) => one.direction === 'inbound')) {
+      // The peer was refused as a stranger, and gossipsub tries again only after a disconnection.
+      await this.#node.hangUp(peer)
+      return await this.#dial(address, signal)
+    }
     await this.#guard.check(connection)
     this.#storePeers.markConfigured(connection.remotePeer.toString())
     return connection
@@ -363,6 +394,7 @@ class RunningNode implements ServiceNode {
 
   #maintain(host: ServiceHost): void {
     host.prune()
+    this.#access.prune()
     this.#subscriptions.prune()
     this.#archiveMaintenance ??= this.#maintainArchive()
       .catch((error: unknown) => {
@@ -410,6 +442,7 @@ class RunningNode implements ServiceNode {
     await this.#admin?.close()
     await this.#archiveMaintenance // It may start the sync.
     await this.#sync?.close()
+    this.#access.close()
     this.#subscriptions.close()
     await this.#node.stop()
     // Last, because running requests may still store messages.

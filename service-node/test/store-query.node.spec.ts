@@ -213,7 +213,7 @@ describe('storeQuery3 lookup by hash', () => {
 
   async function ask(request: Partial<StoreQueryRequest>) {
     const service = storeQuery3({
-      pages: archive.pages,
+      open: async () => archive.pages,
       defaultPageLimit: 20,
       maxPageLimit: 100,
       maxPageBytes: 1e6

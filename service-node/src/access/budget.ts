@@ -1,3 +1,5 @@
+import { createHash, randomBytes } from 'node:crypto'
+
 /** How much one IPv4 address or IPv6 /64 network may push. It may use all at once, and regains it evenly over the period. */
 export interface Budget {
   /** Number of messages. @default no limit */
@@ -10,3 +12,92 @@ export interface Budget {
 
 /** {@link Budget} with every default filled in. */
 export type BudgetLimits = { readonly [Name in keyof Budget]-?: number }
+
+/** The parts of a budget that are used, from 0 to 1. */
+interface Usage {
+  messages: number
+  bytes: number
+  atMs: number
+}
+
+/** The table takes about 15 MB at this size. */
+const MAX_NETWORKS = 100_000
+const SHARED_BUDGETS = 4096
+
+/** Allows for the rounding of the parts. */
+const WHOLE = 1 + 1e-10
+
+/**
+ * Tracks the budget of each network. It forgets a network only when that has regained its whole budget. While the table is full, each
+ * further network shares a budget with a few others.
+ */
+export class Budgets {
+  readonly #limits: BudgetLimits
+  readonly #nowMs: () => number
+  readonly #maxNetworks: number
+  readonly #own = new Map<string, Usage>()
+  readonly #shared = new Map<number, Usage>()
+  /** Keeps anybody from choosing whose budget to share. */
+  readonly #salt = randomBytes(16)
+
+  constructor(limits: BudgetLimits, nowMs: () => number, maxNetworks = MAX_NETWORKS) {
+    this.#limits = limits
+    this.#nowMs = nowMs
+    this.#maxNetworks = maxNetworks
+  }
+
+  /** The number of budgets in memory. */
+  get size(): number {
+    return this.#own.size + this.#shared.size
+  }
+
+  /** Counts a message, and returns a function that takes it back. Returns undefined, without counting, if it exceeds the budget. */
+  spend(network: string, messageBytes: number): (() => void) | undefined {
+    const usage = this.#regain(this.#own.get(network) ?? this.#add(network))
+    const [messages, bytes] = [1 / this.#limits.messages, messageBytes / this.#limits.bytes]
+    if (usage.messages + messages > WHOLE || usage.bytes + bytes > WHOLE) {
+      return undefined
+    }
+    usage.messages += messages
+    usage.bytes += bytes
+    return () => reduce(usage, messages, bytes)
+  }
+
+  /** Forgets budgets that are whole again. */
+  prune(): void {
+    for (const table of [this.#own, this.#shared] as Map<unknown, Usage>[]) {
+      for (const [key, usage] of table) {
+        const { messages, bytes } = this.#regain(usage)
+        if (messages === 0 && bytes === 0) {
+          table.delete(key)
+        }
+      }
+    }
+  }
+
+  #add(network: string): Usage {
+    const digest = createHash('sha256').update(this.#salt).update(network).digest()
+    const index = digest.readUInt16BE() % SHARED_BUDGETS
+    const usage = this.#shared.get(index) ?? { messages: 0, bytes: 0, atMs: this.#nowMs() }
+    if (this.#own.size >= this.#maxNetworks) {
+      this.#shared.set(index, usage)
+      return usage
+    }
+    const own = { ...usage } // The network may have used the shared budget until now.
+    this.#own.set(network, own)
+    return own
+  }
+
+  #regain(usage: Usage): Usage {
+    const nowMs = this.#nowMs()
+    const part = Math.max(0, nowMs - usage.atMs) / this.#limits.periodMs
+    reduce(usage, part, part)
+    usage.atMs = nowMs
+    return usage
+  }
+}
+
+function reduce(usage: Usage, messages: number, bytes: number): void {
+  usage.messages = Math.max(0, usage.messages - messages)
+  usage.bytes = Math.max(0, usage.bytes - bytes)
+}

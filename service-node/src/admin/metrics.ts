@@ -27,6 +27,12 @@ export class Metrics {
     buckets: [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1],
     registers: [this.#registry]
   })
+  readonly refusals = new Counter({
+    name: 'waku_refusals_total',
+    help: 'Requests and streams that were refused because of a restriction, by reason',
+    labelNames: ['reason'] as const,
+    registers: [this.#registry]
+  })
   readonly relayed = new Counter({
     name: 'waku_relay_received_total',
     help: 'Messages received by relay',

@@ -19,6 +19,8 @@ export interface PushQueueInit {
   nowMs(): number
   /** The latest connection to the subscriber, if one is open. */
   connection(): Connection | undefined
+  /** While this is true, frames stay queued. */
+  isHeld?(): boolean
   onPushed(): void
   onDropped(reason: DropReason): void
 }
@@ -138,8 +140,8 @@ export class PushQueue {
           return
         }
         const push = this.#pushes[this.#inFlight]
-        if (push === undefined) {
-          return // the queue was closed meanwhile
+        if (push === undefined || this.#init.isHeld?.()) {
+          return // the queue was closed meanwhile, or will be resumed
         }
         await this.#write(push, current)
       }

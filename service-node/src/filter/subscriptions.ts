@@ -1,8 +1,10 @@
 import type { Connection, PeerId } from '@libp2p/interface'
 import { toHex } from 'waku-light/message'
 import { encodeMessagePush } from 'waku-light/wire'
+import { type Caller, toCaller } from '../access/caller.ts'
 import type { ArchivedMessage } from '../archive/archived-message.ts'
 import { toFrame } from '../streams.ts'
+import { Permissions } from './permissions.ts'
 import { type DropReason, PushQueue } from './push-queue.ts'
 
 /** Limits of the filter service. The defaults are those of the reference node. */
@@ -49,6 +51,8 @@ export interface FilterSubscriptionsInit {
   nowMs(): number
   /** The latest connection to a peer, if one is open. */
   connectionTo(peer: PeerId): Connection | undefined
+  /** Asks again whether a subscriber may read a topic, and rejects if not. Absent if permissions cannot change. */
+  readonly check?: ((caller: Caller, contentTopic: string) => Promise<void>) | undefined
   onPushed(): void
   onDropped(reason: DropReason): void
 }
@@ -58,6 +62,7 @@ interface Subscriber {
   /** Keys of `#byCriterion`. */
   readonly criteria: Set<string>
   readonly queue: PushQueue
+  readonly permissions: Permissions | undefined
   seenAtMs: number
 }
 
@@ -101,7 +106,8 @@ export class FilterSubscriptions {
   subscribe(
     peer: PeerId,
     pubsubTopic: string,
-    contentTopics: readonly string[]
+    contentTopics: readonly string[],
+    caller?: Caller
   ): 'subscribed' | 'too-many-subscribers' | 'too-many-criteria' {
     const { maxSubscribers, maxCriteria } = this.#init.limits
     const known = this.#touch(peer)
@@ -119,7 +125,10 @@ export class FilterSubscriptions {
         return 'too-many-subscribers'
       }
     }
-    const subscriber = known ?? this.#createSubscriber(peer)
+    const subscriber = known ?? this.#createSubscriber(peer, caller)
+    for (const contentTopic of contentTopics) {
+      subscriber.permissions?.grant(contentTopic)
+    }
     for (const criterion of added) {
       subscriber.criteria.add(criterion)
       const subscribers = this.#byCriterion.get(criterion) ?? new Set()
@@ -138,6 +147,9 @@ export class FilterSubscriptions {
       return false
     }
     this.#removeCriteria(subscriber, held)
+    for (const contentTopic of contentTopics) {
+      subscriber.permissions?.forget(contentTopic)
+    }
     if (subscriber.criteria.size === 0) {
       this.unsubscribeAll(peer)
     }
@@ -152,6 +164,7 @@ export class FilterSubscriptions {
     }
     this.#removeCriteria(subscriber, subscriber.criteria)
     this.#subscribers.delete(peer.toString())
+    subscriber.permissions?.close()
     subscriber.queue.close()
     return !this.#isExpired(subscriber)
   }
@@ -159,6 +172,12 @@ export class FilterSubscriptions {
   /** Renews a client's subscription. Returns false if it has none. */
   refresh(peer: PeerId): boolean {
     return this.#touch(peer) !== undefined
+  }
+
+  /** Whether {@link FilterSubscriptions.push} would take a message for a duplicate. */
+  hasPushed(hash: Uint8Array): boolean {
+    const pushedAtMs = this.#pushedAtMs.get(toHex(hash)) ?? -Infinity
+    return this.#init.nowMs() - pushedAtMs < DUPLICATE_WINDOW_MS
   }
 
   /** Pushes a message to the subscribers of its topics. */
@@ -172,6 +191,7 @@ export class FilterSubscriptions {
       const frame = toFrame(encodeMessagePush({ message, pubsubTopic }))
       for (const subscriber of subscribers) {
         if (!this.#isExpired(subscriber)) {
+          subscriber.permissions?.renew(contentTopic)
           subscriber.queue.add(frame)
           this.#toWrite.add(subscriber.queue)
         }
@@ -225,14 +245,38 @@ export class FilterSubscriptions {
     return subscriber
   }
 
-  #createSubscriber(peer: PeerId): Subscriber {
-    const { limits, nowMs, connectionTo } = this.#init
-    const queue = new PushQueue({
+  #createSubscriber(peer: PeerId, caller: Caller | undefined): Subscriber {
+    const { limits, nowMs, connectionTo, check } = this.#init
+    const permissions =
+      check &&
+      caller &&
+      new Permissions({
+        nowMs,
+        check: (contentTopic) => {
+          const connection = connectionTo(peer)
+          return check(connection === undefined ? caller : toCaller(connection), contentTopic)
+        },
+        onRenewed: () => queue.resume(),
+        onWithdrawn: () => {
+          this.unsubscribeAll(peer)
+          // Filter has no message for this. Otherwise the client would take itself for subscribed until its next ping.
+          const connection = connectionTo(peer)
+          connection?.close().catch((error: Error) => connection.abort(error))
+        }
+      })
+    const queue: PushQueue = new PushQueue({
       ...this.#init,
       maxBytes: limits.maxBufferBytes,
-      connection: () => connectionTo(peer)
+      connection: () => connectionTo(peer),
+      isHeld: () => permissions?.isChecking === true
     })
-    const subscriber: Subscriber = { peer, criteria: new Set(), queue, seenAtMs: nowMs() }
+    const subscriber: Subscriber = {
+      peer,
+      criteria: new Set(),
+      queue,
+      permissions,
+      seenAtMs: nowMs()
+    }
     this.#subscribers.set(peer.toString(), subscriber)
     queue.resume()
     return subscriber

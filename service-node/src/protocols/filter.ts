@@ -1,16 +1,19 @@
-import type { PeerId } from '@libp2p/interface'
 import {
   decodeFilterSubscribeRequest,
   encodeFilterSubscribeResponse,
   FILTER_SUBSCRIBE_PROTOCOL,
   type FilterSubscribeRequest
 } from 'waku-light/wire'
+import type { Access } from '../access/access.ts'
+import type { Caller } from '../access/caller.ts'
+import { Refusal } from '../access/refusal.ts'
 import type { FilterLimits, FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { RateLimits } from '../limits/rate-limiter.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
 import type { Service } from './service.ts'
 
 export interface FilterConfig {
+  readonly access: Pick<Access, 'check'>
   readonly limits: FilterLimits
   readonly rateLimits?: RateLimits
   readonly subscriptions: FilterSubscriptions
@@ -43,18 +46,18 @@ export function filter(config: FilterConfig): Service {
       statusCode: 429,
       statusDesc: 'filter request rejected due rate limit exceeded'
     }),
-    respond(bytes, log, peer) {
+    async respond(bytes, log, caller) {
       let request: FilterSubscribeRequest
       try {
         request = decodeFilterSubscribeRequest(bytes)
       } catch (error) {
         log.debug(
-          { peerId: peer.toString(), reason: formatDecodeFailure(error) },
+          { peerId: caller.peer.toString(), reason: formatDecodeFailure(error) },
           'cannot decode a filter request'
         )
         return undefined
       }
-      const status = answer(request, peer, config)
+      const status = await answer(request, caller, config)
       return {
         frame: encodeFilterSubscribeResponse({ requestId: request.requestId, ...status }),
         status: String(status.statusCode)
@@ -63,7 +66,12 @@ export function filter(config: FilterConfig): Service {
   }
 }
 
-function answer(request: FilterSubscribeRequest, peer: PeerId, config: FilterConfig): Status {
+async function answer(
+  request: FilterSubscribeRequest,
+  caller: Caller,
+  config: FilterConfig
+): Promise<Status> {
+  const { peer } = caller
   const { subscriptions, limits } = config
   const { type, pubsubTopic, contentTopics } = request
   if (type === 'ping') {
@@ -84,7 +92,15 @@ function answer(request: FilterSubscribeRequest, peer: PeerId, config: FilterCon
   if (!config.serves(pubsubTopic)) {
     return { statusCode: 421, statusDesc: 'Unsupported pubsub topic' }
   }
-  switch (subscriptions.subscribe(peer, pubsubTopic, contentTopics)) {
+  try {
+    await config.access.check(caller, 'subscribe', contentTopics)
+  } catch (error) {
+    if (error instanceof Refusal) {
+      return { statusCode: error.statusCode, statusDesc: error.message }
+    }
+    throw error
+  }
+  switch (subscriptions.subscribe(peer, pubsubTopic, contentTopics, caller)) {
     case 'subscribed':
       return OK
     case 'too-many-criteria':

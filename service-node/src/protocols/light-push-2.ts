@@ -6,6 +6,8 @@ import {
   type LegacyPushResponse,
   LIGHT_PUSH_2_PROTOCOL
 } from 'waku-light/wire'
+import type { Caller } from '../access/caller.ts'
+import { Refusal } from '../access/refusal.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
@@ -20,8 +22,8 @@ export function lightPush2(config: LightPushConfig): Service {
     rateLimits: config.rateLimits,
     refusal: encodeLegacyPushResponse(refuse('N/A', 'TOO_MANY_REQUESTS')),
     tooLarge: encodeLegacyPushResponse(refuse('N/A', tooLarge(config.maxMessageBytes))),
-    async respond(request, log) {
-      const response = await answer(request, config, log)
+    async respond(request, log, caller) {
+      const response = await answer(request, config, log, caller)
       return {
         frame: encodeLegacyPushResponse(response),
         status: response.isSuccess ? 'success' : 'failure'
@@ -33,7 +35,8 @@ export function lightPush2(config: LightPushConfig): Service {
 async function answer(
   request: Uint8Array,
   config: LightPushConfig,
-  log: Logger
+  log: Logger,
+  caller: Caller
 ): Promise<LegacyPushResponse> {
   const push = readPush(request)
   if ('isSuccess' in push) {
@@ -47,11 +50,15 @@ async function answer(
     return refuse(requestId, 'not_published_to_any_peer')
   }
   try {
-    const { status } = await config.publish(pubsubTopic, message, encoded)
+    const { status } = await config.publish(pubsubTopic, message, encoded, caller)
     return status === 'published'
       ? { requestId, isSuccess: true, info: 'OK' }
       : refuse(requestId, 'not_published_to_any_peer')
   } catch (error) {
+    if (error instanceof Refusal) {
+      const kind = error.statusCode === 403 ? 'forbidden' : 'TOO_MANY_REQUESTS'
+      return refuse(requestId, `${kind}: ${error.message}`)
+    }
     log.debug({ reason: errorMessage(error) }, 'light push failed')
     return refuse(requestId, errorMessage(error))
   }

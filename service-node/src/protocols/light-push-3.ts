@@ -6,6 +6,8 @@ import {
   LIGHT_PUSH_3_PROTOCOL,
   type LightPushResponse
 } from 'waku-light/wire'
+import type { Caller } from '../access/caller.ts'
+import { Refusal } from '../access/refusal.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
@@ -32,8 +34,8 @@ export function lightPush3(config: LightPushConfig): Service {
       statusDesc: 'Request rejected due to too many requests'
     }),
     tooLarge: encodeLightPushResponse({ requestId: NO_ID, ...tooLarge(config.maxMessageBytes) }),
-    async respond(request, log) {
-      return toAnswer(await answer(request, config, log))
+    async respond(request, log, caller) {
+      return toAnswer(await answer(request, config, log, caller))
     }
   }
 }
@@ -45,7 +47,8 @@ function toAnswer(response: LightPushResponse): Answer {
 async function answer(
   request: Uint8Array,
   config: LightPushConfig,
-  log: Logger
+  log: Logger,
+  caller: Caller
 ): Promise<LightPushResponse> {
   const push = readPush(request, config)
   if ('statusCode' in push) {
@@ -53,11 +56,14 @@ async function answer(
   }
   const { requestId, pubsubTopic, message, encoded } = push
   try {
-    const outcome = await config.publish(pubsubTopic, message, encoded)
+    const outcome = await config.publish(pubsubTopic, message, encoded, caller)
     return outcome.status === 'published'
       ? { requestId, statusCode: 200, relayPeerCount: outcome.relayPeerCount }
       : { requestId, statusCode: 505, statusDesc: 'No peers for topic, skipping publish' }
   } catch (error) {
+    if (error instanceof Refusal) {
+      return { requestId, statusCode: error.statusCode, statusDesc: error.message }
+    }
     log.debug({ reason: errorMessage(error) }, 'light push failed')
     return { requestId, statusCode: 500, statusDesc: errorMessage(error) }
   }

@@ -1,4 +1,5 @@
 import { toPubsubTopic, type WakuMessage } from 'waku-light/message'
+import type { Caller } from '../access/caller.ts'
 import type { RateLimits } from '../limits/rate-limiter.ts'
 import type { PublishOutcome } from '../relay/publisher.ts'
 
@@ -15,8 +16,13 @@ export interface LightPushConfig {
   readonly rateLimits?: RateLimits
   /** Whether this node relays a pubsub topic. */
   serves(pubsubTopic: string): boolean
-  /** @throws {@link ServiceNodeError} if the archive fails */
-  publish(pubsubTopic: string, message: WakuMessage, encoded: Uint8Array): Promise<PublishOutcome>
+  /** @throws {@link Refusal}, or {@link ServiceNodeError} if the archive fails */
+  publish(
+    pubsubTopic: string,
+    message: WakuMessage,
+    encoded: Uint8Array,
+    caller: Caller
+  ): Promise<PublishOutcome>
 }
 
 /** A decoded light push request. */

@@ -13,6 +13,9 @@ import type { Service } from './service.ts'
 
 const GRACE_MS = 150
 
+/** The connection ended before the peer had named its cluster. */
+export class PeerLeftError extends ConnectionError {}
+
 /** Serves metadata: the cluster and the shards of this node. */
 export function metadata(clusterId: number, shards: readonly number[]): Service {
   const frame = encodeMetadata({ clusterId, shards })
@@ -63,9 +66,14 @@ export class MetadataGuard {
         throw new ClusterMismatchError(clusterId, remoteClusterId, peerId.toString())
       }
     } catch (cause) {
-      if (cause instanceof ClusterMismatchError) {
-        // The peer asks this node at the same time. It should get its answer first, to know the reason.
-        await delay(GRACE_MS, undefined, { ref: false })
+      // A peer of another cluster asks this node at the same time, and should get its answer first, to know the reason. A peer that
+      // leaves resets its streams just before it closes the connection.
+      await delay(GRACE_MS, undefined, { ref: false })
+      if (connection.status !== 'open' && !(cause instanceof ClusterMismatchError)) {
+        // A page was closed or reloaded. The peer may be back already, on another connection.
+        throw new PeerLeftError(`peer ${peerId.toString()} did not answer the metadata request`, {
+          cause
+        })
       }
       await hangUp(peerId).catch((error: Error) => connection.abort(error))
       throw cause instanceof ClusterMismatchError

@@ -1,8 +1,10 @@
 import type { Connection, Stream } from '@libp2p/interface'
+import { type Caller, toCaller } from '../access/caller.ts'
 import type { Metrics } from '../admin/metrics.ts'
-import { toNetwork } from '../limits/connection-limits.ts'
+import { afterLeavingTime } from '../leaving.ts'
 import { linkOf } from '../limits/link.ts'
 import { RateLimiter } from '../limits/rate-limiter.ts'
+import type { Logger } from '../logger.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
 import { serveExchange } from './exchange.ts'
@@ -13,6 +15,7 @@ export interface ServiceHostInit {
   readonly metrics: Metrics
   readonly options: Pick<ResolvedOptions, 'logger' | 'timeLimits' | 'maxStreams' | 'maxUnreadBytes'>
   readonly nowMs: () => number
+  isClosing(): boolean
 }
 
 /** Serves request-response protocols and applies their limits. */
@@ -21,10 +24,24 @@ export class ServiceHost {
   /** Sizes of the responses that clients have not read yet, oldest first. */
   readonly #unread = new Map<Stream, number>()
   #unreadBytes = 0
+  /** Silent while the node closes, because requests that lose the archive then are no fault. */
+  readonly #log: Logger
   readonly #limiters: RateLimiter[] = []
 
   constructor(init: ServiceHostInit) {
+    const { logger } = init.options
+    const forward = (level: keyof Logger) => (data: object, message: string) => {
+      if (!init.isClosing()) {
+        logger[level](data, message)
+      }
+    }
     this.#init = init
+    this.#log = {
+      debug: forward('debug'),
+      info: forward('info'),
+      warn: forward('warn'),
+      error: forward('error')
+    }
   }
 
   /** Starts to serve a protocol. */
@@ -55,12 +72,13 @@ export class ServiceHost {
   ): Promise<void> {
     const { metrics, options } = this.#init
     const { protocol, refusal } = service
-    let status = 'rate-limited'
+    const caller = toCaller(connection)
+    let status: string | undefined = 'rate-limited'
     if (connection.streams.length > options.maxStreams) {
       stream.abort(new Error('too many streams'))
       status = 'too-many-streams'
-    } else if (limiter.admit(connection.remotePeer.toString(), networkOf(connection))) {
-      status = await this.#answer(service, stream, connection)
+    } else if (limiter.admit(connection.remotePeer.toString(), caller.network)) {
+      status = await this.#answer(service, stream, connection, caller)
     } else if (refusal === undefined) {
       stream.abort(new Error('too many requests'))
     } else {
@@ -70,24 +88,35 @@ export class ServiceHost {
         respond: () => undefined
       })
     }
-    metrics.requests.inc({ protocol, status })
+    if (status !== undefined) {
+      metrics.requests.inc({ protocol, status })
+    }
   }
 
-  /** @returns the status for the metrics */
-  async #answer(service: Service, stream: Stream, connection: Connection): Promise<string> {
-    const peer = connection.remotePeer
-    const { metrics, options } = this.#init
+  /** @returns the status for the metrics, or undefined if the stream carried no request */
+  async #answer(
+    service: Service,
+    stream: Stream,
+    connection: Connection,
+    caller: Caller
+  ): Promise<string | undefined> {
+    const { metrics } = this.#init
     const { protocol } = service
     let status: string | undefined
+    let [isUsed, isRefused] = [false, false]
+    stream.addEventListener('message', ({ data }) => {
+      isUsed ||= data.byteLength > 0
+    })
     const failure = await serveExchange(stream, {
       ...this.#exchange(service, connection),
       respond: async (request) => {
         const stop = metrics.requestSeconds.startTimer({ protocol })
-        const answer = await service.respond(request, options.logger, peer)
+        const answer = await service.respond(request, this.#log, caller)
         stop()
         if (answer !== undefined) {
           status = answer.status
-          this.#addUnread(stream, answer.frame.length)
+          isRefused = answer.frame === undefined
+          this.#addUnread(stream, answer.frame?.length ?? 0)
         }
         return answer?.frame
       }
@@ -97,9 +126,30 @@ export class ServiceHost {
     if (failure === undefined) {
       return isDropped ? 'unread' : (status ?? 'too-large') // A response may be sent in full, but never read.
     }
-    const peerId = peer.toString()
-    options.logger.debug({ protocol, peerId, reason: failure.message }, 'request failed')
-    return status === undefined ? 'reset' : 'unread'
+    if (status !== undefined) {
+      // Some clients reset the stream or leave it open when they have read the response, so this is no sign of a fault.
+      return isRefused ? status : 'unread'
+    }
+    if (!isUsed) {
+      return undefined // Clients open streams ahead of their requests, and do not need them all.
+    }
+    this.#logFailure(protocol, stream, connection, failure)
+    return 'reset'
+  }
+
+  /** Logs a request that got no answer, unless the client has cancelled it or left. */
+  #logFailure(protocol: string, stream: Stream, connection: Connection, failure: Error): void {
+    const report = (): void => {
+      if (stream.status !== 'reset' && connection.status === 'open') {
+        const peerId = connection.remotePeer.toString()
+        this.#log.debug({ protocol, peerId, reason: failure.message }, 'request failed')
+      }
+    }
+    if (failure.name === 'UnexpectedEOFError') {
+      afterLeavingTime(report)
+    } else {
+      report()
+    }
   }
 
   #exchange({ maxRequestBytes, tooLarge }: Service, connection: Connection) {
@@ -128,10 +178,4 @@ export class ServiceHost {
     this.#unreadBytes -= this.#unread.get(stream) ?? 0
     this.#unread.delete(stream)
   }
-}
-
-/** The network of the client. Behind a trusted proxy, `remoteAddr` has the address of the client as well. */
-function networkOf({ remoteAddr }: Connection): string {
-  const [, , address = ''] = remoteAddr.toString().split('/')
-  return toNetwork(address)
 }

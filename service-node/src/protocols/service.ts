@@ -1,4 +1,4 @@
-import type { PeerId } from '@libp2p/interface'
+import type { Caller } from '../access/caller.ts'
 import type { RateLimits } from '../limits/rate-limiter.ts'
 import type { Logger } from '../logger.ts'
 
@@ -15,18 +15,18 @@ export interface Service {
   /**
    * Answers a request.
    *
-   * @param peer - the sender of the request
    * @returns the response, or undefined to reset the stream
    */
   respond(
     request: Uint8Array,
     log: Logger,
-    peer: PeerId
+    caller: Caller
   ): Promise<Answer | undefined> | Answer | undefined
 }
 
 /** An encoded response, and its status for the metrics. */
 export interface Answer {
-  readonly frame: Uint8Array
+  /** Undefined resets the stream, for a refusal or a failure that the protocol cannot express. */
+  readonly frame: Uint8Array | undefined
   readonly status: string
 }

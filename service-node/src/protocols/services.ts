@@ -1,3 +1,4 @@
+import type { Access } from '../access/access.ts'
 import type { Archive } from '../archive/archive.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -13,6 +14,7 @@ import type { StoreConfig } from './store-config.ts'
 import { storeQuery3 } from './store-query-3.ts'
 
 export interface ServicesInit extends Pick<LightPushConfig, 'serves' | 'publish'> {
+  readonly access: Access
   readonly archive: Archive
   readonly subscriptions: FilterSubscriptions
 }
@@ -20,7 +22,7 @@ export interface ServicesInit extends Pick<LightPushConfig, 'serves' | 'publish'
 /** Creates the services for all request-response protocols of the node. */
 export function createServices(options: ResolvedOptions, init: ServicesInit): readonly Service[] {
   const { clusterId, shards, rateLimits } = options
-  const { archive, subscriptions, serves, publish } = init
+  const { access, archive, subscriptions, serves, publish } = init
   const pushConfig: LightPushConfig = {
     ...options,
     rateLimits: rateLimits.lightPush,
@@ -30,7 +32,8 @@ export function createServices(options: ResolvedOptions, init: ServicesInit): re
   const storeConfig: StoreConfig = {
     ...options,
     rateLimits: rateLimits.store,
-    pages: archive.pages
+    open: (caller, contentTopics, isLookup) =>
+      access.openPages(caller, archive.pages, contentTopics, isLookup)
   }
   return [
     metadata(clusterId, shards),
@@ -39,6 +42,6 @@ export function createServices(options: ResolvedOptions, init: ServicesInit): re
     storeQuery3(storeConfig),
     storeBeta4(storeConfig),
     storeBeta2(storeConfig),
-    filter({ limits: options.filter, rateLimits: rateLimits.filter, subscriptions, serves })
+    filter({ limits: options.filter, rateLimits: rateLimits.filter, subscriptions, serves, access })
   ]
 }

@@ -7,6 +7,7 @@ import {
   type HistoryResponseBeta2,
   STORE_BETA2_PROTOCOL
 } from 'waku-light/wire'
+import { Refusal } from '../access/refusal.ts'
 import type { Pages } from '../archive/archive.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import type { PageRow } from '../archive/page-reader.ts'
@@ -26,23 +27,32 @@ const BATCH_MESSAGES = 1000
  * Serves store 2.0.0-beta2, as specified at that time.
  *
  * The protocol has no error responses, and an empty page means the end of the history. So the stream is reset if a query cannot be decoded,
- * has too many topics or has an unknown cursor.
+ * has too many topics, has an unknown cursor or is refused.
  */
 export function storeBeta2(config: StoreConfig): Service {
   return {
     protocol: STORE_BETA2_PROTOCOL,
     maxRequestBytes: MAX_STORE_REQUEST_BYTES,
     rateLimits: config.rateLimits,
-    async respond(bytes) {
+    async respond(bytes, log, caller) {
       const query = decodeHistoryQueryBeta2(bytes)
-      const after =
-        query.cursor === undefined ? undefined : await findCursor(query.cursor, config.pages)
-      if (query.pageSize < 0n || query.topics.length > MAX_CONTENT_TOPICS || after === 'unknown') {
+      if (query.pageSize < 0n || query.topics.length > MAX_CONTENT_TOPICS) {
         return undefined
       }
-      return {
-        frame: encodeHistoryResponseBeta2(await readPage(query, after, config)),
-        status: 'answered'
+      try {
+        const pages = await config.open(caller, query.topics)
+        const after = query.cursor === undefined ? undefined : await findCursor(query.cursor, pages)
+        if (after === 'unknown') {
+          return undefined
+        }
+        const response = await readPage(query, after, config, pages)
+        return { frame: encodeHistoryResponseBeta2(response), status: 'answered' }
+      } catch (error) {
+        if (error instanceof Refusal) {
+          return { frame: undefined, status: String(error.statusCode) }
+        }
+        log.error({ err: error }, 'store query failed')
+        return { frame: undefined, status: 'failed' }
       }
     }
   }
@@ -51,10 +61,11 @@ export function storeBeta2(config: StoreConfig): Service {
 async function readPage(
   query: HistoryQueryBeta2,
   after: ArchiveKey | undefined,
-  config: StoreConfig
+  config: StoreConfig,
+  pages: Pages
 ): Promise<HistoryResponseBeta2> {
   const { requestId, forward } = query
-  const { rows, last, next } = await readRows(query, after, config)
+  const { rows, last, next } = await readRows(query, after, config, pages)
   const messages = (forward ? rows : rows.reverse()).map(
     ({ message }) => message as Uint8Array<ArrayBuffer>
   )
@@ -78,7 +89,8 @@ interface Rows {
 async function readRows(
   query: HistoryQueryBeta2,
   start: ArchiveKey | undefined,
-  config: StoreConfig
+  config: StoreConfig,
+  pages: Pages
 ): Promise<Rows> {
   const { forward, pageSize, topics } = query
   const isUnpaged = pageSize === 0n
@@ -86,7 +98,7 @@ async function readRows(
   let bytesLeft = config.maxPageBytes
   let after = start
   for (;;) {
-    const page = await config.pages.readPage({
+    const page = await pages.readPage({
       order: 'received-digest',
       contentTopics: topics,
       after,
@@ -106,7 +118,13 @@ async function readRows(
 }
 
 async function findCursor(bytes: Uint8Array, pages: Pages): Promise<ArchiveKey | 'unknown'> {
-  const { digest, receivedTime: time } = decodeHistoryIndexBeta2(bytes)
+  let index: ReturnType<typeof decodeHistoryIndexBeta2>
+  try {
+    index = decodeHistoryIndexBeta2(bytes)
+  } catch {
+    return 'unknown'
+  }
+  const { digest, receivedTime: time } = index
   const key = readCursorDigest(digest)
   return key !== undefined && (await pages.hasReceivedDigest(time, key.digest))
     ? { time, ...key }

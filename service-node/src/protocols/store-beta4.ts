@@ -8,6 +8,8 @@ import {
   type HistoryResponse,
   STORE_BETA4_PROTOCOL
 } from 'waku-light/wire'
+import type { Caller } from '../access/caller.ts'
+import { Refusal } from '../access/refusal.ts'
 import type { Pages } from '../archive/archive.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import type { Page } from '../archive/page-reader.ts'
@@ -32,11 +34,16 @@ export function storeBeta4(config: StoreConfig): Service {
     maxRequestBytes: MAX_STORE_REQUEST_BYTES,
     rateLimits: config.rateLimits,
     refusal: encodeHistoryResponse(refuse('N/A', TOO_MANY_REQUESTS)),
-    respond: (bytes, log) => answer(bytes, config, log)
+    respond: (bytes, log, caller) => answer(bytes, config, log, caller)
   }
 }
 
-async function answer(bytes: Uint8Array, config: StoreConfig, log: Logger): Promise<Answer> {
+async function answer(
+  bytes: Uint8Array,
+  config: StoreConfig,
+  log: Logger,
+  caller: Caller
+): Promise<Answer> {
   let query: HistoryQuery
   try {
     query = decodeHistoryQuery(bytes)
@@ -44,22 +51,27 @@ async function answer(bytes: Uint8Array, config: StoreConfig, log: Logger): Prom
     // The reference node also sends an empty frame if it cannot decode the query.
     return { frame: new Uint8Array(), status: 'undecodable' }
   }
-  const response = await readPage(query, config, log)
+  const response = await readPage(query, config, log, caller)
   return { frame: encodeHistoryResponse(response), status: String(response.error) }
 }
 
 async function readPage(
   query: HistoryQuery,
   config: StoreConfig,
-  log: Logger
+  log: Logger,
+  caller: Caller
 ): Promise<HistoryResponse> {
   const { requestId, contentTopics, cursor } = query
+  if (contentTopics.length > MAX_CONTENT_TOPICS) {
+    return refuse(requestId, HISTORY_ERROR.INVALID_CURSOR)
+  }
   try {
-    const after = cursor === undefined ? undefined : await findCursor(cursor, config.pages)
-    if (after === 'unknown' || contentTopics.length > MAX_CONTENT_TOPICS) {
+    const pages = await config.open(caller, contentTopics)
+    const after = cursor === undefined ? undefined : await findCursor(cursor, pages)
+    if (after === 'unknown') {
       return refuse(requestId, HISTORY_ERROR.INVALID_CURSOR)
     }
-    const page = await config.pages.readPage({
+    const page = await pages.readPage({
       order: 'timestamp-digest',
       pubsubTopic: query.pubsubTopic || undefined,
       contentTopics,
@@ -74,6 +86,9 @@ async function readPage(
     const messages = page.rows.map(({ message }) => message as Uint8Array<ArrayBuffer>)
     return { requestId, messages, cursor: toCursor(page), error: HISTORY_ERROR.NONE }
   } catch (error) {
+    if (error instanceof Refusal) {
+      return refuse(requestId, error.statusCode)
+    }
     log.error({ err: error }, 'store query failed')
     return refuse(requestId, SERVICE_UNAVAILABLE)
   }

@@ -1,9 +1,15 @@
+import type { Caller } from '../access/caller.ts'
 import type { Pages } from '../archive/archive.ts'
 import type { RateLimits } from '../limits/rate-limiter.ts'
 
 /** Configuration of all store protocols. */
 export interface StoreConfig {
-  readonly pages: Pages
+  /**
+   * Returns the part of the archive that the sender of a query may read.
+   *
+   * @throws {@link Refusal}, as do the methods of the result
+   */
+  open(caller: Caller, contentTopics: readonly string[], isLookup?: boolean): Promise<Pages>
   /** Number of messages in a page if the query does not specify it. */
   readonly defaultPageLimit: number
   /** Largest number of messages in a page. */

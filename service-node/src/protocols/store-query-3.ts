@@ -7,6 +7,8 @@ import {
   type StoreQueryRequest,
   type StoreQueryResponse
 } from 'waku-light/wire'
+import type { Caller } from '../access/caller.ts'
+import { Refusal } from '../access/refusal.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import type { PageRow } from '../archive/page-reader.ts'
 import { errorMessage } from '../errors.ts'
@@ -29,8 +31,8 @@ export function storeQuery3(config: StoreConfig): Service {
     maxRequestBytes: MAX_STORE_REQUEST_BYTES,
     rateLimits: config.rateLimits,
     refusal: encodeStoreQueryResponse(refuse('N/A', 429, 'TOO_MANY_REQUESTS')),
-    async respond(bytes, log) {
-      const response = await answer(bytes, config, log)
+    async respond(bytes, log, caller) {
+      const response = await answer(bytes, config, log, caller)
       return { frame: encodeStoreQueryResponse(response), status: String(response.statusCode) }
     }
   }
@@ -39,7 +41,8 @@ export function storeQuery3(config: StoreConfig): Service {
 async function answer(
   bytes: Uint8Array,
   config: StoreConfig,
-  log: Logger
+  log: Logger,
+  caller: Caller
 ): Promise<StoreQueryResponse> {
   let request: StoreQueryRequest
   try {
@@ -54,8 +57,11 @@ async function answer(
     return refuse(requestId, 400, `BAD_REQUEST: ${problem}`)
   }
   try {
-    return await readPage(request, config)
+    return await readPage(request, config, caller)
   } catch (error) {
+    if (error instanceof Refusal) {
+      return refuse(requestId, error.statusCode, error.message)
+    }
     log.error({ err: error }, 'store query failed')
     return refuse(requestId, 500, `archive error: ${errorMessage(error)}`)
   }
@@ -90,17 +96,19 @@ function findProblem(request: StoreQueryRequest): string | undefined {
 
 async function readPage(
   request: StoreQueryRequest,
-  config: StoreConfig
+  config: StoreConfig,
+  caller: Caller
 ): Promise<StoreQueryResponse> {
   const { requestId, includeData, paginationForward: forward, paginationCursor, timeEnd } = request
+  const pages = await config.open(caller, request.contentTopics, request.messageHashes.length > 0)
   let after: ArchiveKey | undefined
   if (paginationCursor !== undefined) {
-    after = await config.pages.findHash(paginationCursor)
+    after = await pages.findHash(paginationCursor)
     if (after === undefined) {
       return refuse(requestId, 300, 'BAD_RESPONSE: archive error: DRIVER_ERROR: cursor not found')
     }
   }
-  const { rows, last, next } = await config.pages.readPage({
+  const { rows, last, next } = await pages.readPage({
     order: 'timestamp-hash',
     pubsubTopic: request.pubsubTopic,
     contentTopics: request.contentTopics,

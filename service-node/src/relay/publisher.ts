@@ -1,4 +1,8 @@
 import { toHex, type WakuMessage } from 'waku-light/message'
+import type { Access } from '../access/access.ts'
+import { isOfApplications } from '../access/applications.ts'
+import type { Caller } from '../access/caller.ts'
+import type { Archive } from '../archive/archive.ts'
 import {
   type ArchivedMessage,
   isArchivable,
@@ -15,9 +19,12 @@ export type PublishOutcome =
   | { readonly status: 'not-relayed' }
 
 export interface PublisherComponents {
-  readonly archive: { insert(message: ArchivedMessage): Promise<unknown> }
+  readonly access: Pick<Access, 'check' | 'budgetOf'>
+  /** Messages of other applications are relayed between named peers, but not archived. */
+  readonly applications: readonly string[] | undefined
+  readonly archive: Pick<Archive, 'insert' | 'pages'>
   readonly relay: Pick<Relay, 'publish'>
-  readonly subscriptions: Pick<FilterSubscriptions, 'push'>
+  readonly subscriptions: Pick<FilterSubscriptions, 'push' | 'hasPushed'>
   readonly now: Clock
 }
 
@@ -42,17 +49,19 @@ export class Publisher {
    * Publishes a pushed message.
    *
    * @param encoded - `message` as received; relayed and archived verbatim
-   * @throws {@link ServiceNodeError} if the archive failed: nothing was relayed then
+   * @throws {@link Refusal}, or {@link ServiceNodeError} if the archive failed: nothing was relayed then
    */
   async publish(
     pubsubTopic: string,
     message: WakuMessage,
-    encoded: Uint8Array
+    encoded: Uint8Array,
+    caller: Caller
   ): Promise<PublishOutcome> {
+    // The time that `authorize` takes must not make the message too old for the archive.
+    const isKept = this.#isKept(message)
+    await this.#components.access.check(caller, 'push', [message.contentTopic])
     const row = this.#toRow(pubsubTopic, message, encoded)
-    // Archive the message even if it was relayed before: it may have been ephemeral then, or too far from the node's clock.
-    await this.#archive(row, message)
-    this.#components.subscriptions.push(row)
+    await this.#accept(row, isKept, caller)
     const key = toHex(row.hash)
     if (this.#relayed.has(key)) {
       return { status: 'published', relayPeerCount: this.#relayed.get(key) }
@@ -73,7 +82,9 @@ export class Publisher {
   async receive(pubsubTopic: string, message: WakuMessage, encoded: Uint8Array): Promise<void> {
     const row = this.#toRow(pubsubTopic, message, encoded)
     this.#components.subscriptions.push(row)
-    await this.#archive(row, message)
+    if (this.#isKept(message)) {
+      await this.#components.archive.insert(row)
+    }
     this.#remember(toHex(row.hash), undefined)
   }
 
@@ -81,10 +92,30 @@ export class Publisher {
     return toArchivedMessage(pubsubTopic, message, encoded, this.#components.now())
   }
 
-  async #archive(row: ArchivedMessage, message: WakuMessage): Promise<void> {
-    if (isArchivable(message, this.#components.now())) {
-      await this.#components.archive.insert(row)
+  #isKept(message: WakuMessage): boolean {
+    const { applications, now } = this.#components
+    return isArchivable(message, now()) && isOfApplications(message.contentTopic, applications)
+  }
+
+  /** Archives a message and pushes it to subscribers. Only a new one counts against the budget, so a client can always repeat a push. */
+  async #accept(row: ArchivedMessage, isKept: boolean, caller: Caller): Promise<void> {
+    const { access, archive, subscriptions } = this.#components
+    const spend = access.budgetOf(caller)
+    const isFree =
+      spend === undefined ||
+      (await archive.pages.findHash(row.hash)) !== undefined ||
+      (!isKept && subscriptions.hasPushed(row.hash))
+    const refund = isFree ? undefined : spend(row.encoded.length)
+    let isNew = false
+    try {
+      // Archive the message even if it was relayed before: it may have been ephemeral then, or too far from the node's clock.
+      isNew = !isKept || (await archive.insert(row))
+    } finally {
+      if (!isNew) {
+        refund?.()
+      }
     }
+    subscriptions.push(row)
   }
 
   async #relay(pubsubTopic: string, encoded: Uint8Array, key: string): Promise<PublishOutcome> {

@@ -46,7 +46,9 @@ export class Reconnector {
         this.#init.logger.info({ address }, 'peer connected')
         await Promise.race([disconnected, stopped])
       } catch (error) {
-        this.#init.logger.warn({ address, reason: errorMessage(error) }, 'cannot connect to peer')
+        if (!signal.aborted) {
+          this.#init.logger.warn({ address, reason: errorMessage(error) }, 'cannot connect to peer')
+        }
       }
       failures = performance.now() - startedAtMs > STABLE_MS ? 0 : failures + 1
       await delay(backoffMs(failures), undefined, { signal }).catch(() => undefined)

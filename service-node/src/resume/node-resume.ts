@@ -134,7 +134,7 @@ export class NodeResume {
   #report({ status, gaps, error }: ResumeState): void {
     const { options, metrics, peers } = this.#init
     const added = this.#added
-    if (error !== undefined && peers.trusted().length > 0) {
+    if (error !== undefined && !this.#stop.signal.aborted && peers.trusted().length > 0) {
       metrics.resumes.inc({ outcome: 'failed' })
       options.logger.warn({ reason: errorMessage(error), added }, 'not resumed yet')
     } else if (status !== 'offline' && gaps.length === 0 && (this.#isFirst || added > 0)) {

@@ -3,6 +3,7 @@ import type { Coverage } from 'waku-light/archive'
 import { StorageError, StorageFullError } from 'waku-light/errors'
 import { messageSizeBytes, toNanoseconds } from 'waku-light/message'
 import type { ResumeComponents } from 'waku-light/resume'
+import { isOfApplications } from '../access/applications.ts'
 import type { Archive, Mark } from '../archive/archive.ts'
 import { fromStoredMessage, isStorable, toStoredMessage } from '../archive/archived-message.ts'
 import { isDiskFull } from '../archive/database-errors.ts'
@@ -14,14 +15,17 @@ import { decodeMark, fromFirstReleaseMark, toFirstReleaseKey } from './marks.ts'
 const KEYS_PER_PAGE = 100
 
 /**
- * Adapts the node's archive to resume. Leaves out messages on other shards, those that are too old or too large, and those that are
- * ephemeral or without a timestamp. The coverage belongs to one set of shards: after a change of shards, resume starts again.
+ * Adapts the node's archive to resume. Leaves out messages on other shards or of other applications, those that are too old or too large, and those that are
+ * ephemeral or without a timestamp. The coverage belongs to one set of shards and applications: after a change, resume starts again.
  *
  * @param onAdd - called with the number of new messages
  */
 export function toResumeArchive(
   archive: Archive,
-  init: Pick<ResolvedOptions, 'now' | 'maxMessageBytes' | 'pubsubTopics' | 'retention'> & {
+  init: Pick<
+    ResolvedOptions,
+    'now' | 'maxMessageBytes' | 'pubsubTopics' | 'retention' | 'applications'
+  > & {
     /** How much history the archive should have. */
     readonly windowMs: number
     /** Called with the start of that history, and the time until which the archive is complete. */
@@ -29,9 +33,10 @@ export function toResumeArchive(
   },
   onAdd: (count: number) => void
 ): ResumeComponents['archive'] {
-  const { now, maxMessageBytes, pubsubTopics } = init
+  const { now, maxMessageBytes, pubsubTopics, applications } = init
   const served = new Set(pubsubTopics)
-  const toKey = (name: string): string => JSON.stringify(['coverage', name, ...[...served].sort()])
+  const scope = [...[...served].sort(), ...(applications?.toSorted() ?? [])]
+  const toKey = (name: string): string => JSON.stringify(['coverage', name, ...scope])
   /** Messages before this time are not wanted, or have been deleted because there were too many. */
   const findStart = async (): Promise<bigint> => {
     const start = now() - BigInt(Math.round(init.windowMs)) * 1_000_000n
@@ -50,6 +55,7 @@ export function toResumeArchive(
       const taken = messages.filter(
         (message) =>
           served.has(message.pubsubTopic) &&
+          isOfApplications(message.contentTopic, applications) &&
           isStorable(message) &&
           (message.timestamp ?? 0n) >= start &&
           messageSizeBytes(message) <= maxMessageBytes

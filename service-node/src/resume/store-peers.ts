@@ -14,6 +14,8 @@ export interface StorePeersInit {
   readonly maxMessageBytes: number
   /** True if the options name peers to connect to. */
   readonly hasConfiguredPeers: boolean
+  /** The peer ids in their addresses. These peers count as configured whichever side has dialed. */
+  readonly configuredPeerIds: Iterable<string>
   /** Resolves for a connection to a peer of the same cluster. */
   check(connection: Connection): Promise<void>
 }
@@ -31,13 +33,14 @@ export class StorePeers implements ServicePeers {
   readonly #stores = new Map<string, PeerId>()
   /** The store peers that share a pubsub topic with this node, so that new messages arrive by relay. */
   readonly #ready = new Map<string, PeerId>()
-  readonly #configured = new Set<string>()
+  readonly #configured: Set<string>
   readonly #listeners = new Set<PeerListener>()
 
   /** Create it before the node starts, so that it sees every peer. */
   constructor(init: StorePeersInit) {
     const { node } = init
     this.#init = init
+    this.#configured = new Set(init.configuredPeerIds)
     node.addEventListener('peer:identify', ({ detail }: CustomEvent<IdentifyResult>) => {
       const { protocols, connection, peerId } = detail
       if (protocols.includes(STORE_QUERY_3_PROTOCOL) && protocols.includes(RELAY_PROTOCOL)) {

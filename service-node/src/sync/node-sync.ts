@@ -1,10 +1,13 @@
 import type { IdentifyResult } from '@libp2p/interface'
+import { hasErrorCode } from 'waku-light/errors'
 import type { StoreClient } from 'waku-light/store'
 import { createSync, type Sync, type SyncNode, type SyncProgress } from 'waku-light/sync'
 import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
+import type { Access } from '../access/access.ts'
 import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
 import { errorMessage } from '../errors.ts'
+import { afterLeavingTime } from '../leaving.ts'
 import { DEFAULT_OPTIONS, type ResolvedOptions } from '../options.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
 import { toSyncArchive } from './sync-archive.ts'
@@ -17,6 +20,7 @@ const TOPIC_BYTES = 1024
 
 export interface NodeSyncInit {
   readonly options: ResolvedOptions
+  readonly access: Access
   readonly archive: Archive
   readonly node: RelayNode
   /** Fetches messages that are too large to transfer. */
@@ -29,13 +33,13 @@ export interface NodeSyncInit {
  * protocols to the first peer. Sync serves no lookups, because the node already answers store queries by hash.
  */
 export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
-  const { options, archive, node, store } = init
+  const { options, archive, store } = init
   const { sync: given, now, retention } = options
   if (given === false) {
     return undefined
   }
   const sync = await createSync(
-    { node: toSyncNode(node), archive: toSyncArchive(archive, options), store },
+    { node: toSyncNode(init), archive: toSyncArchive(archive, options), store },
     {
       ...(given === true ? undefined : given),
       pubsubTopics: options.pubsubTopics,
@@ -54,9 +58,24 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
 }
 
 /** Reports only peers that support sync, and only those that this node dialed, because the dialing side starts the first session. */
-function toSyncNode(node: RelayNode): SyncNode {
+function toSyncNode({ node, access }: NodeSyncInit): SyncNode {
   return {
-    streamHost: node,
+    // A restricted node neither answers strangers nor starts a session with them.
+    streamHost: {
+      handle: (protocol, handler, options) =>
+        node.handle(
+          protocol,
+          (stream, connection) =>
+            access.admitsTo('sync', connection.remotePeer)
+              ? handler(stream, connection)
+              : stream.abort(new Error('this node syncs only with named peers')),
+          options
+        ),
+      unhandle: (protocols) => node.unhandle(protocols),
+      getConnections: (peerId) =>
+        node.getConnections(peerId).filter(({ remotePeer }) => access.isTrusted(remotePeer)),
+      peerStore: node.peerStore
+    },
     onConnectionChange(listener) {
       const onIdentify = ({ detail }: CustomEvent<IdentifyResult>): void => {
         const { peerId, protocols, connection } = detail
@@ -70,7 +89,8 @@ function toSyncNode(node: RelayNode): SyncNode {
   }
 }
 
-function record({ metrics, options }: NodeSyncInit, { type, detail }: SyncProgress): void {
+function record(init: NodeSyncInit, { type, detail }: SyncProgress): void {
+  const { metrics, options } = init
   if (type === 'sync:end') {
     const { window: _window, ...data } = detail
     metrics.syncSessions.inc({ role: detail.role, outcome: detail.outcome })
@@ -79,6 +99,21 @@ function record({ metrics, options }: NodeSyncInit, { type, detail }: SyncProgre
     metrics.synced.inc(detail.count)
   } else if (type === 'sync:failed') {
     const { peerId, error } = detail
-    options.logger.debug({ peerId, reason: errorMessage(error) }, 'sync failed')
+    afterLeavingTime(() => {
+      if (isFault(init, error, peerId)) {
+        options.logger.debug({ peerId, reason: errorMessage(error) }, 'sync failed')
+      }
+    })
   }
+}
+
+/** It is no fault to have no peer, or one that has left or does not sync. The failure of each peer has an event of its own. */
+function isFault({ node }: NodeSyncInit, error: unknown, peerId: string | undefined): boolean {
+  const isConnected = node
+    .getConnections()
+    .some(({ status, remotePeer }) => status === 'open' && remotePeer.toString() === peerId)
+  return (
+    !hasErrorCode(error, 'ERR_NO_USABLE_PEER', 'ERR_UNSUPPORTED', 'ERR_CLOSED') &&
+    (peerId === undefined || isConnected || hasErrorCode(error, 'ERR_STORAGE', 'ERR_STORAGE_FULL'))
+  )
 }

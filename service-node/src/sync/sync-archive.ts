@@ -1,6 +1,7 @@
 import { messageSizeBytes, toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
 import type { SyncArchive } from 'waku-light/sync'
+import { isOfApplications } from '../access/applications.ts'
 import type { Archive } from '../archive/archive.ts'
 import { fromStoredMessage, toStoredMessage } from '../archive/archived-message.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -13,11 +14,19 @@ const MAX_TIME = 2n ** 63n - 1n
  */
 export function toSyncArchive(
   archive: Archive,
-  { now, maxMessageBytes }: Pick<ResolvedOptions, 'now' | 'maxMessageBytes'>
+  {
+    now,
+    maxMessageBytes,
+    applications
+  }: Pick<ResolvedOptions, 'now' | 'maxMessageBytes' | 'applications'>
 ): SyncArchive {
   return {
     async putMany(messages) {
-      const fitting = messages.filter((message) => messageSizeBytes(message) <= maxMessageBytes)
+      const fitting = messages.filter(
+        (message) =>
+          messageSizeBytes(message) <= maxMessageBytes &&
+          isOfApplications(message.contentTopic, applications)
+      )
       const areNew = await archive.insertAll(
         fitting.map((message) => fromStoredMessage(message, now()))
       )

@@ -1,0 +1,220 @@
+import type { PeerId } from '@libp2p/interface'
+import type { Pages } from '../archive/archive.ts'
+import type { ResolvedOptions } from '../options.ts'
+import { isOfApplications } from './applications.ts'
+import { type AccessRequest, Authorizer } from './authorize.ts'
+import { Budgets } from './budget.ts'
+import type { Caller } from './caller.ts'
+import { Refusal, type RefusalReason } from './refusal.ts'
+import { type Searches, VisiblePages } from './visible-pages.ts'
+
+/** Protocols that give a peer every message, so that a restricted node speaks them only with named peers. */
+type FleetProtocol = 'relay' | 'sync'
+
+export interface AccessInit {
+  readonly options: Pick<
+    ResolvedOptions,
+    'applications' | 'requireContentTopics' | 'authorize' | 'budget' | 'peers' | 'logger'
+  >
+  nowMs(): number
+  onRefused(reason: RefusalReason | FleetProtocol): void
+}
+
+/** Topics of one request that `authorize` is asked about at a time. */
+const TOPICS_AT_ONCE = 10
+
+/** Each kind of problem is logged at most once in this time. */
+const LOG_INTERVAL_MS = 60_000
+
+/** Decides who may do what, by `applications`, `requireContentTopics`, `authorize` and `budget`. */
+export class Access {
+  /** Whether any of these options is set. */
+  readonly isRestricted: boolean
+  readonly #init: AccessInit
+  readonly #named: Set<string>
+  readonly #authorizer: Authorizer | undefined
+  readonly #budgets: Budgets | undefined
+  readonly #searches: Searches = { running: 0, isClosed: false }
+  readonly #loggedAtMs = new Map<string, number>()
+
+  constructor(init: AccessInit) {
+    const { applications, requireContentTopics, authorize, budget, peers, logger } = init.options
+    this.#init = init
+    this.isRestricted = requireContentTopics || (applications ?? authorize ?? budget) !== undefined
+    this.#named = new Set(peers.flatMap((address) => findPeerId(address) ?? []))
+    this.#budgets = budget && new Budgets(budget, init.nowMs)
+    this.#authorizer =
+      authorize &&
+      new Authorizer(authorize, (reason) => {
+        if (this.#mayLog('authorize')) {
+          logger.error({ reason }, 'authorize failed, so the request was refused')
+        }
+      })
+  }
+
+  /** The peers that the operator has named, with `peers` or `connect()`. */
+  get namedPeers(): ReadonlySet<string> {
+    return this.#named
+  }
+
+  /** Adds a peer that answered at an address that the operator has named. */
+  addNamedPeer(peer: PeerId): void {
+    this.#named.add(peer.toString())
+  }
+
+  /** Whether a peer may get every message. */
+  isTrusted(peer: PeerId): boolean {
+    return !this.isRestricted || this.#named.has(peer.toString())
+  }
+
+  /** Like {@link Access.isTrusted}, for a peer that asks to relay or sync. Counts and logs a refusal. */
+  admitsTo(protocol: FleetProtocol, peer: PeerId): boolean {
+    if (this.isTrusted(peer)) {
+      return true
+    }
+    this.#init.onRefused(protocol)
+    if (this.#mayLog(protocol)) {
+      const text = `refused ${protocol} to a peer. If it is your node, add it with --peer`
+      this.#init.options.logger.info({ peerId: peer.toString() }, text)
+    }
+    return false
+  }
+
+  /** @throws {@link Refusal} unless the caller may act on all the topics */
+  async check(
+    caller: Caller,
+    action: AccessRequest['action'],
+    contentTopics: readonly (string | undefined)[]
+  ): Promise<void> {
+    // Named peers may read everything. But the node would not keep what they push for other applications.
+    const isTrusted = this.isTrusted(caller.peer)
+    if (isTrusted && action !== 'push') {
+      return
+    }
+    if (!contentTopics.every((topic) => topic === undefined || this.#serves(topic))) {
+      throw this.refuse('application')
+    }
+    if (!isTrusted && (await this.#findDenied(caller, action, contentTopics, 1)).length > 0) {
+      throw this.refuse('authorize')
+    }
+  }
+
+  /**
+   * Admits a store query, and returns the part of the archive that the caller may read.
+   *
+   * @param isLookup - whether the query names hashes. Then the topics of the messages decide
+   * @throws {@link Refusal}, as do the methods of the result
+   */
+  async openPages(
+    caller: Caller,
+    pages: Pages,
+    contentTopics: readonly string[],
+    isLookup = false
+  ): Promise<Pages> {
+    const { applications, requireContentTopics, authorize } = this.#init.options
+    if (this.isTrusted(caller.peer)) {
+      return pages
+    }
+    if (contentTopics.length > 0) {
+      await this.check(caller, 'query', contentTopics)
+    } else if (!isLookup) {
+      if (requireContentTopics) {
+        throw this.refuse('no-content-topics')
+      }
+      await this.check(caller, 'query', [undefined])
+    }
+    if (applications === undefined && authorize === undefined) {
+      return pages
+    }
+    return new VisiblePages(pages, {
+      admitted: contentTopics,
+      searches: this.#searches,
+      refuse: (reason) => this.refuse(reason),
+      findHidden: async (topics) => [
+        ...topics.filter((topic) => !this.#serves(topic)),
+        ...(await this.#findDenied(caller, 'query', topics.filter(this.#serves), Infinity))
+      ]
+    })
+  }
+
+  /**
+   * Returns a function that counts a message against the caller's budget, or undefined if the caller has no limit. That function
+   * returns another that takes the message back, and throws a {@link Refusal} if the budget is used up.
+   */
+  budgetOf({ peer, network }: Caller): ((bytes: number) => () => void) | undefined {
+    const budgets = this.#budgets
+    if (budgets === undefined || this.isTrusted(peer)) {
+      return undefined
+    }
+    return (bytes) => {
+      const refund = budgets.spend(network, bytes)
+      if (refund === undefined) {
+        throw this.refuse('budget')
+      }
+      return refund
+    }
+  }
+
+  /** Counts a refusal, and returns it. */
+  refuse(reason: RefusalReason): Refusal {
+    this.#init.onRefused(reason)
+    return new Refusal(reason)
+  }
+
+  prune(): void {
+    this.#budgets?.prune()
+  }
+
+  /** Ends the requests that wait for `authorize` or search the archive. */
+  close(): void {
+    this.#searches.isClosed = true
+    this.#authorizer?.close()
+  }
+
+  readonly #serves = (contentTopic: string): boolean =>
+    isOfApplications(contentTopic, this.#init.options.applications)
+
+  /**
+   * Returns the topics that `authorize` denies. Stops asking once it has `enough` of them.
+   *
+   * @throws {@link Refusal} if `authorize` gave no answer
+   */
+  async #findDenied<Topic extends string | undefined>(
+    { peer, address, network }: Caller,
+    action: AccessRequest['action'],
+    contentTopics: readonly Topic[],
+    enough: number
+  ): Promise<Topic[]> {
+    const authorizer = this.#authorizer
+    const [peerId, waiting] = [peer.toString(), [...contentTopics]]
+    const denied: Topic[] = []
+    while (authorizer !== undefined && waiting.length > 0 && denied.length < enough) {
+      const topics = waiting.splice(0, TOPICS_AT_ONCE)
+      const verdicts = await Promise.all(
+        topics.map((contentTopic) =>
+          authorizer.ask({ peerId, address, action, contentTopic }, network)
+        )
+      )
+      const failure = verdicts.find((verdict) => verdict !== undefined && verdict !== 'authorize')
+      if (failure !== undefined) {
+        throw this.refuse(failure)
+      }
+      denied.push(...topics.filter((_, index) => verdicts[index] === 'authorize'))
+    }
+    return denied
+  }
+
+  #mayLog(kind: string): boolean {
+    const nowMs = this.#init.nowMs()
+    const isDue = Math.abs(nowMs - (this.#loggedAtMs.get(kind) ?? -Infinity)) >= LOG_INTERVAL_MS
+    if (isDue) {
+      this.#loggedAtMs.set(kind, nowMs)
+    }
+    return isDue
+  }
+}
+
+/** The peer id at the end of a multiaddr. */
+export function findPeerId(address: string): string | undefined {
+  return /\/p2p\/([^/]+)$/.exec(address)?.[1]
+}
