@@ -3,9 +3,10 @@ import { hasErrorCode, LimitExceededError, NotStoredError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { distinctTimes } from '../lib/time.ts'
 import type { LightPushClient } from '../light-push/light-push-client.ts'
+import type { PushProgress } from '../light-push/options.ts'
 import { MAX_ARRIVAL_MS } from '../light-push/prepare.ts'
 import type { RateLimitProver } from '../light-push/proof.ts'
-import type { PreparedMessage, PushAttempt, PushResult } from '../light-push/result.ts'
+import type { PushAttempt, PushResult } from '../light-push/result.ts'
 import { messageSizeBytes } from '../message/message.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { type Ask, Finder, isLasting } from './finder.ts'
@@ -20,7 +21,13 @@ const PROOF_BYTES = 512
 const FIELD_BYTES = 16
 
 /** So many parts are sent before stores have shown that they keep them; with proofs only one. A wrong clock then wastes little. */
-const TRIAL_PARTS = 8
+const TRIAL_PARTS = 10
+
+/**
+ * Where a large file is cut first. Until a link is measured it gets 96 kB at a time, and would stand idle after one large part.
+ * With proofs, saving a message matters more.
+ */
+const FIRST_CUTS = [0, 24_000, 92_000]
 
 /** How often a published part must be missing, over about six seconds, before it is sent again. */
 const LOOK_UPS = 6
@@ -40,7 +47,7 @@ export interface UploaderInit {
 /** Some bytes of the file or of a list. They are read only while they are being sent. */
 interface Piece {
   readonly blob: Blob
-  /** Set while a store is believed to have them. */
+  /** Set while they are on their way, or a store is believed to have them. */
   part?: Part | undefined
   losses: number
 }
@@ -74,22 +81,23 @@ export class Uploader {
   /** Sends the file and its lists, then asks for all parts, and repeats that with those that are missing. */
   async run(file: Blob): Promise<Pick<Reference, 'root' | 'depth'>> {
     const { transfer, proof } = this.#init
-    const content: Piece[] = [{ blob: file, losses: 0 }]
+    const cuts = proof || file.size <= MAX_PART_BYTES ? [0] : FIRST_CUTS
+    const content: Piece[] = cuts.map((start, index) => ({
+      blob: file.slice(start, cuts[index + 1] ?? file.size),
+      losses: 0
+    }))
     let limit = proof ? 1 : TRIAL_PARTS
     for (let listLosses = 0; ; ) {
-      await this.#sendAll(content, true, limit)
-      const lists: Piece[] = []
-      let top = content
-      let depth = 0
-      for (; top.length > 1 && top.every(({ part }) => part); depth++) {
-        top = [{ blob: new Blob([encodeParts(toParts(top))]), losses: 0 }]
-        await this.#sendAll(top, false, Infinity)
-        lists.push(...top)
-      }
-      const missing = await this.#findLost(toParts([...content, ...lists]))
-      const root = top.length === 1 ? top[0]?.part : undefined
-      if (missing.size === 0 && root !== undefined) {
-        return { root, depth }
+      // The list follows the last part without waiting for its answer. It is outdated if a part has to be sent again.
+      const stamped = Promise.withResolvers<void>()
+      const sending = this.#sendAll(content, true, limit, stamped.resolve)
+      const listing = Promise.race([stamped.promise, sending]).then(() => this.#sendLists(content))
+      const [levels] = await Promise.all([listing, sending])
+      const missing = await this.#findLost([...toParts(content), ...levels.slice(1).flat()])
+      const [listed] = levels
+      const [root] = levels.at(-1) ?? []
+      if (root && missing.size === 0 && content.every(({ part }, at) => part === listed?.[at])) {
+        return { root, depth: levels.length - 1 }
       }
       const lost = content.filter(({ part }) => part && missing.has(part))
       for (const piece of lost) {
@@ -108,8 +116,28 @@ export class Uploader {
     }
   }
 
-  /** Sends up to `limit` of the pieces that are not sent, and replaces those that are too large by smaller ones. */
-  async #sendAll(pieces: Piece[], isContent: boolean, limit: number): Promise<void> {
+  /** Returns the parts of the file, those of their list, and so on up to the root; nothing if a part has not been sent yet. */
+  async #sendLists(content: readonly Piece[]): Promise<Part[][]> {
+    const levels = content.every(({ part }) => part) ? [toParts(content)] : []
+    for (let [top = []] = levels; top.length > 1; levels.push(top)) {
+      const list = [{ blob: new Blob([encodeParts(top)]), losses: 0 }]
+      await this.#sendAll(list, false, Infinity)
+      top = toParts(list)
+    }
+    return levels
+  }
+
+  /**
+   * Sends up to `limit` of the pieces that are not sent, and replaces those that are too large by smaller ones.
+   *
+   * @param onStamped - called when all pieces have a hash
+   */
+  async #sendAll(
+    pieces: Piece[],
+    isContent: boolean,
+    limit: number,
+    onStamped?: () => void
+  ): Promise<void> {
     const { transfer } = this.#init
     const waiting = pieces.filter(({ part }) => part === undefined)
     const next = (): Piece | undefined => {
@@ -124,7 +152,7 @@ export class Uploader {
       return next()
     }
     await transfer.forEach(next, async (piece) => {
-      piece.part = await this.#send(piece.blob)
+      await this.#send(piece, () => pieces.every(({ part }) => part) && onStamped?.())
       if (piece.part === undefined) {
         waiting.unshift(piece)
         limit++
@@ -134,33 +162,37 @@ export class Uploader {
     })
   }
 
-  /**
-   * Pushes a part until a node has it. Each push gets its timestamp when the link has room for it.
-   *
-   * @returns undefined if it has to be smaller
-   */
-  async #send(blob: Blob): Promise<Part | undefined> {
+  /** Pushes a piece until a node has it, or it turns out too large. Each push gets its timestamp when the link has room for it. */
+  async #send(piece: Piece, onStamped: () => void): Promise<void> {
+    const { blob } = piece
     const { lightPush, transfer, place, proof, clock } = this.#init
     const { pubsubTopic, key } = place
     const plain = new Uint8Array(await blob.arrayBuffer())
     const payload = await encryptSymmetric(() => plain, key)
     const outbox = { now: clock, createTimestamp: this.#createTimestamp }
+    const onProgress = (event: PushProgress): void => {
+      if (event.type === 'light-push:prepared') {
+        piece.part = { ...event.detail, sizeBytes: blob.size }
+        onStamped()
+      }
+    }
     for (let failures = 0; blob.size <= this.#partBytes; ) {
       const result = await lightPush.push(
         { contentTopic: this.#contentTopic, payload },
-        { signal: transfer.signal, pubsubTopic, proof, outbox }
+        { signal: transfer.signal, pubsubTopic, proof, outbox, onProgress }
       )
       transfer.signal.throwIfAborted()
       const { status, error, attempts, waitingUntilMs } = result
       const isLate = hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === MAX_ARRIVAL_MS
-      if (status !== 'failed') {
-        const { messageHash, timestamp } = result as PreparedMessage
-        const part = { messageHash, timestamp, sizeBytes: blob.size }
-        if ((status === 'published' && !isLate) || (await this.#findMissing([part])).length === 0) {
-          this.#hasPublished = true
-          return part
-        }
+      const isSure = status === 'published' && !isLate
+      if (
+        isSure ||
+        (status !== 'failed' && (await this.#findMissing(toParts([piece]))).length === 0)
+      ) {
+        this.#hasPublished = true
+        return
       }
+      piece.part = undefined
       if ((isLate || attempts.some(isTooLarge)) && blob.size > 2 * MIN_PART_BYTES) {
         const half = Math.max(2 * MIN_PART_BYTES, Math.ceil(blob.size / 2))
         this.#partBytes = Math.min(this.#partBytes, half)
@@ -172,7 +204,6 @@ export class Uploader {
         await transfer.pause(failures++, error)
       }
     }
-    return undefined
   }
 
   /** True if trying again cannot help. A node that is out of reach is waited for only if the upload has begun. */

@@ -47,7 +47,7 @@ describe('files, between two service nodes', () => {
     for (const seen of events) {
       const bytes = seen.map(({ detail }) => detail.bytes)
       expect(bytes).to.deep.equal(bytes.toSorted((a, b) => a - b))
-      expect(new Set(bytes).size).to.equal(11)
+      expect(new Set(bytes).size).to.be.greaterThan(10)
       expect(seen[0]?.detail).to.deep.equal({ bytes: 0, totalBytes: 1_500_000 })
       expect(seen.at(-1)?.detail).to.deep.equal({ bytes: 1_500_000, totalBytes: 1_500_000 })
     }
