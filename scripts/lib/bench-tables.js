@@ -42,6 +42,17 @@ const TABLES = {
       result: 'result'
     }
   },
+  files: {
+    columns: {
+      task: '',
+      sizeMB: 'file (MB)',
+      limitSeconds: "the link's limit (s)",
+      seconds: 'time (s)',
+      timesLimit: 'as a multiple',
+      addedMB: 'added memory (MB)',
+      heldMB: 'without garbage (MB)'
+    }
+  },
   throughput: {
     isTurned: true,
     columns: {

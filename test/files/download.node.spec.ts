@@ -7,7 +7,8 @@ import { encodeParts, type Part } from '../../src/files/parts.ts'
 import { formatReference, parseReference } from '../../src/files/reference.ts'
 import type { Stored } from '../helpers/archive.ts'
 import { contentTopic, createBlob, expectSame, failureOf } from './blobs.ts'
-import { connect, ScriptedNode, useSkippedTime } from './network.ts'
+import { connect, ScriptedNode } from './network.ts'
+import { useSkippedTime } from './skipped-time.ts'
 
 describe('downloadFile', () => {
   const time = useSkippedTime()

@@ -11,7 +11,8 @@ import { messageSizeBytes, toPubsubTopic } from 'waku-light/message'
 import { NETWORK } from '../helpers/fake-peers.ts'
 import { isLong } from '../helpers/property.ts'
 import { contentTopic, createBlob, expectSame, failureOf } from './blobs.ts'
-import { connect, ScriptedNode, useSkippedTime } from './network.ts'
+import { connect, ScriptedNode } from './network.ts'
+import { useSkippedTime } from './skipped-time.ts'
 
 describe('uploadFile', () => {
   const time = useSkippedTime()
@@ -225,6 +226,23 @@ describe('uploadFile', () => {
     expect(epochs).to.have.length(8)
     expect(node.pushed.every(({ rateLimitProof }) => rateLimitProof?.length === 335)).to.equal(true)
     expect(waits).to.contain(epoch() * 600_000)
+  })
+
+  it('needs as many proofs as the guide says', async () => {
+    const costs = [
+      [150_000, 1],
+      ...(isLong
+        ? [
+            [10_000_000, 67],
+            [25_000_000, 166]
+          ]
+        : [])
+    ]
+    for (const [size = 0, expected] of costs) {
+      let count = 0
+      await upload({ proof: () => new Uint8Array(335).fill(count++) }, createBlob(size))
+      expect(count).to.equal(expected)
+    }
   })
 
   it('says so if the network wants proofs', async () => {
