@@ -30,6 +30,8 @@ export class Finder {
   readonly #contentTopic: string
   readonly #pubsubTopic: string | undefined
   #junkBytes = 0
+  /** The node that had the last parts. Left to choose, the client asks a second node if a slow link delays the first, which doubles the traffic. */
+  #peerId: string | undefined
 
   constructor(transfer: Transfer, place: Place) {
     this.#transfer = transfer
@@ -46,8 +48,9 @@ export class Finder {
     const missing = new Set(parts)
     const lacking = new Set<string>()
     for (let failures = 0; missing.size > 0; ) {
+      const peerId = lacking.size === 0 && failures === 0 ? this.#peerId : undefined
       try {
-        if (!(await this.#askNext(missing, lacking, ask))) {
+        if (!(await this.#askNext(missing, lacking, peerId, ask))) {
           break
         }
       } catch (thrown) {
@@ -60,9 +63,10 @@ export class Finder {
         if (lacking.size > 0 && !isFatal) {
           return { missing: [...missing], error: isLasting(error) ? undefined : error }
         }
-        if (isFatal || isLasting(error)) {
+        if (isFatal || (isLasting(error) && peerId === undefined)) {
           throw error
         }
+        this.#peerId = undefined
         await this.#transfer.pause(failures++, error)
       }
     }
@@ -74,7 +78,12 @@ export class Finder {
    *
    * @returns false if neither has changed
    */
-  async #askNext(missing: Set<Part>, lacking: Set<string>, ask: Ask): Promise<boolean> {
+  async #askNext(
+    missing: Set<Part>,
+    lacking: Set<string>,
+    peerId: string | undefined,
+    ask: Ask
+  ): Promise<boolean> {
     const parts = [...missing]
     const times = parts.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
     const within = {
@@ -101,11 +110,12 @@ export class Finder {
       }
     }
     await withSignals([this.#transfer.signal, flooded.signal], (signal) =>
-      ask(parts, { signal, within, exceptPeerIds: [...lacking], onProgress }, (part) =>
+      ask(parts, { signal, within, peerId, exceptPeerIds: [...lacking], onProgress }, (part) =>
         missing.delete(part)
       )
     )
     if (missing.size < parts.length) {
+      this.#peerId = [...answered].at(-1)
       return true
     }
     const known = lacking.size

@@ -2,6 +2,7 @@ import { encryptSymmetric } from '../encryption/ciphers.ts'
 import { hasErrorCode, LimitExceededError, NotStoredError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { distinctTimes } from '../lib/time.ts'
+import { toCause } from '../light-push/attempt.ts'
 import type { LightPushClient } from '../light-push/light-push-client.ts'
 import type { PushProgress } from '../light-push/options.ts'
 import { MAX_ARRIVAL_MS } from '../light-push/prepare.ts'
@@ -35,6 +36,9 @@ const LOOK_UPS = 6
 /** How often a published part may fail to reach a store. */
 const MAX_LOSSES = 3
 
+/** After this long, a push may ask a second node. On a slow link both copies would arrive too late, so it gets only one attempt there. */
+const QUICK_MS = 1_000
+
 export interface UploaderInit {
   readonly lightPush: Pick<LightPushClient, 'push' | 'maxMessageBytes'>
   readonly store: Pick<StoreClient, 'has'>
@@ -61,6 +65,8 @@ export class Uploader {
   /** Shrinks if a node or the link cannot take parts of this size. */
   #partBytes: number
   #hasPublished = false
+  /** True if the last part needed less than {@link QUICK_MS}. */
+  #isQuick = false
 
   /** @throws {@link LimitExceededError} if messages have no room for a part */
   constructor(init: UploaderInit) {
@@ -176,10 +182,12 @@ export class Uploader {
         onStamped()
       }
     }
+    let wasRefused = false
     for (let failures = 0; blob.size <= this.#partBytes; ) {
+      const maxAttempts: 1 | undefined = this.#isQuick || wasRefused ? undefined : 1
       const result = await lightPush.push(
         { contentTopic: this.#contentTopic, payload },
-        { signal: transfer.signal, pubsubTopic, proof, outbox, onProgress }
+        { signal: transfer.signal, pubsubTopic, proof, outbox, maxAttempts, onProgress }
       )
       transfer.signal.throwIfAborted()
       const { status, error, attempts, waitingUntilMs } = result
@@ -190,18 +198,26 @@ export class Uploader {
         (status !== 'failed' && (await this.#findMissing(toParts([piece]))).length === 0)
       ) {
         this.#hasPublished = true
+        this.#isQuick = attempts.every(({ durationMs }) => durationMs < QUICK_MS)
         return
       }
       piece.part = undefined
+      wasRefused = attempts.some(
+        ({ retryHelps, reason }) => !retryHelps || reason === 'rate-limited'
+      )
       if ((isLate || attempts.some(isTooLarge)) && blob.size > 2 * MIN_PART_BYTES) {
         const half = Math.max(2 * MIN_PART_BYTES, Math.ceil(blob.size / 2))
         this.#partBytes = Math.min(this.#partBytes, half)
       } else if (waitingUntilMs !== undefined) {
         await transfer.pauseUntil(waitingUntilMs, clock, error)
+      } else if (wasRefused && maxAttempts === 1) {
+        continue // Other nodes may accept it.
       } else if (status === 'failed' && this.#isRefused(result)) {
         throw withHint(result)
       } else {
-        await transfer.pause(failures++, error)
+        // A node's answer says more than that the push ran out of time while it waited for that node.
+        const answer = status === 'failed' ? (toCause(attempts) ?? transfer.error) : undefined
+        await transfer.pause(failures++, answer ?? error)
       }
     }
   }

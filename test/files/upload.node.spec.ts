@@ -8,7 +8,7 @@ import {
   uploadFile
 } from 'waku-light/files'
 import { messageSizeBytes, toPubsubTopic } from 'waku-light/message'
-import { NETWORK } from '../helpers/fake-peers.ts'
+import { type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
 import { isLong } from '../helpers/property.ts'
 import { contentTopic, createBlob, expectSame, failureOf } from './blobs.ts'
 import { connect, ScriptedNode } from './network.ts'
@@ -181,10 +181,32 @@ describe('uploadFile', () => {
     const startMs = Date.now()
     expect(await failureOf(upload())).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 403 })
     expect(Date.now()).to.equal(startMs)
-    expect(node.pushed.length).to.be.at.most(4)
+    expect(node.pushed.length).to.be.at.most(8) // four parts, each alone and with all nodes to choose from
     const down = Object.assign(new ScriptedNode('down'), { isDown: true })
     const error = await failureOf(uploadFile(connect([node, down]), file, { contentTopic }))
     expect(error).to.include({ statusCode: 403 })
+  })
+
+  it('turns to another node if one refuses', async () => {
+    node.onPush = () => ({ statusCode: 421 })
+    const clients = connect([node, new ScriptedNode('other')])
+    await expectSame(
+      await downloadFile(clients, await uploadFile(clients, file, { contentTopic })),
+      file
+    )
+  })
+
+  it('does not send a second copy to another node while the link is slow', async () => {
+    const other = new ScriptedNode('other')
+    const answer = node.answer.bind(node)
+    Object.assign(node, {
+      async answer(request: FakeRequest) {
+        await new Promise((resolve) => setTimeout(resolve, 3_000))
+        return answer(request)
+      }
+    })
+    await uploadFile(connect([node, other]), file, { contentTopic })
+    expect(other.pushed).to.have.length(0)
   })
 
   it('fails if it may not ask the store', async () => {
