@@ -65,6 +65,7 @@ describe('files, over real connections', () => {
     await restarts[0]
     await expectSame(await downloadFile(clients, reference, { onProgress: restartMidway(2) }), file)
     await restarts[1]
+    expect(restarts).to.have.length(2)
     expect(Math.max(link.bytes.up, link.bytes.down)).to.be.below(1.45 * file.size)
   })
 
@@ -103,7 +104,9 @@ describe('files, over real connections', () => {
       cleanUps.push(() => link.close())
       const nodes = [await startNode(), await startNode()]
       const addresses = await Promise.all(nodes.map(({ address }) => link.relay(address)))
-      await transfer(await connect(...addresses), createBlob(390_000))
+      const clients = await connect(...addresses)
+      await transfer(clients, createBlob(1)) // Meanwhile, the nodes ask for the client's cluster.
+      await transfer(clients, createBlob(390_000))
       expect(Math.max(link.bytes.up, link.bytes.down)).to.be.below(1.1 * 390_000)
     })
   }
