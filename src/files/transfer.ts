@@ -32,6 +32,9 @@ const TIMEOUT_MS = 120_000
 /** Enough to fill 10 Mbit/s at a round trip of 300 ms. The clients start fewer on a slow link. */
 const PARTS_AT_ONCE = 4
 
+/** Until the link is measured. The first of them has to arrive within the time limit, even at 24 kbit/s. */
+const FIRST_PARTS_AT_ONCE = 2
+
 /** What uploads and downloads share: progress, pauses, and the end of all their work. */
 export class Transfer {
   /** Aborted when the transfer ends. Progress of requests stops here, because failing ones make progress too. */
@@ -87,8 +90,8 @@ export class Transfer {
   async forEach<T>(next: () => T | undefined, run: (item: T) => Promise<void>): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     let running = 0
-    const fill = (): void => {
-      while (running < PARTS_AT_ONCE) {
+    const fill = (limit: number): void => {
+      while (running < limit) {
         this.signal.throwIfAborted()
         const item = next()
         if (item === undefined) {
@@ -98,7 +101,7 @@ export class Transfer {
         run(item)
           .then(() => {
             running--
-            fill()
+            fill(PARTS_AT_ONCE)
           })
           .catch(reject)
       }
@@ -106,7 +109,7 @@ export class Transfer {
         resolve()
       }
     }
-    fill()
+    fill(FIRST_PARTS_AT_ONCE)
     await promise
   }
 

@@ -181,7 +181,7 @@ describe('uploadFile', () => {
     const startMs = Date.now()
     expect(await failureOf(upload())).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 403 })
     expect(Date.now()).to.equal(startMs)
-    expect(node.pushed.length).to.be.at.most(8) // four parts, each alone and with all nodes to choose from
+    expect(node.pushed.length).to.be.at.most(4)
     const down = Object.assign(new ScriptedNode('down'), { isDown: true })
     const error = await failureOf(uploadFile(connect([node, down]), file, { contentTopic }))
     expect(error).to.include({ statusCode: 403 })
