@@ -157,6 +157,7 @@ class RunningNode implements ServiceNode {
       nowMs: this.#nowMs,
       connectionTo: (peer) => node.getConnections(peer).findLast(({ status }) => status === 'open'),
       check: options.authorize && ((caller, topic) => access.check(caller, 'subscribe', [topic])),
+      replacesAbsent: access.isRestricted,
       onPushed: () => this.#metrics.filterPushes.inc(),
       onDropped: (reason) => this.#metrics.filterDrops.inc({ reason })
     })

@@ -135,19 +135,26 @@ describe('the peers of a restricted node', () => {
   }
 
   it('fetch the history of an application that was added', async () => {
-    const peer = await start()
-    await fill(peer, OTHER, {})
+    let agoMs = 3 * 3_600_000
+    const now = () => BigInt(Date.now() - agoMs) * 1_000_000n
+    const peer = await start({ now })
+    await fill(peer, { ...OTHER, timestamp: now() }, { timestamp: now() })
+    agoMs = 0
+    await fill(peer, {})
     const options = { database: `${resources.directory()}/a.db`, peers: [peer.multiaddrs[0]!] }
     for (const applications of [['toychat'], ['toychat', 'other']]) {
-      const node = await start({
-        ...options,
-        applications,
-        now: () => BigInt(Date.now() + 7_200_000) * 1_000_000n
-      })
+      const node = await start({ ...options, applications })
       await node.resumed
-      expect(node.messageCount()).to.equal(applications.length)
+      expect(node.messageCount()).to.equal(applications.length + 1)
       await node.close()
     }
+  })
+
+  it('are known by a peer id in the form of a CID, from the next dial on', async () => {
+    const client = await resources.client()
+    const node = await start({ ...STRICT, peers: [unreachable(client.libp2p.peerId.toCID())] })
+    const ask = () => query(client, node.multiaddrs[0]).catch(() => undefined)
+    await waitFor('an answer', async () => (await ask())?.statusCode === 200)
   })
 
   it('push and query without authorize or a budget', async () => {

@@ -1,9 +1,13 @@
+import { mock } from 'node:test'
 import { expect } from 'chai'
 import { messageHash, toHex, type WakuMessage } from 'waku-light/message'
 import { encodeWakuMessage } from 'waku-light/wire'
 import type { ServiceNodeOptions } from 'waku-light-service-node'
 import { createDatabase, findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
 import { isLong } from '../../test/helpers/property.ts'
+import { Refusal } from '../src/access/refusal.ts'
+import { VisiblePages } from '../src/access/visible-pages.ts'
+import type { Pages } from '../src/archive/archive.ts'
 import { toArchivedMessage } from '../src/archive/archived-message.ts'
 import { openArchive } from '../src/archive/open-archive.ts'
 import { resolveOptions } from '../src/input/resolve-options.ts'
@@ -140,3 +144,36 @@ for (const kind of isLong ? ['SQLite', 'PostgreSQL'] : ['SQLite']) {
     })
   })
 }
+
+describe('a search through endless messages of others', () => {
+  afterEach(() => mock.restoreAll())
+
+  it('is refused after ten seconds, and at once if four others are running', async () => {
+    let nowMs = 0
+    mock.method(performance, 'now', () => nowMs)
+    const row = { time: NOW, message: encodeWakuMessage(makeMessage()) }
+    const endless = { readPage: () => ({ rows: [row], last: row, next: row }) } as unknown as Pages
+    const searches = { running: 0, isClosed: false }
+    const search = async () =>
+      await new VisiblePages(endless, {
+        admitted: [],
+        searches,
+        findHidden: async (topics) => topics,
+        refuse: (reason) => new Refusal(reason)
+      })
+        .readPage({
+          order: 'timestamp-hash',
+          contentTopics: [],
+          forward: true,
+          limit: 1,
+          includeData: true,
+          maxBytes: 1
+        })
+        .catch(({ reason }: Refusal) => reason)
+    const results = Array.from({ length: 5 }, search)
+    expect(await results.pop()).to.equal('busy')
+    nowMs = 10_001
+    expect(await Promise.all(results)).to.deep.equal(Array(4).fill('long-search'))
+    expect(searches.running).to.equal(0)
+  })
+})

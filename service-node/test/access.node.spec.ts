@@ -178,6 +178,19 @@ describe('a restricted node', () => {
     expect(texts).to.deep.equal(['one', 'two'])
   })
 
+  it('gives the place of a subscriber that has left to a new one', async () => {
+    const { node, client, address } = await start({
+      applications: ['toychat'],
+      filter: { maxSubscribers: 1 }
+    })
+    const earlier = await resources.client()
+    await askFilter(earlier, address)
+    expect(await askFilter(client, address)).to.include({ statusCode: 503 })
+    await earlier.stop()
+    await waitFor('the end', async () => (await metric(node, 'waku_connections')) === 1)
+    expect(await askFilter(client, address)).to.include({ statusCode: 200 })
+  })
+
   it('serves channels, which confirm and fetch by hash', async () => {
     const users = new Set<string>()
     const contentTopic = '/my-app/1/lobby/text'

@@ -53,6 +53,8 @@ export interface FilterSubscriptionsInit {
   connectionTo(peer: PeerId): Connection | undefined
   /** Asks again whether a subscriber may read a topic, and rejects if not. Absent if permissions cannot change. */
   readonly check?: ((caller: Caller, contentTopic: string) => Promise<void>) | undefined
+  /** Whether a new subscriber may replace one that is not connected. Otherwise one address can take all places with new peer ids. */
+  readonly replacesAbsent?: boolean
   onPushed(): void
   onDropped(reason: DropReason): void
 }
@@ -121,6 +123,7 @@ export class FilterSubscriptions {
     }
     if (known === undefined && this.#subscribers.size >= maxSubscribers) {
       this.prune()
+      this.#makeRoom()
       if (this.#subscribers.size >= maxSubscribers) {
         return 'too-many-subscribers'
       }
@@ -216,6 +219,17 @@ export class FilterSubscriptions {
   close(): void {
     for (const { peer } of this.#subscribers.values()) {
       this.unsubscribeAll(peer)
+    }
+  }
+
+  /** Ends the oldest subscription of a client that has left, if the table is full. It subscribes again when it returns. */
+  #makeRoom(): void {
+    const { replacesAbsent, limits, connectionTo } = this.#init
+    if (replacesAbsent && this.#subscribers.size >= limits.maxSubscribers) {
+      const absent = [...this.#subscribers.values()].find(({ peer }) => !connectionTo(peer))
+      if (absent !== undefined) {
+        this.unsubscribeAll(absent.peer)
+      }
     }
   }
 
