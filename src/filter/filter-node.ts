@@ -3,6 +3,7 @@ import { type PauseSettings, Pauses } from '../lib/backoff.ts'
 import { createRequestId } from '../lib/bytes.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { parsePubsubTopic } from '../message/topics.ts'
+import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import type { Pace, PaceOf, Turn } from '../peers/pace.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import {
@@ -25,9 +26,6 @@ const REQUEST_INTERVAL_MS = 1_100
 
 /** Refusals in a row for "too many requests" before the node counts as failed. */
 const MAX_RATE_LIMITS = 10
-
-/** How long to wait before asking a node again for a topic that it refused, in milliseconds. */
-const REFUSAL_RETRY_MS = 300_000
 
 const REQUEST_TIMEOUT_MS = 5_000
 
@@ -90,6 +88,7 @@ export class FilterNode {
   #wanted: ReadonlyMap<string, Topic> = new Map()
   #isIdle = true
   #pingMs = PING_MS
+  #maxTopics: number = FILTER_LIMITS.contentTopics
   #sentAtMs = -Infinity
   #answeredAtMs = -Infinity
   #rateLimits = 0
@@ -276,7 +275,7 @@ export class FilterNode {
     const all = (isSubscribe ? missing : surplus).map(([, topic]) => topic)
     const topics = all
       .filter(({ pubsubTopic }) => pubsubTopic === all[0]?.pubsubTopic)
-      .slice(0, FILTER_LIMITS.contentTopics)
+      .slice(0, isSubscribe ? this.#maxTopics : FILTER_LIMITS.contentTopics)
     return topics.length === 0
       ? undefined
       : { type: isSubscribe ? 'subscribe' : 'unsubscribe', topics }
@@ -284,6 +283,10 @@ export class FilterNode {
 
   #onSubscribed(topics: readonly Topic[], error: Error | undefined): void {
     const { now, emit } = this.#init
+    if (topics.length > 1 && isForbidden(error)) {
+      this.#maxTopics = 1 // finds out which of them are forbidden
+      return
+    }
     for (const topic of topics) {
       if (error === undefined) {
         this.held.set(keyOf(topic), { ...topic, sinceMs: now() })

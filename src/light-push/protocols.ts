@@ -50,7 +50,7 @@ export const LIGHT_PUSH_3: LightPushProtocol = {
 }
 
 /** Status codes with which a node refuses a message. The meaning of other codes is unknown, so the message may be published. */
-const REFUSALS: readonly number[] = [400, 413, 420, 421, 500, 504]
+const REFUSALS: readonly number[] = [400, 403, 413, 420, 421, 500, 504]
 
 function isSuccess(statusCode: number): boolean {
   return statusCode >= 200 && statusCode < 300
@@ -91,14 +91,14 @@ export const LIGHT_PUSH_2: LightPushProtocol = {
 }
 
 /**
- * This version has no status codes, only the texts of the two reference nodes. With any other text, the message may have been
+ * This version has no status codes, only the texts of the two reference nodes and ours. With any other text, the message may have been
  * published.
  */
 const LEGACY_REASONS: readonly (readonly [PushReason, RegExp])[] = [
   ['rate-limited', /TOO_MANY_REQUESTS|exceeds the rate limit/],
   [
     'refused',
-    /decode_rpc_failure|empty_request_body_failure|invalid request|message size exceed|validation failed|validator failed|missing ContentTopic|rln/i
+    /^forbidden|decode_rpc_failure|empty_request_body_failure|invalid request|message size exceed|validation failed|validator failed|missing ContentTopic|rln/i
   ],
   ['not-relayed', /not_published_to_any_peer|not enough peers/]
 ]

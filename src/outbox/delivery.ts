@@ -4,6 +4,7 @@ import { toDate } from '../lib/time.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
 import type { PresenceStore } from '../light-push/options.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import { chooseCorrection } from './corrections.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
@@ -115,6 +116,9 @@ export class Delivery {
     if (last === undefined || isRetried) {
       return await this.#send({ ...entry, isRetried })
     }
+    if (found === 'forbidden') {
+      return REFUSAL_RETRY_MS
+    }
     if (state === 'sending' && isFresh(entry, settings)) {
       return await this.#send(entry, last)
     }
@@ -138,16 +142,16 @@ export class Delivery {
   async #lookUp(
     entry: OutboxEntry,
     store: PresenceStore
-  ): Promise<SentMessage | false | 'no-answer'> {
+  ): Promise<SentMessage | false | 'no-answer' | 'forbidden'> {
     const { signal } = this.#session
     try {
       const found = await this.#batches.find(entry, store)
       this.#failedLookups = 0
       return found
-    } catch {
+    } catch (error) {
       signal.throwIfAborted()
       this.#failedLookups++
-      return 'no-answer'
+      return entry.state === 'published' && isForbidden(error) ? 'forbidden' : 'no-answer'
     }
   }
 

@@ -16,7 +16,7 @@ export const MAX_RESEND_AGE_MS = 15_000
 const PROVER_TIMEOUT_MS = 600_000
 const MIN_PUSH_TIMEOUT_MS = 1_000
 /** Status codes of a permanent refusal. The older protocol has no codes. */
-const PERMANENT_REFUSALS: readonly (number | undefined)[] = [400, 413, 420, 421, undefined]
+const PERMANENT_REFUSALS: readonly (number | undefined)[] = [400, 403, 413, 420, 421, undefined]
 const MAX_DETAIL_LENGTH = 500
 const UNRELAYED = 'the node has no relay peers, so readers at other nodes may not get the message'
 

@@ -1,9 +1,11 @@
 import type { FilterSubscription } from '../filter/options.ts'
+import type { Pauses } from '../lib/backoff.ts'
 import { delay } from '../lib/deadline.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
 import { addRange, later, type TimeRange } from '../lib/ranges.ts'
 import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import type { ListedKey } from './comparing.ts'
 import type { Context } from './context.ts'
 import { createPauses } from './options.ts'
@@ -31,6 +33,8 @@ export class FollowedTopic {
   isSubscribing = false
   readonly #context: Context
   readonly #compareNow: () => void
+  /** Between attempts to subscribe. */
+  readonly #pauses: Pauses
   #subscription: FilterSubscription | undefined
   /** The nodes that have accepted the subscription; none if a topic lacks a node. */
   #peerIds: readonly string[] = []
@@ -55,6 +59,7 @@ export class FollowedTopic {
     this.#context = context
     this.scope = scope
     this.#compareNow = compareNow
+    this.#pauses = createPauses(context.settings)
   }
 
   get isLive(): boolean {
@@ -113,6 +118,9 @@ export class FollowedTopic {
     this.#outages = this.wasAbsent ? this.#outages : []
     this.#isReachable = true
     this.#isCutOff = false
+    if (isForbidden(this.#error)) {
+      this.#pauses.wake() // We have been admitted.
+    }
     this.#setError(undefined)
     // The next comparison lists the later ones again.
     this.#subscription?.reportStored(
@@ -158,25 +166,27 @@ export class FollowedTopic {
     filter: NonNullable<Context['filter']>,
     signal: AbortSignal
   ): Promise<FilterSubscription> {
-    const { store, node, settings, isFatal } = this.#context
+    const { store, node, isFatal } = this.#context
     const { contentTopics, pubsubTopic } = this.scope
-    const pauses = createPauses(settings)
+    const pauses = this.#pauses
     onOnline(() => pauses.wake(), signal)
     const removeListener = node?.onConnectionChange?.(({ connected }) => connected && pauses.wake())
     const receive = (message: StoredMessage): void => this.#receive(message, signal)
     try {
       for (let failures = 0; ; failures++) {
         const { waking } = pauses
+        let pauseMs: number
         this.isSubscribing = failures === 0
         try {
           return await filter.subscribe({ contentTopics, pubsubTopic }, receive, { signal })
         } catch (error) {
           const reason = isFatal(error) ? toPeerError(error, signal) : (error as Error)
           this.#setError(store === undefined ? reason : this.#error)
+          pauseMs = isForbidden(error) ? REFUSAL_RETRY_MS : pauses.backoffMs(failures)
         } finally {
           this.isSubscribing = false
         }
-        await pauses.wait(pauses.backoffMs(failures), waking, signal)
+        await pauses.wait(pauseMs, waking, signal)
       }
     } finally {
       removeListener?.()

@@ -81,7 +81,7 @@ interface RunningGroup {
 
 interface Entry {
   readonly topic: FollowedTopic
-  readonly home: RunningGroup
+  home: RunningGroup
   readonly stop: AbortController
   state?: FollowerState
   /** The last failure, and the number of interruptions until then. */
@@ -127,7 +127,7 @@ export function createFollower(
   }
 
   function startGroup(shard: string): RunningGroup {
-    const group = new TopicGroup(context)
+    const group = new TopicGroup(context, () => split(group))
     const stop = new AbortController()
     const pause = async (signal: AbortSignal): Promise<void> => {
       await Promise.resolve() // Lets `setTopics` finish.
@@ -170,20 +170,38 @@ export function createFollower(
       [...groups].find((one) => one.shard === shard && one.group.topics.size < GROUP_SIZE) ??
       startGroup(shard)
     const scope = new Scope([contentTopic], pubsubTopic)
-    const topic = new FollowedTopic(context, scope, () => home.group.wake())
-    const entry = { topic, home, stop: new AbortController() }
+    const topic = new FollowedTopic(context, scope, () => entry.home.group.wake())
+    const entry: Entry = { topic, home, stop: new AbortController() }
     entries.set(scope.name, entry)
-    groups.add(home)
-    home.group.topics.add(topic)
-    home.group.wake()
+    join(entry)
     topic.listen(entry.stop.signal).catch(() => {}) // Only the signal ends it.
     refresh(scope)
     return entry
   }
 
-  function remove({ topic, home, stop }: Entry): void {
-    entries.delete(topic.scope.name)
-    stop.abort(new ClosedError('the topic'))
+  function remove(entry: Entry): void {
+    entries.delete(entry.topic.scope.name)
+    entry.stop.abort(new ClosedError('the topic'))
+    leave(entry)
+  }
+
+  /** Gives each topic of a group its own requests, so that a forbidden one does not hold up the others. */
+  function split(group: TopicGroup): void {
+    const members = [...entries.values()].filter(({ home }) => home.group === group)
+    for (const entry of members.length > 1 ? members : []) {
+      leave(entry)
+      entry.home = startGroup(entry.topic.scope.name)
+      join(entry)
+    }
+  }
+
+  function join({ topic, home }: Entry): void {
+    groups.add(home)
+    home.group.topics.add(topic)
+    home.group.wake()
+  }
+
+  function leave({ topic, home }: Entry): void {
     home.group.topics.delete(topic)
     if (home.group.topics.size === 0) {
       groups.delete(home)
@@ -200,8 +218,17 @@ export function createFollower(
     if (entry === undefined) {
       throw new ClosedError('the topic')
     }
-    const { scope } = entry.topic
-    return await withSignals([signal, entry.stop.signal], (ended) => run(scope, entry.home, ended))
+    const { home, stop } = entry
+    try {
+      return await withSignals([signal, stop.signal, home.stop.signal], (ended) =>
+        run(entry.topic.scope, home, ended)
+      )
+    } catch (error) {
+      if (entry.home === home) {
+        throw error
+      }
+      return await call(topic, signal, run) // The group was split.
+    }
   }
 
   return {

@@ -7,6 +7,7 @@ import {
 } from '../errors.ts'
 import { withSignals } from '../lib/deadline.ts'
 import { markProgress, watchProgress } from '../lib/progress.ts'
+import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../wire/store-query-3.ts'
 import type { ResumeNode, ResumeSettings } from './options.ts'
 
@@ -26,14 +27,25 @@ type Ask<T> = (request: NodeRequest) => Promise<T>
 
 /** Chooses the store nodes to ask, and collects their failures. */
 export class StoreNodes {
+  /** The nodes that forbid these topics. They are not asked for a while. */
+  readonly refusals = new Map<string | undefined, { error: Error; untilMs: number }>()
   readonly #node: ResumeNode | undefined
   readonly #settings: ResumeSettings
   /** The running requests whose node has not answered anything since they began. */
-  readonly #unanswered = new Set<NodeRequest>()
+  #unanswered = new Set<NodeRequest>()
+  #onForbidden: (() => void) | undefined
 
   constructor(node: ResumeNode | undefined, settings: ResumeSettings) {
     this.#node = node
     this.#settings = settings
+  }
+
+  /** The same nodes for one group of topics, since a node may forbid only some. */
+  forGroup(onForbidden: (() => void) | undefined): StoreNodes {
+    const nodes = new StoreNodes(this.#node, this.#settings)
+    nodes.#unanswered = this.#unanswered
+    nodes.#onForbidden = onForbidden
+    return nodes
   }
 
   /** Reports that a node has answered. */
@@ -61,7 +73,7 @@ export class StoreNodes {
         failures.push(...toFailures(peerId, toPeerError(error, signal)))
       }
     }
-    throw new NoUsablePeerError(failures)
+    throw toError(failures)
   }
 
   /**
@@ -82,7 +94,7 @@ export class StoreNodes {
     )
     const failures = results.flatMap((result) => result ?? [])
     if (!results.includes(undefined)) {
-      throw new NoUsablePeerError(failures)
+      throw toError(failures)
     }
     return results.every((result) => result?.some(({ error }) => isUnsupported(error)) ?? true)
   }
@@ -102,6 +114,11 @@ export class StoreNodes {
     isUrgent: boolean,
     outer: AbortSignal
   ): Promise<T> {
+    const { monotonicNow } = this.#settings
+    const refusal = this.refusals.get(peerId)
+    if (refusal !== undefined && refusal.untilMs > monotonicNow()) {
+      throw refusal.error
+    }
     const ended = new AbortController()
     const request = { peerId, signal: ended.signal }
     const limit = (ms: number, isOver: () => boolean): void => {
@@ -121,11 +138,26 @@ export class StoreNodes {
     }
     try {
       return await withSignals([outer, ended.signal], () => ask(request))
+    } catch (error) {
+      if (isForbidden(toCause(error))) {
+        this.refusals.set(peerId, {
+          error: error as Error,
+          untilMs: monotonicNow() + REFUSAL_RETRY_MS
+        })
+        this.#onForbidden?.()
+      }
+      throw error
     } finally {
       this.#unanswered.delete(request)
       ended.abort(outer.reason)
     }
   }
+}
+
+/** Says why no node could be asked. If all forbid it, that is the error. */
+function toError(failures: readonly PeerFailure[]): Error {
+  const refusal = failures.every(({ error }) => isForbidden(error)) ? failures[0] : undefined
+  return refusal?.error ?? new NoUsablePeerError(failures)
 }
 
 /** One failure for each node, although the store client may have tried twice. */

@@ -33,9 +33,10 @@ export class TopicGroup {
   /** Rotates the nodes, so that a message that one of them lacks is found soon. */
   #turn = 0
 
-  constructor(context: StoreContext) {
-    this.#context = context
-    this.#background = toBackground(context)
+  /** @param onForbidden - called when a node forbids one of the topics */
+  constructor(context: StoreContext, onForbidden?: () => void) {
+    this.#context = { ...context, nodes: context.nodes.forGroup(onForbidden) }
+    this.#background = toBackground(this.#context)
     this.#latest = createPauses(context.settings)
     this.#older = createPauses(context.settings)
   }
@@ -56,10 +57,11 @@ export class TopicGroup {
    * @param gather - waits before a comparison for topics that are about to join it
    */
   async follow(signal: AbortSignal, gather?: () => Promise<void>): Promise<void> {
-    const { node } = this.#context
+    const { node, nodes } = this.#context
     onOnline(() => this.wake(), signal)
-    const removeListener = node?.onConnectionChange?.(({ connected }) => {
+    const removeListener = node?.onConnectionChange?.(({ connected, peerId }) => {
       if (connected) {
+        nodes.refusals.delete(peerId)
         this.wake()
       } else if (node.connectedPeers?.length === 0) {
         this.topics.forEach((topic) => topic.reportUnreachable())
@@ -74,6 +76,7 @@ export class TopicGroup {
 
   /** Reads everything that was missed. */
   async runOnce(signal: AbortSignal): Promise<void> {
+    this.#context.nodes.refusals.clear()
     const scopes = [...this.topics].map(({ scope }) => scope)
     await this.#catchUp(scopes, signal)
     await this.#fillGaps(scopes, signal)
@@ -83,7 +86,10 @@ export class TopicGroup {
 
   /** Fetches what any reachable node has now. */
   async sync(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
-    await this.#update(signal, (topic) => topic.isBehind)
+    const { refusals } = this.#context.nodes
+    const wasRefused = refusals.size > 0 // The app may have logged in since.
+    refusals.clear()
+    await this.#update(signal, (topic) => topic.isBehind || wasRefused)
     await this.#load(scopes, signal)
     await this.#fillGaps(scopes, signal)
     await Promise.all([this.verify(signal), compareUnsettled(this.#context, scopes, signal)])

@@ -3,6 +3,7 @@ import { LimitExceededError } from '../../errors.ts'
 import { backoffMs } from '../../lib/backoff.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
+import { isForbidden } from '../../peers/forbidden.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import type { ChannelContext } from '../context.ts'
 import { loadScope } from '../session/needs.ts'
@@ -75,7 +76,8 @@ export class History<T> {
    */
   async sync(signal: AbortSignal, patienceMs: number): Promise<void> {
     const { tabs, topic } = this.#context
-    await this.#repeat(() => tabs.call({ name: 'sync', topic }, signal), signal, patienceMs)
+    const sync = (): Promise<unknown> => tabs.call({ name: 'sync', topic }, signal)
+    await this.#repeat(sync, signal, patienceMs, isForbidden)
     await this.#loadLacking(signal, patienceMs)
     const { error } = this
     if (error !== undefined) {
@@ -171,7 +173,8 @@ export class History<T> {
   async #repeat(
     request: () => Promise<unknown>,
     signal: AbortSignal,
-    patienceMs: number
+    patienceMs: number,
+    isFinal?: (error: unknown) => boolean
   ): Promise<unknown> {
     const endMs = performance.now() + patienceMs
     for (let failures = 0; ; failures++) {
@@ -180,7 +183,7 @@ export class History<T> {
         await this.#feed.update()
         return result
       } catch (error) {
-        if (performance.now() >= endMs) {
+        if (performance.now() >= endMs || isFinal?.(error)) {
           throw error
         }
         await delay(backoffMs(BACKOFF, failures), signal)

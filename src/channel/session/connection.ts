@@ -8,6 +8,7 @@ import { fromMilliseconds } from '../../lib/time.ts'
 import { createPusher, type Pusher } from '../../light-push/pusher.ts'
 import type { LightNode, NodeState } from '../../node/light-node.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
+import { isForbidden } from '../../peers/forbidden.ts'
 import { createStoreReader, type StoreReader } from '../../store/store-reader.ts'
 import { toError } from '../tabs/tab-errors.ts'
 import type { LeaderWork } from '../tabs/tab-group.ts'
@@ -149,6 +150,9 @@ export class Connection implements LeaderWork {
         ? await this.clients.lightPush.push({ ...message, timestamp }, options)
         : undefined
     if (result?.status !== 'published') {
+      if (isForbidden(result?.error)) {
+        throw result?.error
+      }
       throw new ConnectionError(result?.hint ?? 'no node has accepted the ephemeral message', {
         cause: result
       })

@@ -1,0 +1,152 @@
+// A node that admits only some users and topics.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { type Channel, type ChannelStorage, openChannel, text } from 'waku-light/channel'
+import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
+import { createLightNode, type LightNode } from 'waku-light/node'
+import { sqliteStorage } from 'waku-light/sqlite'
+import { type AccessRequest, createServiceNode, type ServiceNode } from 'waku-light-service-node'
+import { isLong } from '../helpers/property.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+
+const OPEN = '/app/1/open/text'
+const CLOSED = '/app/1/closed/text'
+const FORBIDDEN = { code: 'ERR_REMOTE_STATUS', statusCode: 403 }
+/** Without a pause for refusals, a client asks several times within this time. */
+const WATCH_MS = isLong ? 20_000 : 4_000
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
+const errorOf = (call: Promise<unknown>) => call.then(() => undefined).catch((error) => error)
+
+describe('a client that a node refuses', () => {
+  const closables: { close(): Promise<void> }[] = []
+  let isAllowed: (request: AccessRequest) => boolean
+  let strict: ServiceNode
+  let node: LightNode
+
+  async function startNode(options: object): Promise<ServiceNode> {
+    const started = await createServiceNode({
+      clusterId: 66,
+      shardCount: 8,
+      standalone: true,
+      listen: ['/ip4/127.0.0.1/tcp/0/ws'],
+      admin: { port: 0 },
+      ...options
+    })
+    closables.push(started)
+    return started
+  }
+
+  async function connect(...nodes: ServiceNode[]): Promise<LightNode> {
+    const serviceNodes = nodes.flatMap(({ multiaddrs }) => multiaddrs)
+    const connected = await createLightNode({ serviceNodes })
+    closables.push(connected)
+    return connected
+  }
+
+  async function open(topic: string, storage?: ChannelStorage): Promise<Channel<string>> {
+    const channel = await openChannel(topic, {
+      codec: text(),
+      storage,
+      connect: async () => node
+    })
+    closables.push(channel)
+    return channel
+  }
+
+  async function countRefusals(): Promise<number> {
+    const metrics = await (await fetch(`${strict.adminUrl}/metrics`)).text()
+    const counts = metrics.matchAll(
+      /^waku_requests_total\{.*status="(?:403|forbidden)".*\} (\d+)/gm
+    )
+    return [...counts].reduce((sum, [, count]) => sum + Number(count), 0)
+  }
+
+  /** Waits for a number of refusals, and expects no more. */
+  async function expectSilenceAfter(count: number): Promise<void> {
+    await waitFor('the refusals', async () => (await countRefusals()) >= count)
+    await sleep(WATCH_MS)
+    expect(await countRefusals()).to.equal(count)
+  }
+
+  beforeEach(async () => {
+    isAllowed = () => false
+    strict = await startNode({ authorize: (request: AccessRequest) => isAllowed(request) })
+    node = await connect(strict)
+  })
+
+  afterEach(async () => {
+    for (const closable of closables.splice(0).reverse()) await closable.close()
+  })
+
+  for (const version of [LIGHT_PUSH_3, LIGHT_PUSH_2]) {
+    it(`reports a push as failed after one attempt with ${version.protocol}`, async () => {
+      const client = new LightPushClient(node, { protocols: [version] })
+      const { status, attempts } = await client.push({
+        contentTopic: OPEN,
+        payload: new Uint8Array(1)
+      })
+      expect(status).to.equal('failed')
+      expect(attempts.map(({ reason }) => reason)).to.deep.equal(['refused'])
+    })
+  }
+
+  it('says so, stops asking, and goes on when the app has logged in', async () => {
+    const chat = await open(OPEN)
+    const id = await chat.send('hello')
+    await waitFor('the refusals', () => chat.status.error && chat.messages[0]?.status === 'failed')
+    expect(chat.status.error).to.include(FORBIDDEN)
+    expect(chat.status.connection).to.equal('offline')
+    await expectSilenceAfter(3) // push, query and subscribe
+    expect(await errorOf(chat.synced({ timeoutMs: 120_000 }))).to.include(FORBIDDEN)
+    expect(await errorOf(chat.send('typing', { ephemeral: true }))).to.include(FORBIDDEN)
+
+    isAllowed = () => true
+    await chat.synced()
+    await chat.retry(id)
+    await chat.flush()
+    await waitFor('it is live', () => chat.status.connection === 'live')
+    expect(chat.status.error).to.equal(undefined)
+  })
+
+  it('does not keep asking whether a message is stored if it may only write', async () => {
+    isAllowed = ({ action }) => action === 'push'
+    const chat = await open(OPEN)
+    await chat.send('hello')
+    await expectSilenceAfter(3) // query, subscribe and look-up
+    expect(chat.messages[0]?.status).to.equal('published')
+  })
+
+  it('uses the node that admits it, and leaves the other alone', async () => {
+    node = await connect(strict, await startNode({}))
+    const chat = await open(OPEN)
+    await waitFor('it is live', () => chat.status.connection === 'live')
+    await chat.send('hello')
+    await chat.flush()
+    expect(chat.status.error).to.equal(undefined)
+    await sleep(1_000)
+    await expectSilenceAfter(await countRefusals())
+  })
+
+  it('keeps its other topics live, although they would share requests', async () => {
+    isAllowed = ({ contentTopic }) => contentTopic !== CLOSED
+    const folder = await mkdtemp(join(tmpdir(), 'waku-light-'))
+    closables.push({ close: () => rm(folder, { recursive: true }) })
+    const storage = sqliteStorage(join(folder, 'app.db'))
+    const [allowed, closed] = await Promise.all([open(OPEN, storage), open(CLOSED, storage)])
+    const errors: unknown[] = []
+    allowed.onChange(() => allowed.status.error && errors.push(allowed.status.error))
+    const [synced, refused] = await Promise.all([
+      errorOf(allowed.synced()),
+      errorOf(closed.synced())
+    ])
+    expect(synced).to.equal(undefined)
+    expect(refused).to.include(FORBIDDEN)
+    await waitFor('it is live', () => allowed.status.connection === 'live')
+    await waitFor('the other is refused', () => closed.status.error)
+    expect(closed.status.error).to.include(FORBIDDEN)
+    expect(errors).to.deep.equal([])
+  })
+})
