@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { CONNECTS, readExamples } from '../samples/examples.ts'
 import { type Expectation, itRuns } from '../samples/run.ts'
 
@@ -67,6 +67,10 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
       shows: /earlier[^]*hello/
     },
     'docs/resume.md:37': FOLLOWS
+  },
+  '182939a': {
+    'docs/connections.md:85': CONNECTS,
+    'docs/slow-links.md:10': READS
   }
 }
 
@@ -84,6 +88,7 @@ const NOT_RUN = [
   'storage.md:5',
   'storage.md:58'
 ].map((name) => `docs/${name} of 3108709`)
+NOT_RUN.push('docs/bots.md:57 of 182939a', 'docs/connections.md:106 of 182939a') // They are parts of programs.
 
 /** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */
 function withSdk(code: string): string {
@@ -103,10 +108,13 @@ describe('programs written against a release', () => {
             ...expectations[name]
           })
         )
-        return [...samples, ...readExamples(`test/releases/${release}/examples`)].map((sample) => ({
-          ...sample,
-          name: `${sample.name} of ${release}`
-        }))
+        const examples = `test/releases/${release}/examples`
+        return [...samples, ...(existsSync(examples) ? readExamples(examples) : [])].map(
+          (sample) => ({
+            ...sample,
+            name: `${sample.name} of ${release}`
+          })
+        )
       })
       .filter(({ name }) => !NOT_RUN.includes(name))
   )
