@@ -130,6 +130,14 @@ for (const kind of isLong ? ['SQLite', 'PostgreSQL'] : ['SQLite']) {
       }
     })
 
+    it('refuses a look-up that finds only what authorize denies, instead of calling it absent', async () => {
+      await restart(RESTRICTED)
+      const lookUp = (index: number) =>
+        query(client, address, { messageHashes: [hashOf(MESSAGES[index]!)] })
+      expect(await lookUp(TOPICS.indexOf(SECRET))).to.deep.include({ statusCode: 403, hashes: [] })
+      expect(await lookUp(TOPICS.indexOf(OTHER))).to.deep.include({ statusCode: 200, hashes: [] })
+    })
+
     it('keeps to the size of a page', async () => {
       await restart({ ...RESTRICTED, maxPageBytes: 1 })
       const page = await query(client, address)
@@ -158,7 +166,8 @@ describe('a search through endless messages of others', () => {
       await new VisiblePages(endless, {
         admitted: [],
         searches,
-        findHidden: async (topics) => topics,
+        serves: () => false,
+        findDenied: async () => [],
         refuse: (reason) => new Refusal(reason)
       })
         .readPage({

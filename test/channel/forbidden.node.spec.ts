@@ -120,7 +120,10 @@ describe('a client that a node refuses', () => {
   })
 
   it('uses the node that admits it, and leaves the other alone', async () => {
-    node = await connect(strict, await startNode({}))
+    const other = await startNode({})
+    await strict.connect(other.multiaddrs[0]!)
+    await waitFor('they relay', () => other.relayPeerCount(other.pubsubTopics[0]!) > 0)
+    node = await connect(strict, other)
     const chat = await open(OPEN)
     await waitFor('it is live', () => chat.status.connection === 'live')
     await chat.send('hello')

@@ -177,14 +177,14 @@ describe('uploadFile', () => {
   })
 
   it('fails at once if it is refused, also if another node is down', async () => {
-    node.onPush = () => ({ statusCode: 421 })
+    node.onPush = () => ({ statusCode: 403 })
     const startMs = Date.now()
-    expect(await failureOf(upload())).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 421 })
+    expect(await failureOf(upload())).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 403 })
     expect(Date.now()).to.equal(startMs)
     expect(node.pushed.length).to.be.at.most(4)
     const down = Object.assign(new ScriptedNode('down'), { isDown: true })
     const error = await failureOf(uploadFile(connect([node, down]), file, { contentTopic }))
-    expect(error).to.include({ statusCode: 421 })
+    expect(error).to.include({ statusCode: 403 })
   })
 
   it('turns to another node if one refuses', async () => {

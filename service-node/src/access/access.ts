@@ -130,10 +130,8 @@ export class Access {
       admitted: contentTopics,
       searches: this.#searches,
       refuse: (reason) => this.refuse(reason),
-      findHidden: async (topics) => [
-        ...topics.filter((topic) => !this.#serves(topic)),
-        ...(await this.#findDenied(caller, 'query', topics.filter(this.#serves), Infinity))
-      ]
+      serves: this.#serves,
+      findDenied: (topics) => this.#findDenied(caller, 'query', topics, Infinity)
     })
   }
 

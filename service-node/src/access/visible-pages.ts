@@ -16,8 +16,10 @@ export interface VisiblePagesInit {
   /** Content topics that the client is known to be allowed to read. */
   readonly admitted: readonly string[]
   readonly searches: Searches
-  /** Returns those of the content topics that the client may not read. */
-  findHidden(contentTopics: readonly string[]): Promise<readonly string[]>
+  /** Whether a content topic belongs to the node's applications. */
+  serves(contentTopic: string): boolean
+  /** Returns those of the content topics that `authorize` denies. */
+  findDenied(contentTopics: readonly string[]): Promise<readonly string[]>
   refuse(reason: RefusalReason): Refusal
 }
 
@@ -41,6 +43,7 @@ export class VisiblePages implements Pages {
   readonly #pages: Pages
   readonly #init: VisiblePagesInit
   readonly #isVisible: Map<string, boolean>
+  #hasDenied = false
 
   constructor(pages: Pages, init: VisiblePagesInit) {
     this.#pages = pages
@@ -63,6 +66,10 @@ export class VisiblePages implements Pages {
       return end === -1 ? entries.length : end
     }
     const { found, rest } = await this.#search(query, (all) => countFitting(all) < all.length)
+    if (hashes !== undefined && found.length === 0 && this.#hasDenied) {
+      // "Absent" would make the client send the message again, or take a file for expired.
+      throw this.#init.refuse('authorize')
+    }
     const keys = found.slice(0, countFitting(found)).map(({ key }) => key)
     const rows = includeData ? await this.#withData(keys) : keys
     const next = found[keys.length]?.key ?? rest
@@ -161,9 +168,11 @@ export class VisiblePages implements Pages {
   async #keepVisible(entries: readonly Entry[]): Promise<Entry[]> {
     const topics = new Set(entries.map(({ contentTopic }) => contentTopic))
     const unknown = [...topics].filter((topic) => !this.#isVisible.has(topic))
-    const hidden = new Set(await this.#init.findHidden(unknown))
+    const { serves, findDenied } = this.#init
+    const denied = new Set(await findDenied(unknown.filter(serves)))
+    this.#hasDenied ||= denied.size > 0
     for (const topic of unknown) {
-      this.#isVisible.set(topic, !hidden.has(topic))
+      this.#isVisible.set(topic, serves(topic) && !denied.has(topic))
     }
     return entries.filter(({ contentTopic }) => this.#isVisible.get(contentTopic))
   }

@@ -33,7 +33,7 @@ Archive
   --database <file|url>           SQLite file of one node, or postgres://… to share (default: in memory)
   --retention-hours <n>           delete messages older than this, or 'unlimited' (default: ${retention.maxAgeMs / 3_600_000})
   --retention-count <n>           maximum number of messages to keep, or 'unlimited' (default: ${retention.maxCount})
-  --retention-bytes <size>        maximum size of the messages to keep, such as 10GB (default: unlimited)
+  --retention-bytes <size>        maximum size of the database on disk, such as 10GB (default: unlimited)
 
 Access (by default, anybody may do anything; peers of --peer always may)
   --application <name>            serve only content topics /<name>/…; may be repeated

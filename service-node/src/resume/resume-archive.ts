@@ -40,8 +40,7 @@ export function toResumeArchive(
   /** Messages before this time are not wanted, or have been deleted because there were too many. */
   const findStart = async (): Promise<bigint> => {
     const start = now() - BigInt(Math.round(init.windowMs)) * 1_000_000n
-    const oldest =
-      archive.count < init.retention.maxCount ? 0n : (await archive.findOldestTimestamp()) + 1n
+    const oldest = archive.isFull ? (await archive.findOldestTimestamp()) + 1n : 0n
     return oldest > start ? oldest : start
   }
   /** The progress of the first release. It counts until today's mark is written. */
