@@ -90,8 +90,6 @@ describe('waku-light with a long history, and as a process', () => {
           code: 0,
           stdout: `${count}\n`
         })
-        if (process.env.SHOW)
-          console.log(flag, count, readFileSync(MEMORY_FILE, 'utf8'), new Date())
         return JSON.parse(readFileSync(MEMORY_FILE, 'utf8')).keptBytes
       }
       const baseline = await measure('--limit', 10_000)
