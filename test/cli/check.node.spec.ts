@@ -188,6 +188,39 @@ describe('waku-light check', () => {
     expect(await command(['check', address, '--publish', '--topic', TOPIC])).to.include({ code: 3 })
   })
 
+  it("passes at a node for one app, with that app's topic and origin", async () => {
+    const { url } = await startNode({
+      applications: ['app'],
+      origins: ['https://app.example'],
+      requireContentTopics: true
+    })
+    const stranger = await command(['check', url])
+    expect(stranger.stdout).to.match(/refused +store[^]*refused +filter/)
+    expect(stranger.code).to.equal(0)
+    const own = await command([
+      'check',
+      url,
+      '--publish',
+      '--topic',
+      TOPIC,
+      '--origin',
+      'https://app.example'
+    ])
+    expect(own.stdout).to.match(/The node works\.\n$/)
+    await expectFailure(
+      [url, '--origin', 'https://other.example'],
+      'websocket',
+      'refuses pages from https://other.example'
+    )
+    const all = await command(['history', '-n', url])
+    expect(all.stderr).to.include('does not allow this (403').and.include('Name a content topic')
+    const foreign = await command(['sub', '/other/1/x/json', '-n', url])
+    expect(foreign.stderr).to.include(
+      'cannot listen on /other/1/x/json: the node does not allow this (403'
+    )
+    expect([all.code, foreign.code]).to.deep.equal([1, 1])
+  })
+
   it('checks every address, and fails if one does', async () => {
     const { url } = await startNode()
     const { code, stdout } = await command(['check', `ws://127.0.0.1:${await closedPort()}`, url])

@@ -10,7 +10,7 @@ if (MEMORY_FILE !== undefined) {
     const { heapUsed, arrayBuffers } = process.memoryUsage()
     keptBytes = Math.max(keptBytes, heapUsed + arrayBuffers)
   }
-  setInterval(measure, 500)
+  setInterval(measure, 2_000)
   process.on('exit', () => {
     measure()
     const peakBytes = 1024 * process.resourceUsage().maxRSS
