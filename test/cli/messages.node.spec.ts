@@ -225,16 +225,12 @@ describe('waku-light pub, sub and history', () => {
 
   it('says plainly that a restricted node refuses', async () => {
     const address = await startAnswering({ statusCode: 403, statusDesc: NASTY })
-    const { status } = await (await openPusher(address)).push({
-      contentTopic: TOPIC,
-      payload: Buffer.of()
-    })
     for (const args of [['pub', TOPIC, 'hi'], ['sub', TOPIC], ['history', TOPIC], ['history']]) {
       const { code, stderr } = await command([...args, '-n', address])
       expect(stderr)
         .to.include(`the node does not allow this (403: ${ESCAPED})`)
         .and.not.include('listening')
-      expect(code, stderr).to.equal(args[0] === 'pub' && status === 'unknown' ? 3 : 1)
+      expect(code, stderr).to.equal(1)
     }
   })
 
