@@ -75,7 +75,7 @@ describe('downloadFile', () => {
     const part = await forge(new Uint8Array(2_000))
     const withList = async (size: number, list: Uint8Array<ArrayBuffer>): Promise<string> =>
       formatReference({ ...honest, size, root: await forge(list) })
-    const crumbs = Array.from({ length: 40 }, () => ({ ...part, sizeBytes: 1 }))
+    const crumbs = Array<Part>(40).fill(await forge(new Uint8Array(1)))
     for (const dishonest of [
       formatReference({ ...honest, key: new Uint8Array(32) }),
       formatReference({ ...honest, size: 999_999 }),
@@ -83,7 +83,7 @@ describe('downloadFile', () => {
       await withList(5_000, encodeParts([part, { ...part, sizeBytes: 3_000 }])),
       await withList(200_000, encodeParts([part, { ...part, sizeBytes: 198_000 }])),
       await withList(4_000, Uint8Array.from([...encodeParts([part, part]), 0])),
-      await withList(100_040, encodeParts([...crumbs, { ...part, sizeBytes: 100_000 }]))
+      await withList(100_040, encodeParts([...crumbs, await forge(new Uint8Array(100_000))]))
     ]) {
       const error = await failureOf(downloadFile(connect([node]), dishonest))
       expect(error).to.include({ code: 'ERR_DECRYPTION' })
