@@ -78,6 +78,16 @@ describe('files, over real connections', () => {
     await transfer(await connect(address), createBlob(400_000))
   })
 
+  it('does not call a file expired that the node refuses to this client', async () => {
+    let isAllowed = true
+    const { address } = await startNode({ authorize: () => isAllowed })
+    const reference = await uploadFile(await connect(address), createBlob(1), { contentTopic })
+    isAllowed = false
+    expect(await failureOf(downloadFile(await connect(address), reference))).to.include({
+      statusCode: 403
+    })
+  })
+
   it("works within the rate limits of our model of logos-delivery, and tells 'expired' from 'closed'", async () => {
     const [model, empty] = [await ReferenceNode.start(network), await startNode()]
     cleanUps.push(() => model.stop())
