@@ -3,10 +3,13 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { createMemoryArchive } from 'waku-light/archive'
 import { type Channel, type ChannelStorage, openChannel, text } from 'waku-light/channel'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
 import { createLightNode, type LightNode } from 'waku-light/node'
+import { createResume } from 'waku-light/resume'
 import { sqliteStorage } from 'waku-light/sqlite'
+import { StoreClient } from 'waku-light/store'
 import { type AccessRequest, createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { isLong } from '../helpers/property.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -119,18 +122,19 @@ describe('a client that a node refuses', () => {
     expect(chat.messages[0]?.status).to.equal('published')
   })
 
-  it('uses the node that admits it, and leaves the other alone', async () => {
-    const other = await startNode({})
-    await strict.connect(other.multiaddrs[0]!)
-    await waitFor('they relay', () => other.relayPeerCount(other.pubsubTopics[0]!) > 0)
-    node = await connect(strict, other)
-    const chat = await open(OPEN)
-    await waitFor('it is live', () => chat.status.connection === 'live')
-    await chat.send('hello')
-    await chat.flush()
-    expect(chat.status.error).to.equal(undefined)
-    await sleep(1_000)
-    await expectSilenceAfter(await countRefusals())
+  it('polls the node that admits it, and leaves the other alone', async () => {
+    node = await connect(strict, await startNode({}))
+    const components = { node, store: new StoreClient(node), archive: createMemoryArchive() }
+    const resume = createResume(components, { contentTopics: [OPEN], pollIntervalMs: 100 })
+    const stop = new AbortController()
+    const following = errorOf(resume.follow({ signal: stop.signal }))
+    try {
+      await expectSilenceAfter(1)
+      expect(resume.state).to.include({ status: 'polling', error: undefined })
+    } finally {
+      stop.abort()
+      await following
+    }
   })
 
   it('keeps its other topics live, although they would share requests', async () => {
