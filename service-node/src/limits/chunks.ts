@@ -1,7 +1,7 @@
 // What received bytes cost in memory, which can be far more than their number.
 
 /** What each array costs besides its content. It matters if a peer sends byte by byte. */
-export const CHUNK_BYTES = 256
+export const CHUNK_BYTES = 512
 
 /** A `Uint8ArrayList`, of which libp2p's packages use several versions. */
 export interface ChunkList extends Iterable<Uint8Array> {

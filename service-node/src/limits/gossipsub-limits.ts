@@ -71,7 +71,7 @@ function limitControlMessages(gossipsub: Internals, topicCount: number): void {
 function limitMessages({ mcache }: Internals): void {
   const put = mcache.put.bind(mcache)
   const remove = mcache.msgs.delete.bind(mcache.msgs)
-  const weigh = ({ data }: RpcMessage): number => (data?.length ?? 0) + 4 * CHUNK_BYTES
+  const weigh = ({ data }: RpcMessage): number => (data?.length ?? 0) + 2 * CHUNK_BYTES
   let bytes = 0
   mcache.msgs.delete = (id) => {
     const entry = mcache.msgs.get(id)
