@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { isLong } from '../../test/helpers/property.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { generateKey } from '../src/input/key-file.ts'
 import { resolveOptions } from '../src/input/resolve-options.ts'
@@ -59,7 +60,10 @@ describe('gossipsub in the node', () => {
     expect(cachedBytes()).to.equal(10)
   })
 
-  it('remembers at most 50,000 ids', async () => {
+  it('remembers at most 50,000 ids', async function () {
+    if (!isLong) {
+      this.skip()
+    }
     const { gossipsub, receive } = await create()
     for (let count = 0; count < 51_000; count++) {
       await receive(Buffer.from(String(count)))

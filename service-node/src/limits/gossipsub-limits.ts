@@ -102,7 +102,7 @@ function limitIds({ seenCache, score: { deliveryRecords } }: Internals): void {
   const { records, queue } = deliveryRecords
   const ensureRecord = deliveryRecords.ensureRecord.bind(deliveryRecords)
   deliveryRecords.ensureRecord = (id) => {
-    if (records.size >= MAX_IDS) {
+    if (records.size >= MAX_IDS && !records.has(id)) {
       records.delete(queue.shift()?.msgId ?? '')
     }
     return ensureRecord(id)
