@@ -72,7 +72,7 @@ describe('the deployment of the guide', () => {
       const [value, startMs] = [`message ${sent.length}`, performance.now()]
       sent.push(value)
       await from.send(value)
-      await waitFor(value, () => to.messages.some((message) => message.value === value))
+      await waitFor(value, () => to.messages.some(({ data }) => data === value))
       delaysMs.push(performance.now() - startMs)
     }
     const [ada, bob] = [await join(), await join()]
