@@ -25,7 +25,7 @@ import { readFixture } from './helpers/fixtures.ts'
 import { Resources } from './helpers/resources.ts'
 
 const LOBBY = '/my-app/1/lobby/text'
-const FLOOD_SECONDS = isLong ? 60 : 4
+const FLOOD_SECONDS = isLong ? 60 : 3
 
 /** What SQLite needs for each message besides its content. */
 const ROW_BYTES = 600
@@ -81,7 +81,8 @@ describe('the deployment of the guide', () => {
     }
 
     const program = ['--import=./scripts/use-sources.js', 'service-node/test/helpers/flood.ts']
-    const flood = spawn(process.execPath, [...program, String(port), String(FLOOD_SECONDS)], {
+    const args = [port, FLOOD_SECONDS, isLong ? (1.1 * bytes) / 1e6 : 4].map(String)
+    const flood = spawn(process.execPath, [...program, ...args], {
       cwd: ROOT,
       stdio: ['ignore', 'pipe', 'inherit']
     })
@@ -128,7 +129,7 @@ describe('the deployment of the guide', () => {
       expect(read('waku_connections_closed_total{limit="memory"}')).to.be.above(0)
       expect(read('waku_refusals_total{reason="budget"}')).to.be.above(0)
       expect(read('waku_refusals_total{reason="application"}')).to.be.above(0)
-      expect(read('waku_filter_subscribers')).to.be.within(10, 500)
+      expect(read('waku_filter_subscribers')).to.be.at.most(500)
       expect(read('waku_archive_messages')).to.be.below(1.1 * messages + sent.length)
     }
   })

@@ -48,5 +48,13 @@ describe('the nginx sample of the guide', () => {
     expect(await new LightPushClient(node).push(message)).to.include({ status: 'published' })
     const [stored] = await new StoreClient(node).last({ contentTopics: [CONTENT_TOPIC] }, 1)
     expect(stored?.payload).to.have.length(140_000)
+
+    // A refused origin frees its connection at once, so only nginx can answer 429. It limits how fast an address gets new subscribers.
+    const other = { origin: 'https://other.example' }
+    let count = 0
+    while (count < 1000 && (await upgrade('127.0.0.5', other)) === 403) {
+      count++
+    }
+    expect(count).to.be.within(100, 999)
   })
 })

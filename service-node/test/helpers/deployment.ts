@@ -14,12 +14,16 @@ import type { Resources } from './resources.ts'
 export const NGINX = '/usr/sbin/nginx'
 
 /** The text of the guide. */
-export const GUIDE = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
+const GUIDE = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
 
 /** The arguments of the node in the guide's systemd unit. */
 export const GUIDE_FLAGS = (/^ExecStart=\S+ \S+((?:.*\\\n)*.*)/m.exec(GUIDE)?.[1] ?? '')
   .split(/[\s\\]+/)
   .filter((word) => word !== '')
+
+const GUIDE_ENVIRONMENT = Object.fromEntries(
+  (/^Environment=(.*)/m.exec(GUIDE)?.[1]?.split(' ') ?? []).map((each) => each.split(/=(.*)/, 2))
+)
 
 /** Root runs the programs as `nobody`. */
 const USER = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined
@@ -82,7 +86,7 @@ export interface NodeProcess {
   status(name: string): number
 }
 
-/** Runs the node with the guide's flags, but on free ports. */
+/** Runs the node with the guide's flags and environment, but on free ports. */
 export async function startGuideNode(resources: Resources): Promise<NodeProcess> {
   const [port, adminPort] = [await findPort(), await findPort()]
   const flags = GUIDE_FLAGS.map((word) =>
@@ -91,6 +95,7 @@ export async function startGuideNode(resources: Resources): Promise<NodeProcess>
   const child = spawn(process.execPath, [CLI, ...flags], {
     ...USER,
     cwd: createDirectory(resources),
+    env: { ...process.env, ...GUIDE_ENVIRONMENT },
     stdio: ['ignore', 'pipe', 'pipe']
   })
   stopLater(resources, child)

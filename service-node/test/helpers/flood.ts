@@ -1,5 +1,5 @@
-// A program that floods the guide's deployment on loopback from 127.0.0.2, for some seconds. Its arguments are the port of nginx and
-// the seconds. It prints a line when the flood has begun.
+// A program that floods the guide's deployment on loopback from 127.0.0.2, for some seconds. Its arguments are the port of nginx,
+// the seconds, and the megabytes to push first. It prints a line when the flood has begun.
 import { randomBytes, randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { toPubsubTopic } from 'waku-light/message'
@@ -18,8 +18,9 @@ import { encodeMessage } from './messages.ts'
 import { Resources } from './resources.ts'
 import { connectStranger, type Route, type Stranger } from './stranger.ts'
 
-const [port = 0, seconds = 0] = process.argv.slice(2).map(Number)
+const [port = 0, seconds = 0, megabytes = 0] = process.argv.slice(2).map(Number)
 const NETWORK = { clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] }
+const ROUTE: Route = { port, ...NETWORK, from: '127.0.0.2', transport: 'nginx' }
 const OWN_TOPIC = '/my-app/1/flood/bin'
 const pubsubTopic = toPubsubTopic(OWN_TOPIC, NETWORK)
 
@@ -40,11 +41,13 @@ const hammer =
       })
     )
 
+function toPush(contentTopic: string, bytes: number): Uint8Array {
+  const message = encodeMessage({ contentTopic, payload: randomBytes(bytes) })
+  return encodeLightPushRequest({ requestId: 'a', pubsubTopic, message })
+}
+
 const pushes = (contentTopic: string, bytes: number): Task =>
-  hammer(20, LIGHT_PUSH_3_PROTOCOL, () => {
-    const message = encodeMessage({ contentTopic, payload: randomBytes(bytes) })
-    return encodeLightPushRequest({ requestId: 'a', pubsubTopic, message })
-  })
+  hammer(20, LIGHT_PUSH_3_PROTOCOL, () => toPush(contentTopic, bytes))
 
 /** Without a content topic, this would list everything. */
 const query = (...contentTopics: string[]): Uint8Array =>
@@ -84,8 +87,7 @@ async function repeat(task: Task, holdMs = 0, muxer?: Route['muxer']): Promise<n
   for (;;) {
     const resources = new Resources()
     try {
-      const route = { port, ...NETWORK, from: '127.0.0.2', transport: 'nginx', muxer } as const
-      const stranger = await connectStranger(resources, route)
+      const stranger = await connectStranger(resources, { ...ROUTE, muxer })
       await task(stranger)
       await Promise.race([
         delay(holdMs),
@@ -101,21 +103,34 @@ async function repeat(task: Task, holdMs = 0, muxer?: Route['muxer']): Promise<n
 const hoard = (name: string, bytes: number): Promise<never> =>
   repeat(async (stranger) => HOARDINGS[name]?.run(stranger, bytes), 20_000, HOARDINGS[name]?.muxer)
 
-setTimeout(() => process.exit(), seconds * 1000)
+/** Stores large messages, for the queries to ask for. */
+async function fill(): Promise<void> {
+  const resources = new Resources()
+  const { client, address } = await connectStranger(resources, ROUTE)
+  for (let sent = 0; sent < megabytes * 1e6; sent += 10 * 150_000) {
+    const push = () => client.request(address, LIGHT_PUSH_3_PROTOCOL, toPush(OWN_TOPIC, 150_000))
+    await Promise.all(many(10, push))
+  }
+  await resources.release()
+}
+
 process.stdout.write('started\n')
-const first = [
-  repeat(pushes(OWN_TOPIC, 150_000)),
-  repeat(pushes('/other-app/1/x/bin', 140_000)),
-  repeat(hammer(4, STORE_QUERY_3_PROTOCOL, query)),
-  repeat(hammer(16, STORE_QUERY_3_PROTOCOL, () => query(OWN_TOPIC))),
-  repeat(subscribe, 500),
-  ...many(12, () => hoard('an unfinished websocket frame', 8_000_000))
+await fill()
+setTimeout(() => process.exit(), seconds * 1000)
+const loops = [
+  () => repeat(pushes(OWN_TOPIC, 150_000)),
+  () => repeat(pushes('/my-app/1/small/bin', 10)),
+  () => repeat(pushes('/other-app/1/x/bin', 140_000)),
+  () => repeat(subscribe),
+  () => repeat(hammer(4, STORE_QUERY_3_PROTOCOL, query)),
+  ...many(12, () => () => hoard('an unfinished websocket frame', 8_000_000)),
+  () => repeat(hammer(16, STORE_QUERY_3_PROTOCOL, () => query(OWN_TOPIC))),
+  () => repeat(askWithoutReading, 10_000, 'yamux'),
+  () => repeat(askWithoutReading, 10_000, 'mplex'),
+  () => repeat(async (stranger) => pingWithoutReading(stranger, 20_000_000), 10_000),
+  ...Object.keys(HOARDINGS).map((name) => () => hoard(name, 3_000_000))
 ]
-await delay(seconds * 200) // Now there are large pages.
-await Promise.all([
-  ...first,
-  repeat(pushes('/my-app/1/small/bin', 10)),
-  ...many(4, (index) => repeat(askWithoutReading, 10_000, index % 2 === 0 ? 'yamux' : 'mplex')),
-  repeat(async (stranger) => pingWithoutReading(stranger, 20_000_000), 10_000),
-  ...Object.keys(HOARDINGS).map((name) => hoard(name, 3_000_000))
-])
+// They start during the first third of the time. All at once, their handshakes would time out on a busy machine.
+await Promise.all(
+  loops.map((loop, index) => delay((index / loops.length) * (seconds / 3) * 1000).then(loop))
+)
