@@ -10,12 +10,18 @@ export interface Turn {
 
 interface Share {
   bytes: number
+  /** Whether the last page was large. Then only one is built at a time, because building one takes several times its size. */
+  isHeavy: boolean
+  /** The number of pages that are being built. */
+  building: number
   /** Oldest first. */
   readonly waiting: Set<() => void>
 }
 
 /** One address may have this many of the largest pages on their way. */
 const PAGES_PER_ADDRESS = 8
+
+const LARGE_PAGE_BYTES = 512 * 1024
 
 /**
  * Lets the store queries of an address wait while it has many pages that it has not read. A query of a few bytes asks for megabytes, so
@@ -35,7 +41,12 @@ export class PageTurns {
    * @throws the abort reason of the signal, or an error if the stream closes meanwhile
    */
   take(network: string, stream: Stream, signal: AbortSignal): Promise<Turn> {
-    const share = this.#byNetwork.get(network) ?? { bytes: 0, waiting: new Set() }
+    const share = this.#byNetwork.get(network) ?? {
+      bytes: 0,
+      isHeavy: false,
+      building: 0,
+      waiting: new Set()
+    }
     this.#byNetwork.set(network, share)
     return new Promise((resolve, reject) => {
       const leave = (): void => {
@@ -63,8 +74,15 @@ export class PageTurns {
 
   #reserve(network: string, share: Share): Turn {
     let heldBytes = this.#maxPageBytes
+    let isBuilt = false
     share.bytes += heldBytes
+    share.building++
     const resize = (bytes: number): void => {
+      if (!isBuilt) {
+        isBuilt = true
+        share.building--
+        share.isHeavy = bytes > LARGE_PAGE_BYTES
+      }
       share.bytes += bytes - heldBytes
       heldBytes = bytes
       // In a later turn of the event loop, so that other clients are served between the pages of this address.
@@ -75,7 +93,8 @@ export class PageTurns {
 
   #admit(network: string, share: Share): void {
     for (const start of share.waiting) {
-      if (share.bytes > (PAGES_PER_ADDRESS - 1) * this.#maxPageBytes) {
+      const isFull = share.bytes > (PAGES_PER_ADDRESS - 1) * this.#maxPageBytes
+      if (isFull || (share.isHeavy && share.building > 0)) {
         return
       }
       start()

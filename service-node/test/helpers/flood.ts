@@ -58,7 +58,7 @@ const query = (...contentTopics: string[]): Uint8Array =>
     contentTopics,
     messageHashes: [],
     paginationForward: true,
-    paginationLimit: 100
+    paginationLimit: 100n
   })
 
 const subscription = (contentTopics: string[]): Uint8Array =>
