@@ -13,7 +13,7 @@ import { runTransfer, TRANSFER_OPTIONS, type Transfer, type TransferOptions } fr
 
 /** What {@link downloadFile} needs. */
 export interface DownloadClients {
-  readonly store: Pick<StoreClient, 'lookup' | 'last'>
+  readonly store: Pick<StoreClient, 'lookup'>
 }
 
 /** Types that browsers show without running anything. No `+`, since all XML can hold scripts. */
@@ -94,7 +94,6 @@ class Download {
         let search = await this.#finder.find(batch, ask)
         for (let failures = 0; search.missing.length > 0; failures++) {
           if (search.error === undefined) {
-            await this.#finder.assertAllowed(this.#store, search.missing[0] as Part)
             throw new FileExpiredError()
           }
           await this.#transfer.pause(failures, search.error)

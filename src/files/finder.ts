@@ -1,9 +1,7 @@
 import { hasErrorCode, isWakuLightError, LimitExceededError } from '../errors.ts'
 import { withSignals } from '../lib/deadline.ts'
-import type { StoreCriteria } from '../store/criteria.ts'
 import type { LookupOptions } from '../store/options.ts'
 import type { StoreProgress } from '../store/page.ts'
-import type { StoreClient } from '../store/store-client.ts'
 import { type Part, sumBytes } from './parts.ts'
 import { type Place, toPartsTopic } from './reference.ts'
 import type { Transfer } from './transfer.ts'
@@ -57,7 +55,7 @@ export class Finder {
         }
       } catch (thrown) {
         this.#transfer.signal.throwIfAborted()
-        const error = toCause(thrown)
+        const error = hasErrorCode(thrown, 'ERR_INCOMPLETE_HISTORY') ? thrown.cause : thrown
         const isFatal =
           !isWakuLightError(error) ||
           hasErrorCode(error, 'ERR_CLOSED', 'ERR_DECRYPTION') ||
@@ -76,32 +74,6 @@ export class Finder {
   }
 
   /**
-   * Call this before giving up on a part. A node that refuses a topic to this client just leaves its messages out of a look-up, and
-   * says so only if it is asked for the topic.
-   *
-   * @throws the refusal
-   */
-  async assertAllowed(store: Pick<StoreClient, 'last'>, part: Part): Promise<void> {
-    const { signal } = this.#transfer
-    await store.last(this.#toCriteria([part]), 1, { signal }).catch((thrown: unknown) => {
-      signal.throwIfAborted()
-      if (isLasting(toCause(thrown))) {
-        throw toCause(thrown)
-      }
-    })
-  }
-
-  #toCriteria(parts: readonly Part[]): StoreCriteria {
-    const times = parts.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
-    return {
-      contentTopics: [this.#contentTopic],
-      pubsubTopic: this.#pubsubTopic,
-      timeStart: times[0],
-      timeEnd: (times.at(-1) ?? 0n) + 1n
-    }
-  }
-
-  /**
    * Removes the parts that the best remaining node has from `missing`. If it has none, adds the node to `lacking`.
    *
    * @returns false if neither has changed
@@ -113,7 +85,13 @@ export class Finder {
     ask: Ask
   ): Promise<boolean> {
     const parts = [...missing]
-    const within = this.#toCriteria(parts)
+    const times = parts.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
+    const within = {
+      contentTopics: [this.#contentTopic],
+      pubsubTopic: this.#pubsubTopic,
+      timeStart: times[0],
+      timeEnd: (times.at(-1) ?? 0n) + 1n
+    }
     const answered = new Set<string>()
     const flooded = new AbortController()
     // Two nodes may answer at once, and each part comes with a hash and its topics.
@@ -144,10 +122,6 @@ export class Finder {
     answered.forEach((peerId) => lacking.add(peerId))
     return lacking.size > known
   }
-}
-
-function toCause(error: unknown): unknown {
-  return hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.cause : error
 }
 
 /** True if the same request would fail again at every node. */

@@ -13,7 +13,7 @@ import { Uploader } from './uploader.ts'
 /** What {@link uploadFile} needs. */
 export interface UploadClients {
   readonly lightPush: Pick<LightPushClient, 'push' | 'maxMessageBytes'>
-  readonly store: Pick<StoreClient, 'has' | 'last'>
+  readonly store: Pick<StoreClient, 'has'>
 }
 
 /** Options of {@link uploadFile}. */

@@ -41,7 +41,7 @@ const QUICK_MS = 1_000
 
 export interface UploaderInit {
   readonly lightPush: Pick<LightPushClient, 'push' | 'maxMessageBytes'>
-  readonly store: Pick<StoreClient, 'has' | 'last'>
+  readonly store: Pick<StoreClient, 'has'>
   readonly transfer: Transfer
   readonly place: Place
   readonly proof: RateLimitProver | undefined
@@ -236,9 +236,6 @@ export class Uploader {
     for (let count = 0; missing.length > 0 && count < LOOK_UPS - 1; count++) {
       await this.#init.transfer.pause(count)
       missing = await this.#findMissing(missing)
-    }
-    if (missing[0] !== undefined) {
-      await this.#finder.assertAllowed(this.#init.store, missing[0])
     }
     return new Set(missing)
   }

@@ -214,16 +214,6 @@ describe('uploadFile', () => {
     expect(await failureOf(upload())).to.include({ statusCode: 403 })
   })
 
-  it('does not blame the clock if the store hides the parts from this client', async () => {
-    const { lightPush } = connect([node])
-    const store = connect([new ScriptedNode('hiding')]).store
-    node.storeStatus = 403
-    const { store: refusing } = connect([node])
-    const hiding = { has: store.has.bind(store), last: refusing.last.bind(refusing) }
-    const error = await failureOf(uploadFile({ lightPush, store: hiding }, file, { contentTopic }))
-    expect(error).to.include({ statusCode: 403 })
-  })
-
   it("finds a node's lower size limit, also one that the list of parts exceeds", async () => {
     node.maxMessageBytes = 2_500
     const blob = createBlob(120_000)
