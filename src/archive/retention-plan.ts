@@ -6,6 +6,8 @@ import { byTopic, isKept } from './receipts.ts'
 
 /** A topic keeps at most this many messages for its readers, unless its share of `maxMessages` is larger. */
 export const MAX_NEEDED_MESSAGES = 100_000
+const MIN_SPARED_BYTES = 2 ** 26
+const MAX_SPARED_BYTES = 2 ** 30
 /** The receipts of removed messages are kept for 90 days. */
 const REMEMBER_MS = 7_776_000_000
 /** Counted separately for undecodable messages, so that a flood of them does not make us forget the others. */
@@ -36,6 +38,13 @@ export interface Need {
   readonly handled?: readonly TimeRange[] | undefined
   /** Messages from this time on are still compared with store nodes, even if they are removed. */
   readonly unsettledSince?: bigint | undefined
+  /** The reader has stayed away for too long, so no message stays for it. */
+  readonly isExpired?: boolean | undefined
+}
+
+/** How many bytes all topics together keep for their readers on top of the limits: `maxBytes` again, from 64 MiB to 1 GiB. */
+export function toSparedBytes(maxBytes = Infinity): number {
+  return Math.min(Math.max(maxBytes, MIN_SPARED_BYTES), MAX_SPARED_BYTES)
 }
 
 /** Whether a reader has yet to handle an arrival. */
@@ -67,7 +76,7 @@ export interface RetentionPlan {
 
 /**
  * Decides what goes: what is too old, and then, while a limit is passed, undecodable messages, and the oldest of the largest topic.
- * What readers need stays on top of the limits, so that it costs other topics nothing.
+ * What readers need stays on top of the limits, so that it costs other topics nothing, up to a ceiling in count and in bytes.
  *
  * Timestamps are compared with `nowMs`, the time of the network, and the times in receipts with `localMs`.
  */
@@ -78,7 +87,7 @@ export function planRetention(
   nowMs: number,
   localMs = nowMs
 ): RetentionPlan {
-  const needsByTopic = byTopic(needs)
+  const needsByTopic = byTopic(needs.filter(({ isExpired }) => !isExpired))
   const before = fromMilliseconds(Math.max(0, nowMs - maxAgeMs))
   const kept = receipts.filter(isKept).sort(compareMessages)
   const young = kept.filter(({ timestamp }) => timestamp >= before)
@@ -95,7 +104,7 @@ export function planRetention(
       topic.slice(-MAX_REFUSED)
     )
   )
-  shrink(refused, [], maxBytes, ({ sizeBytes }) => sizeBytes)
+  shrink(refused, [], maxBytes, toBytes)
 
   // What stays if no reader needs anything.
   const fitting = new Set(young.filter((receipt) => !isUntried(receipt) && !refused.has(receipt)))
@@ -103,16 +112,28 @@ export function planRetention(
     .flatMap((topic) => topic.slice(0, -UNDECODABLE_SAMPLES))
     .sort(compareMessages)
   shrink(fitting, droppable, maxMessages, () => 1)
-  shrink(fitting, droppable, maxBytes, ({ sizeBytes }) => sizeBytes)
+  shrink(fitting, droppable, maxBytes, toBytes)
   const dropped = new Set(
     droppable.filter(
       (receipt) => !fitting.has(receipt) && !refused.has(receipt) && !isNeeded(receipt)
     )
   )
 
-  const overflowed: string[] = []
+  // Anybody can send undecodable messages, so they get a smaller ceiling, and push out no others.
+  const sparedBytes = toSparedBytes(maxBytes)
+  const samples = new Set(
+    [...undecodable.values()].flatMap((topic) => topic.slice(-UNDECODABLE_SAMPLES))
+  )
+  const junk = kept.filter(
+    (one) => isUndecodable(one) && ![fitting, refused, dropped, samples].some((set) => set.has(one))
+  )
+  const sparedJunk = new Set(junk)
+  shrink(sparedJunk, [], Math.min(maxBytes, sparedBytes), toBytes)
+  shrink(sparedJunk, [], MAX_NEEDED_MESSAGES / 2, () => 1)
+  junk.forEach((receipt) => sparedJunk.has(receipt) || dropped.add(receipt))
+
   const topics = byTopic(kept.filter((receipt) => !dropped.has(receipt) && !refused.has(receipt)))
-  const pruned = [...topics].flatMap(([topic, all]) => {
+  const cuts = [...topics].map(([topic, all]) => {
     const newest = Math.max(0, ...(needsByTopic.get(topic) ?? []).map((need) => need.newest ?? 0))
     const readable = all.filter(
       ({ isDecoded, timestamp }) => isDecoded !== false && timestamp >= before
@@ -129,18 +150,34 @@ export function planRetention(
       all.filter((receipt) => fitting.has(receipt)).length
     )
     const count = Math.max(Math.min(excess, unneeded), all.length - ceiling)
-    if (count > unneeded) {
+    return { topic, all, count, unneeded }
+  })
+
+  const extra = cuts
+    .flatMap(({ all, count }) => all.slice(count))
+    .filter((one) => !fitting.has(one) && !isUndecodable(one) && !isUntried(one))
+  const spared = new Set(extra)
+  shrink(spared, [], sparedBytes, toBytes)
+  const surplus = new Set(extra.filter((receipt) => !spared.has(receipt)))
+  const overflowed: string[] = []
+  const pruned = cuts.flatMap(({ topic, all, count, unneeded }) => {
+    const end = Math.max(count, all.findLastIndex((receipt) => surplus.has(receipt)) + 1)
+    if (end > unneeded) {
       overflowed.push(topic)
     }
-    return all.slice(0, count)
+    return all.slice(0, end)
   })
-  const forgotten = selectForgotten(receipts, needs, isNeeded, localMs)
+  const forgotten = selectForgotten(receipts, needs, localMs)
   return { dropped: [...dropped], pruned, forgotten, overflowed, isWaiting: young.some(isUntried) }
 }
 
 /** A message that was stored before there were receipts may have been decoded then. */
 function isUndecodable({ isDecoded, arrivedAtMs }: Receipt): boolean {
   return isDecoded === false && arrivedAtMs > 0
+}
+
+function toBytes({ sizeBytes }: Receipt): number {
+  return sizeBytes
 }
 
 /** Removes receipts from a sorted set until it is within a limit: those in `first`, then always the oldest of the heaviest topic. */
@@ -172,10 +209,11 @@ function shrink(
 function selectForgotten(
   receipts: readonly Receipt[],
   needs: readonly Need[],
-  isNeeded: (receipt: Receipt) => boolean,
   nowMs: number
 ): Receipt[] {
   const ageOf = ({ prunedAtMs = 0 }: Receipt): number => nowMs - prunedAtMs
+  const isNeeded = ({ contentTopic, seq }: Receipt): boolean =>
+    needs.some((need) => need.contentTopic === contentTopic && isAwaited(need, seq))
   // Without the receipt of what the user has removed, a consumer would count it as missed.
   const removed = receipts.filter(
     (receipt) => !isKept(receipt) && !(receipt.isRemoved && isNeeded(receipt))

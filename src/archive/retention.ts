@@ -8,7 +8,7 @@ import { cutCoverage, mapRanges } from './input.ts'
 import { byTopic, isKept } from './receipts.ts'
 import { isUnsettled, type Need, planRetention, type RetentionLimits } from './retention-plan.ts'
 
-export { isAwaited, MAX_NEEDED_MESSAGES, type Need } from './retention-plan.ts'
+export { isAwaited, MAX_NEEDED_MESSAGES, type Need, toSparedBytes } from './retention-plan.ts'
 
 /** Lets the app open its channels, which say what they need, before anything is removed. */
 const START_MS = 10_000
@@ -179,7 +179,7 @@ async function undoDrops(archive: ChannelArchive, misjudged: Receipt): Promise<v
 }
 
 /** Resume names a coverage `[pubsubTopic, ...contentTopics]`, in JSON. Any other may include every topic. */
-function isCoverageOf(contentTopic: string, name: string): boolean {
+export function isCoverageOf(contentTopic: string, name: string): boolean {
   return !/^\[.*,".*"\]$/s.test(name) || name.includes(`,${JSON.stringify(contentTopic)}`)
 }
 
@@ -193,6 +193,6 @@ function* inSteps(
   }
 }
 
-function sizeOf(receipts: readonly Receipt[]): number {
+export function sizeOf(receipts: readonly Receipt[]): number {
   return receipts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 }

@@ -14,6 +14,8 @@ export {
 } from '../message/codec.ts'
 export { openChannel } from './calls/channel.ts'
 export { deleteStorage } from './calls/delete-storage.ts'
+export { deleteConsumer, forgetTopic } from './calls/forget.ts'
+export { listTopics, type StoredTopic } from './calls/list-topics.ts'
 export { CHANNEL_DEFAULTS, type ChannelOptions } from './options.ts'
 export type { ChannelStorage } from './session/stores.ts'
 export type {

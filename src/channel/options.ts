@@ -173,7 +173,7 @@ export function toWaitSettings(options: WaitOptions): {
   return { timeoutMs, patienceMs: options.timeoutMs ?? PATIENCE_MS }
 }
 
-function findLocks(storage: string): TabLocks | undefined {
+export function findLocks(storage: string): TabLocks | undefined {
   return (
     globalThis.navigator?.locks ??
     (globalThis.BroadcastChannel && createBroadcastLocks(toScope(storage)))
@@ -200,7 +200,7 @@ function assertTopic(contentTopic: string, pubsubTopic: string | undefined): voi
   warnAboutTopic(contentTopic)
 }
 
-function toName(storage: ChannelOptions<unknown>['storage']): string {
+export function toName(storage: ChannelOptions<unknown>['storage']): string {
   if (storage === undefined) {
     return createRequestId()
   }

@@ -144,6 +144,15 @@ export class DurableOutbox {
     })
   }
 
+  /** For channels: drops the entries of a topic that were deleted from the storage, in all tabs. */
+  discard(topic: string): void {
+    for (const { id } of this.list().filter(({ contentTopic }) => contentTopic === topic)) {
+      this.#entries.deliveries.get(id)?.abort()
+      this.#entries.delete(id)
+      this.#notifyTabs([id])
+    }
+  }
+
   retryNow(): void {
     this.#pauses.wake()
     this.#notifyTabs([])

@@ -112,6 +112,31 @@ export function indexedDbStorage(
   }
 }
 
+/** Deletes the entries of a content topic, with their content and their keys. Writes nothing, so it works when the quota is full. */
+export async function forgetEntries(name: string, contentTopic: string): Promise<void> {
+  const database = new Database(name, { version: VERSION, upgrade })
+  const forget = async (
+    entries: IDBObjectStore,
+    messages: IDBObjectStore,
+    keys: IDBObjectStore
+  ): Promise<void> => {
+    for (const entry of await resultOf<OutboxEntry[]>(entries.getAll())) {
+      if (entry.contentTopic === contentTopic) {
+        entries.delete(entry.seq)
+        messages.delete(entry.id)
+      }
+    }
+    for (const key of await resultOf<SavedKey[]>(keys.getAll())) {
+      if (key.entry.contentTopic === contentTopic) {
+        keys.delete(key.name)
+      }
+    }
+  }
+  await database
+    .use((opened) => change(opened, ['entries', 'messages', 'keys'], forget, STRICT))
+    .finally(() => database.close())
+}
+
 function findById(entries: IDBObjectStore, id: string): Promise<OutboxEntry | undefined> {
   return resultOf(entries.index('id').get(id))
 }

@@ -181,6 +181,7 @@ export function createFollower(
 
   function remove(entry: Entry): void {
     entries.delete(entry.topic.scope.name)
+    entry.topic.scope.isClosed = true
     entry.stop.abort(new ClosedError('the topic'))
     leave(entry)
   }

@@ -64,8 +64,8 @@ export async function readOlder(
 }
 
 /** True if a scope has a gap that should be filled without being asked. */
-export function needsFilling({ gaps, reachedLimit, maxMessages }: Scope): boolean {
-  return gaps.length > 0 && reachedLimit !== maxMessages
+export function needsFilling({ gaps, reachedLimit, maxMessages, isClosed }: Scope): boolean {
+  return !isClosed && gaps.length > 0 && reachedLimit !== maxMessages
 }
 
 /**
@@ -99,7 +99,10 @@ export async function fillGaps(
         scope.needsRecount ||= backlog !== undefined
       } else if (gap !== undefined) {
         scope.needsRecount = true
-        const count = isForward && isLimited ? room * OLDEST_FIRST : room
+        const count = Math.min(
+          isForward && isLimited ? room * OLDEST_FIRST : room,
+          backlog?.step ?? Infinity
+        )
         wanted[isForward ? 'forward' : 'backward'].push({ ...gap, scope, source: 'missed', count })
       }
     }

@@ -35,6 +35,8 @@ export interface Backlog {
   room(): Promise<number>
   /** While there is no room, this many of the newest messages are still fetched, for whoever looks at the channel. */
   readonly maxMessages: number
+  /** `room` is asked again after this many messages, because they may be larger than it expected. */
+  readonly step?: number | undefined
 }
 
 /** A range of a scope that a request is about. */
@@ -72,6 +74,8 @@ export class Scope {
   /** A gap was read lately. Its messages may still turn out to be undecodable, which makes room for more. */
   needsRecount = false
   backlog: Backlog | undefined
+  /** Nobody follows it any more, so a request that it shares with others stores nothing for it. */
+  isClosed = false
   /** Describes what the archive has now. */
   saved: SavedCoverage | undefined
   /** Ranges that were compared before the last start or absence. The user may have read them. */

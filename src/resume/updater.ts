@@ -95,11 +95,12 @@ export class ArchiveUpdater {
    * @returns the messages that were new
    */
   async put<P extends Part>(
-    parts: readonly P[],
+    given: readonly P[],
     messages: readonly StoredMessage[],
     signal: AbortSignal,
     change?: Change<P>
   ): Promise<readonly StoredMessage[]> {
+    const parts = given.filter(({ scope }) => !scope.isClosed)
     const wanted = messages.flatMap((message) => {
       const part = parts.find(({ scope }) => scope.matches(message))
       return part === undefined ? [] : markLate(message, part.scope.comparedBefore)

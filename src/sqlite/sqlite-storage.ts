@@ -7,6 +7,7 @@ import { backUp } from './backup.ts'
 import { openFile } from './open-file.ts'
 import { createSqliteArchive } from './sqlite-archive.ts'
 import { createSqliteOutbox } from './sqlite-outbox.ts'
+import { visitFile } from './visit.ts'
 
 /** The storage of channels in an SQLite file, as {@link sqliteStorage} returns it. */
 export interface SqliteStorage extends ChannelStorage {
@@ -57,6 +58,7 @@ export function sqliteStorage(file: string | URL): SqliteStorage {
         outbox: createSqliteOutbox(opened, name)
       }
     },
+    visit: (init, task) => visitFile(path, init, task),
     backup: async (target) => await backUp(path, toPath('target', target))
   }
 }

@@ -30,6 +30,7 @@ export class Backlog {
   readonly #saved: Position
   /** In order of time. */
   readonly #runs: Run[] = []
+  readonly #createdAtMs = Date.now()
   #handled: readonly TimeRange[]
   #scanned: number
   /** The run that the next arrival may extend. */
@@ -85,7 +86,7 @@ export class Backlog {
 
   /** Returns the oldest few arrivals that are not handled, or none if all are dated at `limit` or later. */
   async next(limit: bigint): Promise<Arrival[]> {
-    const { contentTopic, removedUntil } = this.#saved
+    const { contentTopic } = this.#saved
     for (;;) {
       const [run, other] = this.#runs
       const isScattered = this.#handled.length > MAX_RANGES
@@ -121,18 +122,31 @@ export class Backlog {
       if (lastRemoved === afterSeq) {
         return arrivals.filter(({ arrival }, index) => arrival === afterSeq + 1 + index)
       }
-      this.missed += await this.#countMissed(Math.max(afterSeq, removedUntil), lastRemoved)
+      this.missed += await this.#countMissed(afterSeq, lastRemoved)
       this.handle(afterSeq + 1, lastRemoved)
     }
   }
 
-  /** Counts the arrivals of a span that is gone, except those that the user has removed. */
+  /**
+   * Counts the arrivals of a span that is gone. Leaves out those that were gone before the first call, that the user has removed, and that
+   * were dropped during this call, because its codec has refused them.
+   */
   async #countMissed(afterSeq: number, last: number): Promise<number> {
-    const { contentTopic } = this.#saved
-    const limit = last - afterSeq
-    const receipts =
-      limit > 0 ? await this.#archive.receipts({ contentTopic, afterSeq, limit }) : []
-    return Math.max(0, limit) - receipts.filter((one) => one.seq <= last && one.isRemoved).length
+    const { contentTopic, removedUntil, startedAtMs = Infinity } = this.#saved
+    const receipts = await this.#archive.receipts({
+      contentTopic,
+      afterSeq,
+      limit: last - afterSeq
+    })
+    let missed = Math.max(0, last - Math.max(afterSeq, removedUntil))
+    for (const { seq, prunedAtMs = 0, isRemoved, isDecoded } of receipts.filter(
+      ({ seq }) => seq <= last
+    )) {
+      const isExcused = isRemoved || (isDecoded === false && prunedAtMs > this.#createdAtMs)
+      const isLost = !isExcused && (seq > removedUntil || prunedAtMs > startedAtMs)
+      missed += Number(isLost) - Number(seq > removedUntil)
+    }
+    return missed
   }
 
   #insert(run: Run): void {

@@ -1,4 +1,4 @@
-import { ClosedError, hasErrorCode } from '../../errors.ts'
+import { ClosedError, hasErrorCode, StorageError } from '../../errors.ts'
 import { assertInteger, assertKnownKeys, assertMethod, assertText } from '../../lib/checks.ts'
 import { withDeadline, withSignals } from '../../lib/deadline.ts'
 import { warnOnce } from '../../lib/input.ts'
@@ -125,14 +125,27 @@ class OpenChannel<T> implements Channel<T> {
 
   /** Loads the messages of this browser, and starts to receive. */
   async load(): Promise<void> {
-    const { ended, signal } = this.#context
+    const { ended, signal, tabs, topic } = this.#context
     ended.throwIfAborted()
-    const onLost = (): void => {
-      this.#end([], ended.reason as Error)
+    const lose = (error: Error): void => {
+      this.#end([], error)
       this.close().catch(() => {})
     }
+    const onLost = (): void => lose(ended.reason as Error)
+    const remove = tabs.messages.add((message) => {
+      if (
+        message.type === 'forget' &&
+        message.contentTopic === topic.contentTopic &&
+        !message.consumer
+      ) {
+        lose(new StorageError('lost', 'the topic was forgotten'))
+      }
+    })
     ended.addEventListener('abort', onLost)
-    signal.addEventListener('abort', () => ended.removeEventListener('abort', onLost))
+    signal.addEventListener('abort', () => {
+      ended.removeEventListener('abort', onLost)
+      remove()
+    })
     await this.#history.open()
   }
 

@@ -7,7 +7,7 @@ import {
 import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
 import { isAwaited, MAX_NEEDED_MESSAGES, reportDecoding } from '../../archive/retention.ts'
-import { LimitExceededError } from '../../errors.ts'
+import { LimitExceededError, StorageError } from '../../errors.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until } from '../../lib/deadline.ts'
 import { keepLock } from '../../lib/locks.ts'
@@ -17,7 +17,7 @@ import { compareMessages } from '../../message/order.ts'
 import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
 import type { Position } from '../session/needs.ts'
-import { isOnTopic, NEEDS } from '../topics.ts'
+import { isOnTopic, toNeedKey } from '../topics.ts'
 import { toCopy } from '../view/decoder.ts'
 import type { Feed } from '../view/feed.ts'
 import { type ChannelMessage, fromCopy } from '../view/message-list.ts'
@@ -38,31 +38,49 @@ export interface Consumer<T> {
   readonly signal: AbortSignal
 }
 
-/** Passes messages to a handler, as soon as no other call with the same name does. Rejects when the signal is aborted. */
+/** Passes messages to a handler, as soon as no other call with the same name does. Rejects when the signal is aborted, or the consumer is deleted. */
 export async function consume<T>(
   context: ChannelContext<T>,
   feed: Feed<T>,
   consumer: Consumer<T>
 ): Promise<never> {
-  const { consumers, key, settings } = context
-  const { signal } = consumer
-  const mark = `${NEEDS}${key}/${consumer.name}`
+  const { consumers, settings, tabs, topics, topic } = context
+  const { name } = consumer
+  const mark = toNeedKey(topic, name)
+  // Until this is aborted, the call may save its position, and `deleteConsumer` waits.
+  const writing = new AbortController()
+  const signal = AbortSignal.any([consumer.signal, writing.signal])
   const turns = consumers.get(mark) ?? new Semaphore(1, Infinity)
   consumers.set(mark, turns)
-  return await turns.run(
-    () =>
-      keepLock(settings.locks, `${mark}/${settings.name}`, signal, (held) =>
-        run(context, feed, { ...consumer, signal: held }, mark)
-      ),
-    signal
-  )
+  const remove = tabs.messages.add((message) => {
+    const isMeant = message.type === 'forget' && message.contentTopic === topic.contentTopic
+    if (isMeant && (message.consumer ?? name) === name) {
+      writing.abort()
+    }
+  })
+  topics.add({ ...topic, consumer: name }, AbortSignal.any([writing.signal, context.ended]))
+  try {
+    return await turns.run(
+      () =>
+        keepLock(settings.locks, `${mark}/${settings.name}`, signal, (held) =>
+          run(context, feed, { ...consumer, signal: held }, mark, writing.signal)
+        ),
+      signal
+    )
+  } catch (error) {
+    throw writing.signal.aborted ? new StorageError('lost', `consumer ${name} was deleted`) : error
+  } finally {
+    remove()
+    writing.abort()
+  }
 }
 
 async function run<T>(
   context: ChannelContext<T>,
   feed: Feed<T>,
   consumer: Consumer<T>,
-  mark: string
+  mark: string,
+  writing: AbortSignal
 ): Promise<never> {
   const { stores, tabs, topic } = context
   const { archive, cleared } = stores
@@ -77,13 +95,14 @@ async function run<T>(
 
   const save = async (): Promise<void> => {
     cleared.throwIfAborted()
+    writing.throwIfAborted()
     const movedAtMs = Date.now()
     if (movedAtMs - (saved.movedAtMs ?? 0) > FROZEN_MS) {
       backlog.merge((await archive.getMark(mark)) as Position | undefined)
     }
     await noteRefusal(context, refused.splice(0), name, true)
     saved = { ...backlog.position, movedAtMs }
-    await archive.setMark(mark, saved)
+    await archive.setMark(mark, saved, { signal: writing })
   }
 
   const wasDelivered = (receipt: Receipt): boolean =>
@@ -134,7 +153,7 @@ async function run<T>(
     if (backlog.missed > 0) {
       await save()
       throw new LimitExceededError(
-        `consumer ${name} has missed ${backlog.missed} messages, because too many were waiting; call consume again to continue`,
+        `consumer ${name} has missed ${backlog.missed} messages, because too many were waiting, or for too long; call consume again to continue`,
         MAX_NEEDED_MESSAGES
       )
     }
@@ -182,7 +201,14 @@ async function load<T>(
       removedUntil--
     }
     return {
-      position: { ...topic, afterArrival: 0, skipBefore, fetchSince, removedUntil },
+      position: {
+        ...topic,
+        afterArrival: 0,
+        skipBefore,
+        fetchSince,
+        removedUntil,
+        startedAtMs: Date.now()
+      },
       retries: []
     }
   }

@@ -42,7 +42,7 @@ export class History<T> {
     }
     const limit = Math.max(maxMessages, MAX_NEEDED_MESSAGES)
     return new LimitExceededError(
-      `the oldest messages are missing: the history exceeds ${limit} messages (maxMessages) or ${maxListBytes} bytes (maxListBytes)`,
+      `the oldest messages are missing: the history exceeds ${limit} messages (maxMessages) or ${maxListBytes} bytes (maxListBytes), or the room in the storage (maxBytes)`,
       this.#feed.hasOverflowed || this.#view.list.size >= limit ? limit : maxListBytes
     )
   }
@@ -150,7 +150,9 @@ export class History<T> {
     const { stores, tabs, topic, key, signal } = this.#context
     for (;;) {
       // Saved, because retention may run before the channel is opened the next time.
-      await stores.archive.setMark(NEEDS + key, { ...topic, newest: Infinity }).catch(stores.report)
+      await stores.archive
+        .setMark(NEEDS + key, { ...topic, newest: Infinity, movedAtMs: Date.now() }, { signal })
+        .catch(stores.report)
       tabs.emit({ type: 'needs' })
       await this.#loadLacking(signal, Infinity)
       await delay(BACKOFF.maxBackoffMs, signal)

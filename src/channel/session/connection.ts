@@ -7,6 +7,7 @@ import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { createPusher, type Pusher } from '../../light-push/pusher.ts'
 import type { LightNode, NodeState } from '../../node/light-node.ts'
+import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
 import { isForbidden } from '../../peers/forbidden.ts'
 import { createStoreReader, type StoreReader } from '../../store/store-reader.ts'
@@ -27,7 +28,7 @@ export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOption
 interface ConnectionComponents extends FollowingComponents {
   /** Whether another session of this tab has no node yet. */
   readonly isNodeAwaited: () => boolean
-  readonly refreshOutbox: () => Promise<void>
+  readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard'>
 }
 
 interface Clients {
@@ -104,7 +105,13 @@ export class Connection implements LeaderWork {
   async answer(call: Call, signal: AbortSignal): Promise<unknown> {
     const { topic } = call
     if (call.name === 'refresh') {
-      return await this.#components.refreshOutbox()
+      return await this.#components.outbox().refresh()
+    }
+    if (call.name === 'release') {
+      this.#components.outbox().discard(topic.contentTopic)
+      this.#following.wake()
+      await until(this, () => !this.#following.isFollowing(topic.contentTopic), signal)
+      return await this.#components.stores.discard(topic.contentTopic)
     }
     await withDeadline('connect', { signal }, CONNECT_TIMEOUT_MS, (ended) =>
       until(

@@ -67,6 +67,10 @@ export class Following {
     )
   }
 
+  isFollowing(contentTopic: string): boolean {
+    return !!this.follower && this.#topics.some((topic) => topic.contentTopic === contentTopic)
+  }
+
   /** Looks for new topics. */
   wake(): void {
     this.#pauses.wake()
@@ -137,7 +141,7 @@ export class Following {
   async #updateTopics(follower: Follower, signal: AbortSignal): Promise<never> {
     for (;;) {
       const { waking } = this.#pauses
-      const topics = await this.#needs.toFetch(this.#settings.maxMessages)
+      const topics = await this.#needs.toFetch(this.#settings.maxMessages, this.#settings.maxBytes)
       signal.throwIfAborted()
       this.#topics = topics
       follower.setTopics(topics)

@@ -1,16 +1,22 @@
 import { selectReceipts } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
-import { MAX_NEEDED_MESSAGES, type Need } from '../../archive/retention.ts'
+import { MAX_NEEDED_MESSAGES, type Need, sizeOf, toSparedBytes } from '../../archive/retention.ts'
 import { earlier, type TimeRange } from '../../lib/ranges.ts'
+import { DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import type { FollowedNeed } from '../../resume/follower.ts'
-import { NO_END, Scope } from '../../resume/scope.ts'
+import { type Backlog, NO_END, Scope } from '../../resume/scope.ts'
 import type { OpenTopics } from '../tabs/open-topics.ts'
-import { NEEDS, type Topic, toKey } from '../topics.ts'
+import { NEEDS, type Topic, toKey, toNeedKey, USED } from '../topics.ts'
 
 /** Fetching pauses while this many messages wait for a consumer. The rest of the ceiling is room for the newest ones. */
 const MAX_WAITING = MAX_NEEDED_MESSAGES / 2
 /** A consumer that has not moved for this long holds up no other. */
 const ABANDONED_MS = 600_000
+/** The size of the waiting messages is estimated from this many of the last arrivals. */
+const SAMPLE_RECEIPTS = 200
+const DAY_MS = 86_400_000
+/** Nothing is spared for a consumer or a whole history that has not been in use for this long. */
+const UNUSED_MS = 90 * DAY_MS
 /** A first visit fetches about this many messages. If they do not fill its first page, the channel asks for more. */
 const FIRST_COUNT = 200
 
@@ -22,6 +28,8 @@ export interface Position extends Topic {
   readonly handled?: readonly TimeRange[]
   /** Arrivals that were removed before the first call, and do not count as missed, end with this one. */
   readonly removedUntil: number
+  /** When the first call began, by the local clock. Earlier releases did not save it. */
+  readonly startedAtMs?: number
   /** Messages from before this time are skipped, in nanoseconds. */
   readonly skipBefore: bigint
   /** Messages are fetched from this time on, even if the topic was empty at the first call. In nanoseconds. */
@@ -44,19 +52,28 @@ export class Needs {
 
   /** What retention has to spare. */
   async toKeep(): Promise<Need[]> {
-    const lasting = (await this.#lasting()).map(async (need) => {
-      const scope = await loadScope(this.#archive, need)
-      return { ...need, unsettledSince: scope.unsettledSince }
+    const open = await this.#open.list()
+    const inUse = open
+      .filter(({ consumer, newest }) => consumer ?? newest === Number.MAX_SAFE_INTEGER)
+      .map((need) => toNeedKey(need, need.consumer))
+    const lasting = [...(await this.#archive.getMarks(NEEDS))].map(async ([key, mark]) => {
+      const need = mark as Position
+      const { unsettledSince } = await loadScope(this.#archive, need)
+      return {
+        ...need,
+        unsettledSince,
+        isExpired: await this.#isExpired(key, need, inUse.includes(key))
+      }
     })
-    return [...(await Promise.all(lasting)), ...(await this.#open.list())]
+    return [...(await Promise.all(lasting)), ...open]
   }
 
   /**
    * What the follower has to fetch.
    *
-   * @param maxMessages - the limit of the storage
+   * @param maxMessages - a limit of the storage, as is `maxBytes`
    */
-  async toFetch(maxMessages: number): Promise<FollowedNeed[]> {
+  async toFetch(maxMessages: number, maxBytes?: number): Promise<FollowedNeed[]> {
     // Live messages are shown even while the storage fails.
     const lasting = Map.groupBy(await this.#lasting().catch(() => []), toKey)
     const open = new Map((await this.#open.list()).map((topic) => [toKey(topic), topic]))
@@ -71,8 +88,7 @@ export class Needs {
         return { ...topic, maxMessages: Math.max(maxMessages, MAX_NEEDED_MESSAGES) }
       }
       const since = positions.map(({ fetchSince = NO_END }) => fetchSince).reduce(earlier)
-      const room = (): Promise<number> => this.#room(topic)
-      const backlog = { since, room, maxMessages: Math.min(maxMessages, MAX_WAITING / 2) }
+      const backlog = this.#toBacklog(topic, since, maxMessages, toSparedBytes(maxBytes) / 2)
       return { ...topic, maxMessages: Infinity, backlog }
     })
   }
@@ -98,16 +114,46 @@ export class Needs {
     }
   }
 
+  /** Notes once a day that a need is in use. For one of an earlier release, the time starts now. */
+  async #isExpired(key: string, { movedAtMs = 0 }: Position, isInUse: boolean): Promise<boolean> {
+    const mark = USED + key.slice(NEEDS.length)
+    const usedAtMs = (await this.#archive.getMark(mark)) as number | undefined
+    if (usedAtMs === undefined || (isInUse && Date.now() - usedAtMs > DAY_MS)) {
+      await this.#archive.setMark(mark, Date.now()).catch(() => {}) // Retention has to go on while the disk is full.
+      return false
+    }
+    return Date.now() - Math.max(usedAtMs, movedAtMs) > UNUSED_MS
+  }
+
+  /** @param bytes - fetching pauses while about this much waits */
+  #toBacklog(topic: Topic, since: bigint, maxMessages: number, bytes: number): Backlog {
+    const { contentTopic } = topic
+    let maxWaiting = MAX_WAITING
+    return {
+      since,
+      step: bytes / 2 / DEFAULT_MAX_MESSAGE_BYTES,
+      get maxMessages() {
+        return Math.min(maxMessages, maxWaiting / 2)
+      },
+      room: async () => {
+        const last = await this.#archive.lastSeq(contentTopic)
+        const afterSeq = Math.max(0, last - SAMPLE_RECEIPTS)
+        const sample = await this.#archive.receipts({ contentTopic, afterSeq })
+        maxWaiting = Math.min(MAX_WAITING, (bytes * sample.length) / sizeOf(sample) || Infinity)
+        return maxWaiting - last + (await this.#countHandled(topic))
+      }
+    }
+  }
+
   /** Goes by the slowest consumer that is at work, and otherwise by the fastest. */
-  async #room(topic: Topic): Promise<number> {
+  async #countHandled(topic: Topic): Promise<number> {
     const positions = (await this.#lasting())
       .filter((need) => toKey(need) === toKey(topic))
       .filter(isPosition)
     const working = positions.filter(
       ({ movedAtMs = 0 }) => Math.abs(Date.now() - movedAtMs) < ABANDONED_MS
     )
-    const handled = Math.min(Math.max(...positions.map(countHandled)), ...working.map(countHandled))
-    return MAX_WAITING - (await this.#archive.lastSeq(topic.contentTopic)) + handled
+    return Math.min(Math.max(...positions.map(countHandled)), ...working.map(countHandled))
   }
 
   /** The needs that outlast their channels: those of consumers and of `history: 'all'`. */

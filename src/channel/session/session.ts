@@ -155,9 +155,8 @@ async function connectParts(
   const emit = (event: TabEvent): void => tabs.emit(event)
   const now = createClock(init, () => tabs.state)
   const topics = new OpenTopics(scope, locks, () => emit({ type: 'needs' }))
-  const refreshOutbox = (): Promise<void> => outbox.refresh()
   const connection = new Connection(
-    { stores, topics, emit, now, isNodeAwaited, refreshOutbox },
+    { stores, topics, emit, now, isNodeAwaited, outbox: (): DurableOutbox => outbox },
     init
   )
   const isShared = typeof init.storage === 'string'

@@ -29,6 +29,25 @@ export interface ChannelStorage {
   open(
     init: ChannelArchiveInit
   ): Promise<{ readonly archive: ChannelArchive; readonly outbox: OutboxStorage }>
+  /**
+   * Runs a task on the data, whether channels have it open or not. Results in undefined if there is no data yet.
+   *
+   * @internal
+   */
+  visit?<T>(
+    init: ChannelArchiveInit,
+    task: (contents: StorageContents) => Promise<T>
+  ): Promise<T | undefined>
+}
+
+/** What `listTopics`, `forgetTopic` and `deleteConsumer` work on. */
+export interface StorageContents {
+  readonly archive: ChannelArchive
+  readonly outbox: OutboxStorage
+  /** Deletes the outbox entries of a content topic, with their content and their keys. */
+  forgetEntries(contentTopic: string): Promise<void>
+  /** Deletes the messages, receipts and coverage of a content topic, and some marks, in one transaction. */
+  forgetMessages(contentTopic: string, marks: readonly string[]): Promise<void>
 }
 
 /** Opens a storage: IndexedDB for a name, and memory if there is none. */
@@ -103,6 +122,12 @@ export class Stores {
     if (messages.length > 0) {
       this.#unsaved = [...this.#unsaved, ...messages].slice(-MAX_UNSAVED)
     }
+  }
+
+  /** Drops the unsaved messages of a topic, and waits for the writes so far. */
+  async discard(topic: string): Promise<void> {
+    this.#unsaved = this.#unsaved.filter(({ contentTopic }) => contentTopic !== topic)
+    await this.archive.setMark(PROBE, undefined)
   }
 
   /** Reads the secret, which shows that the storage works. Creates it under a lock, because two tabs may start at the same time. */

@@ -24,6 +24,8 @@ export type Call = {
   | { readonly name: 'sync' }
   /** Reads the outbox again, and ends the attempts of cancelled messages. */
   | { readonly name: 'refresh' }
+  /** Results once the leading tab holds and writes nothing of a content topic whose channels are closed. */
+  | { readonly name: 'release' }
   | { readonly name: 'push'; readonly message: OutboxMessage; readonly untilMs: number }
 )
 
@@ -36,6 +38,12 @@ export type TabEvent =
   | { readonly type: 'ephemeral'; readonly message: StoredMessage }
   /** Messages that could not be saved in the archive. */
   | { readonly type: 'unsaved'; readonly messages: readonly ArchivedMessage[] }
+  /** `forgetTopic` was called, or with a name `deleteConsumer`. */
+  | {
+      readonly type: 'forget'
+      readonly contentTopic: string
+      readonly consumer?: string | undefined
+    }
   /** `deleteStorage` was called. */
   | { readonly type: 'delete' }
 

@@ -10,11 +10,10 @@ import { later } from '../../lib/ranges.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
-import { isOnTopic } from '../topics.ts'
+import { isOnTopic, READ } from '../topics.ts'
 import { toCopy } from './decoder.ts'
 import type { Content } from './message-list.ts'
 
-const READ = 'waku-light/channel/read/'
 const TALLY = 'waku-light/channel/unread/'
 /** This many undecodable messages are tried again at each start. */
 const MAX_SKIPPED = 1_000
@@ -158,8 +157,8 @@ export class Unread {
   }
 
   save(): void {
-    const { stores, key } = this.#context
-    stores.archive.setMark(TALLY + key, this.tally).catch(stores.report)
+    const { stores, key, signal } = this.#context
+    stores.archive.setMark(TALLY + key, this.tally, { signal }).catch(stores.report)
   }
 
   /** Moves the mark behind the messages that are counted now. */

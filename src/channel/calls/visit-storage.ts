@@ -1,0 +1,43 @@
+import { forgetMessages } from '../../archive/forget-chunks.ts'
+import { openChannelArchive } from '../../archive/indexed-db-channel-archive.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { replayId } from '../../message/identity.ts'
+import { forgetEntries, indexedDbStorage } from '../../outbox/indexed-db-storage.ts'
+import { toName } from '../options.ts'
+import type { ChannelStorage, StorageContents } from '../session/stores.ts'
+
+/** Checks the storage that an app has named. */
+export function assertStorage(storage: string | ChannelStorage): void {
+  if (typeof storage !== 'string' && typeof storage?.visit !== 'function') {
+    throw new InvalidArgumentError('storage', 'must be a name, or sqliteStorage(file) in Node')
+  }
+  toName(storage)
+}
+
+/** Runs a task on the data of a storage, without a session. Creates no storage, and results in undefined if there is none. */
+export async function visitStorage<T>(
+  storage: string | ChannelStorage,
+  task: (contents: StorageContents) => Promise<T>
+): Promise<T | undefined> {
+  const init = { identify: replayId }
+  if (typeof storage !== 'string') {
+    return await storage.visit?.(init, task)
+  }
+  // If they cannot be listed, opening says why.
+  const databases = await globalThis.indexedDB?.databases?.().catch(() => undefined)
+  if (databases?.every(({ name }) => name !== storage)) {
+    return undefined
+  }
+  const archive = await openChannelArchive(storage, init)
+  const outbox = indexedDbStorage(`${storage}/outbox`)
+  try {
+    return await task({
+      archive,
+      outbox,
+      forgetEntries: (topic) => forgetEntries(`${storage}/outbox`, topic),
+      forgetMessages: (topic, marks) => forgetMessages(storage, topic, marks)
+    })
+  } finally {
+    await Promise.all([archive.close(), outbox.close()])
+  }
+}
