@@ -69,6 +69,8 @@ export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'ident
     updateCoverage?: (coverage: Coverage, name: string) => Coverage,
     marks?: MarkUpdates
   ): Promise<void>
+  /** How much room to hold back, because removing a message has to write as well. */
+  readonly reserveBytes?: number
   /** Overwrites what is left of deleted data in a file. */
   scrub?(): Promise<void>
   /** Returns the marks whose keys start with a prefix. */

@@ -14,6 +14,9 @@ import {
 } from './receipt-store.ts'
 import { pruneByReceipts } from './receipts.ts'
 
+/** Enough to write the rest of the largest chunk again. */
+const RESERVE_BYTES = 262_144
+
 /**
  * Opens the archive of channels in IndexedDB.
  *
@@ -36,6 +39,7 @@ export async function openChannelArchive(
   const result: ChannelArchive = {
     ...archive,
     identify,
+    reserveBytes: RESERVE_BYTES,
     async has(given, { signal } = {}) {
       const hashes = toHashes(given)
       const found = await archive.has(hashes, { signal })

@@ -134,7 +134,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    *
    * @throws what the handler throws; the next call starts with that message
    * @throws {@link LimitExceededError} if messages were removed before they were handled; the next call continues after them
-   * @throws {@link StorageError} or {@link StorageFullError} if the position cannot be saved, or was deleted
+   * @throws {@link StorageError} or {@link StorageFullError} if the position cannot be saved, or was deleted, as by `deleteConsumer`
    */
   consume(
     name: string,

@@ -1,5 +1,6 @@
 import type { DatabaseSync } from 'node:sqlite'
 import { StorageError } from '../errors.ts'
+import { encode, UNSCRUBBED } from './sqlite-file.ts'
 
 /** "wlch", which tells our files from those of other programs. */
 const APPLICATION_ID = 0x776c6368
@@ -37,5 +38,8 @@ export function prepareSchema(database: DatabaseSync, path: string): void {
     throw new StorageError('newer-schema', `${path} was written by a newer version of this package`)
   } else if (read('PRAGMA user_version') < SCHEMA_VERSION) {
     database.exec(`PRAGMA user_version = ${SCHEMA_VERSION}`)
+    database
+      .prepare('REPLACE INTO marks VALUES (?, ?)')
+      .run(JSON.stringify(UNSCRUBBED), encode(true))
   }
 }

@@ -25,6 +25,8 @@ import {
 } from './archive-tables.ts'
 import type { SqliteFile } from './sqlite-file.ts'
 
+const RESERVE_BYTES = 32_768
+
 /** Implements the archive of channels over a file. Closing it closes the file. */
 export function createSqliteArchive(
   file: SqliteFile,
@@ -71,6 +73,7 @@ export function createSqliteArchive(
 
   const archive: ChannelArchive = {
     identify,
+    reserveBytes: RESERVE_BYTES,
     async putMany(messages, options = {}) {
       use(options)
       return await puts.put(toPutInput(messages, options), [options.signal])

@@ -1,8 +1,11 @@
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import { Deserializer, Serializer } from 'node:v8'
-import { ClosedError, StorageError } from '../errors.ts'
+import { ClosedError, hasErrorCode, StorageError } from '../errors.ts'
 import { toFileError } from './file-errors.ts'
 import type { LogGuard } from './log-guard.ts'
+
+/** This mark says that an earlier release has deleted records without overwriting them. */
+export const UNSCRUBBED = 'waku-light/sqlite/unscrubbed'
 
 /** The tables that have just a key and a value. */
 type Dictionary = 'last_seqs' | 'marks' | 'coverage' | 'outbox_messages'
@@ -97,6 +100,7 @@ export class SqliteFile {
   scrub(): void {
     this.#checkLog()
     try {
+      this.#rebuildOnce()
       this.run('PRAGMA wal_checkpoint(TRUNCATE)')
     } finally {
       this.#init.guard?.accept()
@@ -120,6 +124,20 @@ export class SqliteFile {
       } finally {
         this.#isClosed = true
         this.#init.close()
+      }
+    }
+  }
+
+  #rebuildOnce(): void {
+    try {
+      if (this.get('marks', UNSCRUBBED) !== undefined) {
+        this.run('VACUUM')
+        this.set('marks', UNSCRUBBED, undefined)
+      }
+    } catch (error) {
+      // It needs room for a copy of the file, and is tried again with the next deletion.
+      if (!hasErrorCode(error, 'ERR_STORAGE_FULL')) {
+        throw error
       }
     }
   }

@@ -115,6 +115,37 @@ describe('planRetention', () => {
     expect(plan).to.deep.include({ pruned: receipts.slice(0, 2), overflowed: ['poll'] })
   })
 
+  for (const need of [{ afterArrival: 0 }, { newest: Infinity }]) {
+    const needs = ['a', 'b'].map((contentTopic) => ({ contentTopic, ...need }))
+    const large = (name: string, ageDays: number, isDecoded: boolean | undefined): Receipt[] =>
+      topic(name, 10_000, ageDays, () => ({ sizeBytes: 150_000, isDecoded, arrivedAtMs: 1 }))
+    const megabytes = (receipts: Receipt[]): number => (receipts.length * 150_000) / 1e6
+
+    it(`keeps little of 3 GB of undecodable messages, of any age, for ${Object.keys(need)}`, () => {
+      for (const ageDays of [1, 100]) {
+        const good = topic('a', 5, ageDays + 1, (at) => ({ seq: 10_001 + at }))
+        const left = keep(
+          [...good, ...large('a', ageDays, false), ...large('b', ageDays, false)],
+          { maxBytes: 1e6 },
+          needs
+        )
+        expect(left).to.include.members(good)
+        expect(megabytes(left.slice(5))).to.be.at.most(4) // `maxBytes`, and ten samples of each topic.
+      }
+    })
+
+    it(`spares at most maxBytes again, from 64 MiB to 1 GiB, for ${Object.keys(need)}`, () => {
+      for (const isDecoded of [true, undefined]) {
+        const receipts = [...large('a', 1, isDecoded), ...large('b', 1, isDecoded)]
+        expect(megabytes(keep(receipts, { maxBytes: 1e6 }, needs))).to.be.closeTo(68, 0.3)
+        expect(megabytes(keep(receipts, { maxBytes: 2e8 }, needs))).to.be.closeTo(400, 0.3)
+        expect(megabytes(keep(receipts, {}, needs))).to.be.closeTo(1_500 + 1_073.7, 0.3)
+        const { overflowed } = planRetention(receipts, LIMITS, needs, NOW_MS)
+        expect(overflowed).to.deep.equal(['a', 'b'])
+      }
+    })
+  }
+
   it('remembers removed messages for 90 days, whatever the number of undecodable ones', () => {
     const old = topic('a', 2, 200, (at) => ({ prunedAtMs: NOW_MS - (91 - at) * DAY_MS }))
     const flood = topic('b', 50_001, 1, () => ({ prunedAtMs: NOW_MS, isDecoded: false }))

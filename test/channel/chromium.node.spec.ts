@@ -137,6 +137,93 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     })
   }
 
+  /** The keys and values of all databases, with bytes as text. */
+  async function dump(tab: Page): Promise<string> {
+    const json = await tab.evaluate(() => page.dumpDatabases())
+    return json.replace(/Array","data":"([^"]*)"/g, (_, data) => atob(data))
+  }
+
+  const remove = (tab: Page, data: string): Promise<void> =>
+    tab.evaluate((one) => {
+      const chat = page.channels[0]!
+      return chat.remove(chat.messages.find(({ data }) => data === one)!.id)
+    }, data)
+
+  it('remove messages from IndexedDB and all lists, also when the quota is full', async () => {
+    // Chromium remembers the free space, so the quota is set before the first write.
+    const tools = await context.newCDPSession(await newTab())
+    await tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 1_000_000 })
+    await Promise.all(['neighbour', 'secret 1', 'secret 2'].map((data) => friend.send(data)))
+    await friend.flush()
+    const tabs = [await newTab(), await newTab()] as const
+    const [first, second] = tabs
+    await open(first)
+    await open(second)
+    await send(first, 'secret 3')
+    await until(tabs, ({ texts }) => texts.length === 4)
+    expect(await dump(first)).to.include('secret 1')
+    await remove(second, 'secret 1')
+    await remove(second, 'secret 3')
+    await first.evaluate(() => page.fillQuota())
+    await remove(second, 'secret 2')
+    await until(tabs, ({ texts }) => texts.join() === 'neighbour')
+    expect(await dump(first))
+      .to.include('neighbour')
+      .and.not.to.include('secret ')
+    await tools.send('Storage.overrideQuotaForOrigin', { origin })
+    // Without its coverage, the channel reads all messages again.
+    await second.close()
+    await first.reload()
+    await first.evaluate(async () => {
+      const request = indexedDB.open('chat')
+      await new Promise((resolve) => request.addEventListener('success', resolve))
+      request.result.transaction('coverage', 'readwrite').objectStore('coverage').clear()
+      request.result.close()
+    })
+    await open(first)
+    await first.evaluate(() => page.channels[0]!.synced({ timeoutMs: Infinity }))
+    expect((await look(first)).texts).to.deep.equal(['neighbour'])
+    expect(await dump(first)).not.to.include('secret ')
+  })
+
+  it('end when a tab without channels forgets their topic, and leave the other topics alone', async () => {
+    const tabs = await openTabs()
+    const [first, second] = tabs
+    const outsider = await newTab()
+    const other = '/tabs/1/other/text'
+    await open(first, other)
+    await first.evaluate(() => page.channels[1]!.send('kept'))
+    for (const ending of ['deleteConsumer', 'forgetTopic'] as const) {
+      await second.evaluate(() => {
+        page.handled.length = 0
+        page.consume()
+      })
+      await waitFor('the consumer runs', () =>
+        second.evaluate(() => page.handled.includes('before'))
+      )
+      const [listed] = await outsider.evaluate(() => page.listTopics('chat'))
+      expect(listed).to.deep.include({ contentTopic: topic, consumers: ['bot'] })
+      await second.evaluate((key) => page.channels[0]!.send('secret', { key }), ending)
+      await outsider.evaluate(([name, one]) => page[name]('chat', one, 'bot'), [
+        ending,
+        topic
+      ] as const)
+      expect(await second.evaluate(() => page.handled.at(-1))).to.equal('consumer bot was deleted')
+    }
+    await until(tabs, ({ texts, error }) => texts.length === 0 && error === 'StorageError')
+    await friend.send('after')
+    await friend.flush()
+    await first.evaluate(() => page.channels[1]!.flush({ timeoutMs: Infinity }))
+    expect(await dump(outsider))
+      .to.include('kept')
+      .and.not.to.include(topic)
+    expect(await outsider.evaluate(() => page.listTopics('chat'))).to.deep.equal([
+      { contentTopic: other, messages: 1, bytes: 4, unsent: 0, consumers: [] }
+    ])
+    await outsider.evaluate((one) => page.forgetTopic('none', one), topic)
+    expect(await outsider.evaluate(() => indexedDB.databases())).to.have.length(2)
+  })
+
   it('answer a tab of an earlier release, which would otherwise take the lead', async () => {
     const tab = await newTab()
     await open(tab)

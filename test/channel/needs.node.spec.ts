@@ -35,6 +35,21 @@ describe('the room for a backlog', () => {
     expect(await roomOf([20_000, HOUR], [10_000, HOUR])).to.equal(10_000)
   })
 
+  it('is half of the bytes that retention spares, so that a slow consumer loses nothing', async () => {
+    const archive = createMemoryChannelArchive({ identify: replayId })
+    await archive.setMark(NEEDS, { contentTopic: TOPIC, afterArrival: 0 })
+    const open = new OpenTopics('scope', undefined, () => {})
+    open.add({ contentTopic: TOPIC }, new AbortController().signal)
+    const receipts = async () => Array(200).fill({ sizeBytes: 2 ** 17 })
+    const [need] = await new Needs(
+      { ...archive, receipts, lastSeq: async () => 200 },
+      open
+    ).toFetch(10_000, 1e6)
+    expect(await need?.backlog?.room()).to.equal(256 - 200)
+    expect(need?.backlog?.maxMessages).to.equal(128)
+    expect(need?.backlog?.step).to.be.below(128)
+  })
+
   it('pauses the follower, which then fetches only the newest, and goes on later', async () => {
     for (const [index, data] of numbered('missed', 200).entries()) {
       world.store([data], 5 * HOUR - index * MINUTE)

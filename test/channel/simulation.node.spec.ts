@@ -17,6 +17,13 @@ describe(`openChannel in simulated time (seed ${FIRST})`, () => {
     }
   })
 
+  it('never shows a removed message again, and never sends a cancelled one', async () => {
+    for (let next = FIRST; next <= FIRST + RUNS / 4 + 1; next++) {
+      const { problems, log } = await simulate(next, true)
+      expect(problems, `FC_SEED=${next}\n${log.slice(-50).join('\n')}`).to.deep.equal([])
+    }
+  })
+
   it('plays the same history again for the same seed', async () => {
     const withWrongClocksAndRetries = 101491
     expect(await simulate(withWrongClocksAndRetries)).to.deep.equal(

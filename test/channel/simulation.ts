@@ -10,6 +10,7 @@ import { Random } from '../fuzz/random.ts'
 import { SimulatedTime } from '../helpers/simulated-time.ts'
 import { Bot } from './simulated-bot.ts'
 import { Browser, simulateGlobals, type Tab } from './simulated-browser.ts'
+import { Eraser } from './simulated-eraser.ts'
 import { Link, Network } from './simulated-network.ts'
 import { JUNK, Stranger } from './simulated-stranger.ts'
 
@@ -45,12 +46,12 @@ export interface Outcome {
 }
 
 /** Plays a random conversation, and checks what each tab shows. */
-export async function simulate(seed: number): Promise<Outcome> {
+export async function simulate(seed: number, withRemovals = false): Promise<Outcome> {
   const time = new SimulatedTime(START_MS)
   const random = new Random(seed)
   const restore = simulateGlobals(time, random)
   try {
-    return await new Conversation(time, random).play()
+    return await new Conversation(time, random, withRemovals).play()
   } finally {
     restore()
   }
@@ -77,7 +78,12 @@ class Conversation {
   /** The texts that were published before the consumer was known to its storage. */
   #beforeBot: ReadonlySet<string> | undefined
 
-  constructor(time: SimulatedTime, random: Random) {
+  readonly #eraser: Eraser
+  readonly #withRemovals: boolean
+
+  constructor(time: SimulatedTime, random: Random, withRemovals: boolean) {
+    this.#eraser = new Eraser(random, (text) => this.#problem(text))
+    this.#withRemovals = withRemovals
     this.#time = time
     this.#random = random
     this.#maxMessages = random.pick([10_000, 10_000, 15])
@@ -267,6 +273,12 @@ class Conversation {
         (error) => this.#problem(String(error))
       )
     },
+    erase: (): void => {
+      const view = this.#pickView()
+      if (view !== undefined) {
+        this.#note(`${view.tab.browser.name} ${this.#eraser.act(view.tab, view.channel)}`)
+      }
+    },
     upgrade: (): void => {
       const browser = this.#random.pick(this.#browsers)
       this.#note(`${browser.name} gets the newer version`)
@@ -373,6 +385,7 @@ class Conversation {
     add(random.int(5), this.#events.foreign)
     add(random.int(4), this.#events.stranger)
     add(random.int(2), this.#events.retry)
+    add(this.#withRemovals ? random.int(10) : 0, this.#events.erase)
     for (const name of [
       'upgrade',
       'loadOlder',
@@ -463,7 +476,7 @@ class Conversation {
   #checkBot(): void {
     for (const [text, { isStored }] of this.#network.fates) {
       const isOwed = isStored && !text.startsWith(JUNK) && this.#beforeBot?.has(text) === false
-      if (isOwed && !this.#bot.handled.has(text)) {
+      if (isOwed && !this.#bot.handled.has(text) && !this.#eraser.touched.has(text)) {
         this.#problem(`the consumer lacks ${text} of ${this.#holders(text)}`)
       }
     }
@@ -471,7 +484,8 @@ class Conversation {
 
   async #check(): Promise<void> {
     const lists: string[][] = []
-    const excused = new Set<string>()
+    const { touched } = this.#eraser
+    const excused = new Set(touched)
     for (const browser of this.#browsers) {
       const view = this.#openViews().find(({ tab }) => tab.browser === browser)
       if (view === undefined) {
@@ -481,9 +495,10 @@ class Conversation {
       const { channel } = view
       await this.#scrollBack(view)
       const texts = channel.messages.map(({ data }) => data)
+      await this.#eraser.check(browser, texts, this.#network)
       for (const text of this.#kept.get(browser) ?? []) {
         const isPruned = this.#maxMessages < this.#count && !this.#network.fates.get(text)?.isStored
-        if (!texts.includes(text) && !isPruned) {
+        if (!texts.includes(text) && !isPruned && !touched.has(text)) {
           this.#problem(`${browser.name} lacks the own message ${text}`)
         }
       }
@@ -507,7 +522,8 @@ class Conversation {
           isStored &&
           !texts.includes(text) &&
           !text.startsWith(JUNK) &&
-          !dropped.includes(text)
+          !dropped.includes(text) &&
+          !touched.has(text)
         ) {
           this.#problem(`${browser.name} lacks ${text} of ${this.#holders(text)}`)
         }
@@ -621,7 +637,12 @@ class Conversation {
           // Nodes are compared with each other later.
           const isOlder = sentMs < Math.min(first.sentAt.getTime(), this.#time.nowMs - CALM_MS)
           const isReadable = !text.startsWith(JUNK) && (isUpgraded || !text.startsWith(NEW_FORMAT))
-          if (isOlder && isReadable && !channel.messages.some(({ data }) => data === text)) {
+          if (
+            isOlder &&
+            isReadable &&
+            !this.#eraser.touched.has(text) &&
+            !channel.messages.some(({ data }) => data === text)
+          ) {
             this.#problem(`${tab.browser.name} got 'end' while ${node.peerId} has ${text}`)
           }
         }

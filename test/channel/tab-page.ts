@@ -1,7 +1,8 @@
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
 
-export { deleteStorage } from 'waku-light/channel'
+export { deleteConsumer, deleteStorage, forgetTopic, listTopics } from 'waku-light/channel'
+export { dumpDatabases } from '../releases/indexed-db-dump.ts'
 
 /** The channels of this tab, in the order of opening. */
 export const channels: Channel<string>[] = []
@@ -18,7 +19,9 @@ export async function open(topic: string, serviceNodes: readonly string[]): Prom
 }
 
 export function consume(): void {
-  channels[0]?.consume('bot', ({ data }) => handled.push(data)).catch(reportError)
+  channels[0]
+    ?.consume('bot', ({ data }) => handled.push(data))
+    .catch(({ message }) => handled.push(message))
 }
 
 export interface Look {
@@ -33,6 +36,24 @@ export function look(): Look {
   const { messages, status } = channels[0] as Channel<string>
   const texts = messages.map(({ data }) => data.split(':')[0])
   return { texts, connects, connection: status.connection, error: status.error?.name }
+}
+
+/** Uses up the quota, until not even a small record fits. */
+export async function fillQuota(): Promise<void> {
+  const request = indexedDB.open('filler')
+  request.onupgradeneeded = () => request.result.createObjectStore('all', { autoIncrement: true })
+  await new Promise((resolve) => request.addEventListener('success', resolve))
+  const add = (bytes: number): Promise<boolean> =>
+    new Promise((resolve) => {
+      const transaction = request.result.transaction('all', 'readwrite')
+      transaction.objectStore('all').add(crypto.getRandomValues(new Uint8Array(bytes)))
+      transaction.oncomplete = () => resolve(true)
+      transaction.onabort = () => resolve(false)
+    })
+  for (const bytes of [40_000, 4_000, 200]) {
+    while (await add(bytes)) {}
+  }
+  request.result.close()
 }
 
 /** Uses the database without a pause until the tab is frozen, so that this happens during a transaction. */

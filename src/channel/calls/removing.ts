@@ -3,6 +3,7 @@ import { assertText } from '../../lib/checks.ts'
 import { identify } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
+import { withReserve } from '../session/reserve.ts'
 import { toKey } from '../topics.ts'
 import type { CancelOutcome } from '../types.ts'
 import type { Feed } from '../view/feed.ts'
@@ -16,11 +17,14 @@ export async function removeMessage<T>(
   id: string
 ): Promise<void> {
   const replayId = list.replayIdOf(id) // Now, because stopping a message takes it off the list.
-  await stop(context, id, true)
-  if (!list.removed.has(id)) {
-    await feed.remove([...new Set([id, replayId ?? (await findReplayId(context, id)) ?? id])])
-  }
-  await context.stores.archive.scrub?.()
+  const { archive } = context.stores
+  await withReserve(archive, async () => {
+    await stop(context, id, true)
+    if (!list.removed.has(id)) {
+      await feed.remove([...new Set([id, replayId ?? (await findReplayId(context, id)) ?? id])])
+    }
+    await archive.scrub?.()
+  })
 }
 
 /** See {@link Channel.cancel}. */
@@ -29,7 +33,7 @@ export async function cancelMessage<T>(
   view: View<T>,
   id: string
 ): Promise<CancelOutcome> {
-  const entry = await stop(context, id, false)
+  const entry = await withReserve(context.stores.archive, () => stop(context, id, false))
   const shown = await view.change(async () => view.list.get(id)?.status)
   const state = entry?.state ?? shown // The outbox forgets finished entries.
   if (state === 'failed') {

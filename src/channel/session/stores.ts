@@ -11,6 +11,7 @@ import { replayId } from '../../message/identity.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { indexedDbStorage } from '../../outbox/indexed-db-storage.ts'
 import { memoryStorage, type OutboxStorage } from '../../outbox/storage.ts'
+import { fillReserve } from './reserve.ts'
 
 const SECRET = 'waku-light/channel/secret'
 const SECRET_BYTES = 32
@@ -87,6 +88,8 @@ export class Stores {
   secret: Uint8Array = new Uint8Array()
   /** Set from a failed call until the storage can be written again. */
   error: Error | undefined
+  /** See {@link fillReserve}. A lack of room for it is no {@link Stores.error}. */
+  readonly fillReserve: () => void
   readonly #init: StoresInit
   readonly #ended: AbortSignal
   #cleared = new AbortController()
@@ -99,6 +102,7 @@ export class Stores {
   ) {
     this.archive = watch(opened.archive, this.report)
     this.outbox = watch(opened.outbox, this.report)
+    this.fillReserve = () => void fillReserve(opened.archive)
     this.#init = init
     this.#ended = ended
   }
@@ -165,6 +169,7 @@ export class Stores {
         if (saving === this.#unsaved) {
           this.#unsaved = []
           this.error = undefined
+          this.fillReserve()
         }
       } catch {
         // It still fails.
