@@ -121,7 +121,7 @@ describe('planRetention', () => {
       topic(name, 10_000, ageDays, () => ({ sizeBytes: 150_000, isDecoded, arrivedAtMs: 1 }))
     const megabytes = (receipts: Receipt[]): number => (receipts.length * 150_000) / 1e6
 
-    it(`keeps little of 3 GB of undecodable messages, of any age, for ${Object.keys(need)}`, () => {
+    it(`keeps little of 3 GB of undecodable messages, of any age, for ${Object.keys(need).join()}`, () => {
       for (const ageDays of [1, 100]) {
         const good = topic('a', 5, ageDays + 1, (at) => ({ seq: 10_001 + at }))
         const left = keep(
@@ -134,7 +134,7 @@ describe('planRetention', () => {
       }
     })
 
-    it(`spares at most maxBytes again, from 64 MiB to 1 GiB, for ${Object.keys(need)}`, () => {
+    it(`spares at most maxBytes again, from 64 MiB to 1 GiB, for ${Object.keys(need).join()}`, () => {
       for (const isDecoded of [true, undefined]) {
         const receipts = [...large('a', 1, isDecoded), ...large('b', 1, isDecoded)]
         expect(megabytes(keep(receipts, { maxBytes: 1e6 }, needs))).to.be.closeTo(68, 0.3)

@@ -14,7 +14,7 @@ export interface StoredTopic {
   readonly messages: number
   /** The size of their payloads. */
   readonly bytes: number
-  /** How many own messages are still being sent, or can be retried. */
+  /** How many own messages no node has accepted yet, including those that wait for a `retry`. */
   readonly unsent: number
   /** The names of its consumers, running or not. */
   readonly consumers: readonly string[]
@@ -63,7 +63,8 @@ async function readTopics({ archive, outbox }: StorageContents): Promise<StoredT
 }
 
 function isUnsent(entry: OutboxEntry): boolean {
-  return isFinished(entry) ? isRetryable(entry) : entry.state !== 'stored'
+  const isAccepted = entry.state === 'published' || entry.state === 'stored'
+  return !isAccepted && (!isFinished(entry) || isRetryable(entry))
 }
 
 function fromKey(key: string): Pick<StoredTopic, 'contentTopic' | 'pubsubTopic'> {

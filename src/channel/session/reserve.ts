@@ -6,10 +6,10 @@ const RESERVE = 'waku-light/channel/reserve'
 const RESERVE_BYTES = 'waku-light/channel/reserve-bytes'
 const PIECE_BYTES = 16_384
 
-/** Holds back as much of {@link ChannelArchive.reserveBytes} as fits. Never rejects. */
+/** Holds back as much of {@link ChannelArchive.reserveBytes} as fits. */
 export async function fillReserve(archive: ChannelArchive): Promise<void> {
   let bytes = archive.reserveBytes ?? 0
-  const held = bytes && (await archive.getMark(RESERVE_BYTES).catch(() => bytes))
+  const held = bytes && (await archive.getMark(RESERVE_BYTES))
   for (; bytes > Number(held ?? 0); bytes -= PIECE_BYTES) {
     // Random, because browsers compress.
     const pieces = Array.from({ length: bytes / PIECE_BYTES }, () =>
@@ -34,6 +34,6 @@ export async function withReserve<T>(archive: ChannelArchive, task: () => Promis
     }
     await archive.scrub?.().catch(() => {}) // Frees the room of the log.
     await archive.putMany([], { marks: { [RESERVE]: undefined, [RESERVE_BYTES]: undefined } })
-    return await task().finally(() => fillReserve(archive))
+    return await task().finally(() => fillReserve(archive).catch(() => {}))
   }
 }

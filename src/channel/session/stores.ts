@@ -102,7 +102,9 @@ export class Stores {
   ) {
     this.archive = watch(opened.archive, this.report)
     this.outbox = watch(opened.outbox, this.report)
-    this.fillReserve = () => void fillReserve(opened.archive)
+    this.fillReserve = () => {
+      fillReserve(opened.archive).catch(() => {}) // The next start tries again.
+    }
     this.#init = init
     this.#ended = ended
   }
