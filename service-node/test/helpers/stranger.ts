@@ -87,7 +87,7 @@ export async function connectStranger(resources: Resources, route: Route): Promi
   const sockets = Promise.withResolvers<[Socket, Socket]>()
   const relay = await startRelay(resources, route, (...both) => sockets.resolve(both))
   const connection = await client.dial(relay)
-  const address = `${relay}/p2p/${connection.remotePeer}`
+  const address = `${relay}/p2p/${connection.remotePeer.toString()}`
   const [local, socket] = await sockets.promise
   const { muxer } = connection as unknown as { muxer: StreamMuxer & { maConn: MessageStream } }
   // The node's request for metadata comes before its answer to ours, and our answer before the second request.
