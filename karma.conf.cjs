@@ -10,7 +10,7 @@ const BUNDLE = join(__dirname, '.cache/karma/specs.js')
 const SHORT_SPECS = [
   '{test,*/test}/**/*.browser.spec.ts',
   'test/{channel,conformance}/*.spec.ts',
-  'test/{encryption/encryption,node/crypto}.spec.ts'
+  'test/{encryption/encryption,files/round-trip,node/crypto}.spec.ts'
 ]
 
 module.exports = async (config) => {

@@ -1,6 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { ClusterMismatchError, ProtocolViolationError, UnsupportedError } from '../errors.ts'
 import { withDeadline } from '../lib/deadline.ts'
+import { markProgress } from '../lib/progress.ts'
 import { assertNetworkConfig, formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
 import type { Logger } from '../options.ts'
 import {
@@ -10,6 +11,7 @@ import {
   METADATA_PROTOCOL,
   type Metadata
 } from '../wire/metadata.ts'
+import { linkOf } from './link.ts'
 import type { Peer } from './peer.ts'
 import { answer, exchange } from './request.ts'
 
@@ -86,7 +88,14 @@ export class Cluster {
       return encodeClusterId(this.#network?.clusterId ?? remote.clusterId ?? 0)
     }
     try {
-      await this.#withTimeout((signal) => answer(stream, MAX_METADATA_BYTES, respond, signal))
+      // The request may be late because our agreement to the protocol waits behind an upload.
+      await this.#withTimeout((signal) =>
+        linkOf(connection).carry(
+          () => markProgress(signal),
+          () => answer(stream, MAX_METADATA_BYTES, respond, signal),
+          {}
+        )
+      )
       this.#assertCluster(connection, peer, remote)
     } catch (error) {
       const peerId = connection.remotePeer.toString()

@@ -115,7 +115,6 @@ describe('files, over real connections', () => {
       const nodes = [await startNode(), await startNode()]
       const addresses = await Promise.all(nodes.map(({ address }) => link.relay(address)))
       const clients = await connect(...addresses)
-      await transfer(clients, createBlob(1)) // Meanwhile, the nodes ask for the client's cluster.
       await transfer(clients, createBlob(390_000))
       expect(Math.max(link.bytes.up, link.bytes.down)).to.be.below(1.1 * 390_000)
     })
