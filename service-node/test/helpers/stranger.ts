@@ -39,7 +39,7 @@ export interface Stranger {
 }
 
 /** Starts a relay that reaches the node from another address, and returns the relay's address. */
-export async function startRelay(
+async function startRelay(
   resources: Resources,
   { port, from, transport = 'ws' }: Route,
   onSockets?: (local: Socket, remote: Socket) => void
