@@ -52,3 +52,6 @@ export function verifyWithoutWebCrypto(): void {
     }
   }
 }
+
+/** Only test environments in Node need this check. */
+export const assertNativeBytes: (() => void) | undefined = undefined

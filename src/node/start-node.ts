@@ -24,7 +24,12 @@ import type {
 } from '../peers/service-peers.ts'
 import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
 import { noise, webSockets, yamux } from './connection-modules.ts'
-import { generatePrivateKey, noiseCrypto, verifyWithoutWebCrypto } from './crypto.ts'
+import {
+  assertNativeBytes,
+  generatePrivateKey,
+  noiseCrypto,
+  verifyWithoutWebCrypto
+} from './crypto.ts'
 import { upgradeNodeOptions } from './deprecated.ts'
 import type { CreateHost, Host, HostInit } from './host.ts'
 import { identify } from './identify.ts'
@@ -51,6 +56,7 @@ export async function startNode(
   createHost: CreateHost,
   options: LightNodeOptions
 ): Promise<LightNode> {
+  assertNativeBytes?.()
   const given = definedOnly(upgradeNodeOptions(options ?? {}))
   const peerSettings = toPeerSettings(given, [...TIMINGS, 'privateKey', 'optimisticNegotiation'])
   const settings = { ...NODE_DEFAULTS, ...given, ...peerSettings }

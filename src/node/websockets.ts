@@ -104,6 +104,8 @@ const ABNORMAL_CLOSURE = 1006
 export function createSocket(url: string): ClosableSocket {
   const { socket, destroy } = openSocket(url)
   socket.binaryType = 'arraybuffer'
+  // The WebSocket of happy-dom lacks it, and libp2p would wait for ever for room in the buffer.
+  ;(socket as { bufferedAmount?: number }).bufferedAmount ??= 0
   const { promise: closed, resolve } = Promise.withResolvers<void>()
   const close = socket.close.bind(socket)
   let timer: ReturnType<typeof setTimeout> | undefined
