@@ -91,7 +91,9 @@ const OTHERS: readonly Setup[] = [
   { name: 'React in strict mode', command: REACT, page: 'out/react/page.js' },
   { name: 'Next, in a server component', command: NEXT },
   { name: 'Next, in a client component', page: 'next/out/index.html' }, // built with the one above
-  { name: 'Vitest', command: 'npx vitest run --testTimeout 0 >&2 && echo "$NAME"' },
+  inVitest('Vitest', ''),
+  inVitest('Vitest, with happy-dom', '--environment happy-dom'),
+  inVitest('Vitest, with jsdom and a set-up file', '--config vitest.jsdom.js'),
   { name: 'Cloudflare workerd', command: WORKERD },
   ...['5.7', '5.8', '5.9', '7'].map(typeCheck)
 ]
@@ -101,6 +103,8 @@ const OTHER_PACKAGES = [
   '@babel/plugin-transform-modules-commonjs@7',
   '@lezer/lr@1.4.8', // Parcel 2.16 fails with 1.4.14
   '@waku/sdk@0.0.36',
+  'happy-dom@21',
+  'jsdom@29',
   'metro@0.88',
   'next@16',
   'parcel@2',
@@ -112,7 +116,8 @@ const OTHER_PACKAGES = [
   'typescript5.9@npm:typescript@5.9',
   'typescript7@npm:typescript@7',
   'vitest@5',
-  'workerd@1'
+  'workerd@1',
+  'ws@8'
 ]
 
 /** Set-ups whose bundles are compared. */
@@ -160,6 +165,10 @@ function typeCheck(version: string): Setup {
   }
 }
 
+function inVitest(name: string, flags: string): Setup {
+  return { name, command: `npx vitest run --testTimeout 0 ${flags} >&2 && echo "$NAME"` }
+}
+
 function withSdkAlias(bundler: string, command: string): Setup {
   return {
     name: `waku-light-sdk, as an alias in ${bundler}`,
@@ -192,6 +201,11 @@ function install(): void {
   cpSync(join(root, 'rln/test/vectors/rln-keystore.json'), join(project, 'keystore.json'))
   writeFileSync(join(project, 'sdk/alias.js'), `export default { ${readSdkSample('alias')} }`)
   writeFileSync(join(project, 'sdk/override.json'), readSdkSample('overrides'))
+  const platforms = readFileSync(join(root, 'docs/platforms.md'), 'utf8')
+  writeFileSync(
+    join(project, 'jsdom-setup.js'),
+    /```js\n([^`]*'ws'[^`]*)/.exec(platforms)?.[1] ?? ''
+  )
   const others = setups.some((setup) => OTHERS.includes(setup)) ? OTHER_PACKAGES : []
   const args = ['install', '--no-package-lock', '--silent', ...tarballs, ...others]
   execFileSync('npm', args, options)
