@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import type { Coverage } from 'waku-light/archive'
 import { type Arrival, firstSeen, readArrivals } from '../../src/archive/arrivals.ts'
 import type { ChannelArchive, ChannelArchiveInit } from '../../src/archive/channel-archive.ts'
+import { readRemovals, removeForGood } from '../../src/archive/removals.ts'
 import { applyRetention, reportDecoding } from '../../src/archive/retention.ts'
 import { collect, failure } from '../helpers/collect.ts'
 import { archiveContract } from './contract.ts'
@@ -42,6 +43,25 @@ export function channelArchiveContract(
       const options = { maxAgeMs: Infinity, now: Date.now, needs: async () => [], onOverflow() {} }
       await applyRetention(archive, { ...options, maxMessages })
     }
+
+    it('refuses removed messages, knows their hashes, and tells which were removed', async () => {
+      const all = history(70)
+      const [kept, ...removed] = all
+      const { contentTopic } = kept!
+      await archive.putMany(all.slice(0, 30))
+      for (const message of removed) {
+        await removeForGood(archive, contentTopic, [identify(message)])
+      }
+      for (let round = 0; round < 2; round++) {
+        expect(await archive.putMany(all, { confirmed: all })).to.deep.equal([])
+      }
+      expect(textsOf(await collect(archive.walk()))).to.deep.equal(textsOf([kept!]))
+      expect(await archive.has(all.map(({ messageHash }) => messageHash))).not.to.include(false)
+      expect(await archive.lastSeq(contentTopic)).to.equal(70)
+      const { count, recent } = await readRemovals(archive, contentTopic, 0)
+      expect(count).to.equal(69)
+      expect(recent).to.include.members(removed.map(identify))
+    })
 
     it('numbers the messages of each topic as they arrive, late ones too', async () => {
       const told: [string, number][] = []
