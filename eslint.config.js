@@ -144,6 +144,10 @@ export default defineConfig(
     }
   },
   {
+    files: ['examples/inbox/messaging.ts'],
+    rules: { '@typescript-eslint/explicit-module-boundary-types': 'off' } // as in most React apps
+  },
+  {
     // Its packages are installed only for test:interop, which checks its types.
     files: ['test/interop/sdk-apps/*.ts'],
     extends: [tseslint.configs.disableTypeChecked]

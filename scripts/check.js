@@ -5,7 +5,7 @@ import { packages } from './lib/package.js'
 const sources = packages.map((folder) => `${folder}/src`).join(' ')
 const gates = {
   lint: 'eslint --max-warnings=0 .',
-  types: 'tsc && tsc -p examples/chat',
+  types: 'tsc && tsc -p examples/chat && tsc -p examples/inbox',
   generated: 'node scripts/generate.js --check',
   format: 'biome check',
   layers: `depcruise --config .dependency-cruiser.cjs ${sources} examples bench test`,

@@ -44,7 +44,7 @@ function linkToCode(file) {
 function showCode(path) {
   const files = statSync(path).isDirectory() ? globSync(`${path}/*.*`).sort() : [path]
   const blocks = files.map((file) => {
-    const language = /\.(ts|html|css|json)$/.exec(file)?.[1] ?? 'text'
+    const language = /\.(tsx?|html|css|json)$/.exec(file)?.[1] ?? 'text'
     return `## ${relative(dirname(path), file)}\n\n\`\`\`\`${language}\n${readFileSync(file, 'utf8')}\n\`\`\`\``
   })
   return `# ${path}\n\n${blocks.join('\n\n')}\n`

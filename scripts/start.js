@@ -51,8 +51,8 @@ try {
   console.log(styleText('green', `\nAll ${MESSAGE_COUNT} messages arrived.`))
   if (once) process.exit()
 
-  const [chatUrl, textUrl] = await step('build and serve the example pages', () =>
-    Promise.all(['chat', 'shared-text'].map(servePage))
+  const [chatUrl, textUrl, inboxUrl] = await step('build and serve the example pages', () =>
+    Promise.all(['chat', 'shared-text', 'inbox'].map(servePage))
   )
   console.log(
     '\nOpen both links to chat with yourself, through different nodes. Press Ctrl-C to stop. The nodes forget all messages then.\n'
@@ -63,6 +63,8 @@ try {
   console.log('Or write one text in two windows:\n')
   printLink(textUrl, { name, node: pushAddress })
   printLink(textUrl, { name, node: readAddress })
+  console.log('Or open a support inbox, which shows the link for its visitors:\n')
+  printLink(inboxUrl, { node: pushAddress })
   console.log(
     `Or start a bot that answers in the room "bots":\n\n  npx node examples/bot.ts ${readAddress}\n`
   )

@@ -1,0 +1,54 @@
+import { type ReactNode, useState } from 'react'
+import { knock, type Note, type User, useConversation } from './messaging.ts'
+import { Card, Confirm } from './parts.tsx'
+import { Thread } from './thread.tsx'
+
+interface Props {
+  readonly me: User
+  readonly agent: Uint8Array
+  readonly onLogOut: () => Promise<void>
+}
+
+/** The page of somebody who writes to the agent. */
+export function Visitor({ me, agent, onLogOut }: Props): ReactNode {
+  const [name, setName] = useState(() => localStorage.getItem(me.storage))
+  const chat = useConversation(me, agent)
+
+  function join(form: FormData): void {
+    const typed = (form.get('name') as string).trim()
+    localStorage.setItem(me.storage, typed)
+    setName(typed)
+  }
+
+  async function leave(): Promise<void> {
+    await chat.send({ text: 'bye' }, { ephemeral: true }).catch(() => {})
+    await onLogOut()
+  }
+
+  if (name === null) {
+    return (
+      <Card title="Write to support">
+        <p>Only you and support can read this conversation. You need no account.</p>
+        <form action={join}>
+          <label>
+            Your name
+            <input name="name" required pattern=".*\S.*" maxLength={40} autoComplete="name" />
+          </label>
+          <button className="primary">Start</button>
+        </form>
+      </Card>
+    )
+  }
+  const send = (note: Note) => Promise.all([chat.send(note), knock(me, agent, name)])
+  return (
+    <main className="single">
+      <Thread chat={chat} title="Support" send={send} isShown>
+        <Confirm
+          label="Leave"
+          question="Delete this conversation and your key from this browser? Unsent messages are dropped, and you cannot read later answers. Support keeps its copy."
+          onConfirm={leave}
+        />
+      </Thread>
+    </main>
+  )
+}
