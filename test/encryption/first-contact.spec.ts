@@ -61,6 +61,24 @@ describe('an inbox codec', () => {
   })
 })
 
+describe('the keyId of a codec', () => {
+  it('changes with each key, and with nothing else', () => {
+    const key = createKey()
+    const idsOf = () =>
+      [
+        encrypted(text(), { key }),
+        encrypted(text(), { key, signingKey: ada.privateKey }),
+        encrypted(text(), { privateKey: ada.privateKey }),
+        encrypted(inbox, { key }),
+        between(ada, agent),
+        between(ada, grace),
+        between(grace, agent)
+      ].map(({ keyId }) => keyId)
+    expect(new Set(idsOf()).size).to.equal(7)
+    expect(idsOf()).to.deep.equal(idsOf())
+  })
+})
+
 describe('bytes', () => {
   it('passes an encrypted payload on, and warns once', async () => {
     const message = { contentTopic: '', ...(await encrypt(encodeText('a'), { key: createKey() })) }
