@@ -6,6 +6,7 @@ import {
   linkSync,
   readdirSync,
   readFileSync,
+  rmSync,
   statSync,
   symlinkSync,
   writeFileSync
@@ -157,6 +158,22 @@ describe('the SQLite file of a node', () => {
       expect((await failureOf(backUp(file, copy))).message).to.include('database of a node')
       expect(readdirSync(directory)).to.deep.equal(names)
       expect(readFileSync(file).equals(bytes)).to.equal(true)
+    })
+
+    it('replaces neither the database of an earlier release nor that of another program', async () => {
+      await (await fill(3)).close()
+      await backUp()
+      rmSync(`${file}-lock`) // Earlier releases have none.
+      const foreign = join(directory, 'users.db')
+      const database = new DatabaseSync(foreign)
+      database.exec('CREATE TABLE users (name)')
+      database.close()
+      for (const target of [file, foreign]) {
+        const bytes = readFileSync(target)
+        expect(await failureOf(backUp(target, copy)), target).to.include({ parameter: '--to' })
+        expect(readFileSync(target).equals(bytes)).to.equal(true)
+      }
+      expect(readdirSync(directory)).to.deep.equal(['messages.sqlite', 'users.db'])
     })
 
     it('keeps the last backup if the source is missing, damaged or not of a node', async () => {

@@ -105,10 +105,30 @@ function findTarget(target: string, source: string): string {
   if (side !== undefined) {
     refuse(`seems to be the database of a node, because ${path}${side} exists. Choose another name`)
   }
-  if (stats !== undefined && stats.size > 0 && readHeader(path) === undefined) {
+  if (stats !== undefined && stats.size > 0 && !isBackup(path)) {
     refuse('is a file that exists, and is not a backup. Choose another name')
   }
   return path
+}
+
+/** The database of a node uses a log, also when the node has stopped. */
+function isBackup(path: string): boolean {
+  if (readHeader(path)?.usesLog !== false) {
+    return false
+  }
+  const database = new DatabaseSync(path, { readOnly: true })
+  try {
+    return isOfNode(database)
+  } catch {
+    return false // It is damaged, or another program has locked it.
+  } finally {
+    database.close()
+  }
+}
+
+function isOfNode(database: DatabaseSync): boolean {
+  const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'by_received_digest'"
+  return database.prepare(sql).get() !== undefined
 }
 
 function identify(path: string): string | undefined {
@@ -173,7 +193,7 @@ function finish(draft: string): number {
   try {
     const read = (sql: string): unknown => Object.values(database.prepare(sql).get() ?? {})[0]
     database.exec('PRAGMA journal_mode = DELETE')
-    if (read("SELECT 1 FROM sqlite_schema WHERE name = 'by_received_digest'") === undefined) {
+    if (!isOfNode(database)) {
       throw new Error('it is not the database of a service node')
     }
     const problem = String(read('PRAGMA quick_check(1)'))

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util'
 import { errorMessage } from '../errors.ts'
 import { toDatabase, toPath } from '../input/locations.ts'
-import { UsageError } from './flags.ts'
+import { cleanFlags, UsageError } from './flags.ts'
 
 const USAGE = 'waku-light-service-node backup --database messages.sqlite --to backup.sqlite'
 
@@ -37,14 +37,10 @@ function parseBackupFlags(given: readonly string[]): {
   to?: string
   help?: boolean
 } {
-  // A script with Windows line ends adds a CR to its last word, and word processors turn two hyphens into a dash.
-  const args = given
-    .filter((word) => word !== '\r')
-    .map((word) => word.replace(/^(?:--|[–—]-?)([a-z-]+)(?:\s*$|(?==))/, '--$1'))
   const text = { type: 'string' } as const
   try {
     const options = { database: text, to: text, help: { type: 'boolean', short: 'h' } } as const
-    return parseArgs({ args, options }).values
+    return parseArgs({ args: cleanFlags(given), options }).values
   } catch (error) {
     // A stray argument may be a part of a password.
     const [problem] = errorMessage(error).split(/\. |\n|(?<=^Unexpected argument)/)

@@ -86,12 +86,8 @@ const ALWAYS_ON = ['relay', 'lightpush', 'filter', 'store', 'websocket-support']
 export function parseFlags(
   given: readonly string[]
 ): ReturnType<typeof parseArgs<{ options: typeof DEFINITIONS }>>['values'] {
-  // A script with Windows line ends adds a CR to its last word, and word processors turn two hyphens into a dash.
-  const args = given
-    .filter(
-      (word) => word !== '\r' && !/^--(standalone|sync|require-content-topics)=false\s*$/.test(word)
-    )
-    .map((word) => word.replace(/^(?:--|[–—]-?)([a-z-]+)(?:\s*$|(?==))/, '--$1'))
+  const args = cleanFlags(given)
+    .filter((word) => !/^--(standalone|sync|require-content-topics)=false\s*$/.test(word))
     .map((word) => word.replace(/^(--standalone|--sync|--require-content-topics)=true\s*$/, '$1'))
   try {
     return parseArgs({ args, options: DEFINITIONS, allowPositionals: false }).values
@@ -100,6 +96,13 @@ export function parseFlags(
     const [problem = ''] = errorMessage(error).split(/\. |\n/)
     throw new UsageError(explain(problem, args))
   }
+}
+
+/** A script with Windows line ends adds a CR to its last word, and word processors turn two hyphens into a dash. */
+export function cleanFlags(args: readonly string[]): string[] {
+  return args
+    .filter((word) => word !== '\r')
+    .map((word) => word.replace(/^(?:--|[–—]-?)([a-z-]+)(?:\s*$|(?==))/, '--$1'))
 }
 
 /** Returns the message of an error about an option, with the flag in place of the option. */
