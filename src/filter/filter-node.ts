@@ -118,6 +118,16 @@ export class FilterNode {
     return refusal !== undefined && refusal.untilMs > this.#init.now() ? refusal.error : undefined
   }
 
+  /** Asks again for those of the topics that the node has forbidden. The app may have logged in since. */
+  retryForbidden(keys: Iterable<string>): void {
+    for (const key of keys) {
+      if (isForbidden(this.refusalOf(key))) {
+        this.#refused.delete(key)
+        this.#pauses.wake()
+      }
+    }
+  }
+
   /** False if the node states only other shards. It would accept the subscription all the same. */
   mayServe({ pubsubTopic }: Topic): boolean {
     const { shards = [] } = this.#peer
@@ -132,6 +142,7 @@ export class FilterNode {
       this.connectedAtMs = this.#init.now()
       this.isDeaf = false
       this.missed.clear()
+      this.retryForbidden(this.#refused.keys())
       if (this.failure !== undefined) {
         this.failedAtMs = 0 // makes it the first choice among the failed nodes
         this.check()
@@ -293,6 +304,9 @@ export class FilterNode {
       } else {
         this.#refused.set(keyOf(topic), { untilMs: now() + REFUSAL_RETRY_MS, error })
       }
+    }
+    if (this.#nextChange()?.type !== 'subscribe') {
+      this.#maxTopics = FILTER_LIMITS.contentTopics
     }
     const contentTopics = topics.map(({ contentTopic }) => contentTopic)
     const detail = { peerId: this.peerId, contentTopics }

@@ -91,6 +91,7 @@ export class FilterNodes implements PushReceiver {
       this.#assign()
       this.#changes.emit() // lets a pending remove() return
     } else {
+      this.#nodes.forEach((node) => node.retryForbidden(subscriber.topics.keys()))
       this.#assignSoon()
     }
   }

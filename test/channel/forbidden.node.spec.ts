@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
 import { type Channel, type ChannelStorage, openChannel, text } from 'waku-light/channel'
+import { FilterClient } from 'waku-light/filter'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { createResume } from 'waku-light/resume'
@@ -25,7 +26,7 @@ const errorOf = (call: Promise<unknown>) => call.then(() => undefined).catch((er
 
 describe('a client that a node refuses', () => {
   const closables: { close(): Promise<void> }[] = []
-  let isAllowed: (request: AccessRequest) => boolean
+  let isAllowed: (request: AccessRequest) => boolean | Promise<boolean>
   let strict: ServiceNode
   let node: LightNode
 
@@ -155,5 +156,35 @@ describe('a client that a node refuses', () => {
     await waitFor('the other is refused', () => closed.status.error)
     expect(closed.status.error).to.include(FORBIDDEN)
     expect(errors).to.deep.equal([])
+
+    isAllowed = () => true
+    await closed.synced()
+    await waitFor('the other is live', () => closed.status.connection === 'live')
+  })
+
+  it('learns that a subscription is refused if authorize hangs', async () => {
+    isAllowed = () => new Promise(() => {})
+    const error = await errorOf(
+      new FilterClient(node).subscribe({ contentTopics: [OPEN] }, () => {})
+    )
+    expect(error.failures[0].error).to.include(FORBIDDEN)
+  })
+
+  it('subscribes to many topics at once again after it has found the forbidden one', async () => {
+    isAllowed = ({ contentTopic }) => contentTopic !== CLOSED
+    const client = new FilterClient(node)
+    const sizes: number[] = []
+    const subscribe = async (contentTopics: string[]): Promise<void> => {
+      const subscription = await client.subscribe({ contentTopics }, () => {}, {
+        onProgress: (event) => {
+          if (event.type === 'filter:subscribed') sizes.push(event.detail.contentTopics.length)
+        }
+      })
+      closables.push(subscription)
+    }
+    await subscribe([OPEN])
+    await errorOf(subscribe([CLOSED, '/app/1/a/text']))
+    await subscribe(['/app/1/b/text', '/app/1/c/text', '/app/1/d/text'])
+    expect(sizes.at(-1)).to.equal(3)
   })
 })

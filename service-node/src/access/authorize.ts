@@ -12,13 +12,14 @@ export interface AccessRequest {
   readonly contentTopic: string | undefined
 }
 
-/** Decides what a client may do. Only `true` admits it. An error, or no answer within five seconds, is a refusal. */
+/** Decides what a client may do. Only `true` admits it. An error, or no answer within three seconds, is a refusal. */
 export type Authorize = (request: AccessRequest) => boolean | Promise<boolean>
 
 /** Undefined admits the request. */
 export type Verdict = undefined | 'authorize' | 'authorize-failed' | 'busy'
 
-const TIMEOUT_MS = 5000
+/** A filter client waits five seconds. Unless the refusal reaches it by then, it asks again and again. */
+const TIMEOUT_MS = 3000
 
 /** Limits of the calls that have not answered yet. One network cannot use up the total. */
 const MAX_PENDING = 2048
