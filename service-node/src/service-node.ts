@@ -1,8 +1,7 @@
-import type { Connection, Listener, PeerId } from '@libp2p/interface'
-import { multiaddr } from '@multiformats/multiaddr'
+import type { Connection, Listener } from '@libp2p/interface'
 import { STORE_DEFAULTS, STORE_QUERY_3, StoreClient } from 'waku-light/store'
 import type { Sync } from 'waku-light/sync'
-import { Access, findPeerId } from './access/access.ts'
+import { Access } from './access/access.ts'
 import { AdminServer, type Health } from './admin/admin-server.ts'
 import { Metrics } from './admin/metrics.ts'
 import { type Archive, PROBE } from './archive/archive.ts'
@@ -20,8 +19,8 @@ import { MetadataGuard, PeerLeftError } from './protocols/metadata.ts'
 import { ServiceHost } from './protocols/service-host.ts'
 import { createServices } from './protocols/services.ts'
 import { relayWithNamedPeersOnly } from './relay/named-peers-only.ts'
+import { PeerDialer } from './relay/peer-dialer.ts'
 import { Publisher } from './relay/publisher.ts'
-import { Reconnector } from './relay/reconnector.ts'
 import { Relay, type RelayResult } from './relay/relay.ts'
 import { createRelayNode, type RelayNode } from './relay/relay-node.ts'
 import { NodeResume, type Resumed } from './resume/node-resume.ts'
@@ -114,7 +113,7 @@ class RunningNode implements ServiceNode {
   readonly #access: Access
   readonly #subscriptions: FilterSubscriptions
   readonly #guard: MetadataGuard
-  readonly #reconnector: Reconnector
+  readonly #dialer: PeerDialer
   readonly #storePeers: StorePeers
   readonly #store: StoreClient
   readonly #resume: NodeResume
@@ -130,7 +129,7 @@ class RunningNode implements ServiceNode {
     node: RelayNode,
     limits: ConnectionLimits
   ) {
-    const { clusterId, shards, logger } = options
+    const { clusterId, shards } = options
     this.#options = options
     this.#archive = archive
     this.#node = node
@@ -189,12 +188,12 @@ class RunningNode implements ServiceNode {
       peers: this.#storePeers,
       metrics: this.#metrics
     })
-    this.#reconnector = new Reconnector({
-      logger,
-      connect: async (address, signal) => {
-        const { remotePeer } = await this.#dial(address, signal)
-        return { disconnected: this.#waitForDisconnect(remotePeer) }
-      }
+    this.#dialer = new PeerDialer({
+      options,
+      node,
+      access,
+      check: (connection) => this.#guard.check(connection),
+      onConnected: (peerId) => this.#storePeers.markConfigured(peerId)
     })
   }
 
@@ -243,7 +242,7 @@ class RunningNode implements ServiceNode {
   }
 
   async connect(address: string): Promise<void> {
-    await this.#dial(toMultiaddr('address', address))
+    await this.#dialer.dial(toMultiaddr('address', address))
   }
 
   close(): Promise<void> {
@@ -283,12 +282,7 @@ class RunningNode implements ServiceNode {
     this.#maintenanceTimer = setInterval(() => this.#maintain(host), MAINTENANCE_INTERVAL_MS)
     this.#maintain(host)
     await this.#startAdmin()
-    for (const address of this.#options.peers) {
-      // All nodes of a fleet may be given the same list.
-      if (findPeerId(address) !== this.peerId) {
-        this.#reconnector.add(address)
-      }
-    }
+    this.#dialer.start()
     const { peerId, multiaddrs, pubsubTopics, adminUrl } = this
     logger.info({ peerId, multiaddrs, pubsubTopics, adminUrl }, 'node started')
   }
@@ -362,37 +356,6 @@ class RunningNode implements ServiceNode {
     }
   }
 
-  async #dial(address: string, signal?: AbortSignal): Promise<Connection> {
-    const connection = await this.#node.dial(multiaddr(address), { signal })
-    const peer = connection.remotePeer
-    const wasTrusted = this.#access.isTrusted(peer)
-    this.#access.addNamedPeer(peer)
-    if (!wasTrusted && this.#node.getConnections(peer).some((one) => one.direction === 'inbound')) {
-      // The peer was refused as a stranger, and gossipsub tries again only after a disconnection.
-      await this.#node.hangUp(peer)
-      return await this.#dial(address, signal)
-    }
-    await this.#guard.check(connection)
-    this.#storePeers.markConfigured(connection.remotePeer.toString())
-    return connection
-  }
-
-  /** Resolves when a peer has disconnected. */
-  #waitForDisconnect(peerId: PeerId): Promise<void> {
-    return new Promise((resolve) => {
-      const onDisconnect = ({ detail }: CustomEvent<PeerId>): void => {
-        if (detail.equals(peerId)) {
-          this.#node.removeEventListener('peer:disconnect', onDisconnect)
-          resolve()
-        }
-      }
-      this.#node.addEventListener('peer:disconnect', onDisconnect)
-      if (this.#node.getConnections(peerId).length === 0) {
-        onDisconnect(new CustomEvent('peer:disconnect', { detail: peerId }))
-      }
-    })
-  }
-
   #maintain(host: ServiceHost): void {
     host.prune()
     this.#access.prune()
@@ -438,7 +401,7 @@ class RunningNode implements ServiceNode {
 
   async #close(): Promise<void> {
     clearInterval(this.#maintenanceTimer)
-    await this.#reconnector.close()
+    await this.#dialer.close()
     await this.#resume.close()
     await this.#admin?.close()
     await this.#archiveMaintenance // It may start the sync.

@@ -7,6 +7,7 @@ import { RECONCILIATION_PROTOCOL, TRANSFER_PROTOCOL } from 'waku-light/wire'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { failureOf } from './helpers/failure.ts'
+import { recordLog } from './helpers/log.ts'
 import { CLUSTER, encodeMessage, makeMessage, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
@@ -63,6 +64,17 @@ describe('the peers of a restricted node', () => {
       expect([node.messageCount(), stranger.messageCount()]).to.deep.equal([1, 3])
     })
   }
+
+  it('say on both sides why they do not relay if only one names the other', async () => {
+    const [hub, spoke] = [recordLog(), recordLog()]
+    const named = await start({ budget: { messages: 1 }, logger: hub.logger })
+    const peers = [named.multiaddrs[0]!]
+    const node = await start({ peers, metadataTimeoutMs: 2000, logger: spoke.logger })
+    const warning = /^warn .*does not relay.*--peer/
+    await waitFor('the warning', () => spoke.lines.some((line) => warning.test(line)))
+    expect(spoke.lines.find((line) => warning.test(line))).to.include(node.peerId)
+    expect(hub.lines.join()).to.match(/refused relay.*restricted.*--peer/)
+  })
 
   it('exclude a light node from sync, whichever side would start', async () => {
     const node = await start({ applications: ['toychat'], sync: { jitterMs: 0, intervalMs: 20 } })

@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs'
 import { mock } from 'node:test'
 import { expect } from 'chai'
 import { openChannel, text } from 'waku-light/channel'
@@ -122,7 +123,7 @@ describe('a restricted node', () => {
     expect([await send(), node.messageCount()]).to.deep.equal([200, 1])
   })
 
-  it('stops waiting for authorize after five seconds, and bounds the calls that wait', async () => {
+  it('stops waiting for authorize after three seconds, and bounds the calls that wait', async () => {
     mock.timers.enable({ apis: ['setTimeout'] })
     resources.add(() => mock.timers.reset())
     let calls = 0
@@ -138,7 +139,7 @@ describe('a restricted node', () => {
     expect([calls, await first[256]]).to.deep.equal([256, 'busy'])
     const others = [...'bcdefghij'].flatMap(flood)
     expect([calls, await others.at(-1)]).to.deep.equal([2048, 'busy'])
-    mock.timers.tick(5000)
+    mock.timers.tick(3000)
     expect([await first[0], await first.at(-1)]).to.deep.equal([
       'authorize-failed',
       'authorize-failed'
@@ -260,6 +261,22 @@ describe('a restricted node', () => {
       }
       expect(statuses).to.deep.equal([200, 429, 200])
     })
+
+    for (const [name, topicBytes] of Object.entries({ short: 1, long: 1100, huge: 100_000 })) {
+      it(`lets an address fill no more disk than its bytes, with ${name} topics`, async () => {
+        const [database, bytes] = [`${resources.directory()}/a.db`, 160_000]
+        await (await start({ database })).node.close()
+        const emptyBytes = statSync(database).size
+        const { node, make, send } = await start({ database, budget: { bytes } })
+        const contentTopic = `/a/1/${'x'.repeat(topicBytes)}/b`
+        let count = 0
+        while (count < 400 && (await send(make({ contentTopic }))) === 200) count++
+        await node.close()
+        expect(count).to.be.above(0)
+        // One message always fits.
+        expect(count === 1 || statSync(database).size - emptyBytes < bytes, `${count}`).to.be.true
+      })
+    }
 
     it('does not count a message that the archive could not store', async () => {
       const { node, make, send } = await start({ budget: { messages: 1 } })

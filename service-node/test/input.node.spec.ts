@@ -50,7 +50,7 @@ describe('input as people type it', () => {
     'a budget without an amount': [{ budget: { periodMs: 1 } }, 'messages, bytes or both'],
     'a budget of NaN': [{ budget: { messages: Number.NaN } }, 'budget.messages'],
     'a budget below one message': [{ budget: { bytes: 50 } }, 'largest message fits'],
-    'a retention below one message': [{ retention: { maxBytes: 10 } }, 'largest message fits'],
+    'a retention below one message': [{ retention: { maxBytes: 10 } }, 'at least 307200'],
     'no room for requests': [{ maxIncomingBytes: 0 }, 'positive integer'],
     'an empty address': [{ listen: [''] }, 'listen is empty'],
     'wss without a certificate': [{ listen: [`${A}s`] }, 'needs a certificate'],
@@ -130,7 +130,9 @@ describe('input as people type it', () => {
       .that.deep.equals({ messages: 5000, bytes: 50_000_000, periodMs: 3_600_000 })
     expect(() => parseCommand(['--budget-messages=5/1m', '--budget-bytes=5MB/1h'])).to.throw('same')
     expect(() => parseCommand(['--budget-bytes=5MB'])).to.throw('for example 50MB/1h')
-    expect(() => parseCommand(['--retention-bytes=1,5GB'])).to.throw('must be a size')
+    for (const size of ['1,5GB', '10.000MB']) {
+      expect(() => parseCommand([`--retention-bytes=${size}`])).to.throw('must be a size')
+    }
   })
 
   it('names the right flag, and a peer id that is cut off', () => {

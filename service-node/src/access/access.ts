@@ -74,7 +74,7 @@ export class Access {
     }
     this.#init.onRefused(protocol)
     if (this.#mayLog(protocol)) {
-      const text = `refused ${protocol} to a peer. If it is your node, add it with --peer`
+      const text = `refused ${protocol} to a peer, because this node is restricted. If it is your node, add it with --peer`
       this.#init.options.logger.info({ peerId: peer.toString() }, text)
     }
     return false

@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto'
 export interface Budget {
   /** Number of messages. @default no limit */
   readonly messages?: number | undefined
-  /** Total size of the encoded messages. At least `maxMessageBytes`. @default no limit */
+  /** Total size of the messages, with what the archive adds to each. At least `maxMessageBytes`. @default no limit */
   readonly bytes?: number | undefined
   /** @default 3600000 */
   readonly periodMs?: number | undefined
@@ -54,7 +54,8 @@ export class Budgets {
   /** Counts a message, and returns a function that takes it back. Returns undefined, without counting, if it exceeds the budget. */
   spend(network: string, messageBytes: number): (() => void) | undefined {
     const usage = this.#regain(this.#own.get(network) ?? this.#add(network))
-    const [messages, bytes] = [1 / this.#limits.messages, messageBytes / this.#limits.bytes]
+    const messages = 1 / this.#limits.messages
+    const bytes = Math.min(messageBytes / this.#limits.bytes, 1) // A whole budget pays for any message.
     if (usage.messages + messages > WHOLE || usage.bytes + bytes > WHOLE) {
       return undefined
     }

@@ -35,6 +35,11 @@ export function isStorable({ ephemeral, timestamp = 0n }: WakuMessage): boolean 
   return ephemeral !== true && timestamp !== 0n
 }
 
+/** Estimates the space of a row. Three indexes repeat its content topic, and a long one takes a page of its own in each. */
+export function estimateDiskBytes({ encoded, contentTopic }: ArchivedMessage): number {
+  return encoded.length + 1000 + 12 * Buffer.byteLength(contentTopic)
+}
+
 /**
  * Creates the archive's row for a message.
  *

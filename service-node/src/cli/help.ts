@@ -42,6 +42,7 @@ Access (by default, anybody may do anything; peers of --peer always may)
   --require-content-topics        refuse store queries that would list all topics
   --budget-messages <n/t>         messages that each address may push, such as 5000/1h
   --budget-bytes <size/t>         bytes that each address may push, such as 50MB/1h
+  With any of these but --origin, the node relays and syncs only with the peers that --peer names.
 
 Sync and resume
   --sync                          sync the archive with those of other nodes

@@ -12,10 +12,10 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   day: 86_400_000
 }
 
-/** Reads a size with a unit, such as `150KiB`, `1.5 GB` or `10G`. Returns undefined for other text. */
+/** Reads a size with a unit, such as `150KiB`, `1.5 GB` or `10G`. Returns undefined for other text, also for `10.000MB`, which many read as ten thousand. */
 export function parseBytes(text: string): number | undefined {
   const [, count, prefix = '', binary] =
-    /^(\d{1,15}(?:\.\d{1,9})?) ?(?:b|([kmgt])(i)?b?)$/.exec(text.toLowerCase()) ?? []
+    /^(\d{1,15}(?:\.\d{1,2})?) ?(?:b|([kmgt])(i)?b?)$/.exec(text.toLowerCase()) ?? []
   const unit = (binary ? 1024 : 1000) ** ['', 'k', 'm', 'g', 't'].indexOf(prefix)
   return count === undefined ? undefined : Math.round(Number(count) * unit)
 }

@@ -117,7 +117,7 @@ function checkLimits(options: ResolvedOptions): void {
   }
 }
 
-function checkRetention({ retention, maxMessageBytes }: ResolvedOptions): void {
+function checkRetention({ retention }: ResolvedOptions): void {
   for (const name of ['maxAgeMs', 'maxCount'] as const) {
     if (!(retention[name] >= 0)) {
       throw new InvalidArgumentError(
@@ -126,12 +126,8 @@ function checkRetention({ retention, maxMessageBytes }: ResolvedOptions): void {
       )
     }
   }
-  const { maxBytes = Infinity } = retention
-  if (typeof maxBytes !== 'number' || !(maxBytes >= maxMessageBytes)) {
-    throw new InvalidArgumentError(
-      'retention.maxBytes',
-      `must be at least ${maxMessageBytes} bytes, so that the largest message fits. For no limit, leave it out`
-    )
+  if (retention.maxBytes !== undefined && typeof retention.maxBytes !== 'number') {
+    throw new InvalidArgumentError('retention.maxBytes', 'must be a number of bytes')
   }
   if (retention.maxAgeMs <= 0 || retention.maxCount <= 0) {
     warnOnce(

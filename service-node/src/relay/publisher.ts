@@ -5,6 +5,7 @@ import type { Caller } from '../access/caller.ts'
 import type { Archive } from '../archive/archive.ts'
 import {
   type ArchivedMessage,
+  estimateDiskBytes,
   isArchivable,
   toArchivedMessage
 } from '../archive/archived-message.ts'
@@ -105,7 +106,7 @@ export class Publisher {
       spend === undefined ||
       (await archive.pages.findHash(row.hash)) !== undefined ||
       (!isKept && subscriptions.hasPushed(row.hash))
-    const refund = isFree ? undefined : spend(row.encoded.length)
+    const refund = isFree ? undefined : spend(isKept ? estimateDiskBytes(row) : row.encoded.length)
     let isNew = false
     try {
       // Archive the message even if it was relayed before: it may have been ephemeral then, or too far from the node's clock.
