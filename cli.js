@@ -42,6 +42,9 @@ function restart(node) {
     fail(error.message)
   })
   child.on('exit', function (code, signal) {
+    if (signals.includes(signal)) {
+      process.removeAllListeners(signal).kill(process.pid, signal)
+    }
     process.exit(code === null ? 128 + constants.signals[signal] : code)
   })
 }

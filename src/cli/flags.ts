@@ -101,6 +101,7 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
     strict: false,
     tokens: true
   })
+  assertPlainDashes(args)
   const flags: Partial<Record<FlagName, string>> = {}
   const nodes: string[] = []
   for (const token of tokens.filter((each) => each.kind === 'option')) {
@@ -133,6 +134,16 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
     throw new UsageError(`--${foreign} is not a flag of ${command}; see ${command} --help`)
   }
   return { command, operands, flags, nodes }
+}
+
+/** Editors turn `--` into one long dash. Such a flag would be published as the payload. */
+function assertPlainDashes(args: readonly string[]): void {
+  for (const argument of args.includes('--') ? args.slice(0, args.indexOf('--')) : args) {
+    const [typed, name = ''] = /^[–—]-?([a-z-]+)(?==|$)/.exec(argument) ?? []
+    if (Object.hasOwn(FLAGS, name)) {
+      throw new UsageError(`${typed} is not a flag; did you mean --${name}?`)
+    }
+  }
 }
 
 function toFlagName(name: string, rawName: string): FlagName {

@@ -1,18 +1,23 @@
 import { toHex } from '../message/index.ts'
-import { StoreClient, type StoreCriteria, type StoredMessage } from '../store/index.ts'
+import {
+  type MessagePage,
+  type SourcesPage,
+  StoreClient,
+  type StoreCriteria,
+  type StoredMessage,
+  sources
+} from '../store/index.ts'
 import { withConnection } from './connect.ts'
 import type { Context } from './context.ts'
 import { describeError, EXIT, isRefusal, OutputClosed, UsageError } from './failures.ts'
 import { assertAtMostOne, type CommandLine, readInteger } from './flags.ts'
 import { readCipher } from './keys.ts'
-import { Printer } from './printer.ts'
+import { Printer, weigh } from './printer.ts'
 import { chosenPubsubTopic, findPubsubTopic, readTarget } from './target.ts'
 import { formatTime, parseTime } from './times.ts'
 
 /** `--last` keeps this much in memory to turn it around. More is read a second time, forward. */
 const MAX_KEPT_BYTES = 8_000_000
-/** What a message takes in memory besides its payload, roughly. */
-const OVERHEAD_BYTES = 1_000
 const PAGE_LIMIT = 100
 const MAX_WARNINGS = 10
 
@@ -33,14 +38,17 @@ export async function history(context: Context): Promise<number> {
       contentTopics.map((topic) => findPubsubTopic(target, network, topic))
     )
     const criteria = { contentTopics, pubsubTopic: chosenPubsubTopic(target, network), ...range }
-    const reader = new Reader(context, new StoreClient(node))
+    const isMerging = target.addresses.length > 1 && node.servicePeers.candidates().length > 1
+    const reader = new Reader(context, new StoreClient(node), isMerging)
     terminal.showProgress(() => reader.progress)
     let newest: bigint | undefined
+    let count = 0
     try {
       for await (const messages of last === undefined
         ? reader.read(criteria, 'forward', limit)
         : readLast(reader, criteria, last)) {
         await printer.print(messages)
+        count += messages.length
         newest = messages.at(-1)?.timestamp ?? newest
       }
     } catch (error) {
@@ -53,7 +61,6 @@ export async function history(context: Context): Promise<number> {
           : isRefusal(error) && contentTopics.length === 0
             ? '. Name a content topic'
             : ''
-      const count = printer.readCount + printer.undecryptedCount
       throw new Error(
         `the history is incomplete after ${count} message${count === 1 ? '' : 's'}: ${describeError(error)}${advice}`
       )
@@ -76,12 +83,16 @@ function readRange({ flags: { since, until } }: CommandLine): StoreCriteria {
 class Reader {
   damagedCount = 0
   isUnverifiable = false
+  /** Why a node of several was not read to the end, by its name. */
+  readonly dropped = new Map<string, Error>()
+  readonly #isMerging: boolean
   readonly #context: Context
   readonly #store: StoreClient
   #count = 0
   #reached: bigint | undefined
 
-  constructor(context: Context, store: StoreClient) {
+  constructor(context: Context, store: StoreClient, isMerging: boolean) {
+    this.#isMerging = isMerging
     this.#context = context
     this.#store = store
   }
@@ -95,12 +106,21 @@ class Reader {
   async *read(criteria: StoreCriteria, direction: 'forward' | 'backward', limit: number): Pages {
     const options = {
       direction,
+      strategy: this.#isMerging ? sources('all') : undefined,
       pageLimit: Math.min(limit, PAGE_LIMIT),
       signal: this.#context.signal
     }
     this.#count = 0
     this.damagedCount = 0
-    for await (const page of this.#store.queryPages(criteria, options)) {
+    for await (const page of this.#store.queryPages<MessagePage & Partial<SourcesPage>>(
+      criteria,
+      options
+    )) {
+      for (const { peerId, failure } of page.sources ?? []) {
+        if (failure !== undefined) {
+          this.dropped.set(peerId, failure.error)
+        }
+      }
       const ordered = direction === 'forward' ? page.messages : page.messages.toReversed()
       const messages = ordered.slice(0, limit - this.#count)
       this.damagedCount += page.rejected.filter(
@@ -126,15 +146,15 @@ async function* readLast(reader: Reader, criteria: StoreCriteria, count: number)
   /** Only some of the messages with the oldest timestamp may be among the newest. */
   const oldest = new Set<string>()
   for await (const messages of reader.read(criteria, 'backward', count)) {
-    for (const { timestamp = 0n, messageHash, payload } of messages) {
+    for (const { timestamp = 0n, messageHash } of messages) {
       timeEnd ??= timestamp + 1n
       if (timestamp !== timeStart) {
         timeStart = timestamp
         oldest.clear()
       }
       oldest.add(toHex(messageHash))
-      bytes += payload.length + OVERHEAD_BYTES
     }
+    bytes += weigh(messages)
     kept = bytes > MAX_KEPT_BYTES ? [] : [...kept, ...messages]
   }
   if (bytes <= MAX_KEPT_BYTES) {
@@ -154,13 +174,16 @@ async function* readLast(reader: Reader, criteria: StoreCriteria, count: number)
 
 function summarize(
   { terminal }: Context,
-  { damagedCount, isUnverifiable }: Reader,
+  { damagedCount, isUnverifiable, dropped }: Reader,
   { readCount, undecryptedCount }: Printer,
   pubsubTopics: readonly string[]
 ): number {
   const count = readCount + undecryptedCount
   if (undecryptedCount > 0) {
     terminal.warn(`${undecryptedCount} of ${count} messages could not be decrypted`)
+  }
+  for (const [name, error] of dropped) {
+    terminal.warn(`messages may be missing, because ${name} failed: ${describeError(error)}`)
   }
   if (damagedCount > 0) {
     terminal.warn(`the history is incomplete: ${damagedCount} of the node's entries were damaged`)
@@ -171,5 +194,8 @@ function summarize(
   } else if (count === 0) {
     terminal.note(`no messages${pubsubTopics.length > 0 ? ` on ${pubsubTopics.join(', ')}` : ''}`)
   }
-  return damagedCount > 0 || (undecryptedCount > 0 && readCount === 0) ? EXIT.failed : EXIT.ok
+  if (damagedCount > 0 || (undecryptedCount > 0 && readCount === 0)) {
+    return EXIT.failed
+  }
+  return dropped.size > 0 ? EXIT.unknown : EXIT.ok
 }

@@ -124,6 +124,10 @@ async function readSecret(
   if (text?.trim() === '') {
     throw new UsageError(`${source} is empty`)
   }
+  // Decoding has replaced the bytes, so this passphrase would give the key of another room.
+  if (text?.includes('\ufffd')) {
+    throw new UsageError(`${source} is not UTF-8; save it in that encoding`)
+  }
   return text === undefined ? undefined : { source, text }
 }
 

@@ -22,11 +22,15 @@ export interface ListenInit {
   /** Called when all topics are received for the first time. */
   onListening(): void
   /** Called if a topic can be received neither from the filter nor from the store: at the start, or because nodes refuse it. */
-  onFailure(error: Error): void
+  onFailure(reason: string): void
 }
 
-/** Receives new messages, and tells the user whenever the way in which they arrive changes. */
-export function listen(init: ListenInit): void {
+/**
+ * Receives new messages, and tells the user whenever the way in which they arrive changes.
+ *
+ * @returns a function that tells whether all topics are received, or were at the end
+ */
+export function listen(init: ListenInit): () => boolean {
   const { node, topics, signal } = init
   signal.throwIfAborted()
   const store = new StoreClient(node)
@@ -69,6 +73,7 @@ export function listen(init: ListenInit): void {
   for (const topic of topics) {
     receiver.subscribe(topic, init.onMessage)
   }
+  return () => [...watches.values()].every(({ isListening }) => isListening)
 }
 
 /** Knows how the messages of one topic arrive. */
@@ -85,6 +90,10 @@ class TopicWatch {
     this.#store = store
     this.#topic = topic
     this.#onStart = onStart
+  }
+
+  get isListening(): boolean {
+    return this.#state === 'live' || this.#state === 'polling'
   }
 
   setLive(isLive: boolean): void {
@@ -138,7 +147,10 @@ class TopicWatch {
         this.#onStart()
         terminal.warn(`listening on ${contentTopic} by polling the store: ${describeError(error)}`)
       } else if (!isReadable && (before === 'starting' || isRefusal(storeError))) {
-        onFailure(new Error(`cannot listen on ${contentTopic}: ${describeError(error)}`))
+        onFailure(`cannot listen on ${contentTopic}: ${describeError(error)}`)
+      } else if (!isReadable && before === 'polling') {
+        this.#state = 'interrupted'
+        terminal.warn(`cannot poll ${contentTopic} now; trying again: ${describeError(storeError)}`)
       }
     }
     this.#probeStore().then(

@@ -11,12 +11,21 @@ const GRACE_MS = 3_000
 /** Runs the command in this process, and ends the process. */
 export async function main(args: readonly string[]): Promise<never> {
   const interrupted = new AbortController()
+  let received: NodeJS.Signals | undefined
+  const exit = (exitCode: number): never => {
+    // A shell ends its loop or script only if the command dies of the signal. Windows has no such death.
+    if (received !== undefined && process.platform !== 'win32') {
+      process.removeAllListeners(received).kill(process.pid, received)
+    }
+    process.exit(exitCode)
+  }
   // npx passes on a signal that the terminal has sent to both, so a second one does not mean "at once".
   for (const name of ['SIGINT', 'SIGTERM'] as const) {
     process.on(name, () => {
       const interrupt = new Interrupt(128 + constants.signals[name])
+      received ??= name
       interrupted.abort(interrupt)
-      setTimeout(() => process.exit(interrupt.exitCode), GRACE_MS)
+      setTimeout(exit, GRACE_MS, interrupt.exitCode)
     })
   }
   const { stdout, stderr, env } = process
@@ -26,7 +35,7 @@ export async function main(args: readonly string[]): Promise<never> {
     [stdout, stderr].map((stream) => new Promise((resolve) => stream.write('', resolve)))
   )
   await (signal.aborted ? Promise.race([flushed, delay(GRACE_MS / 3)]) : flushed)
-  process.exit(exitCode)
+  return exit(exitCode)
 }
 
 function openStdin(): NodeJS.ReadStream {

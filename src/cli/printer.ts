@@ -17,6 +17,14 @@ interface Opened {
 /** `version` of an encrypted message. */
 const ENCRYPTED = 1
 
+/** What a message takes in memory besides its payload, roughly. */
+const OVERHEAD_BYTES = 1_000
+
+/** Estimates the memory of messages that wait to be printed, in bytes. */
+export function weigh(messages: readonly StoredMessage[]): number {
+  return messages.reduce((sum, { payload }) => sum + payload.length + OVERHEAD_BYTES, 0)
+}
+
 /** Decrypts and prints messages, one line each. */
 export class Printer {
   /** Messages that were printed, without those that could not be decrypted. */

@@ -50,7 +50,11 @@ export async function pub(context: Context): Promise<number> {
     }
     result = { status: 'failed', attempts: [], error } // a push throws only if nothing was sent
   }
-  await report(context, result)
+  // A script that took a full disk for a failed push would send the message again.
+  await report(context, result).catch((error: unknown) => {
+    context.environment.signal.throwIfAborted()
+    terminal.warn(`${result.status}, but ${describeError(error)}`)
+  })
   return EXIT_CODES[result.status]
 }
 

@@ -1,16 +1,21 @@
-import { Backlog } from './backlog.ts'
+import type { StoredMessage } from '../store/index.ts'
 import { withConnection } from './connect.ts'
 import type { Context } from './context.ts'
 import { describeError, EXIT, UsageError } from './failures.ts'
 import { readInteger } from './flags.ts'
 import { readCipher } from './keys.ts'
 import { listen } from './listen.ts'
-import { Printer } from './printer.ts'
+import { Printer, weigh } from './printer.ts'
 import { findPubsubTopic, readTarget } from './target.ts'
+
+/** A node cannot be told to wait, so messages wait here for a slow reader. */
+const MAX_BACKLOG_BYTES = 100_000_000
+const MAX_BATCH = 100
 
 /** `waku-light sub`. */
 export async function sub(context: Context): Promise<number> {
-  const { line, terminal } = context
+  const { line, terminal, environment } = context
+  const { maxBacklogBytes = MAX_BACKLOG_BYTES } = environment
   const contentTopics = [...new Set(line.operands)]
   if (contentTopics.length === 0) {
     throw new UsageError('sub needs a topic, such as /app/1/lobby/json')
@@ -23,38 +28,42 @@ export async function sub(context: Context): Promise<number> {
       contentTopic,
       pubsubTopic: findPubsubTopic(target, network, contentTopic)
     }))
-    const backlog = new Backlog()
+    const backlog: StoredMessage[] = []
+    let backlogBytes = 0
     const ended = new AbortController()
     const signal = AbortSignal.any([context.signal, ended.signal])
     let wake = (): void => undefined
-    let hasListened = false
+    const fail = (reason: string): void => {
+      if (!signal.aborted) {
+        terminal.warn(reason) // at once: the reader may take long
+        ended.abort()
+      }
+    }
     signal.addEventListener('abort', () => wake())
     terminal.showProgress(() => 'subscribing')
     try {
-      listen({
+      const isListening = listen({
         node,
         terminal,
         topics,
         signal,
         onMessage(message) {
-          try {
-            backlog.add(message)
-            wake()
-          } catch (error) {
-            ended.abort(error)
+          backlog.push(message)
+          backlogBytes += weigh([message])
+          wake()
+          if (backlogBytes > maxBacklogBytes) {
+            fail('the output is read too slowly, so new messages are missed; "history" prints them')
           }
         },
-        onListening() {
-          hasListened = true
-          terminal.showProgress()
-        },
-        onFailure: (error) => ended.abort(error)
+        onListening: () => terminal.showProgress(),
+        onFailure: fail
       })
       // What has arrived is printed even after a failure or the timeout.
       while (printer.readCount < count) {
-        const message = backlog.take()
-        if (message !== undefined) {
-          await printer.print([message])
+        if (backlog.length > 0) {
+          const messages = backlog.splice(0, Math.min(count - printer.readCount, MAX_BATCH))
+          backlogBytes -= weigh(messages)
+          await printer.print(messages)
         } else if (signal.aborted) {
           break
         } else {
@@ -66,18 +75,23 @@ export async function sub(context: Context): Promise<number> {
       if (printer.readCount === count) {
         return EXIT.ok
       }
-      if (ended.signal.aborted || !hasListened || context.environment.signal.aborted) {
-        throw signal.reason
+      environment.signal.throwIfAborted()
+      if (ended.signal.aborted) {
+        return EXIT.failed
       }
       if (count < Infinity) {
         throw new Error(
           `${describeError(signal.reason)} after ${printer.readCount} of ${count} messages`
         )
       }
+      if (!isListening()) {
+        throw new Error(
+          `${describeError(signal.reason)} while not listening, so messages may be missing`
+        )
+      }
       return EXIT.ok
     } finally {
       ended.abort()
-      backlog.close()
     }
   })
 }

@@ -13,6 +13,8 @@ export interface Environment {
   readonly lookUp?: ((host: string) => Promise<readonly string[]>) | undefined
   /** Time until the first report of progress, in milliseconds. @default 2000 */
   readonly progressMs?: number | undefined
+  /** How much `sub` keeps for a slow reader. @default 100 MB */
+  readonly maxBacklogBytes?: number | undefined
 }
 
 /** C0, DEL, C1, lone surrogates, line separators, the byte order mark, and what changes the direction of text. */

@@ -185,7 +185,8 @@ describe('waku-light check', () => {
       .and.include('The node is up')
       .and.not.include('failed')
     expect(code).to.equal(0)
-    expect(await command(['check', address, '--publish', '--topic', TOPIC])).to.include({ code: 3 })
+    expect(await command(['check', address, '--publish'])).to.include({ code: 3 })
+    expect(await command(['check', address, '--topic', TOPIC])).to.include({ code: 3 })
   })
 
   it("passes at a node for one app, with that app's topic and origin", async () => {

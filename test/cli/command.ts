@@ -18,7 +18,8 @@ import { waitFor } from '../helpers/wait-for.ts'
 export const TOPIC = '/app/1/lobby/json'
 
 export interface Outcome {
-  readonly code: number | null
+  /** The exit code, or the signal of which the process died. */
+  readonly code: number | string
   readonly stdout: string
   readonly stderr: string
 }
@@ -68,7 +69,7 @@ export async function startNode(
 
 function toRunning(
   output: Running['output'],
-  code: Promise<number | null>,
+  code: Promise<Outcome['code']>,
   interrupt: () => void
 ): Running {
   let hasEnded = false
@@ -139,7 +140,7 @@ export function startShell(line: string, env: NodeJS.ProcessEnv = {}): Running {
       output[name] += text
     })
   }
-  const code = once(child, 'close').then(([value]) => value as number | null)
+  const code = once(child, 'close').then(([value, signal]) => (value ?? signal) as Outcome['code'])
   return toRunning(output, code, () => child.kill('SIGINT'))
 }
 

@@ -120,6 +120,8 @@ describe('waku-light: keys', () => {
       [['--key-file', key], {}, '--key-file must name a file'],
       [['--key-file', save(key.slice(0, 40))], {}, 'the key in --key-file has 40 characters'],
       [['--key-file', save(key.repeat(100))], {}, '--key-file is too large'],
+      [['--passphrase-file', save(Buffer.from('hörse', 'latin1'))], {}, 'is not UTF-8'],
+      [[], { WAKU_LIGHT_PASSPHRASE: 'h\ufffdrse' }, 'WAKU_LIGHT_PASSPHRASE is not UTF-8'],
       [[], { WAKU_LIGHT_KEY: '' }, 'WAKU_LIGHT_KEY is empty'],
       [[], { WAKU_LIGHT_PUBLIC_KEY: key }, 'WAKU_LIGHT_PUBLIC_KEY must be a secp256k1 public key'],
       [[], { WAKU_LIGHT_PRIVATE_KEY: key }, 'a private key only signs'],

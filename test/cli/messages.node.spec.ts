@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { Readable, Writable } from 'node:stream'
 import { expect } from 'chai'
@@ -6,7 +8,6 @@ import { messageHash, toHex, toShard } from 'waku-light/message'
 import { LOGOS_TEST } from 'waku-light/networks'
 import { createLightNode } from 'waku-light/node'
 import { encodeWakuMessage, encodeWakuMessageKeyValue } from 'waku-light/wire'
-import { Backlog } from '../../src/cli/backlog.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { closedPort } from '../node/helpers/raw-server.ts'
 import {
@@ -169,28 +170,61 @@ describe('waku-light pub, sub and history', () => {
     expect(await command(['history', TOPIC, ...args])).to.include({ code: 0, stdout: 'hi\n' })
   })
 
-  it('loses no live message while its reader waits', async () => {
-    const { url } = await startNode()
-    const firsts: string[] = []
-    const stdout = new Writable({
-      write(line, _encoding, done) {
-        firsts.push(String(line).slice(0, 2))
-        done()
-      }
-    })
-    stdout.cork()
-    const numbers = Array.from({ length: 40 }, (_, index) => String(10 + index))
-    const args = ['sub', TOPIC, '-n', url, '-c', '40']
-    const [slow, fast] = [start(args, { stdout }), start(args)]
-    await Promise.all([slow.says('listening on'), fast.says('listening on')])
-    const pusher = await openPusher(url)
-    for (const number of numbers) {
-      await pusher.push({ contentTopic: TOPIC, payload: Buffer.alloc(140_000, number) })
+  it('merges the history of all nodes, and names one that it could not read', async () => {
+    const [first, second] = [await startNode(), await startNode()]
+    const nodes = ['-n', first.url, '-n', second.url]
+    const pushers = [await openPusher(first.url), await openPusher(second.url)] as const
+    const now = BigInt(Date.now()) * 1_000_000n
+    for (const [index, holders] of [[pushers[1]], pushers, [pushers[0]]].entries()) {
+      const message = { payload: Buffer.from(`${index}`), timestamp: now + BigInt(index) }
+      await Promise.all(holders.map((pusher) => pusher.push({ contentTopic: TOPIC, ...message })))
     }
-    await fast.ended
-    stdout.uncork()
-    expect(await slow.ended).to.include({ code: 0 })
-    expect(firsts).to.have.members(numbers)
+    expect(await command(['history', TOPIC, ...nodes])).to.deep.equal({
+      code: 0,
+      stdout: '0\n1\n2\n',
+      stderr: ''
+    })
+    expect(await command(['history', TOPIC, '--last', '2', ...nodes])).to.include({
+      stdout: '1\n2\n'
+    })
+    await second.service.close()
+    const partial = await command(['history', TOPIC, '-q', ...nodes])
+    expect(partial).to.include({ code: 3, stdout: '1\n2\n' })
+    expect(partial.stderr).to.match(
+      new RegExp(`^waku-light: messages may be missing.*${second.port}.*nothing listens.*\n$`)
+    )
+  })
+
+  it('keeps live messages while its reader waits, and fails if they are too many', async () => {
+    const { url } = await startNode()
+    const args = ['sub', TOPIC, '-n', url, '-c', '8']
+    const startSlow = (maxBacklogBytes?: number) => {
+      let firsts = ''
+      const stdout = new Writable({
+        write(lines, _encoding, done) {
+          firsts += String(lines).replace(/(.).*\n/g, '$1')
+          done()
+        }
+      })
+      stdout.cork()
+      const running = start(args, { stdout, maxBacklogBytes })
+      const read = async () => {
+        stdout.uncork()
+        return { ...(await running.ended), firsts }
+      }
+      return { ...running, read }
+    }
+    const [roomy, cramped, fast] = [startSlow(), startSlow(35_000), start(args)]
+    await Promise.all([roomy, cramped, fast].map(({ says }) => says('listening on')))
+    const pusher = await openPusher(url)
+    for (const digit of '12345678') {
+      await pusher.push({ contentTopic: TOPIC, payload: Buffer.alloc(10_000, digit) })
+    }
+    await Promise.all([fast.ended, cramped.says('the output is read too slowly')])
+    expect(await roomy.read()).to.include({ code: 0, firsts: '12345678' })
+    const { code, firsts } = await cramped.read()
+    expect(code).to.equal(1)
+    expect(firsts).to.match(/^1234(56?7?)?$/)
   })
 
   it('tells an unknown outcome from a failure', async () => {
@@ -299,50 +333,60 @@ describe('waku-light pub, sub and history', () => {
     expect((await command(['history', TOPIC, '-n', url])).stdout).to.equal('old\nduring\nafter\n')
   })
 
-  it('fails if the count is not reached in time', async () => {
-    const { url } = await startNode()
-    const { code, stderr } = await command([
-      'sub',
-      TOPIC,
-      '-n',
-      url,
-      '-c',
-      '1',
-      '--timeout',
-      '300ms'
-    ])
-    expect(code).to.equal(1)
-    expect(stderr).to.include('--timeout 300ms has passed')
-  })
-
-  it('reports a full disk', async () => {
-    const stdout = new Writable({
-      write: (_chunk, _encoding, done) =>
-        done(Object.assign(new Error('no space'), { code: 'ENOSPC' }))
-    })
-    expect(await command(['--version'], { stdout })).to.include({
-      code: 1,
-      stderr: 'waku-light: cannot write the output: no space\n'
-    })
-  })
-
-  it('keeps live messages in order for a slow reader, in a file when memory is full, and says when that is full too', () => {
-    const backlog = new Backlog(3_000, 6_000)
-    const messages = Array.from({ length: 20 }, (_, index) => ({
-      contentTopic: TOPIC,
-      pubsubTopic: 'p',
-      messageHash: new Uint8Array(32),
-      payload: new Uint8Array(1_000).fill(index),
-      timestamp: BigInt(index)
-    }))
-    for (let round = 0; round < 2; round++) {
-      messages.slice(0, 4).forEach((message) => backlog.add(message))
-      const taken = [backlog.take()]
-      expect(() => messages.slice(4).forEach((message) => backlog.add(message))).to.throw('no room')
-      for (let message = backlog.take(); message; message = backlog.take()) {
-        taken.push(message)
-      }
-      expect(taken).to.deep.equal(messages.slice(0, 7))
+  it('fails after its time only if the count is not reached, or it is not listening', async () => {
+    const { service, url } = await startNode()
+    const endIn = async (text: string, flags: string[], meanwhile?: () => Promise<void>) => {
+      const { setTimeout } = globalThis
+      let expire!: () => void
+      globalThis.setTimeout = Object.assign((...args: Parameters<typeof setTimeout>) => {
+        expire = args[1] === 77 * 60_000 ? args[0] : expire
+        return setTimeout(...args)
+      }, setTimeout)
+      const running = start(['sub', TOPIC, '-n', url, '--timeout', '77m', ...flags])
+      await running.says('listening on').finally(() => Object.assign(globalThis, { setTimeout }))
+      await meanwhile?.()
+      await running.says(text)
+      expire()
+      return await running.ended
     }
+    expect(await endIn('', [])).to.include({ code: 0 })
+    const short = await endIn('', ['-c', '1'])
+    expect(short.code).to.equal(1)
+    expect(short.stderr).to.include('--timeout 77m has passed after 0 of 1 messages')
+    const cut = await endIn('trying again', [], () => service.close())
+    expect(cut.code).to.equal(1)
+    expect(cut.stderr).to.include('messages may be missing')
+  })
+
+  it('ends every command after its time', async () => {
+    const silent = createServer((socket) => socket.resume().on('error', () => undefined))
+    await once(silent.listen(0, '127.0.0.1'), 'listening')
+    onCleanUp(() => silent.close())
+    const node = `ws://127.0.0.1:${(silent.address() as AddressInfo).port}`
+    for (const args of [['check'], ['pub', TOPIC, 'hi'], ['sub', TOPIC], ['history']]) {
+      const { code, stdout, stderr } = await command([...args, '-n', node, '--timeout', '50ms'])
+      expect(stdout + stderr).to.include('--timeout 50ms has passed')
+      expect(code).to.equal(1)
+    }
+  })
+
+  it('reports a full disk, and then claims neither a failed push nor printed messages', async () => {
+    const { url } = await startNode()
+    const write = (...args: string[]) => {
+      const stdout = new Writable({
+        write: (_chunk, _encoding, done) =>
+          done(Object.assign(new Error('no space'), { code: 'ENOSPC' }))
+      })
+      return command([...args, '-n', url], { stdout })
+    }
+    expect(await write('pub', TOPIC, 'hi')).to.include({
+      code: 0,
+      stderr: 'waku-light: published, but cannot write the output: no space\n'
+    })
+    expect(await write('history', TOPIC)).to.include({
+      code: 1,
+      stderr:
+        'waku-light: the history is incomplete after 0 messages: cannot write the output: no space\n'
+    })
   })
 })

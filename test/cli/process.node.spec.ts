@@ -15,9 +15,10 @@ import {
   startShell,
   TOPIC
 } from './command.ts'
+import { startWithHistory } from './scripted-service.ts'
 
 /** More than `--last` keeps in memory. */
-const COUNT = isLong ? 100_000 : 7_000
+const COUNT = 7_000
 
 describe('waku-light with a long history, and as a process', () => {
   let folder: string
@@ -48,16 +49,28 @@ describe('waku-light with a long history, and as a process', () => {
     expect(parseLines(stdout)).to.have.length(1)
   })
 
+  it('ends sub quietly at the first message that nobody reads', async () => {
+    const topic = '/app/1/head/json'
+    const listening = startShell(`waku sub ${topic} | { head -n 1; exec <&-; echo gone >&2; }`, env)
+    await listening.says('listening on')
+    await command(['pub', topic, 'one'], { env })
+    await listening.says('gone')
+    await command(['pub', topic, 'two'], { env })
+    const { code, stdout, stderr } = await listening.ended
+    expect({ code, stdout }).to.deep.equal({ code: 0, stdout: 'one\n' })
+    expect(stderr).to.match(/\ngone\n$/)
+  })
+
   it('flushes its output into a slow pipe', async () => {
     const line = `waku history ${TOPIC} --limit 500 | { read -r first; sleep 0.3; wc -l; }`
     expect(await startShell(line, env).ended).to.include({ code: 0, stdout: '499\n' })
   })
 
-  it('ends with 130 after Ctrl-C', async () => {
+  it('dies of the signal after Ctrl-C, so that a loop of the shell ends too', async () => {
     const listening = startShell(`waku sub ${TOPIC}`, env)
     await listening.says('listening on')
     listening.interrupt()
-    expect(await listening.ended).to.include({ code: 130, stdout: '' })
+    expect(await listening.ended).to.include({ code: 'SIGINT', stdout: '' })
   })
 
   it('reads no further while its reader waits, shows progress, and can be interrupted then', async () => {
@@ -83,18 +96,23 @@ describe('waku-light with a long history, and as a process', () => {
 
   if (isLong) {
     it('needs no more memory for 100,000 messages than for 10,000', async () => {
-      const MEMORY_FILE = join(folder, 'memory.json')
+      const WAKU_LIGHT_NODE = await startWithHistory(100_000)
       const measure = async (flag: string, count: number): Promise<number> => {
+        const MEMORY_FILE = join(folder, `${flag}${count}`)
         const line = `waku history ${TOPIC} --json ${flag} ${count} | wc -l`
-        expect(await startShell(line, { ...env, MEMORY_FILE }).ended).to.include({
+        expect(await startShell(line, { WAKU_LIGHT_NODE, MEMORY_FILE }).ended).to.include({
           code: 0,
           stdout: `${count}\n`
         })
-        return JSON.parse(readFileSync(MEMORY_FILE, 'utf8')).keptBytes
+        return Number(readFileSync(MEMORY_FILE, 'utf8'))
       }
-      const baseline = await measure('--limit', 10_000)
-      expect(await measure('--limit', COUNT)).to.be.below(baseline + 5e6)
-      expect(await measure('--last', COUNT)).to.be.below(baseline + 20e6)
+      const [baseline, forward, last] = await Promise.all([
+        measure('--limit', 10_000),
+        measure('--limit', 100_000),
+        measure('--last', 100_000)
+      ])
+      expect(forward).to.be.below(baseline + 5e6)
+      expect(last).to.be.below(baseline + 20e6)
     })
   }
 })

@@ -7,14 +7,14 @@ if (MEMORY_FILE !== undefined) {
   let keptBytes = 0
   const measure = (): void => {
     globalThis.gc!()
+    globalThis.gc!() // the first one frees buffers only later
     const { heapUsed, arrayBuffers } = process.memoryUsage()
     keptBytes = Math.max(keptBytes, heapUsed + arrayBuffers)
   }
-  setInterval(measure, 2_000)
+  setInterval(measure, 1_000)
   process.on('exit', () => {
     measure()
-    const peakBytes = 1024 * process.resourceUsage().maxRSS
-    writeFileSync(MEMORY_FILE, JSON.stringify({ keptBytes, peakBytes }))
+    writeFileSync(MEMORY_FILE, String(keptBytes))
   })
 }
 await main(process.argv.slice(2))

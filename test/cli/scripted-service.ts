@@ -1,4 +1,5 @@
 import { lpStream } from '@libp2p/utils'
+import { messageHash, toHex } from 'waku-light/message'
 import {
   decodeFilterSubscribeRequest,
   decodeLightPushRequest,
@@ -6,6 +7,8 @@ import {
   encodeFilterSubscribeResponse,
   encodeLightPushResponse,
   encodeStoreQueryResponse,
+  encodeWakuMessage,
+  encodeWakuMessageKeyValue,
   FILTER_SUBSCRIBE_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL,
   STORE_QUERY_3_PROTOCOL,
@@ -13,7 +16,7 @@ import {
   type StoreQueryResponse
 } from 'waku-light/wire'
 import { startScriptedNode } from '../node/helpers/scripted-node.ts'
-import { onCleanUp } from './command.ts'
+import { onCleanUp, TOPIC } from './command.ts'
 
 /** Starts a node of cluster 66 that answers every request with one status, apart from the queries that `query` answers. */
 export async function startAnswering(
@@ -48,4 +51,32 @@ export async function startAnswering(
     })
   }
   return node.address
+}
+
+/** Starts a store node with messages of 300 bytes, one each nanosecond. It is ready long before a database would be filled. */
+export async function startWithHistory(count: number): Promise<string> {
+  const pubsubTopic = '/waku/2/rs/66/0'
+  const first = BigInt(Date.now()) * 1_000_000n
+  const payload = crypto.getRandomValues(new Uint8Array(300))
+  const indexes = new Map<string, number>()
+  const entries = Array.from({ length: count }, (_, index) => {
+    const message = { contentTopic: TOPIC, payload, timestamp: first + BigInt(index) }
+    const hash = messageHash(pubsubTopic, message)
+    indexes.set(toHex(hash), index)
+    const entry = { messageHash: hash, pubsubTopic, message: encodeWakuMessage(message) }
+    return { hash, bytes: encodeWakuMessageKeyValue(entry) }
+  })
+  return await startAnswering({ statusCode: 200, statusDesc: '' }, (request) => {
+    const { paginationCursor, paginationForward } = request
+    const cursor = paginationCursor && indexes.get(toHex(paginationCursor))
+    const [from, to] = paginationForward
+      ? [(cursor ?? -1) + 1, (cursor ?? -1) + 101]
+      : [(cursor ?? count) - 100, cursor ?? count]
+    const page = entries.slice(Math.max(from, 0), to)
+    const next = paginationForward ? to < count && page.at(-1) : from > 0 && page[0]
+    return {
+      messages: page.map(({ bytes }) => bytes),
+      ...(next && { paginationCursor: next.hash })
+    }
+  })
 }

@@ -19,6 +19,8 @@ describe('waku-light: usage', () => {
     [['sub', TOPIC, '--nodes', 'x'], '--nodes is not a flag; did you mean --node?'],
     [['sub', TOPIC, '--\x1b[2J'], '--\\u001b[2J is not a flag'],
     [['pub', TOPIC, '-5', ...NODE], 'put -- before'],
+    [['pub', TOPIC, '—ephemeral', ...NODE], 'did you mean --ephemeral?'],
+    [['pub', TOPIC, 'hi', '–node=x'], '–node is not a flag; did you mean --node?'],
     [['sub', TOPIC, '--node'], '--node needs a value'],
     [['sub', TOPIC, '--node', '--json'], '--node needs a value'],
     [['sub', TOPIC, '--json=no', ...NODE], '--json takes no value'],

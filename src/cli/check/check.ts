@@ -1,6 +1,7 @@
 import { createLightNode } from '../../node/index.ts'
 import type { Context } from '../context.ts'
 import { EXIT, UsageError } from '../failures.ts'
+import type { CommandLine } from '../flags.ts'
 import { readTarget, type Target } from '../target.ts'
 import { checkNode } from './node-steps.ts'
 import { toEndpoint } from './probes.ts'
@@ -30,7 +31,7 @@ export async function check(context: Context): Promise<number> {
         throw error
       }
     })
-    const [exitCode, verdict] = judge(steps, line.flags.publish !== undefined)
+    const [exitCode, verdict] = judge(steps, line)
     exitCodes.push(exitCode)
     await terminal.report(json === undefined ? [verdict] : [])
   }
@@ -72,14 +73,15 @@ async function checkAddress(
   }
 }
 
-function judge({ statuses }: Steps, hasPublished: boolean): [exitCode: number, verdict: string] {
+function judge({ statuses }: Steps, { flags }: CommandLine): [exitCode: number, verdict: string] {
+  const hasPublished = flags.publish !== undefined
   const failed = [...statuses].find(([, status]) => status === 'failed')
   const all = [...statuses.values()]
   if (failed !== undefined) {
     return [EXIT.failed, `The step "${failed[0]}" failed.`]
   }
   if (all.includes('refused')) {
-    return hasPublished
+    return hasPublished || flags.topic !== undefined
       ? [EXIT.unknown, 'The node is up, but its restrictions did not allow the whole test.']
       : [EXIT.ok, 'The node is up, and restricts who may use it.']
   }
