@@ -69,6 +69,7 @@ describe('waku-light: keys', () => {
     ])
     expect(lines.map(({ signer }) => signer)).to.deep.equal([undefined, formatKey(publicKey)])
     expect(lines[1]).to.include({ decrypted: btoa('from the shell'), version: 1 })
+    expect(lines[1]!.writtenAt).to.match(/^\d{19}$/)
   })
 
   it('talks with a passphrase that PowerShell has saved', async () => {

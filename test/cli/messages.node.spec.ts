@@ -92,6 +92,22 @@ describe('waku-light pub, sub and history', () => {
     )
   })
 
+  it('has every field of a message in JSON', async () => {
+    const pubsubTopic = '/waku/2/rs/66/0'
+    const fields = { version: 7, ephemeral: true, rateLimitProof: Uint8Array.of(0, 255) }
+    const message = { contentTopic: TOPIC, payload: Uint8Array.of(65), timestamp: 1n, ...fields }
+    const entry = encodeWakuMessageKeyValue({
+      messageHash: messageHash(pubsubTopic, message),
+      pubsubTopic,
+      message: encodeWakuMessage(message)
+    })
+    const address = await startAnswering({ statusCode: 200, statusDesc: '' }, () => ({
+      messages: [entry]
+    }))
+    const [line] = parseLines((await command(['history', TOPIC, '--json', '-n', address])).stdout)
+    expect(line).to.include({ ...fields, rateLimitProof: 'AP8=' })
+  })
+
   it('selects by time and number', async () => {
     const { url } = await startNode()
     const pusher = await openPusher(url)
@@ -113,6 +129,9 @@ describe('waku-light pub, sub and history', () => {
     const none = await command(['history', TOPIC, '-n', url, '--until', '1h'])
     expect(none).to.include({ code: 0, stdout: '' })
     expect(none.stderr).to.include('no messages on /waku/2/rs/66/')
+    expect((await command(['history', TOPIC, '-n', url, '--until', '1h', '-q'])).stderr).to.equal(
+      ''
+    )
   })
 
   it('uses the first of several nodes that answers, and says why none does', async () => {
@@ -160,6 +179,13 @@ describe('waku-light pub, sub and history', () => {
     }
   })
 
+  it('takes the shard count from a flag, at a node that serves only the first shards', async () => {
+    const { url } = await startNode({ shards: [0, 1, 2, 3, 4] })
+    const flags = ['-n', url, '--cluster-id', '66', '--shard-count', '8', '--json']
+    const [line] = parseLines((await command(['pub', TOPIC, 'hi', ...flags])).stdout)
+    expect(line).to.include({ status: 'published', pubsubTopic: '/waku/2/rs/66/4' })
+  })
+
   it('takes cluster and shards from a named network, and stays with the given node', async () => {
     const { url } = await startNode({
       clusterId: LOGOS_TEST.clusterId,
@@ -197,8 +223,8 @@ describe('waku-light pub, sub and history', () => {
 
   it('keeps live messages while its reader waits, and fails if they are too many', async () => {
     const { url } = await startNode()
-    const args = ['sub', TOPIC, '-n', url, '-c', '8']
-    const startSlow = (maxBacklogBytes?: number) => {
+    const args = ['sub', TOPIC, '-n', url, '-c']
+    const startSlow = (count: string, maxBacklogBytes?: number) => {
       let firsts = ''
       const stdout = new Writable({
         write(lines, _encoding, done) {
@@ -207,21 +233,21 @@ describe('waku-light pub, sub and history', () => {
         }
       })
       stdout.cork()
-      const running = start(args, { stdout, maxBacklogBytes })
+      const running = start([...args, count], { stdout, maxBacklogBytes })
       const read = async () => {
         stdout.uncork()
         return { ...(await running.ended), firsts }
       }
       return { ...running, read }
     }
-    const [roomy, cramped, fast] = [startSlow(), startSlow(35_000), start(args)]
+    const [roomy, cramped, fast] = [startSlow('6'), startSlow('8', 35_000), start([...args, '8'])]
     await Promise.all([roomy, cramped, fast].map(({ says }) => says('listening on')))
     const pusher = await openPusher(url)
     for (const digit of '12345678') {
       await pusher.push({ contentTopic: TOPIC, payload: Buffer.alloc(10_000, digit) })
     }
     await Promise.all([fast.ended, cramped.says('the output is read too slowly')])
-    expect(await roomy.read()).to.include({ code: 0, firsts: '12345678' })
+    expect(await roomy.read()).to.include({ code: 0, firsts: '123456' })
     const { code, firsts } = await cramped.read()
     expect(code).to.equal(1)
     expect(firsts).to.match(/^1234(56?7?)?$/)
@@ -309,6 +335,17 @@ describe('waku-light pub, sub and history', () => {
       statusCode: 403
     }))
     await start(['sub', TOPIC, '-n', noStore]).says('may be missed')
+  })
+
+  it('says so if polling ends too', async () => {
+    let statusCode = 200
+    const address = await startAnswering({ statusCode: 400, statusDesc: '' }, () => ({
+      statusCode
+    }))
+    const listening = start(['sub', TOPIC, '-n', address])
+    await listening.says('by polling the store')
+    statusCode = 400
+    await listening.says('cannot poll')
   })
 
   it('misses nothing while the node restarts', async () => {

@@ -94,9 +94,19 @@ describe('waku-light with a long history, and as a process', () => {
     )
   })
 
+  it('finds the last messages among many of one instant', async () => {
+    const node = await startWithHistory(6_300, 0n)
+    const read = async (...args: string[]) =>
+      (await command(['history', TOPIC, '-n', node, ...args])).stdout.split('\n')
+    const [first] = await read('--limit', '1')
+    const last = await read('--last', '6299')
+    expect(last.length - 1).to.equal(6_299)
+    expect(last).to.not.include(first)
+  })
+
   if (isLong) {
     it('needs no more memory for 100,000 messages than for 10,000', async () => {
-      const WAKU_LIGHT_NODE = await startWithHistory(100_000)
+      const WAKU_LIGHT_NODE = await startWithHistory(100_000, 1n)
       const measure = async (flag: string, count: number): Promise<number> => {
         const MEMORY_FILE = join(folder, `${flag}${count}`)
         const line = `waku history ${TOPIC} --json ${flag} ${count} | wc -l`

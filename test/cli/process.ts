@@ -11,7 +11,7 @@ if (MEMORY_FILE !== undefined) {
     const { heapUsed, arrayBuffers } = process.memoryUsage()
     keptBytes = Math.max(keptBytes, heapUsed + arrayBuffers)
   }
-  setInterval(measure, 1_000)
+  setInterval(measure, 2_000)
   process.on('exit', () => {
     measure()
     writeFileSync(MEMORY_FILE, String(keptBytes))

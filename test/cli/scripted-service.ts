@@ -53,19 +53,21 @@ export async function startAnswering(
   return node.address
 }
 
-/** Starts a store node with messages of 300 bytes, one each nanosecond. It is ready long before a database would be filled. */
-export async function startWithHistory(count: number): Promise<string> {
+/** Starts a store node with messages of 300 bytes. It is ready long before a database would be filled. It ignores all criteria. */
+export async function startWithHistory(count: number, spacingNs: bigint): Promise<string> {
   const pubsubTopic = '/waku/2/rs/66/0'
   const first = BigInt(Date.now()) * 1_000_000n
-  const payload = crypto.getRandomValues(new Uint8Array(300))
-  const indexes = new Map<string, number>()
   const entries = Array.from({ length: count }, (_, index) => {
-    const message = { contentTopic: TOPIC, payload, timestamp: first + BigInt(index) }
+    const payload = Buffer.alloc(300, `${index} `)
+    const message = { contentTopic: TOPIC, payload, timestamp: first + BigInt(index) * spacingNs }
     const hash = messageHash(pubsubTopic, message)
-    indexes.set(toHex(hash), index)
     const entry = { messageHash: hash, pubsubTopic, message: encodeWakuMessage(message) }
     return { hash, bytes: encodeWakuMessageKeyValue(entry) }
   })
+  if (spacingNs === 0n) {
+    entries.sort((a, b) => Buffer.compare(a.hash, b.hash))
+  }
+  const indexes = new Map(entries.map(({ hash }, index) => [toHex(hash), index]))
   return await startAnswering({ statusCode: 200, statusDesc: '' }, (request) => {
     const { paginationCursor, paginationForward } = request
     const cursor = paginationCursor && indexes.get(toHex(paginationCursor))
