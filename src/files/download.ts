@@ -4,6 +4,7 @@ import { assertWebCrypto } from '../encryption/keys.ts'
 import { DecryptionError, FileExpiredError } from '../errors.ts'
 import { encodeText, isSame } from '../lib/bytes.ts'
 import { assertKnownKeys, assertMethod, assertObject } from '../lib/checks.ts'
+import { fromMilliseconds } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { type Ask, Finder } from './finder.ts'
@@ -19,6 +20,10 @@ export interface DownloadClients {
 /** Types that browsers show without running anything. No `+`, since all XML can hold scripts. */
 const SAFE_TYPE = /^(image\/(avif|bmp|gif|jpeg|png|webp)|(audio|video)\/[\w.-]+|text\/plain)(?=;|$)/
 
+/** A reference can reach a reader before the parts reach the reader's store. Parts this young are asked for again, over about six seconds. */
+const NEW_PART_MS = 20_000
+const NEW_PART_RETRIES = 5
+
 /**
  * Downloads a file. Everybody with the same reference gets the same bytes, or an error. Continues after a lost connection.
  *
@@ -29,7 +34,7 @@ const SAFE_TYPE = /^(image\/(avif|bmp|gif|jpeg|png|webp)|(audio|video)\/[\w.-]+|
  * @throws {@link FileExpiredError} if every store node has answered, and a part is missing
  * @throws {@link TimeoutError} if nodes stay out of reach; `cause` says why
  * @throws {@link DecryptionError} if the sender's parts do not match the reference
- * @throws a refusal of all nodes, such as {@link RemoteStatusError} with status 403, or the signal's own reason
+ * @throws a refusal, such as {@link RemoteStatusError} with status 403, if no other node has the file; or the signal's own reason
  *
  * @example
  * ```ts
@@ -93,8 +98,11 @@ class Download {
       async (batch) => {
         let search = await this.#finder.find(batch, ask)
         for (let failures = 0; search.missing.length > 0; failures++) {
-          if (search.error === undefined) {
-            throw new FileExpiredError()
+          if (
+            search.error === undefined &&
+            (failures >= NEW_PART_RETRIES || !search.missing.every(isNew))
+          ) {
+            throw search.refusal ?? new FileExpiredError()
           }
           await this.#transfer.pause(failures, search.error)
           search = await this.#finder.find(search.missing, ask)
@@ -118,6 +126,10 @@ class Download {
     }
     return new Blob([opened.plain as Uint8Array<ArrayBuffer>])
   }
+}
+
+function isNew({ timestamp }: Part): boolean {
+  return timestamp > fromMilliseconds(Date.now() - NEW_PART_MS)
 }
 
 function toBatches(parts: readonly Part[]): Part[][] {

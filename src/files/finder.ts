@@ -22,6 +22,8 @@ export interface Search {
   readonly missing: readonly Part[]
   /** Why other nodes could not be asked, if that may change. */
   readonly error?: unknown
+  /** The answer of a node that refused to look, and so may have the parts. */
+  readonly refusal?: Error | undefined
 }
 
 /** Looks for the parts of one file at all store nodes. */
@@ -61,7 +63,10 @@ export class Finder {
           hasErrorCode(error, 'ERR_CLOSED', 'ERR_DECRYPTION') ||
           this.#junkBytes > MAX_JUNK_BYTES
         if (lacking.size > 0 && !isFatal) {
-          return { missing: [...missing], error: isLasting(error) ? undefined : error }
+          return {
+            missing: [...missing],
+            ...(isLasting(error) ? { refusal: toRefusal(error) } : { error })
+          }
         }
         if (isFatal || (isLasting(error) && peerId === undefined)) {
           throw error
@@ -96,9 +101,13 @@ export class Finder {
     const flooded = new AbortController()
     // Two nodes may answer at once, and each part comes with a hash and its topics.
     let expectedBytes = 3 * sumBytes(parts)
+    let failure: Error | undefined
     const onProgress = (event: StoreProgress): void => {
       if (event.type === 'store:peer-failed') {
         answered.delete(event.detail.peerId)
+        failure = event.detail.error
+      } else if (event.type === 'store:pause') {
+        this.#transfer.reportPause(failure)
       } else if (event.type === 'store:page') {
         answered.add(event.detail.peerId)
         this.#junkBytes += Math.max(0, event.detail.bytes - expectedBytes)
@@ -122,6 +131,13 @@ export class Finder {
     answered.forEach((peerId) => lacking.add(peerId))
     return lacking.size > known
   }
+}
+
+function toRefusal(error: unknown): Error | undefined {
+  const errors = hasErrorCode(error, 'ERR_NO_USABLE_PEER')
+    ? error.failures.map((one) => one.error)
+    : [error]
+  return errors.find((one) => hasErrorCode(one, 'ERR_REMOTE_STATUS'))
 }
 
 /** True if the same request would fail again at every node. */

@@ -68,10 +68,17 @@ export class Transfer {
     this.#report('files:progress')
   }
 
+  /** Says why the transfer waits, also while a client does the waiting. */
+  reportPause(error: unknown): void {
+    this.error = error ?? this.error
+    if (!this.signal.aborted) {
+      this.#report('files:pause', { error })
+    }
+  }
+
   /** Waits before another attempt, longer with each failure in a row. */
   async pause(failures: number, error?: unknown): Promise<void> {
-    this.error = error ?? this.error
-    this.#report('files:pause', { error })
+    this.reportPause(error)
     const backoff = { minBackoffMs: 250, maxBackoffMs: 8_000, random: Math.random }
     await delay(backoffMs(backoff, failures), this.signal)
   }

@@ -67,6 +67,8 @@ export class Uploader {
   #hasPublished = false
   /** True if the last part needed less than {@link QUICK_MS}. */
   #isQuick = false
+  /** Set if a store refused the last search. It may have the parts that were not found. */
+  #refusal: Error | undefined
 
   /** @throws {@link LimitExceededError} if messages have no room for a part */
   constructor(init: UploaderInit) {
@@ -113,9 +115,12 @@ export class Uploader {
       }
       listLosses += missing.size > 0 && lost.length === 0 ? 1 : 0
       if (listLosses >= MAX_LOSSES || lost.some(({ losses }) => losses >= MAX_LOSSES)) {
-        throw new NotStoredError(
-          [...missing].map(({ messageHash }) => toHex(messageHash)),
-          'nodes accept parts of the file, but no store has them. Is the clock of this device more than 20 s off?'
+        throw (
+          this.#refusal ??
+          new NotStoredError(
+            [...missing].map(({ messageHash }) => toHex(messageHash)),
+            'nodes accept parts of the file, but no store has them. Is the clock of this device more than 20 s off?'
+          )
         )
       }
       limit = missing.size === 0 ? Infinity : limit
@@ -180,6 +185,8 @@ export class Uploader {
       if (event.type === 'light-push:prepared') {
         piece.part = { ...event.detail, sizeBytes: blob.size }
         onStamped()
+      } else if (event.type === 'light-push:attempted' && event.detail.reason === 'rate-limited') {
+        transfer.reportPause(toCause([event.detail]))
       }
     }
     let wasRefused = false
@@ -246,7 +253,9 @@ export class Uploader {
       const has = await this.#init.store.has(hashes, options)
       wanted.filter((_, index) => has[index]).forEach(onFound)
     }
-    return (await this.#finder.find(parts, ask)).missing
+    const { missing, refusal } = await this.#finder.find(parts, ask)
+    this.#refusal = refusal
+    return missing
   }
 }
 

@@ -103,6 +103,7 @@ describe('downloadFile', () => {
   it('says "expired" without waiting if every store node lacks a part', async () => {
     const withoutStore = new ScriptedNode('without store')
     withoutStore.protocols = [LIGHT_PUSH_3_PROTOCOL]
+    time.advance(60_000)
     const startMs = Date.now()
     for (const left of [rows.slice(1), rows.slice(0, -1), []]) {
       node.keep(left)
@@ -112,6 +113,40 @@ describe('downloadFile', () => {
     }
     expect(other.sentBytes).to.be.greaterThan(0)
     expect(Date.now()).to.equal(startMs)
+  })
+
+  it('waits a moment for new parts, which may still be on their way to this node', async () => {
+    node.keep([])
+    setTimeout(() => node.keep(rows), 2_000)
+    await expectSame(await download(), file)
+  })
+
+  it('waits only that moment for parts that are dated in the future', async () => {
+    node.keep([])
+    time.advance(-3_600_000)
+    const startMs = Date.now()
+    expect(await failureOf(download())).to.include({ code: 'ERR_FILE_EXPIRED' })
+    expect(Date.now() - startMs).to.be.below(10_000)
+  })
+
+  it('does not say "expired" if one node lacks the file and another refuses', async () => {
+    node.storeStatus = 403
+    for (const nodes of [
+      [node, other],
+      [other, node]
+    ]) {
+      const error = await failureOf(downloadFile(connect(nodes), reference))
+      expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 403 })
+    }
+  })
+
+  it('reports a rate limit as soon as it meets one', async () => {
+    node.storeStatus = 429
+    const events: FileProgress[] = []
+    const options = { timeoutMs: 900, onProgress: (event: FileProgress) => events.push(event) }
+    const error = await failureOf(downloadFile(connect([node]), reference, options))
+    expect(error.cause).to.include({ statusCode: 429 })
+    expect(events.at(-1)?.detail.error).to.include({ statusCode: 429 })
   })
 
   it('does not say "expired" while a node is out of reach', async () => {

@@ -7,6 +7,7 @@ import { downloadFile, type FileProgress, uploadFile } from 'waku-light/files'
 import { createLightNode } from 'waku-light/node'
 import { createServiceNode } from 'waku-light-service-node'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
+import { formatReference, parseReference } from '../../src/files/reference.ts'
 import { isLong } from '../helpers/property.ts'
 import { SlowLink } from '../helpers/slow-link.ts'
 import { contentTopic, createBlob, expectSame, failureOf } from './blobs.ts'
@@ -78,6 +79,17 @@ describe('files, over real connections', () => {
     await transfer(await connect(address), createBlob(400_000))
   })
 
+  it('passes an authorize that admits the topics of files as the guide says', async () => {
+    const authorize = ({ contentTopic = '' }) =>
+      /^\/files-test\/1\/file-[0-9a-f]{32}\/wlf1$/.test(contentTopic)
+    const { address } = await startNode({
+      authorize,
+      applications: ['files-test'],
+      requireContentTopics: true
+    })
+    await transfer(await connect(address), createBlob(1))
+  })
+
   it('does not call a file expired that the node refuses to this client', async () => {
     let isAllowed = true
     const { address } = await startNode({ authorize: () => isAllowed })
@@ -98,7 +110,9 @@ describe('files, over real connections', () => {
       file
     )
     const clients = await connect(empty.address)
-    expect(await failureOf(downloadFile(clients, reference))).to.include({
+    const parsed = parseReference(reference)
+    const old = formatReference({ ...parsed, root: { ...parsed.root, timestamp: 1n } })
+    expect(await failureOf(downloadFile(clients, old))).to.include({
       code: 'ERR_FILE_EXPIRED'
     })
     await clients.node.close()

@@ -176,6 +176,24 @@ describe('uploadFile', () => {
     expect((await failureOf(upload())).cause).to.include({ statusCode: 429 })
   })
 
+  it('reports a budget as soon as it is used up', async () => {
+    node.onPush = () => (node.pushed.length > 4 ? { statusCode: 429 } : undefined)
+    const events: FileProgress[] = []
+    const error = await failureOf(
+      upload({ timeoutMs: 900, onProgress: (event) => events.push(event) })
+    )
+    expect(error.cause).to.include({ statusCode: 429 })
+    expect(events.at(-1)?.detail.error).to.include({ statusCode: 429 })
+  })
+
+  it('does not blame the clock if the store that has the parts refuses to say so', async () => {
+    const other = new ScriptedNode('other')
+    other.onPush = () => ({ statusCode: 403 })
+    node.storeStatus = 403
+    const error = await failureOf(uploadFile(connect([node, other]), file, { contentTopic }))
+    expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 403 })
+  })
+
   it('fails at once if it is refused, also if another node is down', async () => {
     node.onPush = () => ({ statusCode: 403 })
     const startMs = Date.now()
