@@ -3,6 +3,7 @@ import type { ChannelOptions } from '../channel/options.ts'
 import type { Channel, ChannelStatus, SendOptions } from '../channel/types.ts'
 import type { ChannelMessage } from '../channel/view/message-list.ts'
 import { InvalidArgumentError } from '../errors.ts'
+import { until } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
 
 /** What {@link useChannel} returns. All of it belongs to the topic and the options of that render. */
@@ -28,6 +29,9 @@ export interface ChannelSource<T> {
   readonly getState: () => ChannelState<T>
   readonly getClosedState: () => ChannelState<T>
 }
+
+/** How long a channel outlives its component to send what is left. */
+const FLUSH_MS = 5_000
 
 const CLOSED_STATUS: ChannelStatus = {
   connection: 'offline',
@@ -91,11 +95,20 @@ export function createChannelSource<T>(
   function release(): void {
     queueMicrotask(() => {
       if (--users === 0) {
-        opening?.then((channel) => channel.close()).catch(() => {}) // It was never open.
+        opening?.then(close).catch(() => {}) // It was never open.
         opening = undefined
         state = closed
       }
     })
+  }
+
+  /** Without a storage, `close` waits for unsent messages itself. With one, they would wait for the next visit. */
+  async function close(channel: Channel<T>): Promise<void> {
+    if (options?.storage !== undefined) {
+      const isSent = (): boolean => channel.messages.every(({ status }) => status !== 'sending')
+      await until(channel, isSent, AbortSignal.timeout(FLUSH_MS)).catch(() => {}) // The storage keeps them.
+    }
+    await channel.close()
   }
 
   async function send(data: T, sendOptions?: SendOptions): Promise<string> {

@@ -168,6 +168,17 @@ describe('useChannel', () => {
     await allClosed() // The storage would keep its node for a channel that is still open.
   })
 
+  it('delivers a message that is sent after the last component is gone', async () => {
+    const { send } = render({ topic: a })
+    root.unmount()
+    await send('goodbye')
+    await waitFor('a node', () => nodes.length > 0)
+    await allClosed()
+    const reader = await openChannel(a, { codec: text(), connect })
+    await reader.synced().finally(() => reader.close())
+    expect(textsOf(reader)).to.deep.equal(['goodbye'])
+  })
+
   it('hydrates what a server has rendered', async () => {
     await render({ topic: a }).send('stored')
     root.unmount()
