@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import type { Connection, PeerId } from '@libp2p/interface'
 import { toHex } from 'waku-light/message'
 import { encodeMessagePush } from 'waku-light/wire'
@@ -70,6 +71,8 @@ interface Subscriber {
 
 /** A duplicate that arrives within this time is not pushed. */
 const DUPLICATE_WINDOW_MS = 120_000
+
+const MAX_CRITERION_LENGTH = 128
 
 const MAX_REMEMBERED = 65_536
 
@@ -327,7 +330,13 @@ export class FilterSubscriptions {
   }
 }
 
-/** One key for a pubsub topic and a content topic. Pubsub topics that the node serves contain no spaces. */
+/**
+ * One key for a pubsub topic and a content topic. Pubsub topics that the node serves contain no spaces. Long keys are hashed, because
+ * a client may subscribe to hundreds of topics of 64 KiB each. A hash has no space, so it equals no short key.
+ */
 function toCriterion(pubsubTopic: string, contentTopic: string): string {
-  return `${pubsubTopic} ${contentTopic}`
+  const criterion = `${pubsubTopic} ${contentTopic}`
+  return criterion.length > MAX_CRITERION_LENGTH
+    ? createHash('sha256').update(criterion).digest('base64')
+    : criterion
 }

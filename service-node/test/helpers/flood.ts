@@ -1,6 +1,6 @@
 // A program that floods the guide's deployment on loopback from 127.0.0.2, for some seconds. Its arguments are the port of nginx,
 // the seconds, and the megabytes to push first. It prints a line when the flood has begun.
-import { randomBytes, randomUUID } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { toPubsubTopic } from 'waku-light/message'
 import {
@@ -64,12 +64,12 @@ const query = (...contentTopics: string[]): Uint8Array =>
 const subscription = (contentTopics: string[]): Uint8Array =>
   encodeFilterSubscribeRequest({ requestId: 'a', type: 'subscribe', pubsubTopic, contentTopics })
 
-const newTopic = (): string => `/my-app/1/${randomUUID()}/bin`
+const longTopic = (): string => `/my-app/1/${randomBytes(30_000).toString('hex')}/bin`
 
 /** Subscribes to as many topics as possible, and reads no push. */
 const subscribe: Task = async ({ client, address }) => {
   await client.libp2p.handle(FILTER_PUSH_PROTOCOL, (stream) => stream.pause())
-  for (const topics of [[OWN_TOPIC], ...many(3, () => many(99, newTopic))]) {
+  for (const topics of [[OWN_TOPIC], ...many(200, () => [longTopic()])]) {
     await client.request(address, FILTER_SUBSCRIBE_PROTOCOL, subscription(topics))
   }
 }
