@@ -1,6 +1,5 @@
 import { copyBytes } from '../lib/bytes.ts'
 import { definedOnly } from '../lib/checks.ts'
-import { toDate } from '../lib/time.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
 import type { PresenceStore } from '../light-push/options.ts'
 import type { StoredMessage } from '../message/message.ts'
@@ -12,10 +11,10 @@ import type { LookUps } from './look-ups.ts'
 import type { OutboxSettings } from './options.ts'
 import { ProofRounds } from './proof-rounds.ts'
 import {
+  ageMs,
   isTooLargeForLink,
   MAX_RESEND_AGE_MS,
   pushEntry,
-  readClock,
   toTooSlow,
   toUnpublished,
   toUnrelayed
@@ -272,11 +271,6 @@ function isBlocking(entry: OutboxEntry, settings: OutboxSettings): boolean {
 function isFresh({ sent }: OutboxEntry, settings: OutboxSettings): boolean {
   const last = sent.at(-1)
   return last !== undefined && ageMs(last, settings) < MAX_RESEND_AGE_MS
-}
-
-/** How far a message is from the current time. Its timestamp is in the future if the clock was set back. */
-function ageMs({ timestamp, skewMs }: SentMessage, settings: OutboxSettings): number {
-  return Math.abs(readClock(settings, skewMs) - toDate(timestamp).getTime())
 }
 
 function findAccepted({ sent }: OutboxEntry): SentMessage | undefined {

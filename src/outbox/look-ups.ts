@@ -1,6 +1,7 @@
 import { findInStore } from '../light-push/look-up.ts'
 import type { PresenceStore } from '../light-push/options.ts'
 import type { OutboxEntry, SentMessage } from './entry.ts'
+import { ageMs, MAX_RESEND_AGE_MS } from './push-entry.ts'
 import type { OutboxSession } from './session.ts'
 
 const TIMEOUT_MS = 15_000
@@ -31,7 +32,10 @@ export class LookUps {
   async find(entry: OutboxEntry, store: PresenceStore): Promise<SentMessage | false> {
     const { sent } = entry
     const pushedTo = [...new Set(sent.flatMap(({ acceptedBy = [] }) => acceptedBy))]
-    const key = [sent.at(-1)?.pubsubTopic, ...pushedTo].join()
+    const last = sent.at(-1)
+    // A node may leave out the topics that we may not read. Before a message counts as lost, its topic is asked about alone.
+    const isOverdue = last && ageMs(last, this.#session.settings) >= MAX_RESEND_AGE_MS
+    const key = [last?.pubsubTopic, isOverdue && entry.contentTopic, ...pushedTo].join()
     let batch = this.#batches.get(key)
     if (batch === undefined) {
       const entries: OutboxEntry[] = []

@@ -25,6 +25,11 @@ export function readClock(settings: OutboxSettings, skewMs = 0): number {
   return settings.clock() + settings.skewMs() - skewMs
 }
 
+/** How far a message is from the current time. Its timestamp is in the future if the clock was set back. */
+export function ageMs({ timestamp, skewMs }: SentMessage, settings: OutboxSettings): number {
+  return Math.abs(readClock(settings, skewMs) - toDate(timestamp).getTime())
+}
+
 /**
  * Pushes the content of an entry: as the `previous` message, or with a new timestamp.
  *
