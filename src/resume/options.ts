@@ -35,7 +35,9 @@ export interface ResumeNode {
   /** The status becomes `offline` as soon as this list is empty. */
   readonly connectedPeers?: readonly string[] | undefined
   /** Lets resume retry as soon as a node connects. */
-  onConnectionChange?(listener: (change: { readonly connected: boolean }) => void): () => void
+  onConnectionChange?(
+    listener: (change: { readonly connected: boolean; readonly peerId?: string }) => void
+  ): () => void
 }
 
 /** Default options of {@link createResume}. */

@@ -59,9 +59,9 @@ export class TopicGroup {
   async follow(signal: AbortSignal, gather?: () => Promise<void>): Promise<void> {
     const { node, nodes } = this.#context
     onOnline(() => this.wake(), signal)
-    const removeListener = node?.onConnectionChange?.(({ connected }) => {
+    const removeListener = node?.onConnectionChange?.(({ connected, peerId }) => {
       if (connected) {
-        nodes.refusals.clear()
+        nodes.refusals.delete(peerId)
         this.wake()
       } else if (node.connectedPeers?.length === 0) {
         this.topics.forEach((topic) => topic.reportUnreachable())
