@@ -9,7 +9,7 @@ const COPIED = ['@chainsafe/libp2p-noise', '@chainsafe/libp2p-yamux', '@libp2p/w
 
 /** Imports of the copied packages that a light node in a browser never calls, with their names. They become empty functions. */
 const UNUSED = {
-  // For the method `_connect` of the websocket transport, which src/node/websockets.ts replaces.
+  // For the method `_connect` of the websocket transport.
   '@multiformats/multiaddr-to-uri': ['multiaddrToUri'],
   'p-event': ['pEvent'],
   'progress-events': ['CustomProgressEvent'],
@@ -23,6 +23,14 @@ const UNUSED = {
     'logRemoteStaticKey'
   ]
 }
+
+/** Code of the copied packages that does nothing in a light node, by file. */
+const DEAD_CODE = [
+  // The settings are constants of ours, which yamux checks in Node.
+  [/libp2p-yamux.dist.src.muxer\.js$/, /verifyConfig\(init\);/],
+  // src/node/websockets.ts replaces this method.
+  [/websockets.dist.src.index\.js$/, /^ {4}async _connect\([^]*?^ {4}\}/m]
+]
 
 export async function buildConnectionModules() {
   const notices = COPIED.map((name) => {
@@ -59,6 +67,14 @@ function shareDependencies(bundler) {
       ? { path, external: true, sideEffects: false }
       : { errors: [{ text: `add ${name} to the dependencies in package.json` }] }
   })
+  for (const [filter, code] of DEAD_CODE) {
+    bundler.onLoad({ filter }, ({ path }) => {
+      const contents = readFileSync(path, 'utf8')
+      return code.test(contents)
+        ? { contents: contents.replace(code, '') }
+        : { errors: [{ text: `${path} no longer has ${code}` }] }
+    })
+  }
   bundler.onLoad({ filter: /./, namespace: 'unused' }, ({ path }) => ({
     contents: UNUSED[path].map((name) => `export function ${name}() {}`).join('\n')
   }))
