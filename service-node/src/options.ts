@@ -111,7 +111,12 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly maxStreams?: number
   /** Total size of the responses that clients have not read yet, in bytes. Above this limit, the oldest responses are dropped. */
   readonly maxUnreadBytes?: number
-  /** Total size of the frames and requests that have not arrived in full, over all connections, in bytes. */
+  /**
+   * What the buffers of all clients may hold together, in bytes: unfinished frames and requests, open streams, and unsent data of
+   * sockets. Above it, the address that holds most loses a connection.
+   *
+   * @default 64 MiB, or 1.5 × `maxStreams` × `maxMessageBytes` if that is more
+   */
   readonly maxIncomingBytes?: number
   /**
    * Time limit for a client to read the response to a request, counted from the start of the request, in milliseconds.

@@ -1,6 +1,6 @@
 import { isIPv4 } from 'node:net'
 import type { Connection, PeerId } from '@libp2p/interface'
-import { toNetwork } from '../limits/connection-limits.ts'
+import { toNetwork } from '../limits/network.ts'
 
 /** The sender of a request. */
 export interface Caller {

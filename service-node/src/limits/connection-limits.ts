@@ -1,10 +1,11 @@
 import type { IncomingMessage } from 'node:http'
-import { BlockList, isIP, type Socket, SocketAddress } from 'node:net'
+import { BlockList, isIP, type Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { DEFAULT_OPTIONS } from '../options.ts'
 import { BufferBudget } from './buffer-budget.ts'
 import { ConnectionBuffers } from './connection-buffers.ts'
+import { toNetwork } from './network.ts'
 import { PageTurns } from './page-turns.ts'
 
 /** Why the node refused or closed a connection. */
@@ -183,17 +184,4 @@ function withoutPort(entry: string): string {
 
 function familyOf(address: string): 'ipv4' | 'ipv6' {
   return address.includes(':') ? 'ipv6' : 'ipv4'
-}
-
-/** Returns an IPv4 address, or the /64 prefix of an IPv6 address, because providers give each customer a whole /64 network. */
-export function toNetwork(address: string): string {
-  if (isIP(address) !== 6) {
-    return address
-  }
-  const canonical = new SocketAddress({ address, family: 'ipv6' }).address
-  if (canonical.startsWith('::ffff:')) {
-    return canonical.slice('::ffff:'.length) // IPv4
-  }
-  const zeros = ':0'.repeat(9 - canonical.split(':').length)
-  return canonical.replace('::', `${zeros}:`).split(':').slice(0, 4).join(':')
 }
