@@ -14,6 +14,8 @@ import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
 import { isLong } from '../../test/helpers/property.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { toFrame } from '../src/streams.ts'
+import { askFilter, takePushes } from './helpers/filter.ts'
+import { readFixture } from './helpers/fixtures.ts'
 import { HOARDINGS, webSocketHeader } from './helpers/hoarding.ts'
 import { CLUSTER, CONTENT_TOPIC, encodeMessage, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
@@ -41,7 +43,7 @@ describe('the buffers of a node', () => {
     multiaddrs.find((each) => each.includes('/ws/') === (transport === 'ws')) ?? ''
 
   function connect(node: ServiceNode, from: string, route: Partial<Route> = {}): Promise<Stranger> {
-    const port = Number(addressOf(node, route.transport).split('/')[4])
+    const port = Number(addressOf(node, route.transport === 'tcp' ? 'tcp' : 'ws').split('/')[4])
     return connectStranger(resources, { port, clusterId: CLUSTER, from, ...route })
   }
 
@@ -98,6 +100,30 @@ describe('the buffers of a node', () => {
     expect(await evictions(node)).to.equal(0)
   })
 
+  it('take a large message to every subscriber at once, although TLS makes each write wait', async () => {
+    const node = await start({
+      maxIncomingBytes: MAX_BYTES / 2,
+      listen: ['/ip4/127.0.0.1/tcp/0/tls/ws', '/ip4/127.0.0.1/tcp/0'],
+      tls: { cert: readFixture('cert.pem'), key: readFixture('key.pem') }
+    })
+    const subscribers = await Promise.all(
+      Array.from({ length: 8 }, async (_, index) => {
+        const { client, address } = await connect(node, `127.0.0.${2 + index}`, {
+          transport: 'nginx'
+        })
+        const pushes = await takePushes(client)
+        await askFilter(client, address)
+        await waitFor('the stream for pushes', () => pushes.streams.length === 1)
+        return pushes
+      })
+    )
+    const message = encodeMessage({ payload: new Uint8Array(150_000) })
+    await push(await resources.client(), addressOf(node, 'tcp'), message)
+    const isDelivered = () => subscribers.every(({ messages }) => messages.length === 1)
+    await waitFor('the pushes', async () => isDelivered() || (await evictions(node)) > 0)
+    expect(await evictions(node)).to.equal(0)
+  })
+
   it('take a large push on every stream at once, with a raised maxMessageBytes', async function () {
     if (!isLong) {
       this.skip()
@@ -140,8 +166,9 @@ describe('the buffers of a node', () => {
     }
   })
 
-  it('hold eight unread pages for an address, whose other queries wait without loss', async () => {
-    const node = await start({ maxPageBytes: 600_000 })
+  /** Starts a node whose first page is full, and returns a function that asks for that page many times without reading it. */
+  async function startWithFullPage(options?: ServiceNodeOptions) {
+    const node = await start({ maxPageBytes: 600_000, ...options })
     const reader = await resources.client()
     for (let mark = 0; mark < 4; mark++) {
       const payload = new Uint8Array(149_000).fill(mark)
@@ -154,16 +181,23 @@ describe('the buffers of a node', () => {
       messageHashes: [],
       paginationForward: true
     })
-    const { open } = await connect(node, '127.0.0.2')
-    const streams = await Promise.all(
-      Array.from({ length: 20 }, () => open(STORE_QUERY_3_PROTOCOL))
-    )
     const answered = () =>
       metric(node, `waku_request_duration_seconds_count\\{protocol="${STORE_QUERY_3_PROTOCOL}"\\}`)
-    for (const stream of streams) {
-      stream.pause()
-      stream.send(toFrame(request))
+    async function askWithoutReading(length: number) {
+      const { open } = await connect(node, '127.0.0.2')
+      const streams = await Promise.all(Array.from({ length }, () => open(STORE_QUERY_3_PROTOCOL)))
+      for (const stream of streams) {
+        stream.pause()
+        stream.send(toFrame(request))
+      }
+      return streams
     }
+    return { node, reader, answered, askWithoutReading }
+  }
+
+  it('hold eight unread pages for a client, whose other queries wait without loss', async () => {
+    const { node, reader, answered, askWithoutReading } = await startWithFullPage()
+    const streams = await askWithoutReading(20)
     await waitFor('eight pages', async () => (await answered()) >= 8)
     expect((await query(reader, addressOf(node))).hashes).to.have.length(4)
     expect(await answered()).to.equal(8 + 1)
@@ -175,5 +209,26 @@ describe('the buffers of a node', () => {
         await stream.close()
       })
     )
+  })
+
+  it('let the neighbours of a slow client query, up to twelve unread pages for the address', async () => {
+    const { node, reader, answered, askWithoutReading } = await startWithFullPage()
+    await askWithoutReading(20)
+    await waitFor('eight pages', async () => (await answered()) >= 8)
+    const { client, address } = await connect(node, '127.0.0.2')
+    expect((await query(client, address)).hashes).to.have.length(4)
+    expect(await answered()).to.equal(8 + 1)
+    await Promise.all(Array.from({ length: 6 }, () => askWithoutReading(1)))
+    await waitFor('twelve pages', async () => (await answered()) >= 12 + 1)
+    await query(reader, addressOf(node))
+    expect(await answered()).to.equal(12 + 2)
+  })
+
+  it('hold more pages for an address that may have more clients', async () => {
+    const { answered, askWithoutReading } = await startWithFullPage({
+      maxConnectionsPerAddress: 200
+    })
+    await askWithoutReading(20)
+    await waitFor('sixteen pages', async () => (await answered()) === 16)
   })
 })

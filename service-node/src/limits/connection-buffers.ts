@@ -13,6 +13,9 @@ const STREAM_BYTES = 16 * 1024
 /** Idle clients keep a few streams open. `maxConnections` limits those. */
 const FREE_STREAMS = 8
 
+/** A push stream pauses below this. Otherwise, one large message to a few hundred subscribers would fill the budget. */
+const FREE_UNSENT_BYTES = 256 * 1024
+
 const STREAMS_PER_UPDATE = 64
 
 /** libp2p keeps the timer of a negotiation for this long, even if the stream is reset. */
@@ -140,8 +143,9 @@ export class ConnectionBuffers implements BufferHolder {
     }
     const { socket } = this.#init
     const fragments = this.#wire.websocket?._receiver._fragments.length ?? 0
-    let bytes = (this.#handshakeBytes ?? 0) + this.#messageBytes + socket.writableLength
-    bytes += (fragments + countWrites(socket)) * CHUNK_BYTES
+    let bytes = (this.#handshakeBytes ?? 0) + this.#messageBytes + fragments * CHUNK_BYTES
+    const unsentBytes = socket.writableLength + countWrites(socket) * CHUNK_BYTES
+    bytes += Math.max(0, unsentBytes - FREE_UNSENT_BYTES)
     for (const list of this.#decoders) {
       bytes += weighRest(list)
     }

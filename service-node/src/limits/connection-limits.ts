@@ -61,7 +61,10 @@ export class ConnectionLimits {
     this.handshakeTimeoutMs = init.handshakeTimeoutMs
     this.maxWebSocketBytes = Math.max(WEBSOCKET_BYTES, 2 * init.maxMessageBytes)
     this.#budget = new BufferBudget(toBudgetBytes(init))
-    this.#pageTurns = new PageTurns(Math.min(init.maxPageBytes, DEFAULT_OPTIONS.maxPageBytes))
+    this.#pageTurns = new PageTurns(
+      Math.min(init.maxPageBytes, DEFAULT_OPTIONS.maxPageBytes),
+      init.maxConnectionsPerAddress
+    )
     for (const proxy of init.trustedProxies) {
       const [address = '', prefix] = proxy.split('/')
       const family = familyOf(address)

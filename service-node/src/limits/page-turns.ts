@@ -8,18 +8,28 @@ export interface Turn {
   end(): void
 }
 
+/** A connection: the same object for all its queries. */
+interface Asker {
+  readonly network: string
+}
+
 interface Share {
   bytes: number
   /** Whether the last page was large. Then only one is built at a time, because building one takes several times its size. */
   isHeavy: boolean
   /** The number of pages that are being built. */
   building: number
+  /** The number of pages of each connection that has some. */
+  readonly pages: Map<Asker, number>
   /** Oldest first. */
-  readonly waiting: Set<() => void>
+  readonly waiting: Map<() => void, Asker>
 }
 
-/** One address may have this many of the largest pages on their way. */
+/** An address may have this many of the largest pages on their way, for each hundred connections that it may have. */
 const PAGES_PER_ADDRESS = 8
+
+/** Only for connections without a page, so that a slow client does not block the others behind its router. */
+const SPARE_PAGES = 4
 
 const LARGE_PAGE_BYTES = 512 * 1024
 
@@ -29,10 +39,12 @@ const LARGE_PAGE_BYTES = 512 * 1024
  */
 export class PageTurns {
   readonly #maxPageBytes: number
+  readonly #maxPages: number
   readonly #byNetwork = new Map<string, Share>()
 
-  constructor(maxPageBytes: number) {
+  constructor(maxPageBytes: number, maxConnectionsPerAddress: number) {
     this.#maxPageBytes = maxPageBytes
+    this.#maxPages = PAGES_PER_ADDRESS * Math.max(1, maxConnectionsPerAddress / 100)
   }
 
   /**
@@ -40,12 +52,14 @@ export class PageTurns {
    *
    * @throws the abort reason of the signal, or an error if the stream closes meanwhile
    */
-  take(network: string, stream: Stream, signal: AbortSignal): Promise<Turn> {
+  take(asker: Asker, stream: Stream, signal: AbortSignal): Promise<Turn> {
+    const { network } = asker
     const share = this.#byNetwork.get(network) ?? {
       bytes: 0,
       isHeavy: false,
       building: 0,
-      waiting: new Set()
+      pages: new Map(),
+      waiting: new Map()
     }
     this.#byNetwork.set(network, share)
     return new Promise((resolve, reject) => {
@@ -56,13 +70,13 @@ export class PageTurns {
       }
       const start = (): void => {
         leave()
-        resolve(this.#reserve(network, share))
+        resolve(this.#reserve(asker, share))
       }
       const giveUp = (): void => {
         leave()
         reject(signal.reason ?? new Error('the stream was closed'))
       }
-      share.waiting.add(start)
+      share.waiting.set(start, asker)
       stream.addEventListener('close', giveUp)
       signal.addEventListener('abort', giveUp)
       if (stream.status !== 'open' || signal.aborted) {
@@ -72,11 +86,12 @@ export class PageTurns {
     })
   }
 
-  #reserve(network: string, share: Share): Turn {
+  #reserve(asker: Asker, share: Share): Turn {
     let heldBytes = this.#maxPageBytes
     let isBuilt = false
     share.bytes += heldBytes
     share.building++
+    share.pages.set(asker, (share.pages.get(asker) ?? 0) + 1)
     const resize = (bytes: number): void => {
       if (!isBuilt) {
         isBuilt = true
@@ -86,18 +101,29 @@ export class PageTurns {
       share.bytes += bytes - heldBytes
       heldBytes = bytes
       // In a later turn of the event loop, so that other clients are served between the pages of this address.
-      setImmediate(() => this.#admit(network, share))
+      setImmediate(() => this.#admit(asker.network, share))
     }
-    return { resize: (bytes) => resize(Math.max(1, bytes)), end: () => resize(0) }
+    const end = (): void => {
+      const pages = (share.pages.get(asker) ?? 0) - 1
+      if (pages > 0) {
+        share.pages.set(asker, pages)
+      } else {
+        share.pages.delete(asker)
+      }
+      resize(0)
+    }
+    return { resize: (bytes) => resize(Math.max(1, bytes)), end }
   }
 
   #admit(network: string, share: Share): void {
-    for (const start of share.waiting) {
-      const isFull = share.bytes > (PAGES_PER_ADDRESS - 1) * this.#maxPageBytes
-      if (isFull || (share.isHeavy && share.building > 0)) {
+    const hasRoom = (pages: number): boolean => share.bytes <= (pages - 1) * this.#maxPageBytes
+    for (const [start, asker] of share.waiting) {
+      if (!hasRoom(this.#maxPages + SPARE_PAGES) || (share.isHeavy && share.building > 0)) {
         return
       }
-      start()
+      if (hasRoom(this.#maxPages) || !share.pages.has(asker)) {
+        start()
+      }
     }
     if (share.bytes === 0 && this.#byNetwork.get(network) === share) {
       this.#byNetwork.delete(network)

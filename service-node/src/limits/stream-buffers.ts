@@ -84,9 +84,8 @@ export class StreamBuffers {
    * @throws the abort reason of the signal, or an error if the stream closes meanwhile
    */
   async startAnswering(signal: AbortSignal): Promise<Turn | undefined> {
-    const { network, pageTurns } = this.#owner
     const turn = this.#stream.protocol.startsWith(STORE_PREFIX)
-      ? await pageTurns.take(network, this.#stream, signal)
+      ? await this.#owner.pageTurns.take(this.#owner, this.#stream, signal)
       : undefined
     this.#state = 'answering'
     return turn
