@@ -28,8 +28,8 @@ const UNUSED = {
 const DEAD_CODE = [
   // The settings are constants of ours, which yamux checks in Node.
   [/libp2p-yamux.dist.src.muxer\.js$/, /verifyConfig\(init\);/],
-  // src/node/websockets.ts replaces this method.
-  [/websockets.dist.src.index\.js$/, /^ {4}async _connect\([^]*?^ {4}\}/m]
+  // src/node/websockets.ts replaces `_connect`, and a light node has no metrics.
+  [/websockets.dist.src.index\.js$/, /^( +)(async _connect\(|if \(components\.metrics)[^]*?^\1\}/gm]
 ]
 
 export async function buildConnectionModules() {

@@ -8,10 +8,12 @@ const PAGES = '.cache/pages'
 const docs = (...names) => names.map((name) => `docs/${name}`)
 const BUILD = docs(
   'channel',
+  'react',
   'storage',
   'bots',
   'shared-state',
   'encryption',
+  'files',
   'security',
   'which-node',
   'rln',
@@ -19,11 +21,19 @@ const BUILD = docs(
   'slow-links'
 )
 const PARTS = docs('publishing', 'outbox', 'live-messages', 'history', 'resume', 'sync')
+const OPERATE = docs('operating', 'access', 'node-storage', 'command')
 const CONTRIBUTE = docs('architecture', 'conformance', 'interop', 'round-trips')
 const API = subpaths.map(({ subpath }) => `api/${subpath.slice(2) || 'index'}`)
 
 function otherGuides() {
-  const listed = [...BUILD, ...PARTS, ...CONTRIBUTE, 'docs/from-waku-sdk', 'docs/porting']
+  const listed = [
+    ...BUILD,
+    ...PARTS,
+    ...OPERATE,
+    ...CONTRIBUTE,
+    'docs/from-waku-sdk',
+    'docs/porting'
+  ]
   const all = globSync('docs/*.md', { cwd: PAGES }).map((file) => file.slice(0, -3))
   return all.filter((page) => !listed.includes(page)).sort()
 }
@@ -60,6 +70,7 @@ export default {
       group('Start', ['start', 'live', 'docs/from-waku-sdk', 'docs/porting']),
       group('Build an app', BUILD),
       group('Use only a part', PARTS),
+      group('Run a node', OPERATE),
       group('Look something up', [...otherGuides(), 'service-node/README', 'CHANGELOG']),
       group('API', API, { collapsed: true }),
       group('Contribute', ['CONTRIBUTING', ...CONTRIBUTE], { collapsed: true })
