@@ -1,9 +1,11 @@
 import { expect } from 'chai'
 import { StoreClient } from 'waku-light/store'
+import type { Receipt } from '../../src/archive/channel-archive.ts'
 import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
+import { planRetention } from '../../src/archive/retention-plan.ts'
 import { Needs } from '../../src/channel/session/needs.ts'
 import { OpenTopics } from '../../src/channel/tabs/open-topics.ts'
-import { NEEDS } from '../../src/channel/topics.ts'
+import { NEEDS, toNeedKey } from '../../src/channel/topics.ts'
 import { replayId } from '../../src/message/identity.ts'
 import { createFollower } from '../../src/resume/follower.ts'
 import { Link } from './simulated-network.ts'
@@ -48,6 +50,28 @@ describe('the room for a backlog', () => {
     expect(await need?.backlog?.room()).to.equal(256 - 200)
     expect(need?.backlog?.maxMessages).to.equal(128)
     expect(need?.backlog?.step).to.be.below(128)
+  })
+
+  it('is shared by all topics, as are the bytes that retention spares', async () => {
+    const archive = createMemoryChannelArchive({ identify: replayId })
+    const open = new OpenTopics('scope', undefined, () => {})
+    for (const contentTopic of numbered('topic', 5)) {
+      await archive.setMark(toNeedKey({ contentTopic }, 'bot'), { contentTopic, afterArrival: 0 })
+      open.add({ contentTopic }, new AbortController().signal)
+    }
+    const large = { sizeBytes: 150_000, messageHash: new Uint8Array(32), isDecoded: true }
+    const needs = new Needs({ ...archive, receipts: async () => [large as Receipt] }, open)
+    const limits = { maxMessages: 10_000, maxBytes: 1e6, maxAgeMs: Infinity }
+    const fetched: Receipt[] = []
+    for (const { contentTopic, backlog } of await needs.toFetch(10_000, limits.maxBytes)) {
+      const count = (await backlog!.room()) + backlog!.step! + backlog!.maxMessages
+      for (let seq = 1; seq <= count; seq++) {
+        fetched.push({ ...large, contentTopic, seq, timestamp: BigInt(seq) } as Receipt)
+      }
+    }
+    expect(fetched).to.have.length.above(300)
+    const plan = planRetention(fetched, limits, await needs.toKeep(), Date.now())
+    expect([plan.pruned.length, plan.overflowed]).to.deep.equal([0, []])
   })
 
   it('pauses the follower, which then fetches only the newest, and goes on later', async () => {

@@ -14,6 +14,8 @@ const MAX_WAITING = MAX_NEEDED_MESSAGES / 2
 const ABANDONED_MS = 600_000
 /** The size of the waiting messages is estimated from this many of the last arrivals. */
 const SAMPLE_RECEIPTS = 200
+/** With many topics, a step that allows for the largest messages would be too small to get anywhere. */
+const MIN_STEP = 20
 const DAY_MS = 86_400_000
 /** Nothing is spared for a consumer or a whole history that has not been in use for this long. */
 const UNUSED_MS = 90 * DAY_MS
@@ -88,7 +90,9 @@ export class Needs {
         return { ...topic, maxMessages: Math.max(maxMessages, MAX_NEEDED_MESSAGES) }
       }
       const since = positions.map(({ fetchSince = NO_END }) => fetchSince).reduce(earlier)
-      const backlog = this.#toBacklog(topic, since, maxMessages, toSparedBytes(maxBytes) / 2)
+      // All topics share the spared bytes, and retention takes from the largest.
+      const bytes = toSparedBytes(maxBytes) / lasting.size / 2
+      const backlog = this.#toBacklog(topic, since, maxMessages, bytes)
       return { ...topic, maxMessages: Infinity, backlog }
     })
   }
@@ -131,7 +135,7 @@ export class Needs {
     let maxWaiting = MAX_WAITING
     return {
       since,
-      step: bytes / 2 / DEFAULT_MAX_MESSAGE_BYTES,
+      step: Math.max(MIN_STEP, bytes / 2 / DEFAULT_MAX_MESSAGE_BYTES),
       get maxMessages() {
         return Math.min(maxMessages, maxWaiting / 2)
       },
