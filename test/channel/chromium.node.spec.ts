@@ -224,6 +224,22 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     expect(await outsider.evaluate(() => indexedDB.databases())).to.have.length(2)
   })
 
+  it('forget a topic without Web Locks only once a slow leading tab has let go of it', async () => {
+    const [leader, outsider] = [await newTab(), await newTab()]
+    for (const tab of [leader, outsider]) {
+      await tab.evaluate(() => Reflect.deleteProperty(Navigator.prototype, 'locks'))
+    }
+    await open(leader)
+    await open(leader, '/tabs/1/other/text')
+    await friend.send('before')
+    await until([leader], ({ texts, connection }) => texts.length === 1 && connection === 'live')
+    await leader.evaluate(() => page.throttleTimers(1_000)) // As in the background.
+    await outsider.evaluate((one) => page.forgetTopic('chat', one), topic)
+    await friend.send('after')
+    await friend.flush()
+    expect(await dump(outsider)).not.to.include(topic)
+  })
+
   it('answer a tab of an earlier release, which would otherwise take the lead', async () => {
     const tab = await newTab()
     await open(tab)

@@ -38,6 +38,14 @@ export function look(): Look {
   return { texts, connects, connection: status.connection, error: status.error?.name }
 }
 
+/** Lets no timer fire sooner than after some time. */
+export function throttleTimers(minMs: number): void {
+  const original = setTimeout
+  Object.assign(globalThis, {
+    setTimeout: (callback: () => void, ms = 0) => original(callback, Math.max(ms, minMs))
+  })
+}
+
 /** Uses up the quota, until not even a small record fits. */
 export async function fillQuota(): Promise<void> {
   const request = indexedDB.open('filler')

@@ -84,6 +84,19 @@ describe('deleting from an SQLite file', () => {
     expect(chat.messages.map(({ data }) => data)).to.deep.equal(['kept'])
   })
 
+  it('removes many messages at once from a full file', async () => {
+    const chat = await open()
+    const ids = await write(chat, ...Array.from({ length: 30 }, (_, index) => `private ${index}`))
+    const file = findOpenFile(toFileId(path))!
+    file.run('PRAGMA max_page_count = 1')
+    await failureOf('ERR_STORAGE_FULL', async () => {
+      for (let count = 0; ; count++)
+        file.change(() => file.set('marks', `waku-light/filler/${count}`, true))
+    })
+    await Promise.all(ids.map((id) => chat.remove(id)))
+    expect([chat.messages, isOnDisk('private')]).to.deep.equal([[], false])
+  })
+
   it('also clears the free pages of a file of version 1', async () => {
     const first = await open()
     const [id] = await write(first, 'kept', 'private').then((ids) => ids.slice(1))

@@ -59,13 +59,13 @@ export function reachTabs(name: string, locks: TabLocks | undefined): Users {
           post({ type: 'call', leader: asked, id, call })
         }
       }
-      // Without Web Locks, only its answer shows that there is a leading tab.
+      // Without Web Locks, the lead cannot be seen, and its answer may be slow. But where a channel is open, some tab leads.
       const isUnled = async (): Promise<boolean> => {
         isHeard = false
         post({ type: 'ping' })
         const { held = [] } = (await locks?.query()) ?? {}
         await delay(POLL_MS, signal)
-        return !isHeard && held.every((lock) => lock.name !== scope)
+        return !isHeard && !held.some((lock) => lock.name === scope || topics.isLock(lock.name))
       }
       for (let isOver = false; !isOver; ) {
         isOver = await Promise.race([answered, isUnled()])

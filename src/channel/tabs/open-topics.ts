@@ -42,12 +42,17 @@ export class OpenTopics {
       .then(this.#onChange, () => {})
   }
 
+  /** Whether a lock stands for an open topic. */
+  isLock(name = ''): boolean {
+    return name.startsWith(`${this.#prefix}{`)
+  }
+
   /** May list a topic several times. */
   async list(): Promise<Need[]> {
     const { held = [] } = (await this.#locks?.query().catch(() => undefined)) ?? {}
     const others = held
       .map(({ name = '' }) => name)
-      .filter((name) => name.startsWith(`${this.#prefix}{`))
+      .filter((name) => this.isLock(name))
       .map((name) => JSON.parse(name.slice(this.#prefix.length)) as SharedNeed)
     others.forEach((need) => this.allow(need.maxMessageBytes))
     return [...this.#own, ...others]
