@@ -44,7 +44,7 @@ export interface SendOptions {
 /**
  * What {@link Channel.cancel} has found.
  *
- * - `cancelled`: the message has not left this device. It is gone from `messages`.
+ * - `cancelled`: no node has accepted the message, and only one that has refused it can have seen it. It is gone from `messages`.
  * - `may-have-left`: an attempt had started, and nobody knows how it ended. The message stays, with the status `unknown` until a node
  *   delivers it.
  * - `sent`: a node has accepted it. The message stays.

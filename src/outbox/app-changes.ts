@@ -15,7 +15,7 @@ export function toRetried(entry: OutboxEntry, nowMs: number): OutboxEntry {
 
 /**
  * Ends an entry in the storage, from any tab. A delivery saves each attempt before it sends, and only one of two changes of a revision
- * is accepted. So an entry that ends as `failed` has not left, and never will.
+ * is accepted. So an entry that ends as `failed` is with no node, and is never sent again.
  *
  * @param dropContent - otherwise the content of a message that may have left is kept, so that it can be shown and retried
  * @returns the final entry, or undefined if there is none

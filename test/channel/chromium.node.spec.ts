@@ -186,6 +186,24 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     expect(await dump(first)).not.to.include('secret ')
   })
 
+  it('remove a message from a large record, and forget a topic, when the quota is full', async () => {
+    const tools = await context.newCDPSession(await newTab())
+    await tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 1_500_000 })
+    const neighbours = Array.from({ length: 19 }, () => randomBytes(1_400).toString('hex'))
+    await Promise.all(['secret 1', ...neighbours].map((data) => friend.send(data)))
+    await friend.flush()
+    const tab = await newTab()
+    await open(tab)
+    await tab.evaluate(() => page.channels[0]!.synced({ timeoutMs: Infinity }))
+    await tab.evaluate(() => page.fillQuota())
+    await remove(tab, 'secret 1')
+    expect((await look(tab)).texts).to.deep.equal(neighbours)
+    expect(await dump(tab)).not.to.include('secret 1')
+    await tab.evaluate(() => page.fillQuota())
+    await tab.evaluate((one) => page.forgetTopic('chat', one), topic)
+    expect(await dump(tab)).not.to.include(topic)
+  })
+
   it('end when a tab without channels forgets their topic, and leave the other topics alone', async () => {
     const tabs = await openTabs()
     const [first, second] = tabs

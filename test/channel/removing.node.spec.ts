@@ -2,7 +2,9 @@ import { expect } from 'chai'
 import { text } from 'waku-light/channel'
 import { createKeyPair, encrypted } from 'waku-light/encryption'
 import {
+  decodeLightPushRequest,
   decodeStoreQueryRequest,
+  encodeLightPushResponse,
   LIGHT_PUSH_3_PROTOCOL,
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
@@ -250,6 +252,28 @@ inBothRoles('cancel', (it) => {
     expect([textsOf(later), [...world.network.fates.keys()]]).to.deep.equal([['c'], ['c']])
     expect(await world.finish(later.cancel(ids[2]!))).to.equal('sent')
     expect(later.messages[0]).to.include({ status: 'stored' })
+  })
+
+  it('takes back a message that nodes have refused so far', async (world, open) => {
+    const chat = await open()
+    await world.finish(chat.synced())
+    const answer = world.network.answer.bind(world.network)
+    let refusals = 0
+    world.network.answer = async (node, link, request) => {
+      if (request.protocol !== LIGHT_PUSH_3_PROTOCOL) {
+        return await answer(node, link, request)
+      }
+      refusals++
+      const { requestId } = decodeLightPushRequest(request.bytes)
+      return encodeLightPushResponse({ requestId, statusCode: 429 })
+    }
+    const id = await world.finish(chat.send('hello'))
+    await world.pass(MINUTE)
+    expect(refusals).to.be.above(0)
+    expect(await world.finish(chat.cancel(id))).to.equal('cancelled')
+    world.network.answer = answer
+    await world.pass(10 * MINUTE)
+    expect([textsOf(chat), world.network.fates.size]).to.deep.equal([[], 0])
   })
 
   it('ends an attempt in flight, and shows the message as stored if that got through', async (world, open) => {

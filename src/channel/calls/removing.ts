@@ -3,7 +3,7 @@ import { assertText } from '../../lib/checks.ts'
 import { identify } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
-import { withReserve } from '../session/reserve.ts'
+import { assertRoom, withReserve } from '../session/reserve.ts'
 import { toKey } from '../topics.ts'
 import type { CancelOutcome } from '../types.ts'
 import type { Feed } from '../view/feed.ts'
@@ -21,6 +21,7 @@ export async function removeMessage<T>(
   await withReserve(archive, async () => {
     await stop(context, id, true)
     if (!list.removed.has(id)) {
+      await assertRoom(archive)
       await feed.remove([...new Set([id, replayId ?? (await findReplayId(context, id)) ?? id])])
     }
     await archive.scrub?.()

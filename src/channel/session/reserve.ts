@@ -4,6 +4,7 @@ import { hasErrorCode } from '../../errors.ts'
 const RESERVE = 'waku-light/channel/reserve'
 /** Saves reading the reserve at each start. */
 const RESERVE_BYTES = 'waku-light/channel/reserve-bytes'
+const ROOM = 'waku-light/channel/room'
 const PIECE_BYTES = 16_384
 
 /** Holds back as much of {@link ChannelArchive.reserveBytes} as fits. */
@@ -22,6 +23,11 @@ export async function fillReserve(archive: ChannelArchive): Promise<void> {
       // A smaller one may fit.
     }
   }
+}
+
+/** Rejects if the disk is full. A large write must not find that out: in Chromium, it uses up more than the reserve even if it fails. */
+export async function assertRoom(archive: ChannelArchive): Promise<void> {
+  await archive.setMark(ROOM, true)
 }
 
 /** Runs a task that deletes something. If the disk is full, runs it again in the room of the reserve. */
