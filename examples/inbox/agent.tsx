@@ -89,7 +89,7 @@ function Row({ me, visitor, name, pane, isSelected, onSelect, onLeave }: RowProp
     >
       <Confirm
         label="Leave"
-        question="Delete this conversation from this browser? Unsent answers are dropped. The visitor keeps a copy, and the conversation returns if they write again."
+        question="Delete this conversation from this browser? Unsent answers are dropped. The visitor keeps a copy, and the whole conversation returns if they write again, with the messages that you deleted."
         onConfirm={() => onLeave().then(() => localStorage.removeItem(openedKey))}
       />
     </Thread>

@@ -44,6 +44,8 @@ async function readAgent(text: string): Promise<Uint8Array> {
 }
 
 async function logIn(storage: string): Promise<User> {
+  // Another tab would go on with the deleted key.
+  new BroadcastChannel(`${storage} left`).addEventListener('message', showLeft)
   return { ...(await loadKeyPair(`${storage}/keys`)), storage }
 }
 
@@ -52,6 +54,11 @@ async function logOut({ storage }: User): Promise<void> {
   for (const name of Object.keys(localStorage).filter((one) => one.startsWith(storage))) {
     localStorage.removeItem(name)
   }
+  new BroadcastChannel(`${storage} left`).postMessage(null)
+  showLeft()
+}
+
+function showLeft(): void {
   show(
     <Card title="You have left">
       <p>Your messages and your key are deleted from this browser.</p>

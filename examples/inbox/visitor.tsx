@@ -1,4 +1,4 @@
-import { type ReactNode, useState } from 'react'
+import { type ReactNode, useRef, useState } from 'react'
 import { knock, type Note, type User, useConversation } from './messaging.ts'
 import { Card, Confirm } from './parts.tsx'
 import { Thread } from './thread.tsx'
@@ -13,6 +13,7 @@ interface Props {
 export function Visitor({ me, agent, onLogOut }: Props): ReactNode {
   const [name, setName] = useState(() => localStorage.getItem(me.storage))
   const chat = useConversation(me, agent)
+  const lastSend = useRef<Promise<unknown>>(Promise.resolve())
 
   function join(form: FormData): void {
     const typed = (form.get('name') as string).trim()
@@ -39,7 +40,12 @@ export function Visitor({ me, agent, onLogOut }: Props): ReactNode {
       </Card>
     )
   }
-  const send = (note: Note) => Promise.all([chat.send(note), knock(me, agent, name)])
+  // The knock is saved first, because the agent would never see a message without one. Each note waits for the one before.
+  const send = (note: Note): Promise<unknown> => {
+    const sending = lastSend.current.then(() => knock(me, agent, name)).then(() => chat.send(note))
+    lastSend.current = sending.catch(() => {})
+    return sending
+  }
   return (
     <main className="single">
       <Thread chat={chat} title="Support" send={send} isShown>

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -104,8 +105,12 @@ describe('the example inbox', () => {
     expect(await textsOf(grace)).to.deep.equal(['Hello'])
 
     expect(await databasesOf(grace)).to.have.length(3)
+    const otherTab = await grace.context().newPage()
+    await otherTab.goto(link.href)
+    await message(otherTab, 'Hello').waitFor()
     await leave(grace)
     await grace.getByText('You have left').waitFor()
+    await otherTab.getByText('You have left').waitFor()
     expect(await databasesOf(grace)).to.deep.equal([])
     expect(await grace.evaluate(() => localStorage.length)).to.equal(0)
     await row('Grace').getByLabel('online').waitFor({ state: 'detached' })
@@ -119,11 +124,12 @@ describe('the example inbox', () => {
     ] as const) {
       await attach(from, PHOTO)
       const photo = to.locator('.message:not(.own) img')
-      const bytes = await photo.evaluate(async (image: HTMLImageElement) => {
+      const hash = await photo.evaluate(async (image: HTMLImageElement) => {
         await image.decode()
-        return [...new Uint8Array(await (await fetch(image.src)).arrayBuffer())]
+        const bytes = await (await fetch(image.src)).arrayBuffer()
+        return [...new Uint8Array(await crypto.subtle.digest('SHA-256', bytes))]
       })
-      expect(Buffer.from(bytes).equals(PHOTO.buffer)).to.equal(true)
+      expect(hash).to.deep.equal([...createHash('sha256').update(PHOTO.buffer).digest()])
     }
   })
 
@@ -203,7 +209,19 @@ describe('the example inbox', () => {
     await second!.close()
     await ada.getByText('No connection').waitFor()
     const alan = await visit('Alan')
+    // The page goes as soon as it shows the message, so the knock has to be saved by then.
+    const reloaded = alan.waitForEvent('load')
+    await alan.evaluate(() => {
+      const observer = new MutationObserver(() => {
+        if (document.querySelector('.message')) {
+          observer.disconnect()
+          location.reload()
+        }
+      })
+      observer.observe(document.body, { childList: true, subtree: true })
+    })
     await say(alan, 'First words, offline')
+    await reloaded
     await say(ada, 'Written in anger')
     await say(ada, 'Written offline')
     await say(agent, 'Answered meanwhile')
