@@ -63,6 +63,19 @@ export function channelArchiveContract(
       expect(recent).to.include.members(removed.map(identify))
     })
 
+    it('removes a message that arrives while it is being removed', async () => {
+      const [message] = history(1)
+      const racing: ChannelArchive = {
+        ...archive,
+        async updateReceipts(...args) {
+          await archive.putMany([message!])
+          await archive.updateReceipts(...args)
+        }
+      }
+      await removeForGood(racing, message!.contentTopic, [identify(message!)])
+      expect(await archive.count()).to.equal(0)
+    })
+
     it('numbers the messages of each topic as they arrive, late ones too', async () => {
       const told: [string, number][] = []
       archive.onArrival((topic, { length }) => told.push([topic, length]))
