@@ -12,6 +12,7 @@ import {
 } from 'waku-light/wire'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
 import { isLong } from '../../test/helpers/property.ts'
+import { SlowLink } from '../../test/helpers/slow-link.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { toFrame } from '../src/streams.ts'
 import { askFilter, takePushes } from './helpers/filter.ts'
@@ -98,6 +99,25 @@ describe('the buffers of a node', () => {
     }
     await waitFor('all messages', () => node.messageCount() === 24)
     expect(await evictions(node)).to.equal(0)
+  })
+
+  it('keep relaying to a peer that has fallen behind by more than 16 MiB', async () => {
+    const node = await start({ maxMessageBytes: 1_100_000 })
+    const link = new SlowLink({ kbitPerSecond: 1e7 })
+    resources.add(() => link.close())
+    const peers = [await link.relay(addressOf(node))]
+    const peer = await start({ standalone: false, maxMessageBytes: 1_100_000, peers })
+    await waitFor('the relay', () => node.relayPeerCount(TOPIC) + peer.relayPeerCount(TOPIC) === 2)
+    const client = await resources.client()
+    link.kbitPerSecond = 0
+    for (let mark = 0; mark < 18; mark++) {
+      const payload = new Uint8Array(1_000_000).fill(mark)
+      await push(client, addressOf(node), encodeMessage({ payload }))
+    }
+    link.kbitPerSecond = 1e7
+    const isCutOff = () => peer.relayPeerCount(TOPIC) === 0
+    await waitFor('the burst', () => isCutOff() || peer.messageCount() >= 16)
+    expect(isCutOff()).to.equal(false)
   })
 
   it('take a large message to every subscriber at once, although TLS makes each write wait', async () => {

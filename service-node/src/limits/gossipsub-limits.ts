@@ -1,6 +1,7 @@
 // gossipsub (17.2.2) empties its caches only by age, so their size would depend on how fast a peer sends.
 import type { GossipSub } from '@libp2p/gossipsub'
-import { CHUNK_BYTES, compact } from './chunks.ts'
+import type { Stream } from '@libp2p/interface'
+import { CHUNK_BYTES, type Chunks, compact } from './chunks.ts'
 
 /** The messages that peers can ask for after they were announced. Store resume fetches what a peer misses. */
 const MAX_CACHED_BYTES = 16 * 1024 * 1024
@@ -25,8 +26,14 @@ interface Rpc {
   >
 }
 
+interface OutboundStream {
+  readonly rawStream: Stream
+  pushPrefixed(data: Chunks): void
+}
+
 /** Internals of gossipsub. */
 interface Internals {
+  readonly streamsOutbound: Map<string, OutboundStream>
   decodeRpcLimits: { readonly maxControlMessages: number }
   decodeRpc(bytes: Uint8Array): Rpc
   readonly mcache: {
@@ -52,6 +59,26 @@ export function limitGossipsub(gossipsub: GossipSub, topicCount: number): void {
   limitControlMessages(internals, topicCount)
   limitMessages(internals)
   limitIds(internals)
+  skipWhileFull(internals)
+}
+
+/**
+ * A peer that has fallen behind misses messages, which store resume fetches. Otherwise libp2p resets the full stream, and gossipsub
+ * opens no other for as long as the connection lasts.
+ */
+function skipWhileFull({ streamsOutbound }: Internals): void {
+  const set = streamsOutbound.set.bind(streamsOutbound)
+  streamsOutbound.set = (id, stream) => {
+    const push = stream.pushPrefixed.bind(stream)
+    stream.pushPrefixed = (data) => {
+      const { writeBufferLength, maxWriteBufferLength = Infinity } = stream.rawStream
+      if (writeBufferLength + data.byteLength > maxWriteBufferLength) {
+        throw new Error('the peer has fallen behind') // gossipsub logs it, and goes on.
+      }
+      push(data)
+    }
+    return set(id, stream)
+  }
 }
 
 function limitControlMessages(gossipsub: Internals, topicCount: number): void {
