@@ -21,7 +21,7 @@ const MAX_DETAIL_LENGTH = 500
 const UNRELAYED = 'the node has no relay peers, so readers at other nodes may not get the message'
 
 /** Returns the time in milliseconds by the device's clock, less a skew. */
-export function readClock(settings: OutboxSettings, skewMs = 0): number {
+function readClock(settings: OutboxSettings, skewMs = 0): number {
   return settings.clock() + settings.skewMs() - skewMs
 }
 
