@@ -63,8 +63,8 @@ export function limitGossipsub(gossipsub: GossipSub, topicCount: number): void {
 }
 
 /**
- * A peer that has fallen behind misses messages, which store resume fetches. Otherwise libp2p resets the full stream, and gossipsub
- * opens no other for as long as the connection lasts.
+ * Skips messages for a peer that has fallen behind. Otherwise libp2p resets the full stream, and gossipsub opens no other for as long as
+ * the connection lasts.
  */
 function skipWhileFull({ streamsOutbound }: Internals): void {
   const set = streamsOutbound.set.bind(streamsOutbound)
