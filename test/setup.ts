@@ -4,6 +4,7 @@ import { findChromium } from './helpers/browsers.ts'
 import './helpers/expected-errors.ts'
 
 const LEAK_TIMEOUT_MS = 30_000
+const { NODE_ENV } = process.env
 
 /** Resources that may stay open: the timer of the `afterAll` hook, and what an earlier file was blamed for. */
 let allowedCount = 1
@@ -36,6 +37,9 @@ export const mochaHooks = {
 
   /** Fails if sockets, timers or child processes stay open. */
   async afterAll(): Promise<void> {
+    if (NODE_ENV === undefined) {
+      delete process.env.NODE_ENV // Vite sets it when it builds, and React would then load half of another build.
+    }
     const endMs = performance.now() + LEAK_TIMEOUT_MS
     await new Promise(setImmediate) // mocha starts the timer of this hook
     while (listOpen().length > allowedCount) {
