@@ -1,5 +1,10 @@
 import { encryptSymmetric } from '../encryption/ciphers.ts'
-import { hasErrorCode, LimitExceededError, NotStoredError } from '../errors.ts'
+import {
+  hasErrorCode,
+  InvalidArgumentError,
+  LimitExceededError,
+  NotStoredError
+} from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { distinctTimes } from '../lib/time.ts'
 import { toCause } from '../light-push/attempt.ts'
@@ -178,7 +183,7 @@ export class Uploader {
     const { blob } = piece
     const { lightPush, transfer, place, proof, clock } = this.#init
     const { pubsubTopic, key } = place
-    const plain = new Uint8Array(await blob.arrayBuffer())
+    const plain = await read(blob)
     const payload = await encryptSymmetric(() => plain, key)
     const outbox = { now: clock, createTimestamp: this.#createTimestamp }
     const onProgress = (event: PushProgress): void => {
@@ -256,6 +261,15 @@ export class Uploader {
     const { missing, refusal } = await this.#finder.find(parts, ask)
     this.#refusal = refusal
     return missing
+  }
+}
+
+async function read(blob: Blob): Promise<Uint8Array<ArrayBuffer>> {
+  try {
+    return new Uint8Array(await blob.arrayBuffer())
+  } catch (cause) {
+    const problem = 'cannot be read; choose it again if it was changed or deleted'
+    throw Object.assign(new InvalidArgumentError('file', problem), { cause })
   }
 }
 

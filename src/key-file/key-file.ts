@@ -87,7 +87,11 @@ function skipComments(text: string): string {
 function toPath(file: string | URL): string {
   const text = typeof file === 'string' ? unwrap(file) : (file?.href ?? '')
   if (text.startsWith('file:///')) {
-    return fileURLToPath(text)
+    try {
+      return fileURLToPath(text)
+    } catch {
+      throw new InvalidArgumentError('file', 'is not a valid file URL; use a plain path')
+    }
   }
   if (text === '' || /^([a-z]{2,}:|~[/\\])/i.test(text)) {
     throw new InvalidArgumentError(

@@ -99,7 +99,7 @@ export function bytes(): Codec<Uint8Array> {
   }
 }
 
-/** Tries whatever the version, because anybody can change that field. Cipher text is never valid UTF-8. */
+/** Tries whatever the version, because anybody can change that field. Cipher text is too long to be valid UTF-8 by chance. */
 function decodeText({ payload, version }: WakuMessage): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(payload)

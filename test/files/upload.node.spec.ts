@@ -205,6 +205,15 @@ describe('uploadFile', () => {
     expect(error).to.include({ statusCode: 403 })
   })
 
+  it('says so if the file cannot be read any more', async () => {
+    const cause = new DOMException('The blob could not be read', 'NotReadableError')
+    const changed = new Blob(['text'])
+    changed.slice = () => changed
+    changed.arrayBuffer = () => Promise.reject(cause)
+    const error = await failureOf(upload({}, changed))
+    expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'file', cause })
+  })
+
   it('turns to another node if one refuses', async () => {
     node.onPush = () => ({ statusCode: 421 })
     const clients = connect([node, new ScriptedNode('other')])

@@ -114,7 +114,7 @@ describe('a key file', () => {
   })
 
   itOnPosix('says what is wrong with a path', async () => {
-    for (const path of ['', undefined, '~/bot.key']) {
+    for (const path of ['', undefined, '~/bot.key', 'file:///a%2Fb', 'file:///%']) {
       await expectFailure(loadKeyFile(path as never), 'ERR_INVALID_ARGUMENT', 'plain path')
     }
     await expectFailure(loadKeyFile(join(file, 'key')), 'ERR_STORAGE', 'folder does not exist')
