@@ -295,6 +295,18 @@ inBothRoles('cancel', (it) => {
     expect(await world.finish(chat.cancel(id))).to.equal('sent')
   })
 
+  it('does not read the whole topic for a message that may have left', async (world, open) => {
+    const chat = await open()
+    await world.finish(chat.synced())
+    watch(world, LIGHT_PUSH_3_PROTOCOL, () => new Promise(() => {}))
+    const id = await world.finish(chat.send('hello'))
+    const { archive } = world.browser
+    const { walk } = archive
+    let walks = 0
+    Object.assign(archive, { walk: (...args: Parameters<typeof walk>) => (walks++, walk(...args)) })
+    expect([await world.finish(chat.cancel(id)), walks]).to.deep.equal(['may-have-left', 0])
+  })
+
   it('does not know what a tab did before it died, and sends again only on retry', async (world, open) => {
     const first = await open()
     await world.finish(first.synced())

@@ -41,7 +41,11 @@ export async function cancelMessage<T>(
     await context.stores.archive.scrub?.()
     return 'cancelled'
   }
-  if (state === 'published' || state === 'stored' || (await findReplayId(context, id))) {
+  if (
+    state === 'published' ||
+    state === 'stored' ||
+    (await findReplayId(context, id, view.list.replayIdOf(id)))
+  ) {
     return 'sent'
   }
   if (state === undefined) {
@@ -67,13 +71,19 @@ async function stop(
   return entry
 }
 
-/** Returns the id under which the archive knows a message. Only for an encrypted one can it differ from the public id. */
+/**
+ * Returns the id under which the archive knows a message. Only for an encrypted one can it differ from the public id.
+ *
+ * @param listed - the replay id, if the list has the message. Without it, the whole topic may be read
+ */
 async function findReplayId(
   { stores: { archive, secret }, topic: { contentTopic }, signal }: ChannelContext<unknown>,
-  id: string
+  id: string,
+  listed?: string
 ): Promise<string | undefined> {
-  if ((await archive.findReceipts(contentTopic, [id])).length > 0) {
-    return id
+  const [receipt] = await archive.findReceipts(contentTopic, [listed ?? id])
+  if (receipt ?? listed) {
+    return receipt?.id
   }
   for await (const message of archive.walk({ contentTopics: [contentTopic] }, { signal })) {
     const identity = message.version ? identify(message, secret) : undefined
