@@ -91,9 +91,14 @@ export class FilterNodes implements PushReceiver {
       this.#assign()
       this.#changes.emit() // lets a pending remove() return
     } else {
-      this.#nodes.forEach((node) => node.retryForbidden(subscriber.topics.keys()))
-      this.#assignSoon()
+      this.retryForbidden(subscriber)
     }
+  }
+
+  /** Asks for the topics of a subscription, also at nodes that have forbidden them. */
+  retryForbidden({ topics }: Subscriber): void {
+    this.#nodes.forEach((node) => node.retryForbidden(topics.keys()))
+    this.#assignSoon()
   }
 
   /** Stops serving a subscription. If it was the last one, unsubscribes from the nodes and waits briefly for their answers. */

@@ -67,6 +67,8 @@ export interface FilterSubscription {
    * pings and deliver nothing.
    */
   reportStored(messages: readonly Omit<StoredMessage, 'payload'>[]): void
+  /** Asks the nodes again that have forbidden a topic, for example after a login. Otherwise that happens after five minutes. */
+  retryForbidden?(): void
   /** Ends the subscription. No message is delivered afterwards. Safe to call more than once. */
   close(): Promise<void>
 }

@@ -69,6 +69,10 @@ export class Subscription implements FilterSubscription, Subscriber {
     this.#nodes.reportStored(messages)
   }
 
+  retryForbidden(): void {
+    this.#nodes.retryForbidden(this)
+  }
+
   deliver(message: StoredMessage): void {
     report(this.#onMessage, message)
   }

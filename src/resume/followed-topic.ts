@@ -119,13 +119,19 @@ export class FollowedTopic {
     this.#isReachable = true
     this.#isCutOff = false
     if (isForbidden(this.#error)) {
-      this.#pauses.wake() // We have been admitted.
+      this.retryForbidden() // We have been admitted.
     }
     this.#setError(undefined)
     // The next comparison lists the later ones again.
     this.#subscription?.reportStored(
       own.filter(({ timestamp }) => timestamp < this.scope.recent.from)
     )
+  }
+
+  /** Subscribes at once if the nodes have forbidden that so far. */
+  retryForbidden(): void {
+    this.#pauses.wake()
+    this.#subscription?.retryForbidden?.()
   }
 
   /** Reports that a comparison has failed, or that no node is connected. */

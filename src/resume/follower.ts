@@ -262,7 +262,10 @@ export function createFollower(
         }
         return scope.readSince !== 0n
       }),
-    sync: (topic, signal) => call(topic, signal, (scope, { sync }, ended) => sync(scope, ended)),
+    async sync(topic, signal) {
+      await call(topic, signal, (scope, { sync }, ended) => sync(scope, ended))
+      entries.get(toName(topic))?.topic.retryForbidden() // The app may have logged in since.
+    },
     wake: () => groups.forEach(({ group }) => group.wake()),
     reload(contentTopic) {
       for (const { topic, stop } of entries.values()) {

@@ -115,6 +115,24 @@ describe('a client that a node refuses', () => {
     expect(chat.status.error).to.equal(undefined)
   })
 
+  for (const withdrawn of [['query', 'subscribe'], ['subscribe']]) {
+    it(`is live again after synced() when it may ${withdrawn.join(' and ')} again`, async () => {
+      isAllowed = () => true
+      const chat = await open(OPEN)
+      await waitFor('it is live', () => chat.status.connection === 'live')
+      const refused = new Set<string>()
+      isAllowed = ({ action }) => !(withdrawn.includes(action) && refused.add(action))
+      node.removeServiceNode(strict.peerId) // A node that withdraws a permission hangs up too.
+      await node.dial(strict.multiaddrs[0]!)
+      await waitFor('the refusals', () => refused.size === withdrawn.length)
+      await errorOf(chat.synced()) // The refusals arrive before its answer.
+
+      isAllowed = () => true
+      await chat.synced()
+      await waitFor('it is live again', () => chat.status.connection === 'live')
+    })
+  }
+
   it('does not keep asking whether a message is stored if it may only write', async () => {
     isAllowed = ({ action }) => action === 'push'
     const chat = await open(OPEN)
