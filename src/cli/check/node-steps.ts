@@ -99,7 +99,14 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
         'Use a node that serves this shard, or add the shard to this one.'
       )
     }
-    return `${shards.join(', ')}${check.topic === undefined ? '' : `; ${check.topic} is on ${pubsubTopic}`}`
+    const detail = `${shards.join(', ')}${check.topic === undefined ? '' : `; ${check.topic} is on ${pubsubTopic}`}`
+    // A node states the shards that it serves, not those of its network.
+    const isGuess =
+      (target.network ?? target.shard) === undefined &&
+      'shards' in network &&
+      network.shards.join() === shards.join()
+    const advice = `Clients assume that the network has ${shards.length} ${shards.length === 1 ? 'shard' : 'shards'}. If it has more, give --cluster-id and --shard-count, and give apps the option "network".`
+    return isGuess ? { status: 'ok', detail, advice } : detail
   })
   await steps.run(
     'services',
