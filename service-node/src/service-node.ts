@@ -278,6 +278,11 @@ class RunningNode implements ServiceNode {
         logger.error({ reason: errorMessage(error) }, 'cannot archive a relayed message')
       })
     })
+    this.#node.services.pubsub.addEventListener('gossipsub:heartbeat', () => {
+      publisher.relayLate().catch((error: unknown) => {
+        logger.error({ reason: errorMessage(error) }, 'cannot relay a message')
+      })
+    })
     this.#resume.start()
     this.#maintenanceTimer = setInterval(() => this.#maintain(host), MAINTENANCE_INTERVAL_MS)
     this.#maintain(host)

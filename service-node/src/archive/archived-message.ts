@@ -20,18 +20,20 @@ export interface ArchivedMessage {
   readonly encoded: Uint8Array
 }
 
+type Dated = Pick<WakuMessage, 'timestamp' | 'ephemeral'>
+
 /** Messages whose timestamp differs from the node's clock by more than this are not archived, in nanoseconds. */
 const ARCHIVE_WINDOW_NS = 20_000_000_000n
 
 /** Whether to archive a new message: it is not ephemeral and its timestamp is close to the node's clock (13/WAKU2-STORE). */
-export function isArchivable(message: WakuMessage, now: bigint): boolean {
+export function isArchivable(message: Dated, now: bigint): boolean {
   const { timestamp = 0n } = message
   const distance = timestamp > now ? timestamp - now : now - timestamp
   return isStorable(message) && distance <= ARCHIVE_WINDOW_NS
 }
 
 /** Whether a message of any age may be archived: it is not ephemeral and has a timestamp. */
-export function isStorable({ ephemeral, timestamp = 0n }: WakuMessage): boolean {
+export function isStorable({ ephemeral, timestamp = 0n }: Dated): boolean {
   return ephemeral !== true && timestamp !== 0n
 }
 

@@ -12,6 +12,7 @@ import {
 import type { Clock } from '../clock.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { Relay } from './relay.ts'
+import { Unrelayed } from './unrelayed.ts'
 
 /** The result of a push. */
 export type PublishOutcome =
@@ -39,6 +40,7 @@ export class Publisher {
   /** Hashes of relayed messages, oldest first, with the number of peers if it is known. */
   readonly #relayed = new Map<string, number | undefined>()
   readonly #inFlight = new Map<string, Promise<PublishOutcome>>()
+  readonly #unrelayed = new Unrelayed()
 
   /** @param isStandalone - whether a message counts as published without a relay peer */
   constructor(components: PublisherComponents, isStandalone: boolean) {
@@ -63,16 +65,20 @@ export class Publisher {
     await this.#components.access.check(caller, 'push', [message.contentTopic])
     const row = this.#toRow(pubsubTopic, message, encoded)
     await this.#accept(row, isKept, caller)
-    const key = toHex(row.hash)
-    if (this.#relayed.has(key)) {
-      return { status: 'published', relayPeerCount: this.#relayed.get(key) }
-    }
-    let outcome = this.#inFlight.get(key)
-    if (outcome === undefined) {
-      outcome = this.#relay(pubsubTopic, encoded, key).finally(() => this.#inFlight.delete(key))
-      this.#inFlight.set(key, outcome)
+    const outcome = await this.#relayOnce(row)
+    if (isKept && outcome.status === 'not-relayed') {
+      this.#unrelayed.add(toHex(row.hash), row)
     }
     return outcome
+  }
+
+  /** Relays the archived messages that have found no peer so far, as long as other nodes would archive them. */
+  async relayLate(): Promise<void> {
+    await this.#unrelayed.retry(
+      async (row) =>
+        !isArchivable(row, this.#components.now()) ||
+        (await this.#relayOnce(row)).status === 'published'
+    )
   }
 
   /**
@@ -117,6 +123,19 @@ export class Publisher {
       }
     }
     subscriptions.push(row)
+  }
+
+  async #relayOnce({ hash, pubsubTopic, encoded }: ArchivedMessage): Promise<PublishOutcome> {
+    const key = toHex(hash)
+    if (this.#relayed.has(key)) {
+      return { status: 'published', relayPeerCount: this.#relayed.get(key) }
+    }
+    let outcome = this.#inFlight.get(key)
+    if (outcome === undefined) {
+      outcome = this.#relay(pubsubTopic, encoded, key).finally(() => this.#inFlight.delete(key))
+      this.#inFlight.set(key, outcome)
+    }
+    return outcome
   }
 
   async #relay(pubsubTopic: string, encoded: Uint8Array, key: string): Promise<PublishOutcome> {

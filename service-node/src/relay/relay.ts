@@ -23,7 +23,7 @@ export function wakuGossipsub(
 ): ReturnType<typeof gossipsub> {
   const create = gossipsub({
     globalSignaturePolicy: StrictNoSign,
-    msgIdFn: ({ data }) => createHash('sha256').update(data).digest(),
+    msgIdFn: ({ data }) => toMessageId(data),
     fallbackToFloodsub: false,
     // Makes `publish()` fail if there are no peers, so that the same message can be published later.
     allowPublishToZeroTopicPeers: false,
@@ -37,6 +37,16 @@ export function wakuGossipsub(
     service.protocols.splice(0, service.protocols.length, RELAY_PROTOCOL)
     return service
   }
+}
+
+function toMessageId(encoded: Uint8Array): Uint8Array {
+  return createHash('sha256').update(encoded).digest()
+}
+
+/** Internals of gossipsub: the ids of the messages that it would call duplicates. */
+interface Seen {
+  readonly seenCache: { readonly entries: Map<string, unknown> }
+  msgIdToStrFn(id: Uint8Array): string
 }
 
 /** The result of {@link Relay.publish}. */
@@ -105,9 +115,13 @@ export class Relay {
   async publish(pubsubTopic: string, encoded: Uint8Array): Promise<RelayResult> {
     try {
       const { recipients } = await this.#gossipsub.publish(pubsubTopic, encoded)
-      return recipients.length > 0
-        ? { status: 'relayed', relayPeerCount: recipients.length }
-        : { status: 'no-peers' }
+      if (recipients.length > 0) {
+        return { status: 'relayed', relayPeerCount: recipients.length }
+      }
+      // No peer's stream took it. Otherwise the next attempt would pass for a duplicate, and so for a success.
+      const seen = this.#gossipsub as unknown as Seen
+      seen.seenCache.entries.delete(seen.msgIdToStrFn(toMessageId(encoded)))
+      return { status: 'no-peers' }
     } catch (error) {
       const text = error instanceof Error ? error.message : ''
       if (text === 'PublishError.Duplicate') {
