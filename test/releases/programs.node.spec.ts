@@ -70,7 +70,7 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
   },
   '182939a': {
     'docs/connections.md:85': CONNECTS,
-    'docs/slow-links.md:10': { shows: /payload/ } // the newest 50, which depend on the samples before
+    'docs/slow-links.md:10': READS
   }
 }
 

@@ -52,7 +52,7 @@ export function itRuns(samples: readonly Sample[]): void {
     folder = resolve(mkdtempSync('.cache/run-'))
     node = await startSeededNode()
     for (const [index, { code, prepend = '', append = '' }] of samples.entries()) {
-      const local = code.replace(ADDRESS, `'${node.address}'`)
+      const local = code.replace(ADDRESS, 'globalThis.serviceNodes[0]')
       writeFileSync(
         join(folder, `${index}.ts`),
         `${prepend}\n${local}\n${append}\nconsole.log('${END}')\nexport {}`
@@ -74,7 +74,15 @@ export function itRuns(samples: readonly Sample[]): void {
       const running = NEEDS_NODE.test(sample.code)
         ? startProcess(folder, index, node)
         : await startPage(browser, server, index, sample, node)
-      await check(running, sample, node).finally(running.stop)
+      try {
+        await check(running, sample, node).finally(running.stop)
+      } finally {
+        // The slower the machine, the more was said, and the next samples look for "earlier" among the newest messages.
+        if (sample.isEndless) {
+          await node.close()
+          node = await startSeededNode()
+        }
+      }
     })
   }
 }
