@@ -128,10 +128,12 @@ export class FollowedTopic {
     )
   }
 
-  /** Subscribes at once if the nodes have forbidden that so far. */
+  /** Subscribes at once if the nodes have forbidden that so far. A live topic stays at its nodes. */
   retryForbidden(): void {
-    this.#pauses.wake()
-    this.#subscription?.retryForbidden?.()
+    if (!this.isLive) {
+      this.#pauses.wake()
+      this.#subscription?.retryForbidden?.()
+    }
   }
 
   /** Reports that a comparison has failed, or that no node is connected. */

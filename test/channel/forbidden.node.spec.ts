@@ -120,18 +120,30 @@ describe('a client that a node refuses', () => {
       isAllowed = () => true
       const chat = await open(OPEN)
       await waitFor('it is live', () => chat.status.connection === 'live')
-      const refused = new Set<string>()
-      isAllowed = ({ action }) => !(withdrawn.includes(action) && refused.add(action))
+      const refused: string[] = []
+      isAllowed = ({ action }) => !(withdrawn.includes(action) && refused.push(action))
       node.removeServiceNode(strict.peerId) // A node that withdraws a permission hangs up too.
       await node.dial(strict.multiaddrs[0]!)
-      await waitFor('the refusals', () => refused.size === withdrawn.length)
-      await errorOf(chat.synced()) // The refusals arrive before its answer.
+      await waitFor('the refusals', () => withdrawn.every((one) => refused.includes(one)))
+      await errorOf(new StoreClient(node).last({ contentTopics: [OPEN] }, 1)) // The refusals arrive before its answer.
 
       isAllowed = () => true
       await chat.synced()
       await waitFor('it is live again', () => chat.status.connection === 'live')
     })
   }
+
+  it('leaves a refusing node alone at synced() while it is live at another', async () => {
+    let subscribes = 0
+    isAllowed = ({ action }) => action !== 'subscribe' || ++subscribes === 0
+    node = await connect(strict, await startNode({}))
+    const chat = await open(OPEN)
+    await waitFor('both have answered', () => subscribes > 0 && chat.status.connection === 'live')
+    await chat.synced()
+    await chat.synced()
+    await sleep(2_000) // Longer than the pause between two requests.
+    expect(subscribes).to.equal(1)
+  })
 
   it('does not keep asking whether a message is stored if it may only write', async () => {
     isAllowed = ({ action }) => action === 'push'
