@@ -104,6 +104,8 @@ describe('the installed libp2p packages', () => {
           [
             'mesh',
             'backoff',
+            'msgIdToStrFn',
+            'streamsOutbound',
             'decodeRpc',
             'decodeRpcLimits.maxControlMessages',
             'mcache.msgs',

@@ -40,12 +40,13 @@ export class Publisher {
   /** Hashes of relayed messages, oldest first, with the number of peers if it is known. */
   readonly #relayed = new Map<string, number | undefined>()
   readonly #inFlight = new Map<string, Promise<PublishOutcome>>()
-  readonly #unrelayed = new Unrelayed()
+  readonly #unrelayed: Unrelayed
 
   /** @param isStandalone - whether a message counts as published without a relay peer */
   constructor(components: PublisherComponents, isStandalone: boolean) {
     this.#components = components
     this.#isStandalone = isStandalone
+    this.#unrelayed = new Unrelayed(components.now)
   }
 
   /**
@@ -72,13 +73,9 @@ export class Publisher {
     return outcome
   }
 
-  /** Relays the archived messages that have found no peer so far, as long as other nodes would archive them. */
+  /** Relays the archived messages that have found no peer so far. */
   async relayLate(): Promise<void> {
-    await this.#unrelayed.retry(
-      async (row) =>
-        !isArchivable(row, this.#components.now()) ||
-        (await this.#relayOnce(row)).status === 'published'
-    )
+    await this.#unrelayed.retry(async (row) => (await this.#relayOnce(row)).status === 'published')
   }
 
   /**

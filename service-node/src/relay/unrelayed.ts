@@ -1,4 +1,9 @@
-import { type ArchivedMessage, estimateDiskBytes } from '../archive/archived-message.ts'
+import {
+  type ArchivedMessage,
+  estimateDiskBytes,
+  isArchivable
+} from '../archive/archived-message.ts'
+import type { Clock } from '../clock.ts'
 import { compact } from '../limits/chunks.ts'
 
 /** A peer gets all of them at once, so this stays well below what its stream holds. */
@@ -9,8 +14,13 @@ const MAX_BYTES = 4 * 1024 * 1024
  * them. That is common after a restart, when waiting clients are back before the peers.
  */
 export class Unrelayed {
+  readonly #now: Clock
   readonly #rows = new Map<string, ArchivedMessage>()
   #bytes = 0
+
+  constructor(now: Clock) {
+    this.#now = now
+  }
 
   /** Keeps a message if there is room. */
   add(key: string, row: ArchivedMessage): void {
@@ -21,11 +31,13 @@ export class Unrelayed {
     }
   }
 
-  /** Tries the messages in their order, until one of a pubsub topic fails. `relay` returns whether the message can go. */
+  /** Tries the messages in their order, until one of a pubsub topic fails. Drops those that other nodes would no longer archive. */
   async retry(relay: (row: ArchivedMessage) => Promise<boolean>): Promise<void> {
     const blocked = new Set<string>()
     for (const [key, row] of this.#rows) {
-      if (blocked.has(row.pubsubTopic) || !(await relay(row))) {
+      const isOver =
+        !isArchivable(row, this.#now()) || (!blocked.has(row.pubsubTopic) && (await relay(row)))
+      if (!isOver) {
         blocked.add(row.pubsubTopic)
       } else if (this.#rows.delete(key)) {
         this.#bytes -= estimateDiskBytes(row)
