@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { text } from 'waku-light/channel'
-import { createKeyPair, encrypted } from 'waku-light/encryption'
+import { type Codec, text } from 'waku-light/channel'
+import { fromHex } from 'waku-light/message'
 import {
   decodeLightPushRequest,
   decodeStoreQueryRequest,
@@ -20,6 +20,17 @@ import {
   textsOf,
   type World
 } from './simulated-world.ts'
+
+/** A point of secp256k1 with an odd y. A payload for a public key that starts with one has a replay id that is not its id. */
+const ODD_POINT = fromHex(
+  '0479be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798b7c52588d95c3b9aa25b0403f1eef75702e84bb7597aabe663b82f6f04ef2777'
+)
+
+/** Stands in for `encrypted`, because WebCrypto does not wait for simulated time. */
+const forPublicKey: Codec<string> = {
+  encode: (data) => ({ version: 1, payload: Buffer.concat([ODD_POINT, Buffer.from(data)]) }),
+  decode: ({ payload }) => ({ data: new TextDecoder().decode(payload.subarray(ODD_POINT.length)) })
+}
 
 /** The payloads in the archive and in the outbox. */
 async function storedTexts({ browser: { archive, outbox } }: World): Promise<string[]> {
@@ -194,8 +205,7 @@ inBothRoles('remove', (it) => {
   })
 
   it('finds a message for a public key that is not in the list', async (world, open) => {
-    const { publicKey, privateKey } = createKeyPair()
-    const codec = encrypted(text(), { publicKey, privateKey })
+    const codec = forPublicKey
     const first = await open({ codec })
     const ids = await world.finish(
       Promise.all(numbered('text', 12).map((data) => first.send(data)))
@@ -305,6 +315,18 @@ inBothRoles('cancel', (it) => {
     let walks = 0
     Object.assign(archive, { walk: (...args: Parameters<typeof walk>) => (walks++, walk(...args)) })
     expect([await world.finish(chat.cancel(id)), walks]).to.deep.equal(['may-have-left', 0])
+  })
+
+  it('finds a cancelled message for a public key that has got through', async (world, open) => {
+    const chat = await open({ codec: forPublicKey })
+    await world.finish(chat.synced())
+    const held = Promise.withResolvers<void>()
+    watch(world, LIGHT_PUSH_3_PROTOCOL, () => held.promise)
+    const id = await world.finish(chat.send('hello'))
+    expect(await world.finish(chat.cancel(id))).to.equal('may-have-left')
+    held.resolve()
+    await world.pass(SECOND)
+    expect(await world.finish(chat.cancel(id))).to.equal('sent')
   })
 
   it('does not know what a tab did before it died, and sends again only on retry', async (world, open) => {
