@@ -18,7 +18,7 @@ import { toFrame } from '../src/streams.ts'
 import { askFilter, takePushes } from './helpers/filter.ts'
 import { readFixture } from './helpers/fixtures.ts'
 import { HOARDINGS, webSocketHeader } from './helpers/hoarding.ts'
-import { CLUSTER, CONTENT_TOPIC, encodeMessage, TOPIC } from './helpers/messages.ts'
+import { CLUSTER, CONTENT_TOPIC, encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
@@ -102,17 +102,19 @@ describe('the buffers of a node', () => {
   })
 
   it('keep relaying to a peer that has fallen behind by more than 16 MiB', async () => {
-    const node = await start({ maxMessageBytes: 1_100_000 })
+    // The clock stands still, because the peer does not archive a message that arrives over 20 s late.
+    const options = { maxMessageBytes: 1_100_000, now: () => NOW }
+    const node = await start(options)
     const link = new SlowLink({ kbitPerSecond: 1e7 })
     resources.add(() => link.close())
     const peers = [await link.relay(addressOf(node))]
-    const peer = await start({ standalone: false, maxMessageBytes: 1_100_000, peers })
+    const peer = await start({ ...options, standalone: false, peers })
     await waitFor('the relay', () => node.relayPeerCount(TOPIC) + peer.relayPeerCount(TOPIC) === 2)
     const client = await resources.client()
     link.kbitPerSecond = 0
     for (let mark = 0; mark < 18; mark++) {
       const payload = new Uint8Array(1_000_000).fill(mark)
-      await push(client, addressOf(node), encodeMessage({ payload }))
+      await push(client, addressOf(node), encodeMessage({ payload, timestamp: NOW }))
     }
     link.kbitPerSecond = 1e7
     const isCutOff = () => peer.relayPeerCount(TOPIC) === 0
