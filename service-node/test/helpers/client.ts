@@ -36,6 +36,7 @@ export class Client {
       connectionEncrypters: [noise()],
       streamMuxers: muxers,
       connectionGater: { denyDialMultiaddr: () => false },
+      connectionManager: { addressDialTimeout: TIMEOUT_MS }, // The signal of a dial does not lift this limit.
       connectionMonitor: { enabled: false },
       services: { identify: identify() }
     })
