@@ -38,11 +38,11 @@ describe('the log', () => {
       return faults()
     }
     const address = node.multiaddrs.find((one) => one.includes('/ws'))!
-    const count = (status: string) =>
-      metric(
+    const count = async (status: string) =>
+      (await metric(
         node,
         `waku_requests_total\\{protocol="${LIGHT_PUSH_3_PROTOCOL}",status="${status}"\\}`
-      )
+      )) || 0
     // libp2p leaves the socket of an aborted websocket open.
     const tcp = node.multiaddrs.find((one) => one !== address)
     return { node, address, tcp, faults, faultsAtEnd, count }
