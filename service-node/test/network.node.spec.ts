@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import https from 'node:https'
+import { type AddressInfo, createServer } from 'node:net'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { StreamMuxerFactory } from '@libp2p/interface'
 import { mplex } from '@libp2p/mplex'
@@ -20,6 +21,7 @@ import { waitFor } from '../../test/helpers/wait-for.ts'
 import { generateKey } from '../src/input/key-file.ts'
 import { resolveOptions } from '../src/input/resolve-options.ts'
 import { createRelayNode } from '../src/relay/relay-node.ts'
+import { failureOf } from './helpers/failure.ts'
 import { CLUSTER, encodeMessage, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
@@ -331,6 +333,19 @@ describe('relay', () => {
     const second = await resources.node({ ...options, listen })
     expect(second.peerId).to.equal(first.peerId)
     await joined(second, b)
+  })
+
+  it('gives a peer that it dials handshakeTimeoutMs to answer', async () => {
+    const silent = createServer((socket) => resources.add(() => socket.destroy()))
+    await once(silent.listen(0, '127.0.0.1'), 'listening')
+    resources.add(() => silent.close())
+    const address = `/ip4/127.0.0.1/tcp/${(silent.address() as AddressInfo).port}`
+    const patient = await resources.node({ handshakeTimeoutMs: 3_600_000 })
+    const hasty = await resources.node({ handshakeTimeoutMs: 50 })
+    const first = failureOf(patient.connect(address)).then(() => 'patient')
+    await once(silent, 'connection')
+    const second = failureOf(hasty.connect(address)).then(() => 'hasty')
+    expect(await Promise.race([first, second])).to.equal('hasty')
   })
 
   it('can be closed, even twice, while it is dialing an unreachable peer', async () => {

@@ -81,6 +81,8 @@ export async function createRelayNode(
       maxIncomingPendingConnections: UNLIMITED,
       inboundConnectionThreshold: UNLIMITED,
       inboundUpgradeTimeout: handshakeTimeoutMs,
+      addressDialTimeout: handshakeTimeoutMs,
+      dialTimeout: MAX_TIMER_MS, // It is for all addresses of a peer together.
       // gossipsub opens its streams one after another, so a stalled peer delays all others by up to this time.
       outboundStreamProtocolNegotiationTimeout: NEGOTIATION_TIMEOUT_MS
     },
