@@ -7,6 +7,7 @@ import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { isLong } from '../helpers/property.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { type RelayingNode, startRelayingNode } from './relaying-node.ts'
 import { serveExample } from './serve-example.ts'
 
 const ROOM = 'tea room'
@@ -17,7 +18,8 @@ describe('the example page', () => {
   let server: PreviewServer
   let browser: Browser
   let pageUrl: string
-  let [first, second]: ServiceNode[] = []
+  let first: ServiceNode | undefined
+  let second: RelayingNode | undefined
   const errors: string[] = []
   const requests: string[] = []
 
@@ -26,7 +28,7 @@ describe('the example page', () => {
     pageUrl = server.resolvedUrls?.local[0] ?? ''
     browser = await chromium.launch(chromiumOptions())
     first = await createServiceNode({ ...NETWORK, listen: ['/ip4/127.0.0.1/tcp/0/ws'] })
-    second = await startSecond(0)
+    second = await startRelayingNode(first, NETWORK)
   })
 
   after(async () => {
@@ -36,14 +38,9 @@ describe('the example page', () => {
     await first?.close()
   })
 
-  /** Starts a node that relays to the first one. */
-  async function startSecond(port: number): Promise<ServiceNode> {
-    const listen = [`/ip4/127.0.0.1/tcp/${port}/ws`]
-    return await createServiceNode({ ...NETWORK, listen, peers: first!.multiaddrs })
-  }
-
-  /** The address of a node without its peer id, which changes when it is started again. */
-  const addressOf = (node: ServiceNode): string => node.multiaddrs[0]!.split('/p2p/')[0]!
+  /** The address of a node without its peer id. */
+  const addressOf = (node: ServiceNode | RelayingNode): string =>
+    'address' in node ? node.address : node.multiaddrs[0]!.split('/p2p/')[0]!
 
   /** Opens the page in a browser profile of its own. */
   async function open(parameters: Record<string, string>, hash = ''): Promise<Page> {
@@ -56,7 +53,7 @@ describe('the example page', () => {
     return page
   }
 
-  async function join(nick: string, node: ServiceNode, room = ROOM): Promise<Page> {
+  async function join(nick: string, node: ServiceNode | RelayingNode, room = ROOM): Promise<Page> {
     const page = await open({ nick, room, node: addressOf(node) })
     await page.getByText('Connected').waitFor()
     return page
@@ -182,14 +179,13 @@ describe('the example page', () => {
   it('keeps what was written without a connection, also after a reload, and sends it later', async () => {
     const grace = await join('Grace', first!)
     const ada = await join('Ada', second!)
-    const port = Number(addressOf(second!).split('/')[4])
-    await second!.close()
+    await second!.stop()
     await ada.getByText('No service node can be reached').waitFor()
     await say(ada, 'Written without a connection')
     await message(ada, 'Written without').getByRole('img', { name: 'Waiting' }).waitFor()
     await ada.reload()
     await message(ada, 'Written without').getByRole('img', { name: 'Waiting' }).waitFor()
-    second = await startSecond(port)
+    await second!.start()
     await message(grace, 'Written without').waitFor()
     await message(ada, 'Written without').getByRole('img', { name: 'stored' }).waitFor()
     expect(await message(grace, 'Written without').count()).to.equal(1)

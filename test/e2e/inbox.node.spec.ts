@@ -12,6 +12,7 @@ import { StoreClient } from 'waku-light/store'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { collect } from '../helpers/collect.ts'
+import { type RelayingNode, startRelayingNode } from './relaying-node.ts'
 import { serveExample } from './serve-example.ts'
 
 const NETWORK = { clusterId: 66, shardCount: 8 }
@@ -22,7 +23,8 @@ const PHOTO = { name: 'chat.webp', mimeType: 'image/webp', buffer: readFileSync(
 describe('the example inbox', () => {
   let server: PreviewServer
   let browser: Browser
-  let [first, second]: ServiceNode[] = []
+  let first: ServiceNode
+  let second: RelayingNode
   let agent: Page
   let ada: Page
   let link: URL
@@ -34,10 +36,12 @@ describe('the example inbox', () => {
     server = await serveExample('inbox')
     browser = await chromium.launch(chromiumOptions())
     first = await createServiceNode({ ...NETWORK, listen: ['/ip4/127.0.0.1/tcp/0/ws'] })
-    second = await startSecond(0)
-    agent = await open(`${server.resolvedUrls!.local[0]}?node=${addressOf(first)}`)
+    // The visitors' node. After a restart, it fetches from the agent's what it has missed.
+    second = await startRelayingNode(first, { ...NETWORK, database: join(folder, 'second.db') })
+    const address = first.multiaddrs[0]!.split('/p2p/')[0]!
+    agent = await open(`${server.resolvedUrls!.local[0]}?node=${address}`)
     link = new URL((await agent.getByText('Open as a visitor').getAttribute('href'))!)
-    link.searchParams.set('node', addressOf(second))
+    link.searchParams.set('node', second.address)
   })
 
   afterEach(() => expect(errors.splice(0)).to.deep.equal([]))
@@ -50,14 +54,6 @@ describe('the example inbox', () => {
     rmSync(folder, { recursive: true })
   })
 
-  /** Starts the visitors' node, which relays to the agent's, and fetches from it what it has missed. */
-  async function startSecond(port: number): Promise<ServiceNode> {
-    const listen = [`/ip4/127.0.0.1/tcp/${port}/ws`]
-    const database = join(folder, 'second.db')
-    return await createServiceNode({ ...NETWORK, listen, database, peers: first!.multiaddrs })
-  }
-
-  const addressOf = (node: ServiceNode): string => node.multiaddrs[0]!.split('/p2p/')[0]!
   const row = (name: string): Locator => agent.locator('.row', { hasText: name })
 
   /** Opens a page in a browser profile of its own. The policy is off, so that it cannot hide a script that the page would run. */
@@ -79,7 +75,7 @@ describe('the example inbox', () => {
 
   /** Returns the newest payload of a topic, in hex. */
   async function fetchNewest(topic: string): Promise<string> {
-    const node = await createLightNode({ serviceNodes: second!.multiaddrs })
+    const node = await createLightNode({ serviceNodes: [second.address] })
     const messages = await collect(new StoreClient(node).query({ contentTopics: [topic] }))
     await node.close()
     return Buffer.from(messages.at(-1)!.payload).toString('hex')
@@ -159,7 +155,7 @@ describe('the example inbox', () => {
   })
 
   it('ignores messages of a wrong shape', async () => {
-    const node = await createLightNode({ serviceNodes: first!.multiaddrs })
+    const node = await createLightNode({ serviceNodes: first.multiaddrs })
     const lightPush = new LightPushClient(node)
     const publicKey = parseKey(link.searchParams.get('to')!)
     const eve = createKeyPair()
@@ -205,8 +201,7 @@ describe('the example inbox', () => {
   })
 
   it('keeps messages through an outage and a reload, and never sends a cancelled one', async () => {
-    const port = Number(addressOf(second!).split('/')[4])
-    await second!.close()
+    await second.stop()
     await ada.getByText('No connection').waitFor()
     const alan = await visit('Alan')
     // The page goes as soon as it shows the message, so the knock has to be saved by then.
@@ -231,7 +226,7 @@ describe('the example inbox', () => {
     await ada.getByText('It was never sent').waitFor()
     await attach(ada, { ...PHOTO, name: 'late.webp' })
     await message(agent, 'Answered meanwhile').getByText('Stored').waitFor()
-    second = await startSecond(port)
+    await second.start()
     await message(agent, 'Written offline').waitFor()
     await message(ada, 'Answered meanwhile').waitFor()
     await agent.getByAltText('late.webp').waitFor()
