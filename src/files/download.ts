@@ -132,10 +132,11 @@ function isNew({ timestamp }: Part): boolean {
   return timestamp > fromMilliseconds(Date.now() - NEW_PART_MS)
 }
 
+/** Groups parts by time. A node that cannot look up hashes sends all messages between the first and the last part of a batch. */
 function toBatches(parts: readonly Part[]): Part[][] {
   const batches: Part[][] = []
   let bytes = Infinity
-  for (const part of parts) {
+  for (const part of [...parts].sort((a, b) => Number(a.timestamp - b.timestamp))) {
     bytes += part.sizeBytes
     if (bytes > MAX_PART_BYTES) {
       batches.push([])

@@ -209,6 +209,26 @@ describe('downloadFile', () => {
     expect(node.sentBytes).to.be.below(10_000_000)
   })
 
+  it('reads each part once at such nodes, also if the first part was sent last', async () => {
+    node.protocols = [LIGHT_PUSH_3_PROTOCOL, STORE_BETA4_PROTOCOL]
+    node.keep([])
+    const othersStored = Promise.withResolvers<void>()
+    node.onStored = () => node.archive.rows.length === 7 && othersStored.resolve()
+    const late = createBlob(file.size)
+    late.slice = (start, end) => {
+      const piece = file.slice(start, end)
+      const read = piece.arrayBuffer.bind(piece)
+      if (start === 0) {
+        piece.arrayBuffer = () => othersStored.promise.then(read)
+      }
+      return piece
+    }
+    reference = await uploadFile(connect([node]), late, { contentTopic })
+    node.sentBytes = 0
+    await expectSame(await download(), file)
+    expect(node.sentBytes).to.be.below(1.01 * file.size)
+  })
+
   for (const isDown of [false, true]) {
     it(`ends all work when it is aborted ${isDown ? 'in an outage' : 'midway'}`, async () => {
       node.isDown = isDown
