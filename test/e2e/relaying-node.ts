@@ -19,7 +19,7 @@ export interface RelayingNode {
 
 /**
  * Starts a node that relays to `peer`, behind a proxy. The proxy lets clients in only once the two nodes are joined: what a node takes
- * before that is stored, but never relayed. It also keeps the port from other tests while the node is stopped.
+ * before that is relayed only if they join within 20 seconds. It also keeps the port from other tests while the node is stopped.
  */
 export async function startRelayingNode(
   peer: ServiceNode,
