@@ -43,7 +43,7 @@ const IDENTITY_FIELDS: Fields = {
 const PROTOCOL = '/ipfs/id/1.0.0'
 const PUSH_PROTOCOL = '/ipfs/id/push/1.0.0'
 
-/** How long a peer may take, in milliseconds. */
+/** How long a peer may take for a stream that it has opened, in milliseconds. */
 const TIMEOUT_MS = 5_000
 
 /** Limit of other implementations for one message, in bytes. */
@@ -64,14 +64,18 @@ const MAX_PROTOCOLS = 1_000
 export function identify(components: IdentifyComponents): Startable {
   const { events, nodeInfo, peerStore, privateKey, registrar } = components
 
+  /** Waits as long as the connection lasts. Nobody asks again, and without the answer the node never gets ready. */
   const ask = async (connection: Connection): Promise<void> => {
-    const signal = AbortSignal.timeout(TIMEOUT_MS)
-    await receive(await connection.newStream(PROTOCOL, { signal }), connection)
+    const { signal } = new AbortController()
+    await receive(await connection.newStream(PROTOCOL, { signal }), connection, signal)
   }
 
   /** Reads until the peer closes the stream, and reports each message at once. */
-  const receive = async (stream: Stream, connection: Connection): Promise<void> => {
-    const signal = AbortSignal.timeout(TIMEOUT_MS)
+  const receive = async (
+    stream: Stream,
+    connection: Connection,
+    signal = AbortSignal.timeout(TIMEOUT_MS)
+  ): Promise<void> => {
     const frames = createFrames(stream, MAX_MESSAGE_BYTES)
     try {
       let received = new Uint8Array(0)

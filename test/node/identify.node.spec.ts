@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
@@ -52,6 +53,17 @@ describe('identify', () => {
     const node = await startLightNode([service.address])
     const { services } = await until(node, ({ status }) => status === 'ready')
     expect(services).to.deep.equal(['store'])
+  })
+
+  it('gets ready if the answer is late, as on a phone that stalls while it connects', async () => {
+    const service = await startScriptedNode()
+    await pushIdentify(service, async (stream) => {
+      await sleep(5_500)
+      await lpStream(stream).write(listed(STORE_QUERY_3_PROTOCOL))
+    })
+    const node = await startLightNode([service.address])
+    await node.ready('store')
+    expect([node.state.status, service.accepted()]).to.deep.equal(['ready', 1])
   })
 
   it('learns of protocols that a node adds or removes later', async () => {
