@@ -6,6 +6,7 @@ import {
 } from 'waku-light-service-node'
 import { ChaosProxy } from '../../test/chaos/proxy.ts'
 import { Random } from '../../test/fuzz/random.ts'
+import { waitUntilJoined } from '../../test/helpers/joined.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { Resources } from '../../test/interop/lib/resources.ts'
 
@@ -64,11 +65,7 @@ export class Rig extends Resources {
   async pair(options?: ServiceNodeOptions): Promise<[Service, Service]> {
     const first = await this.service(options)
     const second = await this.service({ ...options, peers: first.multiaddrs })
-    await waitFor('relay', () =>
-      [first, second].every((node) =>
-        node.pubsubTopics.every((one) => node.relayPeerCount(one) > 0)
-      )
-    )
+    await waitUntilJoined([first, second])
     return [first, second]
   }
 

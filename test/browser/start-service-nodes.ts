@@ -1,4 +1,5 @@
 import { createServiceNode } from 'waku-light-service-node'
+import { waitUntilJoined } from '../helpers/joined.ts'
 
 /** Two local service nodes, connected by relay, for specs that need a real peer. */
 export interface ServiceNodes {
@@ -35,6 +36,7 @@ export async function startServiceNodes(): Promise<ServiceNodes> {
   const first = await createServiceNode(options)
   const second = await createServiceNode({ ...options, peers: first.multiaddrs.map(String) })
   const nodes = [first, second]
+  await waitUntilJoined(nodes)
   return {
     ...options,
     addresses: nodes.map(({ multiaddrs }) =>

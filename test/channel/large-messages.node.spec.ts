@@ -4,6 +4,7 @@ import { createLightNode } from 'waku-light/node'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { openStorage } from '../../src/channel/session/stores.ts'
 import { failureOf } from '../helpers/collect.ts'
+import { waitUntilJoined } from '../helpers/joined.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { SECOND, World } from './simulated-world.ts'
 
@@ -19,6 +20,7 @@ describe('a channel with a raised maxMessageBytes', () => {
     const options = { clusterId: 66, shards: [0], maxMessageBytes }
     const first = await createServiceNode(options)
     nodes = [first, await createServiceNode({ ...options, peers: first.multiaddrs.map(String) })]
+    await waitUntilJoined(nodes)
   })
   after(async () => {
     await Promise.all(channels.map((channel) => channel.close()))

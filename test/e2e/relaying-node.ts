@@ -5,7 +5,7 @@ import {
   type ServiceNode,
   type ServiceNodeOptions
 } from 'waku-light-service-node'
-import { waitFor } from '../helpers/wait-for.ts'
+import { waitUntilJoined } from '../helpers/joined.ts'
 
 /** A service node that can be stopped, and started again at the same address. */
 export interface RelayingNode {
@@ -47,11 +47,7 @@ export async function startRelayingNode(
     const listen = ['/ip4/127.0.0.1/tcp/0/ws']
     const started = await createServiceNode({ ...options, listen, peers: peer.multiaddrs })
     node = started
-    await waitFor('the nodes are joined', () =>
-      [started, peer].every((one) =>
-        one.pubsubTopics.every((topic) => one.relayPeerCount(topic) > 0)
-      )
-    )
+    await waitUntilJoined([started, peer])
     port = Number(started.multiaddrs[0]!.split('/')[4])
   }
 

@@ -5,6 +5,7 @@ import { LightPushClient } from 'waku-light/light-push'
 import { toHex } from 'waku-light/message'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
+import { waitUntilJoined } from '../helpers/joined.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 
 const CONTENT_TOPIC = '/filter-test/1/lobby/proto'
@@ -20,6 +21,7 @@ describe('FilterClient, with service nodes', () => {
     const first = await createServiceNode(options)
     const second = await createServiceNode({ ...options, peers: first.multiaddrs })
     nodes = [first, second]
+    await waitUntilJoined(nodes)
     const serviceNodes = nodes.map(({ multiaddrs }) => String(multiaddrs[0]))
     reader = await createLightNode({ network: NETWORK, serviceNodes })
     writer = await createLightNode({ network: NETWORK, serviceNodes: serviceNodes.slice(0, 1) })

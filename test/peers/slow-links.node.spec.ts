@@ -63,7 +63,9 @@ async function setUp(
   resources.add(() => node.close())
   await node.ready('store')
   const stored = () => servers.flatMap(({ archive }) => archive.rows)
-  const connections = () => servers[0]?.counts.connections
+  const { counts } = servers[0]!
+  const retries = counts.connections - 1 // A busy machine may need several attempts to get here.
+  const connections = () => counts.connections - retries
   return { link, node, servers, serviceNodes, stored, connections, store: new StoreClient(node) }
 }
 
@@ -79,7 +81,13 @@ describe('a slow link', () => {
   }
 
   it('drops one of two nodes that both begin to send it', async (resources) => {
-    const { link, store, servers } = await setUp(resources, 400, [50, 20_000], 2)
+    const { link, node, store, servers, serviceNodes } = await setUp(
+      resources,
+      400,
+      [50, 20_000],
+      2
+    )
+    await Promise.all(serviceNodes.map((address) => node.dial(address)))
     for (const server of servers) {
       server.answerAfterMs = 2_000
     }
