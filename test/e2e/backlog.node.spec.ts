@@ -14,47 +14,58 @@ import { SqliteArchive } from '../../service-node/src/archive/sqlite-archive.ts'
 import { isLong } from '../helpers/property.ts'
 
 const COUNT = isLong ? 26_000 : 1_000
+const TEXTS = Array.from({ length: COUNT }, (_, index) => `message ${index}`)
 const TOPIC = '/bot/1/backlog/text'
 const UNLIMITED = { perService: { count: 1_000_000, periodMs: 1_000 } }
 
 describe('a bot on SQLite', () => {
-  it(`works off ${COUNT} messages of a service node in order, each one once, and writes a few kB for each`, async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'waku-light-backlog-'))
-    const database = join(folder, 'node.db')
-    const texts = Array.from({ length: COUNT }, (_, index) => `message ${index}`)
-    await fill(database, texts)
-    const server = await createServiceNode({
-      clusterId: 66,
-      shardCount: 8,
-      standalone: true,
-      listen: ['/ip4/127.0.0.1/tcp/0/ws'],
-      database,
-      rateLimits: { store: UNLIMITED }
-    })
-    const inbox = await openChannel(TOPIC, {
-      codec: text(),
-      storage: sqliteStorage(join(folder, 'bot.db')),
-      connect: () => createLightNode({ serviceNodes: server.multiaddrs }),
-      ...(!isLong && { maxMessages: 80 })
-    })
-    try {
-      const handled: string[] = []
-      const before = writtenBytes()
-      await inbox.consume('bot', async ({ data }) => {
-        if (handled.push(data) === COUNT) {
-          await inbox.close()
-        }
-      })
-      expect(handled).to.deep.equal(texts)
-      // Includes what the node in this process writes to its socket.
-      expect((writtenBytes() - before) / COUNT).to.be.below(isLong ? 9_000 : 6_000)
-    } finally {
-      await inbox.close()
-      await server.close()
-      await rm(folder, { recursive: true })
-    }
-  }).timeout(600_000)
+  it(`works off ${COUNT} messages of a service node in order, each one once, although its storage keeps fewer`, async () => {
+    const { handled } = await workOff(isLong ? {} : { maxMessages: 80 })
+    expect(handled).to.deep.equal(TEXTS)
+  })
+
+  it(`writes a few kB to store and handle each of ${COUNT} messages`, async () => {
+    // The storage keeps them all. Retention runs on a timer, so what it deleted meanwhile would depend on the machine's speed.
+    const { handled, bytes } = await workOff({ maxMessages: COUNT })
+    expect(handled).to.deep.equal(TEXTS)
+    expect(bytes / COUNT).to.be.below(isLong ? 9_000 : 6_000)
+  })
 })
+
+/** Lets a new bot handle the texts. The written bytes include what the node in this process writes to its socket. */
+async function workOff(limits: { maxMessages?: number }) {
+  const folder = await mkdtemp(join(tmpdir(), 'waku-light-backlog-'))
+  const database = join(folder, 'node.db')
+  await fill(database, TEXTS)
+  const server = await createServiceNode({
+    clusterId: 66,
+    shardCount: 8,
+    standalone: true,
+    listen: ['/ip4/127.0.0.1/tcp/0/ws'],
+    database,
+    rateLimits: { store: UNLIMITED }
+  })
+  const inbox = await openChannel(TOPIC, {
+    codec: text(),
+    storage: sqliteStorage(join(folder, 'bot.db')),
+    connect: () => createLightNode({ serviceNodes: server.multiaddrs }),
+    ...limits
+  })
+  try {
+    const handled: string[] = []
+    const before = writtenBytes()
+    await inbox.consume('bot', async ({ data }) => {
+      if (handled.push(data) === COUNT) {
+        await inbox.close()
+      }
+    })
+    return { handled, bytes: writtenBytes() - before }
+  } finally {
+    await inbox.close()
+    await server.close()
+    await rm(folder, { recursive: true })
+  }
+}
 
 /** Stores the texts half a second apart, up to now. */
 async function fill(database: string, texts: readonly string[]): Promise<void> {
