@@ -3,13 +3,17 @@ import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { ClusterMismatchError } from '../../src/errors.ts'
 import { createLightNode, type LightNodeOptions } from '../../src/node/index.ts'
+import { waitFor } from '../helpers/wait-for.ts'
 import { caught, countedSignal } from './helpers/caught.ts'
+import { withHeldTimers } from './helpers/held-timers.ts'
 import { askEcho, BODY, closeLightNodes, nextChange, startLightNode } from './helpers/light-node.ts'
 import { closedPort, startBlackHole, startProxy, stopRawServers } from './helpers/raw-server.ts'
 import { ask, startScriptedNode, stopScriptedNodes } from './helpers/scripted-node.ts'
 
 const ABSENT_PEER = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
 const UNKNOWN_NETWORK = { network: undefined }
+/** A delay that no other timer has. */
+const METADATA_MS = 401
 
 const at = (port: number, peerId = ABSENT_PEER): string =>
   `/ip4/127.0.0.1/tcp/${port}/ws/p2p/${peerId}`
@@ -77,11 +81,19 @@ describe('createLightNode', () => {
     const silent = await startScriptedNode({ metadata: 'silent' })
     const missing = await startScriptedNode({ metadata: 'missing' })
     const vague = await startScriptedNode({ clusterId: 66, shards: [] })
-    const node = await startLightNode(
-      [refused, '/ip4/10.0.0.1/tcp/1/ws', silent.address, missing.address, vague.address],
-      { ...UNKNOWN_NETWORK, metadataTimeoutMs: 400 }
-    )
-    const error = await caught(node.network())
+    const error = await withHeldTimers([METADATA_MS], async (timers) => {
+      const node = await startLightNode(
+        [refused, '/ip4/10.0.0.1/tcp/1/ws', silent.address, missing.address, vague.address],
+        { ...UNKNOWN_NETWORK, metadataTimeoutMs: METADATA_MS }
+      )
+      const failure = caught(node.network())
+      await waitFor(
+        'only the silent node is awaited',
+        () => silent.requests.length > 0 && timers.pending() === 1
+      )
+      timers.expire()
+      return await failure
+    })
     expect(error).to.include({ code: 'ERR_NO_USABLE_PEER' })
     const { failures } = error as unknown as {
       failures: { peerId: string; error: { code: string } }[]
@@ -98,12 +110,17 @@ describe('createLightNode', () => {
 
   it('requests metadata again from a node that did not respond', async () => {
     const service = await startScriptedNode({ metadata: 'silent once' })
-    const node = await startLightNode([service.address], {
-      ...UNKNOWN_NETWORK,
-      metadataTimeoutMs: 400
+    await withHeldTimers([METADATA_MS], async (timers) => {
+      const node = await startLightNode([service.address], {
+        ...UNKNOWN_NETWORK,
+        metadataTimeoutMs: METADATA_MS
+      })
+      const failure = caught(node.network())
+      await waitFor('the first request', () => service.requests.length > 0)
+      timers.expire()
+      expect(await failure).to.include({ code: 'ERR_NO_USABLE_PEER' })
+      expect(await node.network()).to.deep.equal({ clusterId: 1, shards: [0, 1, 2, 3, 4, 5, 6, 7] })
     })
-    expect(await caught(node.network())).to.include({ code: 'ERR_NO_USABLE_PEER' })
-    expect(await node.network()).to.deep.equal({ clusterId: 1, shards: [0, 1, 2, 3, 4, 5, 6, 7] })
     expect(service.accepted()).to.equal(1)
   })
 
@@ -203,7 +220,7 @@ describe('createLightNode', () => {
     const hole = await startBlackHole()
     const node = await startLightNode(
       [at(hole.port, service.peerId), at(await closedPort(), service.peerId), service.address],
-      { dialTimeoutMs: 600 }
+      { dialTimeoutMs: Infinity } // the first address must not hold up the others
     )
     expect((await askEcho(node)).peerId).to.equal(service.peerId)
     const refused = [at(await closedPort()), at(await closedPort())]
