@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import { type NodeState } from '../../src/node/light-node.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { caught, countedSignal } from './helpers/caught.ts'
+import { withHeldTimers } from './helpers/held-timers.ts'
 import { askEcho, BODY, closeLightNodes, startLightNode, until } from './helpers/light-node.ts'
 import { startOddNode, stopOddNodes } from './helpers/odd-node.ts'
 import { closedPort, startBlackHole, startProxy, stopRawServers } from './helpers/raw-server.ts'
@@ -136,12 +137,13 @@ describe('LightNode.state', () => {
   it('pings a node that does not respond to a request long before the next regular ping', async () => {
     const [first, second] = [await startNode([STORE]), await startNode([STORE])]
     const proxy = await startProxy(first.port)
-    const node = await startLightNode([at(proxy.port, first.peerId), second.address], {
+    const node = await startLightNode([at(proxy.port, first.peerId)], {
       ...SOON,
       pingIntervalMs: 1_000_000,
       pingTimeoutMs: 100
     })
     await until(node, isReady)
+    node.addServiceNode(second.address) // not earlier, or it may be the one that connects
     proxy.freeze()
     const error = await caught(askEcho(node, { peerId: first.peerId }))
     expect(error).to.include({ code: 'ERR_TIMEOUT', operation: 'ping' })
@@ -335,11 +337,19 @@ describe('LightNode.ready', () => {
 
   it('stops waiting for a node that disconnects before it has listed its protocols', async () => {
     const mute = await startOddNode({ withoutIdentify: true, echoes: [ECHO_PROTOCOL] })
-    const node = await startLightNode([mute.address], { minRedialMs: 60_000, maxRedialMs: 60_000 })
-    const ready = caught(node.ready('store', { timeoutMs: 1_500 }))
-    await askEcho(node)
-    await mute.closeConnections()
-    expect((await ready).message).to.include('the node does not offer store')
+    const [readyMs, identifyMs] = [1_501, 5_000]
+    await withHeldTimers([readyMs, identifyMs], async (timers) => {
+      const node = await startLightNode([mute.address], {
+        minRedialMs: 60_000,
+        maxRedialMs: 60_000
+      })
+      const ready = caught(node.ready('store', { timeoutMs: readyMs }))
+      await askEcho(node)
+      await mute.closeConnections()
+      await waitFor('the node has given up', () => node.state.nextRetryAtMs)
+      timers.expire(readyMs)
+      expect((await ready).message).to.include('the node does not offer store')
+    })
   })
 
   it('rejects if its signal is aborted, the node is closed, or the service is unknown', async () => {
