@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { delay, withDeadline } from '../../src/lib/deadline.ts'
 import { markProgress } from '../../src/lib/progress.ts'
 import { Link, type Transfer } from '../../src/peers/link.ts'
-import { useFastTime } from '../helpers/fast-time.ts'
+import { useSteppedTime } from '../helpers/stepped-time.ts'
 import { caught } from '../node/helpers/caught.ts'
 
 const LIMIT_MS = 15_000
@@ -40,7 +40,7 @@ function createIdleLink(): Link {
 }
 
 describe('a default time limit', () => {
-  useFastTime()
+  useSteppedTime()
 
   it('waits for a slow answer, which a given limit does not', async () => {
     const [slow, given] = await Promise.all([
