@@ -1,6 +1,8 @@
 import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
+import { reachTabs } from '../../src/channel/session/users.ts'
 import { createBroadcastLocks } from '../../src/channel/tabs/broadcast-locks.ts'
+import { toScope } from '../../src/channel/tabs/tab-messages.ts'
 import { delay } from '../../src/lib/deadline.ts'
 import { keepLock, type TabLocks } from '../../src/lib/locks.ts'
 import type { Tab } from './simulated-browser.ts'
@@ -142,6 +144,20 @@ describe('tabs without Web Locks', () => {
     await world.finish(chats[1].close())
     await world.pass(MINUTE)
     expect(handled).to.deep.equal(['one', 'one', 'two'])
+  })
+
+  it('show to a tab without channels that a topic was closed between two of its questions', async () => {
+    const [first, outsider] = openTabs(2)
+    const chat = await open(first!)
+    const { name } = world.browser
+    const users = outsider!.run(() => reachTabs(name, createBroadcastLocks(toScope(name))))
+    expect(await world.finish(outsider!.run(users.list))).to.have.length(1)
+    await world.finish(chat.close())
+    await world.pass(2 * SECOND)
+    expect(await world.finish(outsider!.run(users.list))).to.deep.equal([])
+    outsider!.run(users.close)
+    await world.pass(SECOND)
+    expect([...world.browser.channels]).to.deep.equal([])
   })
 
   describe('hold a lock', () => {

@@ -40,6 +40,9 @@ export function reachTabs(name: string, locks: TabLocks | undefined): Users {
   const tabs = new BroadcastChannel(scope)
   const topics = new OpenTopics(scope, locks, () => {})
   const post = (message: TabMessage): void => tabs.postMessage(message)
+  // Without Web Locks, a tab only hears of a release while it holds a lock itself.
+  const closed = Promise.withResolvers<void>()
+  locks?.request('waku-light/visitor', { mode: 'shared' }, () => closed.promise).catch(() => {})
   return {
     emit: async (event) => post(event),
     list: () => topics.list(),
@@ -71,6 +74,9 @@ export function reachTabs(name: string, locks: TabLocks | undefined): Users {
         isOver = await Promise.race([answered, isUnled()])
       }
     },
-    close: () => tabs.close()
+    close() {
+      closed.resolve()
+      tabs.close()
+    }
   }
 }
