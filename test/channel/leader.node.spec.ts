@@ -50,6 +50,43 @@ describe('the tabs of a storage', () => {
     })
   }
 
+  for (const archiveMs of [3.5 * SECOND, 20 * SECOND]) {
+    it(`keep their leader while the storage takes ${archiveMs} ms for each call, and replace it quickly afterwards`, async () => {
+      world.browser.archiveMs = archiveMs
+      const [first, second] = [world.browser.openTab(), world.browser.openTab()]
+      await world.open({}, first)
+      const chat = await world.open({}, second)
+      await world.pass(10 * MINUTE)
+      expect(world.connects).to.deep.equal([first])
+      expect(chat.status.connection).to.equal('live')
+      world.browser.archiveMs = 0
+      await world.pass(MINUTE)
+      first.freeze(HOUR)
+      await world.pass(10 * SECOND)
+      expect(world.connects).to.deep.equal([first, second])
+    })
+  }
+
+  it('agree on a leader again after the storage has become slow', async () => {
+    const chats = [await world.open(), await world.open(), await world.open()]
+    world.browser.archiveMs = 20 * SECOND
+    await world.pass(MINUTE)
+    const { length } = world.connects
+    await world.pass(10 * MINUTE)
+    expect(world.connects).to.have.length(length)
+    expect(chats.map(({ status }) => status.connection)).to.deep.equal(['live', 'live', 'live'])
+  })
+
+  it('replace a frozen leader within ten seconds although it blocks the storage', async () => {
+    const frozen = world.browser.openTab()
+    await world.open({}, frozen)
+    await world.open()
+    frozen.freeze(HOUR)
+    world.browser.archiveMs = HOUR
+    await world.pass(10 * SECOND)
+    expect(world.connects).to.have.length(2)
+  })
+
   for (const throttles of [
     [SECOND, 0],
     [SECOND, SECOND, MINUTE],

@@ -25,6 +25,8 @@ export class Browser {
   isOffline = false
   /** The archive takes no more messages. */
   isFull = false
+  /** How long the archive takes for each call. */
+  archiveMs = 0
   readonly archive = createMemoryChannelArchive({ identify: replayId })
   readonly outbox = memoryStorage()
   readonly locks = new LockManager()
@@ -127,6 +129,9 @@ export class Tab {
     const wait = async <T>(operation: () => Promise<T>): Promise<T> => {
       if (isClosed) {
         throw new ClosedError('the archive')
+      }
+      if (this.browser.archiveMs > 0) {
+        await this.wait(() => this.browser.time.sleep(this.browser.archiveMs))
       }
       return await this.wait(operation)
     }

@@ -88,6 +88,8 @@ export class Stores {
   secret: Uint8Array = new Uint8Array()
   /** Set from a failed call until the storage can be written again. */
   error: Error | undefined
+  /** How long the last successful {@link Stores.check} took. */
+  checkMs = 0
   /** See {@link fillReserve}. A lack of room for it is no {@link Stores.error}. */
   readonly fillReserve: () => void
   readonly #init: StoresInit
@@ -139,6 +141,7 @@ export class Stores {
   /** Reads the secret, which shows that the storage works. Creates it under a lock, because two tabs may start at the same time. */
   async check(): Promise<void> {
     const { name, locks } = this.#init
+    const startMs = performance.now()
     const load = async (): Promise<Uint8Array | undefined> => {
       const saved = await this.archive.getMark(SECRET)
       return isBytes(saved) ? saved : undefined
@@ -150,6 +153,7 @@ export class Stores {
         await this.archive.setMark(SECRET, created)
         return created
       }))
+    this.checkMs = performance.now() - startMs
     if (!isSame(secret, this.secret)) {
       const cleared = this.#cleared
       this.secret = secret

@@ -20,6 +20,8 @@ export interface ElectionInit {
   readonly ping: () => void
   /** How often a leading tab has shown so far that this one would not do better. */
   readonly answers: () => number
+  /** How long the storage takes to answer this tab. */
+  readonly storageMs: () => number
   /** Stops both waiting and leading. */
   readonly signal: AbortSignal
 }
@@ -61,12 +63,16 @@ export async function runElection(init: ElectionInit): Promise<void> {
 
 /** Resolves when this tab should take over. */
 async function detectFrozenLeader(
-  { ping, answers }: ElectionInit,
+  { ping, answers, storageMs }: ElectionInit,
   signal: AbortSignal
 ): Promise<void> {
   let visible = new AbortController()
   onOnline(() => visible.abort(), signal)
-  for (let missed = 0; missed < (isHidden() ? MAX_MISSED_WHILE_HIDDEN : MAX_MISSED); ) {
+  // The leader answers through the same storage. If that is slow, the tabs would otherwise take the lead from each other for ever.
+  const maxMissed = (): number =>
+    (isHidden() ? MAX_MISSED_WHILE_HIDDEN : MAX_MISSED) +
+    Math.floor((2 * storageMs()) / ANSWER_TIMEOUT_MS)
+  for (let missed = 0; missed < maxMissed(); ) {
     const before = answers()
     ping()
     await delay(ANSWER_TIMEOUT_MS, signal)

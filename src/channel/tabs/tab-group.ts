@@ -22,7 +22,11 @@ export interface GroupInit {
   /** Undefined if no other tab can share the storage. */
   readonly locks: TabLocks | undefined
   readonly isShared: boolean
-  readonly stores: { readonly error: Error | undefined; check(): Promise<void> }
+  readonly stores: {
+    readonly error: Error | undefined
+    readonly checkMs: number
+    check(): Promise<void>
+  }
   readonly work: LeaderWork
 }
 
@@ -70,6 +74,7 @@ export class TabGroup {
         stores.check().catch(() => {}) // Sets `stores.error`.
       },
       answers: () => this.#answers,
+      storageMs: () => (this.#isBroken ? 0 : stores.checkMs),
       signal: this.#closing.signal
     })
   }
