@@ -20,15 +20,16 @@ const UNLIMITED = { perService: { count: 1_000_000, periodMs: 1_000 } }
 
 describe('a bot on SQLite', () => {
   it(`works off ${COUNT} messages of a service node in order, each one once, although its storage keeps fewer`, async () => {
-    const { handled } = await workOff(isLong ? {} : { maxMessages: 80 })
+    const { handled, bytes } = await workOff(isLong ? {} : { maxMessages: 80 })
     expect(handled).to.deep.equal(TEXTS)
+    // Retention runs on a timer. On a slow machine, it has deleted all that it may by now.
+    expect(bytes / COUNT).to.be.below(isLong ? 11_000 : 7_500)
   })
 
-  it(`writes a few kB to store and handle each of ${COUNT} messages`, async () => {
-    // The storage keeps them all. Retention runs on a timer, so what it deleted meanwhile would depend on the machine's speed.
+  it(`writes a few kB to store and handle each of ${COUNT} messages, if it deletes none`, async () => {
     const { handled, bytes } = await workOff({ maxMessages: COUNT })
     expect(handled).to.deep.equal(TEXTS)
-    expect(bytes / COUNT).to.be.below(isLong ? 9_000 : 6_000)
+    expect(bytes / COUNT).to.be.below(isLong ? 8_000 : 6_000)
   })
 })
 
