@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { StorageError } from 'waku-light/errors'
 import { warningsOf } from '../helpers/warnings.ts'
+import type { Tab } from './simulated-browser.ts'
 import { HOUR, MINUTE, SECOND, textsOf, World } from './simulated-world.ts'
 
 describe('the tabs of a storage', () => {
@@ -67,14 +68,44 @@ describe('the tabs of a storage', () => {
     })
   }
 
-  it('agree on a leader again after the storage has become slow', async () => {
-    const chats = [await world.open(), await world.open(), await world.open()]
-    world.browser.archiveMs = 20 * SECOND
-    await world.pass(MINUTE)
-    const { length } = world.connects
-    await world.pass(10 * MINUTE)
-    expect(world.connects).to.have.length(length)
-    expect(chats.map(({ status }) => status.connection)).to.deep.equal(['live', 'live', 'live'])
+  for (const [fault, cause] of Object.entries<(tab: Tab) => unknown>({
+    'has become slow': () => Object.assign(world.browser, { archiveMs: 20 * SECOND }),
+    'answers only every 20 seconds': () =>
+      Object.defineProperty(world.browser, 'archiveMs', {
+        get: () => 20 * SECOND - (world.time.nowMs % (20 * SECOND))
+      }),
+    'is slow, and then fails in one of them': async (tab) => {
+      world.browser.archiveMs = 5 * SECOND
+      await world.pass(MINUTE)
+      const { stores } = await tab.sessions.get(world.browser.name)!.opening
+      const error = new StorageError('failed', 'broken')
+      stores.check = () => Promise.reject(error)
+      tab.run(() => stores.report(error))
+    }
+  })) {
+    it(`agree on a leader again if the storage ${fault}`, async () => {
+      const chats = [await world.open(), await world.open()]
+      await cause([...world.browser.tabs][1]!)
+      await world.pass(2 * MINUTE)
+      const { length } = world.connects
+      await world.pass(10 * MINUTE)
+      expect(world.connects).to.have.length(length)
+      expect(chats.map(({ status }) => status.connection)).to.deep.equal(['live', 'live'])
+    })
+  }
+
+  it('wait little more than a minute for a leader, even after a call that a freeze made very slow', async () => {
+    const [first, second] = [world.browser.openTab(), world.browser.openTab()]
+    await world.open({}, first)
+    await world.open({}, second)
+    const { stores } = await second.sessions.get(world.browser.name)!.opening
+    const checking = second.run(() => stores.check())
+    second.freeze(10 * MINUTE)
+    first.freeze(HOUR)
+    world.browser.archiveMs = HOUR
+    await world.finish(checking)
+    await world.pass(70 * SECOND)
+    expect(world.connects).to.deep.equal([first, second])
   })
 
   it('replace a frozen leader within ten seconds although it blocks the storage', async () => {

@@ -88,7 +88,7 @@ export class Stores {
   secret: Uint8Array = new Uint8Array()
   /** Set from a failed call until the storage can be written again. */
   error: Error | undefined
-  /** How long the last successful {@link Stores.check} took. */
+  /** How long {@link Stores.check} has taken lately. */
   checkMs = 0
   /** See {@link fillReserve}. A lack of room for it is no {@link Stores.error}. */
   readonly fillReserve: () => void
@@ -96,6 +96,7 @@ export class Stores {
   readonly #ended: AbortSignal
   #cleared = new AbortController()
   #unsaved: readonly StoredMessage[] = []
+  #measuredAtMs = 0
 
   constructor(
     opened: Awaited<ReturnType<typeof openStorage>>,
@@ -153,7 +154,11 @@ export class Stores {
         await this.archive.setMark(SECRET, created)
         return created
       }))
-    this.checkMs = performance.now() - startMs
+    // Calls that wait behind a long write end together. The oldest one shows how long that was.
+    if (startMs >= this.#measuredAtMs) {
+      this.#measuredAtMs = performance.now()
+      this.checkMs = this.#measuredAtMs - startMs
+    }
     if (!isSame(secret, this.secret)) {
       const cleared = this.#cleared
       this.secret = secret

@@ -8,6 +8,8 @@ const PING_INTERVAL_MS = 3_000
 /** A tab takes over after this many pings in a row without an answer. It counts pings, not time, so a throttled tab waits longer. */
 const MAX_MISSED = 3
 const MAX_MISSED_WHILE_HIDDEN = 8
+/** The most pings that a slow storage adds. A call also looks slow if this tab was frozen during it. */
+const MAX_EXTRA_MISSED = 60
 const RETRY_MS = 1_000
 
 export interface ElectionInit {
@@ -71,7 +73,7 @@ async function detectFrozenLeader(
   // The leader answers through the same storage. If that is slow, the tabs would otherwise take the lead from each other for ever.
   const maxMissed = (): number =>
     (isHidden() ? MAX_MISSED_WHILE_HIDDEN : MAX_MISSED) +
-    Math.floor((2 * storageMs()) / ANSWER_TIMEOUT_MS)
+    Math.min(Math.floor((2 * storageMs()) / ANSWER_TIMEOUT_MS), MAX_EXTRA_MISSED)
   for (let missed = 0; missed < maxMissed(); ) {
     const before = answers()
     ping()

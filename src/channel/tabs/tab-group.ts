@@ -74,7 +74,7 @@ export class TabGroup {
         stores.check().catch(() => {}) // Sets `stores.error`.
       },
       answers: () => this.#answers,
-      storageMs: () => (this.#isBroken ? 0 : stores.checkMs),
+      storageMs: () => stores.checkMs,
       signal: this.#closing.signal
     })
   }
