@@ -51,7 +51,7 @@ describe('data that was stored', () => {
     site?.close()
   })
 
-  for (const release of ['9615d23', 'e4b5b28', '1ee0cee', '3108709', '182939a']) {
+  for (const release of ['9615d23', 'e4b5b28', '1ee0cee', '3108709', '182939a', '1adc5c5']) {
     describe(`by ${release}`, () => {
       const data = `test/releases/${release}/data`
       const facts = JSON.parse(readFileSync(`${data}/facts.json`, 'utf8'))
