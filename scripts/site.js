@@ -18,6 +18,7 @@ const SITE = '.cache/site'
 rmSync(PAGES, { recursive: true, force: true })
 run(`vite build examples/chat --base ./ --emptyOutDir --outDir ../../${PAGES}/public/chat`)
 cpSync('docs/chat.webp', `${PAGES}/public/chat.webp`)
+for (const file of globSync('docs/*.svg')) cpSync(file, join(PAGES, file))
 cpSync('.cache/reference', `${PAGES}/api`, { recursive: true })
 for (const file of globSync('{*,docs/*,service-node/*,bench/*}.md'))
   writePage(file, linkToCode(file))
@@ -35,7 +36,7 @@ function run(command) {
 function linkToCode(file) {
   return readFileSync(file, 'utf8').replace(/\]\((?!https?:)([^)#\s]+)\)/g, (link, target) => {
     const path = join(dirname(file), target)
-    if (path.endsWith('.md') || !existsSync(path)) return link
+    if (/\.(md|svg)$/.test(path) || !existsSync(path)) return link
     writePage(`${path.replaceAll('.', '-')}.md`, showCode(path))
     return `](${target.replace(/\b\./, '-')}.md)`
   })

@@ -6,6 +6,7 @@ import { subpaths } from '../../scripts/lib/package.js'
 const PAGES = '.cache/pages'
 
 const docs = (...names) => names.map((name) => `docs/${name}`)
+const START = ['start', 'docs/concepts', 'live', ...docs('from-waku-sdk', 'porting')]
 const BUILD = docs(
   'channel',
   'react',
@@ -26,14 +27,7 @@ const CONTRIBUTE = docs('architecture', 'conformance', 'interop', 'round-trips')
 const API = subpaths.map(({ subpath }) => `api/${subpath.slice(2) || 'index'}`)
 
 function otherGuides() {
-  const listed = [
-    ...BUILD,
-    ...PARTS,
-    ...OPERATE,
-    ...CONTRIBUTE,
-    'docs/from-waku-sdk',
-    'docs/porting'
-  ]
+  const listed = [...START, ...BUILD, ...PARTS, ...OPERATE, ...CONTRIBUTE]
   const all = globSync('docs/*.md', { cwd: PAGES }).map((file) => file.slice(0, -3))
   return all.filter((page) => !listed.includes(page)).sort()
 }
@@ -67,7 +61,7 @@ export default {
       { text: 'Reference', link: '/docs/reference' }
     ],
     sidebar: [
-      group('Start', ['start', 'live', 'docs/from-waku-sdk', 'docs/porting']),
+      group('Start', START),
       group('Build an app', BUILD),
       group('Use only a part', PARTS),
       group('Run a node', OPERATE),
