@@ -2,8 +2,10 @@
 // Node strips the types itself, which is much faster than a loader such as tsx.
 // With `LIGHT_NODE=mini`, imports of waku-light/node load waku-light/node/mini, so that any spec can run on the small host.
 import { readFileSync } from 'node:fs'
-import { registerHooks } from 'node:module'
+import { enableCompileCache, registerHooks } from 'node:module'
 import { packages } from './lib/package.js'
+
+enableCompileCache() // Tests start hundreds of processes, and each then needs a third of the time to load.
 
 const sources = new Map(packages.flatMap(listSources))
 
