@@ -27,9 +27,15 @@ export interface OutgoingMessage {
   readonly contentTopic: string
   /** The content in any encoding; may be empty. */
   readonly payload: Uint8Array
-  /** Nanoseconds since the Unix epoch, or a `Date`. @default the current time, different for each message of the client */
+  /**
+   * Nanoseconds since the Unix epoch, or a `Date`. A message with your own timestamp is sent at any age, and so is an ephemeral one. Any
+   * other is not sent once it is 18 s old, because no store node would keep it. If no node has read it by then, it gets a new timestamp;
+   * with a prover, only once. Otherwise the push ends with an `error`.
+   *
+   * @default the current time, different for each message of the client
+   */
   readonly timestamp?: TimeInput | undefined
-  /** Application data that is part of the message hash, at most 64 bytes. */
+  /** Application data that is part of the message hash, at most 64 bytes. It is never encrypted. */
   readonly meta?: Uint8Array | undefined
   /** The version of 26/WAKU2-PAYLOAD with which the payload is encrypted. @default 0, not encrypted by Waku */
   readonly version?: number | undefined
@@ -76,13 +82,26 @@ export type PushProgress =
 export interface PushOptions extends CallOptions<PushProgress> {
   /** @default derived from the content topic, or the only one in use */
   readonly pubsubTopic?: string | undefined
-  /** Creates the rate limit proof, once a node is connected and the timestamp is set. Called again, at most once, if a node refuses the proof. */
+  /**
+   * Creates the rate limit proof, once a node is connected and the timestamp is set.
+   *
+   * - If a node refuses the proof, the prover is called once more. If that does not help, {@link PushResult.hint} names the likely cause.
+   * - If a node without relay peers takes the proof and refuses it the next time, the push makes no further proof, and has no `hint`.
+   * - A slow prover gets one message at a time. A push that has too little time left for a proof gets none.
+   * - If the quota is used up, the push waits if its timeout allows. Otherwise it ends with {@link PushResult.waitingUntilMs}.
+   * - If the prover throws any other error before something was sent, the push rejects with it.
+   */
   readonly proof?: RateLimitProver | undefined
   /** Maximum number of attempts across all nodes. @default the client's `maxAttempts` */
   readonly maxAttempts?: number | undefined
   /** `false`: one attempt, or one for each node of `redundancy`. @default true */
   readonly retry?: boolean | undefined
-  /** Number of nodes that must accept the message. They are asked at the same time. @default 1 */
+  /**
+   * Number of nodes that must accept the message. They are asked at the same time. Even with 1, a second node is asked if the first
+   * makes no progress for a second, and an attempt is left.
+   *
+   * @default 1
+   */
   readonly redundancy?: number | undefined
   /**
    * `'stored'`: looks the message up in the store afterwards, several times before it counts as missing. See
