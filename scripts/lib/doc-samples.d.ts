@@ -40,6 +40,8 @@ declare global {
   const store: import('waku-light/store').StoreClient
   const lightPush: import('waku-light/light-push').LightPushClient
   const archive: Awaited<ReturnType<typeof import('waku-light/archive').createIndexedDbArchive>>
+  const outbox: import('waku-light/outbox').Outbox
+  const resume: import('waku-light/resume').Resume
   const storage: import('waku-light/outbox').OutboxStorage
   const serviceNodes: string[]
   const criteria: import('waku-light/store').StoreCriteria

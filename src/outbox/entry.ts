@@ -6,7 +6,7 @@ import type { PreparedMessage, PushReason } from '../light-push/result.ts'
  * - `queued`: waits to be sent. No node can have it.
  * - `sending`: may have been sent. The outbox is finding out, and sends it again if necessary.
  * - `published`: a service node accepted it. With `confirm: 'stored'`, the outbox still waits for a store node.
- * - `stored`: a store node has it.
+ * - `stored`: a store node has it. If many entries are waiting, they are looked up in batches, so this can come up to 4 s later.
  * - `unknown`: given up. It may have been sent.
  * - `failed`: given up. It was not sent.
  *
@@ -24,9 +24,12 @@ export type OutboxReason =
   | 'absent'
   /** No store node could confirm the message. */
   | 'unconfirmed'
-  /** The link took longer to send the message than the 20 s that stores allow. It is not sent again by itself. */
+  /**
+   * The link took longer to send the message than the 20 s that stores allow. It is not sent again by itself. One late upload decides this
+   * for an ordered message of over 60 kB. Other messages of 16 kB or more need two, because an outage may have held up the first.
+   */
   | 'too-slow'
-  /** The quota of rate limit proofs is used up. See {@link OutboxEntry.waitingUntilMs}. */
+  /** The quota of rate limit proofs is used up until {@link OutboxEntry.waitingUntilMs}. Later ordered entries of the topic wait too. */
   | 'no-quota'
   /** The entry is older than `maxAgeMs`. */
   | 'too-old'

@@ -20,7 +20,10 @@ export interface OutboxComponents {
   readonly lightPush: Pick<LightPushClient, 'push'> & {
     readonly maxMessageBytes?: number | undefined
   }
-  /** Where entries are kept: {@link indexedDbStorage}, {@link memoryStorage}, or an adapter of your own. */
+  /**
+   * Where entries are kept: {@link indexedDbStorage}, {@link memoryStorage}, or an adapter of your own. Do not share one between
+   * Node.js processes, because two outboxes could then send the same message.
+   */
   readonly storage: OutboxStorage
   /** Finds out whether a message without an answer was sent. Required for `confirm: 'stored'` and `restamp`. */
   readonly store?: Pick<StoreClient, 'has'> | undefined
@@ -51,6 +54,7 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
   /**
    * Sends a message again with a new timestamp if no node accepted it, or if a store node should have it and does not: at most
    * five times, with growing pauses, and when the clock is set. Recipients may see it twice, and need an id in `meta` or the payload to notice.
+   * A message that a node accepted but no store node ever gets stays `published`, with the reason `absent`.
    * @default false
    */
   readonly restamp?: boolean | undefined
@@ -59,7 +63,13 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    * own clock, so pass a corrected one if you can. @default Date.now
    */
   readonly clock?: (() => number) | undefined
-  /** Creates the rate limit proof of each message. */
+  /**
+   * Creates the rate limit proof of each message. Its `prepare` may take ten minutes.
+   *
+   * - If the prover throws, the entry waits with `needsProof`, and has the message of the error in `detail`.
+   * - If two proofs are late or refused, the entry fails, unless the prover has `prepare`. Then it waits with `needsProof`, and is tried
+   *   again when the clock is set, and after pauses that grow from 15 s to ten minutes.
+   */
   readonly proof?: RateLimitProver | undefined
   /** Limit of unfinished entries. @default 1000 */
   readonly maxEntries?: number | undefined
