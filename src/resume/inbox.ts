@@ -20,7 +20,13 @@ export const MAX_KEYS = 20_000
 
 type Key = ArchiveKey & { readonly isDelivered: boolean }
 
-/** Delivers each new message of one topic once. Keeps the keys of messages, and none of their content. */
+/**
+ * Delivers each new message of one topic once. Keeps the keys of messages, and none of their content.
+ *
+ * To tell old messages from new ones without trusting the clock, it first learns the newest messages of the last 65 minutes from the
+ * store nodes. So the clock may be an hour ahead, or behind by any amount. Until they have answered, the clock decides. An old message
+ * still counts as new if it reaches them later, and is dated at most 40 s before the newest one that they had.
+ */
 export class Inbox {
   readonly listeners = new Listeners<StoredMessage>()
   /** Of messages whose timestamps are plausible. */

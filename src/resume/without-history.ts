@@ -51,7 +51,8 @@ export function withoutHistory(
 
   /**
    * The first walk of an inbox. A new message can be dated within the last minute of the history, so the inbox has to know that
-   * minute's messages, but only by hash.
+   * minute's messages, but only by hash. They are listed at one node, for about 43 bytes each. If there are more than 100, a message
+   * that only this node lacks can count as new.
    */
   async function* walkFirst(
     inbox: Inbox,
