@@ -24,7 +24,12 @@ interface StoreCallOptions extends CallOptions<StoreProgress> {
 export interface WalkOptions extends StoreCallOptions {
   /** `forward`: oldest message first; `backward`: newest first. @default 'forward' */
   readonly direction?: 'forward' | 'backward' | undefined
-  /** Largest number of messages in a page, 1 to 1000. Most nodes send 100 at most, and pages are smaller on a slow link. @default 100 */
+  /**
+   * Largest number of messages in a page, 1 to 1000. Most nodes send 100 at most. Pages have fewer messages if they would exceed 15 MB,
+   * or take more than about five seconds on a slow link.
+   *
+   * @default 100
+   */
   readonly pageLimit?: number | undefined
   /** Continue from here: a {@link MessagePage.position} of the same criteria and direction. */
   readonly position?: string | undefined
