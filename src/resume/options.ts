@@ -67,11 +67,19 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
   readonly contentTopics?: readonly string[] | undefined
   /** @default derived from each content topic */
   readonly pubsubTopic?: string | undefined
-  /** Name of the archive, if several tabs share it. Then only one of them compares it with the store. */
+  /**
+   * Name of the archive, if several tabs share it. Then only one of them compares it with the store. Without a name, or without Web
+   * Locks, every tab does that, which costs traffic but loses no messages.
+   */
   readonly name?: string | undefined
   /** How much history to read on the first start, in milliseconds. @default 21600000, 6 hours */
   readonly windowMs?: number | undefined
-  /** How late store nodes can receive a message from each other, in milliseconds. @default 3900000, 65 minutes */
+  /**
+   * How late store nodes can receive a message from each other, in milliseconds. Periods that have become older than this are compared
+   * once more with all store nodes in use, at the start and every 30 minutes.
+   *
+   * @default 3900000, 65 minutes
+   */
   readonly lateArrivalMs?: number | undefined
   /** Time between two comparisons while messages are pushed, in milliseconds. @default 60000 */
   readonly intervalMs?: number | undefined

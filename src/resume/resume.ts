@@ -37,6 +37,9 @@ export interface Resume extends DeprecatedResumeMethods {
   /**
    * Reads everything that was missed, once. The result is deprecated: use {@link Resume.state}.
    *
+   * What one store node returns is stored at once, and then compared with the others. The call waits for that, but only 10 s for a
+   * silent node. It has no timeout by default.
+   *
    * @throws {@link NoUsablePeerError} if no store node answers; messages that were read before are stored
    * @throws {@link StorageError}, {@link StorageFullError}, {@link ClosedError}, {@link TimeoutError} or the signal's reason
    */
@@ -49,7 +52,8 @@ export interface Resume extends DeprecatedResumeMethods {
    */
   follow(options?: ResumeFollowOptions): Promise<never>
   /**
-   * Reads at least `count` messages before the newest gap, or before the oldest message if there is no gap.
+   * Reads at least `count` messages before the newest gap, or before the oldest message if there is no gap. That includes messages
+   * that were pruned. Works while `follow` runs.
    *
    * @returns false if there are no older messages
    * @throws as {@link Resume.run}

@@ -67,7 +67,10 @@ export class Scope {
   readonly pubsubTopic: string | undefined
   /** Gaps stay open once this many messages follow them. */
   maxMessages = Infinity
-  /** The first fill ends after about this many messages. */
+  /**
+   * The first fill ends after about this many messages. It fetches more if the first node has far fewer than another one, and all that
+   * are dated after the local clock.
+   */
   firstCount = Infinity
   /** The value of `maxMessages` that the newest range is known to have reached. */
   reachedLimit: number | undefined

@@ -22,7 +22,7 @@ export interface ResumeState {
    * How far the local clock is ahead of the network's, in milliseconds; negative if it is behind. Rounded to a second. Estimated from
    * messages that others send while `follow` runs, so it is undefined until three of them have arrived. Your own messages
    * say nothing about the skew, so add them to the archive before you send them. Anybody can feign a skew of up to 25 s, so
-   * such a skew is reported as 10 s at most.
+   * correct such a skew by 10 s at most. Old messages that reach the store nodes late can feign more.
    */
   readonly clockSkewMs: number | undefined
   /** When a store node was last asked, in milliseconds since the Unix epoch. */

@@ -13,13 +13,12 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/connections.md': [{ append: 'retryButton.onclick(); await node.close()', shows: /closed/ }],
   'docs/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
   'docs/history.md': [{ shows: /earlier/ }],
+  'docs/live-messages.md': [{ shows: /later/, isEndless: true }, {}],
   'docs/operating.md': [CONNECTS],
   'docs/outbox.md': [{ shows: /stored/ }],
+  'docs/porting.md': [{ append: 'show(status)', shows: /published/ }],
   'docs/publishing.md': [{ append: 'show(status)', shows: /published/ }],
-  'docs/resume.md': [
-    { shows: /earlier[^]*later/, isEndless: true },
-    { shows: /later/, isEndless: true }
-  ],
+  'docs/resume.md': [{ shows: /earlier[^]*later/, isEndless: true }],
   'docs/rln.md': [], // It needs the crate, so test/interop runs it.
   'docs/shared-state.md': [{ shows: /1 for pizza/ }],
   'docs/storage.md': [{ shows: /earlier/ }],
