@@ -121,7 +121,11 @@ export interface SyncOptions {
   readonly maxMessages?: number | undefined
   /** The largest total size of the messages that one session accepts. @default 268435456, 256 MiB */
   readonly maxMessageBytes?: number | undefined
-  /** The largest single message to transfer, with its pubsub topic. @default the limit of the node's network, at least 153600 */
+  /**
+   * The largest single message to transfer, with its pubsub topic. logos-delivery before 0.40 takes only 150 KiB.
+   *
+   * @default the limit of the node's network, at least 153600
+   */
   readonly maxTransferBytes?: number | undefined
   /** The largest number of peers to answer at the same time. @default 4 */
   readonly maxServedSessions?: number | undefined

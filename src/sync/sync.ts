@@ -34,7 +34,11 @@ const CALL_OPTIONS: readonly string[] = ['peer', 'from', 'to', 'signal', 'timeou
 export interface SyncNowOptions extends CallOptions<SyncProgress> {
   /** The id of the only peer to sync with. @default a random one, and another one if it fails */
   readonly peer?: string | undefined
-  /** Compare messages from this time on. @default `rangeMs` before `to` */
+  /**
+   * Compare messages from this time on. If that is over an hour ago, one more round trip finds out how far back the peer goes.
+   *
+   * @default `rangeMs` before `to`
+   */
   readonly from?: TimeInput | undefined
   /** Compare messages before this time. @default `jitterMs` ago */
   readonly to?: TimeInput | undefined
@@ -45,7 +49,7 @@ export interface Sync {
   /** The number of messages in the index, which covers at least the configured range. */
   readonly indexSize: number
   /**
-   * Runs one session now.
+   * Runs one session now. A peer that sends too much, takes too long or breaks the protocol fails, and another one is tried.
    *
    * @throws {@link NoUsablePeerError} with a reason for each peer that was tried; with `peer`, the error of that peer
    * @throws {@link TimeoutError}, {@link ClosedError}, or the signal's own reason
