@@ -23,7 +23,7 @@ export const NODE_DEFAULTS = {
   closeTimeoutMs: 2_000
 } as const
 
-/** Options of {@link createLightNode}. */
+/** Options of {@link createLightNode}. An unknown option is ignored, with a warning in the console. */
 export interface LightNodeOptions extends ServicePeersOptions {
   /**
    * The node's private key, from `@libp2p/crypto/keys`. Service nodes can recognise a user by the peer id that belongs to it.

@@ -39,7 +39,7 @@ export interface ServicePeersOptions extends NetworkOptions {
   readonly network?: Network | undefined
   /**
    * Multiaddrs or `wss://` URLs of the service nodes, in order of preference. Addresses with the same peer id belong to one node. Required unless the
-   * network has a `discovery`.
+   * network has a `discovery`. One string may hold several addresses, separated by commas or line ends.
    */
   readonly serviceNodes?: readonly string[] | undefined
   /** Where to remember nodes that were found and answered, for the next start. @default `localStorage` in a page, else nowhere */

@@ -6,6 +6,9 @@ import { createMiniHost } from './mini-host.ts'
  * Creates the same light node as `waku-light/node`, without `createLibp2p`. Resolves without waiting for the connection:
  * {@link LightNode.state} shows when it is there, and calls wait for it.
  *
+ * `streamHost` has only what its type lists. There is no debug log, and `newStream` has no progress events. Like libp2p, the host checks
+ * the peer id in an address.
+ *
  * @throws {@link InvalidArgumentError} for options that are invalid or conflict
  *
  * @example
