@@ -103,7 +103,8 @@ export interface ServicePeers extends DeprecatedServicePeers {
    */
   reportResult?(peer: ServicePeer, protocols: readonly string[], error?: Error): void
   /**
-   * Sends a request to a node and returns its response. Dials the node first if it is not connected.
+   * Sends a request to a node and returns its response. Dials the node first if it is not connected. Unlike the calls of the clients,
+   * it does not slow down for a busy node.
    *
    * @throws {@link ConnectionError}, {@link AddressError}, {@link ClusterMismatchError}, {@link UnsupportedError},
    * {@link LimitExceededError}, {@link ProtocolViolationError}, {@link ClosedError}, or the signal's own reason
