@@ -37,7 +37,11 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   /** Multiaddrs of peers to stay connected to. `applications`, `requireContentTopics`, `authorize` and `budget` do not restrict them. */
   readonly peers?: readonly string[]
   /**
-   * Serve only the content topics of these applications: `my-app` allows `/my-app/1/lobby/json`.
+   * Serve only the content topics of these applications: `my-app` allows `/my-app/1/lobby/json` and `/0/my-app/2/files/bin`.
+   * Malformed topics are refused. Messages of other applications that are already in the database stay there, but clients cannot find them.
+   *
+   * Named `peers` may relay other applications. The node passes those messages on to its other peers, but does not archive them.
+   * Resume and sync download them only to drop them, so turn both off if that traffic is large.
    *
    * @default all
    */
@@ -54,9 +58,26 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * @default false
    */
   readonly requireContentTopics?: boolean
-  /** Decides whether a client may push, query or subscribe. @default everybody may */
+  /**
+   * Decides whether a client may push, query or subscribe. It is called for each content topic of each request, and one refused topic
+   * refuses the whole request with status 403.
+   *
+   * A look-up by hash names no topic, so it is called for the topic of each message found. Messages that the client may not read are
+   * left out, and the look-up is refused if none remain.
+   *
+   * Before the node pushes to a subscriber, it asks again if the last answer is over ten seconds old. On a refusal, it ends all
+   * subscriptions of that client and closes the connection.
+   *
+   * Up to 2048 calls can wait at a time, and 256 for one address. Further requests get status 429.
+   *
+   * @default everybody may
+   */
   readonly authorize?: Authorize
-  /** How much each address may push. @default no limit */
+  /**
+   * How much each address may push. Only new messages count, including ephemeral ones, so a client can always repeat a push.
+   *
+   * @default no limit
+   */
   readonly budget?: Budget
   /** @default {@link DEFAULT_OPTIONS} */
   readonly rateLimits?: {
@@ -64,15 +85,15 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
     readonly store?: RateLimits
     readonly filter?: RateLimits
   }
-  /** @default {@link DEFAULT_OPTIONS} */
+  /** A limit of 0 is refused if the database has messages. @default {@link DEFAULT_OPTIONS} */
   readonly retention?: Partial<Retention>
-  /** Largest message in bytes, in the encoding of the reference node. */
+  /** Largest message in bytes, in the encoding of the reference node. @default 153600 */
   readonly maxMessageBytes?: number
-  /** Number of messages in a page if the store query does not specify it. */
+  /** Number of messages in a page if the store query does not specify it. @default 20 */
   readonly defaultPageLimit?: number
-  /** Largest number of messages in a page. */
+  /** Largest number of messages in a page. @default 100 */
   readonly maxPageLimit?: number
-  /** Largest total size of the messages in a page, in bytes. */
+  /** Largest total size of the messages in a page, in bytes. @default 4000000 */
   readonly maxPageBytes?: number
   /** Limits of the filter service. */
   readonly filter?: FilterOptions
@@ -80,9 +101,9 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly standalone?: boolean
   /** The node's private key. @default the key in `keyFile`, or a new key without it */
   readonly privateKey?: PrivateKey
-  /** File with the private key. Created if it does not exist. */
+  /** File with the private key. Created if it does not exist. It may also contain the `--nodekey` of logos-delivery, in hex. */
   readonly keyFile?: string
-  /** Certificate and private key for `/tls/ws` addresses, as PEM text. */
+  /** Certificate and private key for `/tls/ws` addresses, as PEM text. The key must not have a passphrase. */
   readonly tls?: { readonly cert: string; readonly key: string }
   /** Host and port for `GET /health` and `GET /metrics`. Without this option, they are not served. */
   readonly admin?: { readonly host?: string; readonly port: number }
@@ -94,22 +115,32 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly sync?: boolean | SyncOptions
   /**
    * Fetch messages that were relayed while this node was down or had no peer. `true` uses the defaults of {@link ResumeOptions}.
+   * The node asks only `peers` and those of `connect()`. If there are none, an unrestricted node asks all its peers.
    *
    * @default true with a `database`, otherwise false
    */
   readonly resume?: boolean | ResumeOptions
-  /** Clients that may be connected at a time. */
+  /** Clients that may be connected at a time. @default 5000 */
   readonly maxConnections?: number
-  /** Clients that may be connected at a time from one IPv4 address, or from one IPv6 network (/64). */
+  /** Clients that may be connected at a time from one IPv4 address, or from one IPv6 network (/64). @default 100 */
   readonly maxConnectionsPerAddress?: number
   /**
    * IP addresses or subnets of reverse proxies in front of this node. For their connections, the node reads the client's address
    * from the `X-Forwarded-For` header.
    */
   readonly trustedProxies?: readonly string[]
-  /** Largest number of concurrent requests on one connection. */
+  /**
+   * Largest number of concurrent requests on one connection. Further ones count in `waku_requests_total{status="too-many-streams"}`.
+   *
+   * @default 256
+   */
   readonly maxStreams?: number
-  /** Total size of the responses that clients have not read yet, in bytes. Above this limit, the oldest responses are dropped. */
+  /**
+   * Total size of the responses that clients have not read yet, in bytes. Above this limit, the oldest responses are dropped. They
+   * count in `waku_requests_total{status="unread"}`, like those that exceed `requestTimeoutMs`.
+   *
+   * @default 256 MiB
+   */
   readonly maxUnreadBytes?: number
   /**
    * What the buffers of all clients may hold together, in bytes: unfinished frames and requests, open streams, and unsent data of
@@ -126,12 +157,17 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly requestTimeoutMs?: number
   /**
    * Time limit for each step of a new connection: websocket, encryption, and the exchange of metadata; in milliseconds.
+   * Connections that exceed it count in `waku_connections_closed_total{limit="handshake"}`.
    *
    * @default 30000, and more for metadata that waits behind other data on a slow link
    */
   readonly handshakeTimeoutMs?: number
   /**
-   * Connections end when the client has not answered for this long, in milliseconds.
+   * Connections end when the client has not answered for this long, in milliseconds. They count in
+   * `waku_connections_closed_total{limit="idle"}`.
+   *
+   * The default pings every 60 s and waits 20 s. If the link carried data, the node notices its death up to 90 s later. With mplex,
+   * which acknowledges nothing, that can take 23 minutes.
    *
    * @default 80000, and more for an answer that waits behind other data on a slow link
    */

@@ -11,7 +11,7 @@ import { type DropReason, PushQueue } from './push-queue.ts'
 /** Limits of the filter service. The defaults are those of the reference node. */
 export interface FilterOptions {
   /**
-   * Clients that may be subscribed at a time.
+   * Clients that may be subscribed at a time. At a restricted node, a new subscriber replaces one that is not connected.
    *
    * @default 1000
    */

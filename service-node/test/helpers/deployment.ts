@@ -89,8 +89,10 @@ export interface NodeProcess {
 /** Runs the node with the guide's flags and environment, but on free ports. */
 export async function startGuideNode(resources: Resources): Promise<NodeProcess> {
   const [port, adminPort] = [await findPort(), await findPort()]
-  const flags = GUIDE_FLAGS.map((word) =>
-    word.replace('/8001/', `/${port}/`).replace(/^8100$/, String(adminPort))
+  const flags = GUIDE_FLAGS.map((word, index) =>
+    GUIDE_FLAGS[index - 1] === '--admin-port'
+      ? String(adminPort)
+      : word.replace('/8001/', `/${port}/`)
   )
   const child = spawn(process.execPath, [CLI, ...flags], {
     ...USER,
