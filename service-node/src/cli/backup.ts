@@ -5,6 +5,14 @@ import { cleanFlags, UsageError } from './flags.ts'
 
 const USAGE = 'waku-light-service-node backup --database messages.sqlite --to backup.sqlite'
 
+const DESCRIPTION = `Copies the SQLite database of a node into one file, also while the node runs.
+Any user who can read the database can run it.
+
+The backup has every message that was acknowledged before the command started. Only you can read it,
+and it appears whole or not at all. It replaces an earlier backup, but no other file with content.
+
+Prefer this to ".backup" of sqlite3, which starts over after each write and may never end on a busy node.`
+
 /**
  * Runs the command `backup`.
  *
@@ -14,7 +22,7 @@ const USAGE = 'waku-light-service-node backup --database messages.sqlite --to ba
 export async function runBackup(args: readonly string[]): Promise<string> {
   const { database, to, help } = parseBackupFlags(args)
   if (help === true) {
-    return `Usage: ${USAGE}\n\nCopies the SQLite database of a node into one file, also while the node runs.`
+    return `Usage: ${USAGE}\n\n${DESCRIPTION}`
   }
   const source = database === undefined ? undefined : toDatabase(database)
   if (source !== undefined && /^postgres(ql)?:/.test(source)) {
