@@ -2,7 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { FLAGS } from '../../src/cli/flags.ts'
+import { COMMANDS, type CommandName, FLAGS } from '../../src/cli/flags.ts'
+import { formatHelp } from '../../src/cli/help.ts'
 import { escapeControls } from '../../src/cli/terminal.ts'
 import { parseTime } from '../../src/cli/times.ts'
 import { cleanUp, command, createFolder, TOPIC } from './command.ts'
@@ -71,9 +72,17 @@ describe('waku-light: usage', () => {
     expect(stdout).to.include('--since TIME').and.not.include('--publish')
   })
 
-  it('has every flag in the guide, and no others', () => {
-    const named = readFileSync('docs/command.md', 'utf8').match(/(?<=[ `]--)[a-z][a-z-]*/g)
-    expect([...new Set(named)]).to.have.members([...Object.keys(FLAGS), 'no'])
+  const findFlags = (text: string): string[] => [...new Set(text.match(/(?<=[ `]--)[a-z][a-z-]*/g))]
+
+  it('has every flag in the help, and no others', () => {
+    const names = Object.keys(COMMANDS) as CommandName[]
+    expect(findFlags(names.flatMap(formatHelp).join('\n'))).to.have.members(Object.keys(FLAGS))
+  })
+
+  it('has every flag that the guide names', () => {
+    const named = findFlags(readFileSync('docs/command.md', 'utf8'))
+    expect(named).to.include('node')
+    expect([...Object.keys(FLAGS), 'no']).to.include.members(named)
   })
 
   it('reads times', () => {
