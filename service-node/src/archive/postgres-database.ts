@@ -1,3 +1,4 @@
+// `pg` is the most widely used client for PostgreSQL, and is small and plain JavaScript.
 import {
   type Client,
   type ClientBase,
