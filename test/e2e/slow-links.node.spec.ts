@@ -52,7 +52,12 @@ const PROGRAMS: readonly Program[] = [
     contentTopic: '/team-chat/1/lobby/json',
     write: (text, picture) => JSON.stringify({ nick: 'Grace', text, picture }),
     own: '{"nick":"Ada","text":"hello"}',
-    lines: (texts) => [END, ...texts.map((text) => `Grace: ${text}`), 'Ada: hello']
+    lines: (texts) => [
+      END,
+      'live',
+      ...texts.map((text) => `Grace: ${text} (received)`),
+      'Ada: hello (stored)'
+    ]
   },
   {
     name: 'the two clients',
@@ -133,7 +138,8 @@ async function run(
       }
       expect(link.bytes.down, 'bytes down').to.be.below(1.3 * historyBytes + OVERHEAD_BYTES)
       expect(link.bytes.up, 'bytes up').to.be.below(OVERHEAD_BYTES)
-      const isComplete = lines.length >= expected.length && published().length > 0
+      const isSettled = !/^(offline|polling)|\((sending|published)\)/m.test(shown)
+      const isComplete = lines.length >= expected.length && published().length > 0 && isSettled
       return isComplete || (lines.at(-1) === END && lines.length > 1)
     })
     expect(lines).to.deep.equal(expected)
