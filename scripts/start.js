@@ -1,7 +1,9 @@
 // `npm start`: pushes messages to one service node, reads them from another, then serves the example pages.
+import { createServer } from 'node:http'
+import { extname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs, styleText } from 'node:util'
-import { build, preview } from 'vite'
+import { build } from 'vite'
 import { LightPushClient } from 'waku-light/light-push'
 import { toHex } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
@@ -20,6 +22,7 @@ const MESSAGE_COUNT = 30
 const ARRIVAL_TIMEOUT_MS = 10_000
 /** The live chat on the website connects to these. */
 const WEBSITE_PORTS = [8100, 8101]
+const CONTENT_TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' }
 
 const { once, node: remote, fleet: fleetSize, help } = parseOptions()
 if (help) {
@@ -189,17 +192,23 @@ async function readMessages(address, sent, log) {
   await node.close()
 }
 
+/** Serves from memory, because other commands and a second `npm start` would delete or overwrite files. */
 async function servePage(name) {
-  const config = {
+  const { output } = await build({
     root: `examples/${name}`,
     configFile: false,
     logLevel: 'error',
-    build: { outDir: `../../.cache/pages/${name}`, emptyOutDir: true },
-    preview: { host: '127.0.0.1', port: 0 }
-  }
-  await build(config)
-  const server = await preview(config)
-  return `http://127.0.0.1:${server.httpServer.address().port}/`
+    build: { write: false }
+  })
+  const files = new Map(output.map((file) => [`/${file.fileName}`, file.code ?? file.source]))
+  const server = createServer(({ url }, response) => {
+    const path = url.replace(/\?.*/, '').replace(/\/$/, '/index.html')
+    const type = CONTENT_TYPES[extname(path)] ?? 'application/octet-stream'
+    response.writeHead(files.has(path) ? 200 : 404, { 'content-type': `${type}; charset=utf-8` })
+    response.end(files.get(path))
+  })
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve))
+  return `http://127.0.0.1:${server.address().port}/`
 }
 
 function printLink(page, parameters) {

@@ -1,5 +1,11 @@
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
 import { expect } from 'chai'
+import { waitFor } from '../helpers/wait-for.ts'
+import { startSeededNode } from '../samples/seeded-node.ts'
 
 describe('npm start', () => {
   const slips = [
@@ -21,4 +27,53 @@ describe('npm start', () => {
       expect(status).to.equal(2)
     })
   }
+
+  // So it cannot disturb `npm run site`, `npm run check` or another `npm start`, nor they it.
+  it('serves its pages without writing or needing a file', async () => {
+    const cwd = createSmallExamples()
+    const node = await startSeededNode()
+    const child = spawn(process.execPath, [resolve('scripts/start.js'), '--node', node.address], {
+      cwd
+    })
+    const closed = once(child, 'close')
+    try {
+      let output = ''
+      for (const stream of [child.stdout, child.stderr]) {
+        stream.on('data', (text) => (output += text))
+      }
+      await waitFor('the last link', () => {
+        expect(child.exitCode, output).to.equal(null)
+        return output.includes('examples/bot.ts')
+      })
+      expect(readdirSync(cwd)).to.deep.equal(['examples'])
+      rmSync(join(cwd, 'examples'), { recursive: true })
+
+      const links = output.match(/http:\S+/g) ?? []
+      expect(links).to.have.length(5)
+      for (const link of links) {
+        const [, script = ''] = /src="(.+?)"/.exec(await (await fetch(link)).text()) ?? []
+        const response = await fetch(new URL(script, link))
+        expect(response.headers.get('content-type')).to.include('text/javascript')
+        expect(await response.text()).to.include('a small example')
+        expect((await fetch(new URL('missing.js', link))).status).to.equal(404)
+      }
+    } finally {
+      child.kill()
+      await closed
+      await node.close()
+      rmSync(cwd, { recursive: true, force: true })
+    }
+  })
 })
+
+/** Returns a folder with a stand-in for each example page, which builds at once. */
+function createSmallExamples(): string {
+  const root = mkdtempSync(join(tmpdir(), 'waku-light-start-'))
+  for (const page of globSync('examples/*/index.html')) {
+    const folder = join(root, page, '..')
+    mkdirSync(folder, { recursive: true })
+    writeFileSync(join(root, page), '<script type="module" src="main.js"></script>')
+    writeFileSync(join(folder, 'main.js'), "console.log('a small example')")
+  }
+  return root
+}
