@@ -1,7 +1,7 @@
 // The website. scripts/site.js collects its pages.
 import { globSync, readFileSync } from 'node:fs'
-import { toHeadingId } from '../../scripts/lib/headings.js'
 import { subpaths } from '../../scripts/lib/package.js'
+import { markdown } from './markdown.js'
 
 const PAGES = '.cache/pages'
 
@@ -51,7 +51,7 @@ export default {
   outDir: '../.cache/site',
   cacheDir: '../.cache/vitepress',
   vite: { build: { chunkSizeWarningLimit: 2000 } }, // the search index
-  markdown: { anchor: { slugify: toHeadingId } },
+  markdown,
   themeConfig: {
     search: { provider: 'local' },
     outline: [2, 3],
