@@ -1,8 +1,12 @@
 // The reference as Markdown, one page for each public subpath; every warning is an error.
 import { subpaths } from './scripts/lib/package.js'
 
+const [root, ...others] = subpaths
+
 export default {
-  entryPoints: subpaths.map(({ source }) => source),
+  // A name is documented on the first page that exports it, so a client is on its own page and the root links to it.
+  entryPoints: [...others, root].map(({ source }) => source),
+  groupOrder: ['Functions', 'Classes', 'Variables', 'Interfaces', 'Type Aliases', '*'],
   tsconfig: 'tsconfig.build.json',
   plugin: ['typedoc-plugin-markdown', './scripts/lib/typedoc-plugin.js'],
   out: '.cache/reference',

@@ -14,7 +14,7 @@ const gates = {
   package: packages
     .map((folder) => `publint --strict ${folder} && attw --profile esm-only --pack ${folder}`)
     .join(' && '),
-  docs: 'typedoc && node scripts/docs.js --check && node scripts/site.js'
+  docs: 'typedoc && node scripts/docs.js --check && node scripts/site.js --check'
 }
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(gates)

@@ -1,4 +1,5 @@
-// `npm run site`: builds a website of the guides, the reference by typedoc, and the example page, and checks its links.
+// `npm run site`: builds a website of the guides, the reference by typedoc, and the example page, and checks its links
+// and the order of the reference.
 import { execSync } from 'node:child_process'
 import {
   cpSync,
@@ -11,9 +12,11 @@ import {
   writeFileSync
 } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
+import { checkOrder, MAIN_NAMES } from './lib/reference-order.js'
 
 const PAGES = '.cache/pages'
-const SITE = '.cache/site'
+/** `npm run check` builds into a folder of its own, because a running preview breaks if its files are replaced. */
+const SITE = process.argv.includes('--check') ? '.cache/site-check' : '.cache/site'
 
 rmSync(PAGES, { recursive: true, force: true })
 run(`vite build examples/chat --base ./ --emptyOutDir --outDir ../../${PAGES}/public/chat`)
@@ -23,8 +26,8 @@ cpSync('.cache/reference', `${PAGES}/api`, { recursive: true })
 for (const file of globSync('{*,docs/*,service-node/*,bench/*}.md'))
   writePage(file, linkToCode(file))
 for (const file of globSync('site/*.md')) cpSync(file, join(PAGES, basename(file)))
-run('vitepress build site')
-const problems = findBrokenLinks()
+run(`vitepress build site --outDir ${SITE}`)
+const problems = [...findBrokenLinks(), ...checkReference()]
 console.log(problems.join('\n') || `built ${SITE}. To look at it: npx vitepress preview site`)
 process.exitCode = problems.length === 0 ? 0 : 1
 
@@ -54,6 +57,12 @@ function showCode(path) {
 function writePage(file, text) {
   mkdirSync(dirname(join(PAGES, file)), { recursive: true })
   writeFileSync(join(PAGES, file), text)
+}
+
+function checkReference() {
+  return Object.keys(MAIN_NAMES).flatMap((page) =>
+    checkOrder(page, readFileSync(`${PAGES}/api/${page}.md`, 'utf8'))
+  )
 }
 
 /** Checks that the page and the heading of every link exist. */

@@ -1,7 +1,14 @@
-/** A typedoc plugin: see its two functions. */
+import { ReflectionGroup, ReflectionKind } from 'typedoc'
+import { MAIN_NAMES } from './reference-order.js'
+
+/** Typedoc makes its groups at priority -100. */
+const AFTER_GROUPING = -1000
+
+/** A typedoc plugin: see its three functions. */
 export function load(app) {
   app.converter.addUnknownSymbolResolver(findPublicName)
   app.converter.on('resolveBegin', ({ project }) => nameParameters(project))
+  app.converter.on('resolveEnd', ({ project }) => orderNames(project), AFTER_GROUPING)
 }
 
 /**
@@ -13,13 +20,12 @@ function findPublicName(reference, reflection) {
   if (path === undefined || path.length === 0) return undefined
   const [first, ...members] = path
   const found = Object.values(reflection.project.reflections).find(
-    (one) => one.name === first && MODULE_OR_PROJECT.includes(one.parent?.kind)
+    (one) =>
+      one.name === first && one.parent?.kindOf([ReflectionKind.Project, ReflectionKind.Module])
   )
   const target = members.length === 0 ? found : found?.getChildByName(members)
   return target && { target }
 }
-
-const MODULE_OR_PROJECT = [0x1, 0x2]
 
 /** Names destructured parameters after their type: `{ clusterId }: Shard` becomes `shard`. */
 function nameParameters(project) {
@@ -28,4 +34,30 @@ function nameParameters(project) {
       reflection.name = reflection.type.name.replace(/^./, (letter) => letter.toLowerCase())
     }
   }
+}
+
+/** Puts the main names of a page first and its deprecated names last, and deprecated members after the other members. */
+function orderNames(project) {
+  for (const { groups = [] } of Object.values(project.reflections)) {
+    for (const { children } of groups) children.sort((a, b) => isDeprecated(a) - isDeprecated(b))
+  }
+  for (const page of project.children) {
+    const main = MAIN_NAMES[page.name]?.map((name) => page.getChildByName([name]))
+    if (main === undefined || main.includes(undefined)) {
+      throw new Error(`list the main exports of ${page.name} in scripts/lib/reference-order.js`)
+    }
+    const deprecated = page.children.filter(isDeprecated)
+    const isOther = (child) => !main.includes(child) && !deprecated.includes(child)
+    page.groups = [
+      ['Start here', main],
+      ...page.groups.map(({ title, children }) => [title, children.filter(isOther)]),
+      ['Deprecated', deprecated]
+    ]
+      .filter(([, children]) => children.length > 0)
+      .map(([title, children]) => Object.assign(new ReflectionGroup(title, page), { children }))
+  }
+}
+
+function isDeprecated(reflection) {
+  return (reflection.tryGetTargetReflectionDeep?.() ?? reflection).isDeprecated()
 }
