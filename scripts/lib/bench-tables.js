@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 
 /**
  * The figures that each table shows, with their headings. A table that `isTurned` has a row for each figure. Its results
- * are in `files`, which default to the name of the table.
+ * are in `files`, which default to the name of the table. `shows` chooses among their rows.
  *
- * @type {Record<string, { files?: string[], isTurned?: boolean, columns: Record<string, string> }>}
+ * @type {Record<string, { files?: string[], isTurned?: boolean, shows?: (row: object) => boolean, columns: Record<string, string> }>}
  */
 const TABLES = {
   visits: {
@@ -14,18 +14,17 @@ const TABLES = {
       import: 'import',
       kB: 'download (kB)',
       firstMs: 'first visit (ms)',
-      firstTimesSdk: 'as a multiple',
       secondMs: 'second visit (ms)',
-      secondTimesSdk: 'as a multiple',
-      missedMs: 'second visit, a message sent since the first (ms)'
+      missedMs: 'second visit, a new message (ms)'
     }
   },
   weight: {
-    columns: { case: '', ours: 'waku-light', sdk: '@waku/sdk', timesSdk: 'as a multiple' }
+    shows: (row) => !/100,000|5,000|requests|transactions|of the browser/.test(row.case),
+    columns: { case: '', ours: 'waku-light', sdk: '@waku/sdk' }
   },
   'round-trips': {
+    shows: ({ node, client }) => node === 'ours' && client !== 'libp2p',
     columns: {
-      node: 'service node',
       client: 'client',
       coldPush: 'connect and push (ms)',
       warmPush: 'a later push (ms)',
@@ -33,37 +32,24 @@ const TABLES = {
     }
   },
   links: {
+    shows: (row) => ['50', '1,600'].includes(row.kbitPerSecond) && !row.case.includes('channel'),
     columns: {
       case: 'case',
       kbitPerSecond: 'link (kbit/s)',
       client: 'client',
-      limitSeconds: "the link's limit (s)",
+      limitSeconds: 'limit (s)',
       seconds: 'time (s)',
       result: 'result'
     }
   },
   files: {
+    shows: ({ sizeMB }) => sizeMB !== 10,
     columns: {
       task: '',
       sizeMB: 'file (MB)',
-      limitSeconds: "the link's limit (s)",
+      limitSeconds: 'limit (s)',
       seconds: 'time (s)',
-      timesLimit: 'as a multiple',
-      addedMB: 'added memory (MB)',
-      heldMB: 'without garbage (MB)'
-    }
-  },
-  throughput: {
-    isTurned: true,
-    columns: {
-      client: '',
-      pushesPerSecond: 'pushes a second, one after the other',
-      pushesPerSecondAt32: 'pushes a second, 32 at a time',
-      pushCpuUs: 'CPU time for a push (µs)',
-      messagesPerSecond: 'messages read a second, default options',
-      messageCpuUs: 'CPU time to read a message, default options (µs)',
-      fastestMessagesPerSecond: 'messages read a second, tuned',
-      fastestMessageCpuUs: 'CPU time to read a message, tuned (µs)'
+      addedMB: 'added memory (MB)'
     }
   },
   load: {
@@ -86,7 +72,6 @@ const TABLES = {
       prover: '',
       warmUpCpuMs: 'CPU time to load the key and warm up (ms)',
       proofCpuMs: 'CPU time for a warm proof (ms)',
-      timesNative: 'as a multiple of the native crate',
       addedMB: 'added memory (MB)',
       longTasks: 'tasks over 50 ms on the page'
     }
@@ -94,17 +79,17 @@ const TABLES = {
 }
 
 /**
- * Returns each table as rows of cells, with a sentence on how it was measured.
+ * Returns each table as rows of cells, with the command, date and machine of its measurement.
  *
  * @returns {{ name: string, cells: string[][], source: string }[]}
  */
 export function readBenchTables() {
-  return Object.entries(TABLES).map(([name, { files = [name], isTurned, columns }]) => {
+  return Object.entries(TABLES).map(([name, { files = [name], isTurned, shows, columns }]) => {
     const results = files.map((file) =>
       JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
     )
     const [{ date, machine }] = results
-    const rows = results.flatMap((result) => result.rows)
+    const rows = results.flatMap((result) => result.rows).filter(shows ?? Boolean)
     const turned = Object.entries(columns).map(([key, heading]) => {
       if (!rows.some((row) => key in row)) throw new Error(`the results of ${name} have no ${key}`)
       const values = rows.map((row) => (heading.endsWith('(%)') ? row[key] * 100 : row[key]))
@@ -113,7 +98,7 @@ export function readBenchTables() {
     return {
       name,
       cells: isTurned ? turned : turned[0].map((_, index) => turned.map((column) => column[index])),
-      source: `Measured on ${date} with \`npm run bench -- ${name}\`, on ${machine.cores} cores of ${machine.cpu}.`
+      source: `\`npm run bench -- ${name}\`, ${date}, ${machine.cores} cores of ${machine.cpu}.`
     }
   })
 }
