@@ -16,7 +16,8 @@ import { checkOrder, MAIN_NAMES } from './lib/reference-order.js'
 
 const PAGES = '.cache/pages'
 /** `npm run check` builds into a folder of its own, because a running preview breaks if its files are replaced. */
-const SITE = process.argv.includes('--check') ? '.cache/site-check' : '.cache/site'
+const IS_CHECK = process.argv.includes('--check')
+const SITE = IS_CHECK ? '.cache/site-check' : '.cache/site'
 
 rmSync(PAGES, { recursive: true, force: true })
 run(`vite build examples/chat --base ./ --emptyOutDir --outDir ../../${PAGES}/public/chat`)
@@ -28,7 +29,8 @@ for (const file of globSync('{*,docs/*,service-node/*,bench/*}.md'))
 for (const file of globSync('site/*.md')) cpSync(file, join(PAGES, basename(file)))
 run(`vitepress build site --outDir ${SITE}`)
 const problems = [...findBrokenLinks(), ...checkReference()]
-console.log(problems.join('\n') || `built ${SITE}. To look at it: npx vitepress preview site`)
+if (problems.length > 0) console.log(problems.join('\n'))
+else if (!IS_CHECK) console.log(`built ${SITE}. To look at it: npx vitepress preview site`)
 process.exitCode = problems.length === 0 ? 0 : 1
 
 function run(command) {
