@@ -41,15 +41,27 @@ export interface ChannelOptions<T> {
   readonly codec: Codec<T>
   /**
    * Creates the light node. Called in one tab only, and again after a pause if it fails. The last channel that uses the node closes it.
+   *
+   * It may return the same node for several storages. The last one to use the node closes it, also when another tab takes over the
+   * connection. After that, `connect` has to create a new node.
    */
   readonly connect: () => Promise<LightNode>
   /**
    * Names the database in this browser. Channels with the same name share messages, connection and settings. Use a different one for
-   * each network and account. In Node, pass `sqliteStorage(file)`. @default messages are kept in memory until the channel is closed
+   * each network and account. In Node, pass `sqliteStorage(file)`.
+   *
+   * The IndexedDB database of this name holds the messages, and a secret with which your own are marked. Others cannot tell from
+   * these marks which messages come from the same browser. Unsent messages are in a second database, `{name}/outbox`.
+   *
+   * Pages on plain http have no Web Locks. There, connecting takes a second longer, and a tab that is blocked for seconds can lose its
+   * consumer to another tab, which repeats the current message.
+   *
+   * @default messages are kept in memory until the channel is closed
    */
   readonly storage?: string | ChannelStorage | undefined
   /**
-   * Your public key, compressed or not. Messages with this `signer` are your own, also those from your other devices.
+   * Your public key, compressed or not. Messages with this `signer` are your own, also those from your other devices. That includes
+   * messages that are already stored, and applies to consumers and `onEphemeral` too.
    * @default only messages that were sent from this storage are your own
    */
   readonly ownSigner?: Uint8Array | undefined
@@ -57,7 +69,11 @@ export interface ChannelOptions<T> {
   readonly pubsubTopic?: string | undefined
   /** How many messages {@link Channel.messages} has at first. @default 50 */
   readonly pageSize?: number | undefined
-  /** `'all'` loads and keeps the whole history, up to 100,000 messages and `maxListBytes`. @default one page */
+  /**
+   * `'all'` loads and keeps the whole history. While it loads, `messages` grows and `status.completeSince` moves back. Past 100,000
+   * messages or `maxListBytes`, `synced` rejects and `status.error` is a {@link LimitExceededError}. The storage keeps the history for
+   * 90 days after the channel was last open, within the size given at `maxBytes`. @default one page
+   */
   readonly history?: 'all' | undefined
   /** False sends many messages at a time, so they may arrive in another order. @default true */
   readonly ordered?: boolean | undefined
@@ -70,9 +86,19 @@ export interface ChannelOptions<T> {
    * It cannot raise that limit. @default that of the network once `connect` has returned, and 149 KiB before
    */
   readonly maxMessageBytes?: number | undefined
-  /** How many bytes of messages of all channels to keep in the storage. @default no limit */
+  /**
+   * How many bytes of messages of all channels to keep in the storage.
+   *
+   * Consumers and `history: 'all'` may together keep the same amount again, but at least 64 MiB and at most 1 GiB. Undecodable messages
+   * do not count towards that amount. They have a separate allowance of at most `maxBytes`.
+   *
+   * @default no limit
+   */
   readonly maxBytes?: number | undefined
-  /** How many messages of all channels to keep in the storage. @default 10000 */
+  /**
+   * How many messages of all channels to keep in the storage. The limits are checked from time to time, and a full storage may grow by
+   * 5 % in between. @default 10000
+   */
   readonly maxMessages?: number | undefined
   /** How long to keep messages, in milliseconds. @default 7776000000, 90 days */
   readonly maxAgeMs?: number | undefined

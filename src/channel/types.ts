@@ -17,13 +17,23 @@ export interface ChannelStatus {
   readonly checkedUntil: Date | undefined
   /** Periods that may lack messages. They are filled in the background, or by `loadOlder` if they have more than can be kept. */
   readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
-  /** How far the clock of this computer is ahead (negative: behind), if it is off by seconds. The times of your messages are corrected. */
+  /**
+   * How far the clock of this computer is ahead (negative: behind), if it is off by seconds. The times of your messages are corrected.
+   * If a message with a corrected time is not stored, the next attempt uses this computer's clock.
+   */
   readonly clockSkewMs: number | undefined
-  /** How many messages of others have arrived since {@link Channel.markRead} was called in any tab. */
+  /**
+   * How many messages of others have arrived since {@link Channel.markRead} was called in any tab. Late messages count, and so do those
+   * that only a new version of your app could decode. A first visit counts what it fetches: up to a few hundred messages of the last
+   * six hours.
+   */
   readonly unread: number
   /** How many messages the codec could not decode. They are not in the list. */
   readonly undecodable: number
-  /** What is wrong with the storage or the connection, or why none of the messages from other users could be decoded. */
+  /**
+   * What is wrong with the storage or the connection, or why none of the messages from other users could be decoded. It is cleared when
+   * the problem is over.
+   */
   readonly error: Error | undefined
 }
 
@@ -37,7 +47,10 @@ export type EphemeralMessage<T> = Pick<
 export interface SendOptions {
   /** Sends the message now or never. It is not queued or stored, and only reaches {@link Channel.onEphemeral}. @default false */
   readonly ephemeral?: boolean | undefined
-  /** Makes the call safe to repeat: another call with this key sends nothing, and returns the id of the first message. */
+  /**
+   * Makes the call safe to repeat: for 30 days, another call with this key on this topic sends nothing, and returns the id of the first
+   * message. That also holds if the first message was cancelled.
+   */
   readonly key?: string | undefined
 }
 
@@ -69,10 +82,14 @@ export interface ConsumeOptions {
 
 /**
  * A conversation on a content topic: stored, missed and new messages in one list, and reliable sending. `for await` delivers the
- * messages that are sent from now on.
+ * messages that are sent from now on, until the channel is closed. A loop that falls further behind than `messages` can hold skips the
+ * oldest ones. To miss none, use {@link Channel.consume}.
  */
 export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
-  /** The newest messages, oldest first. Stays the same array until a message is added or changes. */
+  /**
+   * The newest messages, oldest first. Stays the same array until a message is added or changes. Past `maxMessages` or `maxListBytes`,
+   * new messages push out the oldest.
+   */
   readonly messages: readonly ChannelMessage<T>[]
   /** Stays the same object until something changes. */
   readonly status: ChannelStatus
@@ -93,6 +110,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   retry(id: string): Promise<void>
   /**
    * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless the outcome is `cancelled`.
+   * Later messages are still sent, and {@link Channel.flush} does not wait for this one.
    *
    * @throws {@link InvalidArgumentError} if there is no such message
    * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}
@@ -102,13 +120,19 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    * Deletes a message from this device, in all tabs, and stops sending it. It is never fetched again. If the storage does not have it
    * yet, it is refused when it arrives. Nodes and other readers keep their copies.
    *
+   * The call reads the whole topic if the message has not arrived yet, and for some encrypted messages that are not in `messages`.
+   *
+   * `remove` and `cancel` have to write, so a storage reserves 256 KiB for them in case the disk fills up (32 KiB in SQLite, which also
+   * needs room for its log). Chromium frees deleted records late, so there the reserve may last for only one message.
+   *
    * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}; the message may still be there
    */
   remove(id: string): Promise<void>
   /**
    * Waits until a store node has every message that was sent so far.
    *
-   * @throws {@link NotStoredError} with the ids of the messages that were given up, or are not stored in time
+   * @throws {@link NotStoredError} with the ids of the messages that are not stored in time. Messages that are `failed` or `unknown`
+   * cause this error too, until you retry them
    */
   flush(options?: WaitOptions): Promise<void>
   /**
@@ -119,7 +143,8 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    */
   synced(options?: WaitOptions): Promise<void>
   /**
-   * Adds older messages to `messages`, from this browser or from the nodes.
+   * Adds older messages to `messages`, from this browser or from the nodes. The list may then exceed `maxMessages` and `maxListBytes`.
+   * While the page is still connecting, the call waits for up to 30 seconds.
    *
    * @param count - at most this many. @default the `pageSize` of the channel
    * @returns `end` if no node that was asked has older ones; `offline` if none could be asked
@@ -130,7 +155,14 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   /**
    * Passes each message to a handler at least once, oldest first, and continues where the last call with this name stopped.
    * One call with a name runs at a time, and others wait, also in other tabs. Resolves when the channel is closed.
-   * Each call tries the messages again that the codec has refused.
+   * A consumer pauses while its tab is frozen.
+   *
+   * After an absence, newer messages wait while older ones are fetched, and while there is no connection. They stop waiting if the nodes
+   * answer but deliver nothing for 150 seconds. A message that reaches the nodes late is handled late. If the handler is slow, fetching
+   * pauses before the storage overflows.
+   *
+   * When nothing else waits, each call retries the messages that the codec refused earlier, so that a new version of your app gets them.
+   * The storage keeps the newest 1,000 of those for each topic, as far as they fit into `maxBytes`.
    *
    * @throws what the handler throws; the next call starts with that message
    * @throws {@link LimitExceededError} if messages were removed before they were handled; the next call continues after them

@@ -31,7 +31,14 @@ export interface ChannelMessage<T> {
   readonly signer?: Uint8Array | undefined
   /** Only set for your own messages. */
   readonly status?: MessageStatus | undefined
-  /** Why the status is `unknown` or `failed`, why a `published` message is not stored, why a `stored` one may not reach other nodes, or why one that is `sending` has no valid proof. */
+  /**
+   * What went wrong. It depends on the status:
+   *
+   * - `unknown` or `failed`: why the message has this status.
+   * - `published`: why no store node has kept it, for example because the upload was too slow.
+   * - `stored`: the node was not connected to other nodes, so their users may not get the message.
+   * - `sending`: why it has no valid rate limit proof yet.
+   */
   readonly reason?: string | undefined
   /** Set while the message waits because the quota of rate limit proofs is used up. */
   readonly waitingUntil?: Date | undefined
@@ -227,7 +234,8 @@ export function isBetter(a: Copy, b: Copy, content: Content<unknown>): boolean {
 
 /**
  * How far a copy is from the time of writing, in nanoseconds. One from before that time has a handicap. It does not always lose, because
- * an author whose clock was corrected sends such a copy, and a replay could then move it at any time.
+ * an author whose clock was corrected sends such a copy, and a replay could then move it at any time. As it is, a replay can move
+ * such a message later by at most twice the error of that clock, plus 40 s.
  */
 export function toDistance(copy: Copy, { writtenAt = copy.writtenAt }: Content<unknown>): bigint {
   const delay = copy.timestamp - writtenAt
