@@ -7,7 +7,8 @@ import { type ChannelState, createChannelSource } from './channel-source.ts'
  * Opens a channel while the component is mounted, and renders the component whenever the channel changes. On a server it opens nothing.
  *
  * You can write the options inline. The hook opens another channel when the topic, the storage, a key or any other plain value changes.
- * Functions, such as `connect`, are those of the render in which that happened.
+ * Functions, such as `connect`, are those of the render in which that happened. If a codec of your own has keys, give it a `keyId` that
+ * changes with them. If it wraps `encrypted`, pass that codec's `keyId` on.
  *
  * @param contentTopic - undefined opens nothing
  * @param options - those of {@link openChannel}; undefined opens nothing, for example while a key is being loaded
