@@ -24,7 +24,7 @@ interface Target {
 /**
  * Deletes all that a storage has of a content topic: messages, unsent ones too, what was read or removed, and consumers. Its channels
  * close in all tabs, with a {@link StorageError} as `status.error`. Opening it again is a first visit. Nodes and other readers keep
- * their copies.
+ * their copies. Works whether the channels are open or not, and also with a full quota.
  *
  * @param storage - the `storage` of {@link openChannel}
  * @throws {@link StorageError}; with the reason `blocked` if a frozen tab or another process holds the topic. Call it again later
@@ -49,6 +49,7 @@ export async function forgetTopic(
 /**
  * Deletes the position of a consumer, so that no messages are kept for it. Its running calls of {@link Channel.consume} reject with a
  * {@link StorageError}, in all tabs. The next call starts as a new consumer. Does nothing if there is no such consumer.
+ * Works also with a full quota.
  *
  * @param storage - the `storage` of {@link openChannel}
  * @throws {@link StorageError}; with the reason `blocked` if a frozen tab or another process holds the consumer. Call it again later
