@@ -43,6 +43,9 @@ export interface InboxKeys {
  * Encrypts the payloads of another codec. Signed messages have a `signer`. In a channel, each message is tied to its topic and its time of
  * writing, so that a replay does not pass for a new message. With {@link InboxKeys}, sending fails with an {@link UnsupportedError}.
  *
+ * Messages that cannot be decrypted count as `undecodable`. In an inbox or a conversation, messages for other key pairs do not cause a
+ * `status.error`.
+ *
  * @throws {@link InvalidArgumentError} for a key of the wrong length or form
  * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
  *

@@ -17,7 +17,10 @@ import { createPrivateFile, readPrivateFile } from './private-file.ts'
  * Loads a key pair from a file, and creates the file on first use, readable only by its owner. Processes that start together get the
  * same key pair. The file holds `formatKey(privateKey)`, or the key in hex.
  *
- * @param file - a path or a `file:` URL; its folder must exist
+ * On Windows, the file has the permissions of its folder, which are not checked. If your platform mounts a secret that all users can
+ * read, read the text yourself and call `toKeyPair(parseKey(text))`.
+ *
+ * @param file - a path or a `file:` URL; its folder must exist, on a file system with hard links
  * @throws {@link InvalidArgumentError} if that is not the name of a file
  * @throws {@link StorageError} if the file holds no private key, if other users have access to it, or if it cannot be read or written.
  * An existing file is never changed
