@@ -1,5 +1,16 @@
 // A file is cut into parts, and each part is one message. If there are several, their list is stored in the same way, and so on,
 // until one part is left. Parts are named by their message hashes, so that one determines every byte of the file.
+//
+// The format, version 1. Numbers are big-endian, and test/files/format-1.json is an example.
+//
+// - A part is a message without `meta`. Its payload is AES-256-GCM: cipher text, tag (16 bytes), random nonce (12).
+// - Its content topic is `/{application}/{version}/file-{id}/wlf1`. The id is the first 16 bytes, in hex, of SHA-256 over `wlf1 topic`
+//   and the key.
+// - An entry names a part: message hash (32 bytes), timestamp (8), size before encryption (4). A list is a sequence of entries.
+// - If a file has several parts, each has 1,024 to 152,576 bytes. The one part that no list names is the root.
+// - A reference is `wlf1.` and base64url without padding of: key (32 bytes), the root's entry (44), size of the file (4), number of
+//   lists (1), four texts, and the first 4 bytes of SHA-256 over all of that. The texts are `/{application}/{version}`, pubsub topic,
+//   name and type. Each is a length byte and UTF-8, and the last three may be empty.
 import { DecryptionError } from '../errors.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES, MESSAGE_HASH_BYTES } from '../message/message.ts'
 

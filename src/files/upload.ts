@@ -22,7 +22,10 @@ export interface UploadOptions extends TransferOptions {
   readonly contentTopic: string
   /** For static sharding. The reference carries it. @default derived from the content topic, or the only one in use */
   readonly pubsubTopic?: string | undefined
-  /** Creates the rate limit proof of each part. If the quota is used up, the upload waits for the next one. */
+  /**
+   * Creates the rate limit proof of each part. A file of up to 150 kB needs one. A larger file needs 6.6 for each MB, and one more for the
+   * list of its parts. If the quota is used up, the upload waits for the next one.
+   */
   readonly proof?: RateLimitProver | undefined
   /** Returns the time in milliseconds since the Unix epoch. Stores drop parts that are more than 20 s off. @default Date.now */
   readonly clock?: (() => number) | undefined
@@ -30,11 +33,14 @@ export interface UploadOptions extends TransferOptions {
 
 /**
  * Encrypts a file with a new key, publishes it in parts, and resolves when store nodes say that they have all of them. Continues
- * after a lost connection.
+ * after a lost connection. Parts get smaller if a node refuses their size, or if they take over 20 seconds to send. If you abort the
+ * upload, the parts that were sent stay at the nodes, where nobody can read them.
  *
  * @param file - at most {@link MAX_FILE_BYTES}. The reference carries its type, and the name of a `File`, up to 255 bytes each
  * @returns the reference: about 200 characters. It holds the key, so whoever reads it can download the file
  * @throws {@link InvalidArgumentError}, or {@link LimitExceededError} for a file that is too large, before any traffic
+ * @throws {@link InvalidArgumentError} if the file is changed or deleted during the upload
+ * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost; or if no node has a store
  * @throws {@link NotStoredError} if nodes accept the parts but do not store them, which a wrong clock causes
  * @throws {@link TimeoutError} if nodes stay busy or out of reach; `cause` says why
  * @throws a refusal of all nodes, such as {@link RemoteStatusError} with status 403, or the signal's own reason
