@@ -10,7 +10,11 @@ export interface Original {
   readonly isPruned: boolean
 }
 
-/** Looks in the archive for the original of a copy. Returns undefined if the copy is the best so far, as after an attempt that was lost. */
+/**
+ * Looks in the archive for the original of a copy. Returns undefined if the copy is the best so far, as after an attempt that was lost.
+ *
+ * The copy of a pruned original stays hidden until the original's time is fetched again. It is shown if no node has the original by then.
+ */
 export async function findOriginal<T>(
   { stores: { archive }, topic }: ChannelContext<T>,
   copy: Copy,

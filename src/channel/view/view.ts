@@ -15,7 +15,10 @@ import { findOriginal } from './originals.ts'
 /** Later than every timestamp. */
 const MAX_TIME = 2n ** 63n - 1n
 const MAX_AHEAD_MS = 20_000
-/** Most messages are sent within this time after they were written, in nanoseconds. Nobody looks for an earlier copy of those. */
+/**
+ * Most messages are sent within this time after they were written, in nanoseconds. Nobody looks for an earlier copy of those, so at the
+ * top of the list such a copy stands in for its original until `loadOlder` reaches that.
+ */
 const USUAL_DELAY = 1_000_000_000n
 
 /** The decoded messages of a channel: a window on the newest part of the archive, and the messages of the outbox. */
