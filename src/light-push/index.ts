@@ -17,6 +17,7 @@ export {
 } from './options.ts'
 export type { ProofContext, RateLimitProver } from './proof.ts'
 export { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
+export { createPusher } from './pusher.ts'
 export type {
   PreparedMessage,
   PushAttempt,

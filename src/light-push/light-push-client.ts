@@ -1,4 +1,5 @@
 import { upgradeArguments } from './deprecated.ts'
+import { findInStore } from './look-up.ts'
 import {
   type LightPushClientInit,
   type LightPushComponents,
@@ -59,7 +60,8 @@ export class LightPushClient {
    */
   async push(message: OutgoingMessage, options: PushOptions = {}): Promise<PushResult> {
     const draft = checkMessage(message, options, this.#components, this.#settings)
-    const push = new Push(this.#components, this.#settings, copyOptions(options), draft)
+    const components = { ...this.#components, findInStore }
+    const push = new Push(components, this.#settings, copyOptions(options), draft)
     return await this.#settings.queue.during(() => push.run())
   }
 }

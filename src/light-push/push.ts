@@ -9,7 +9,7 @@ import type { WakuMessage } from '../message/message.ts'
 import { askNode, type Slot, toCause, toStatus } from './attempt.ts'
 import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
 import { toDeprecatedProgress } from './deprecated.ts'
-import { findInStore } from './look-up.ts'
+import type { findInStore } from './look-up.ts'
 import type { LightPushComponents, PushOptions, PushSettings } from './options.ts'
 import type { EncodedMessage } from './prepare.ts'
 import { isProofRefused, isProofTaken, toProofHint, toWaitUntilMs } from './proof.ts'
@@ -19,9 +19,12 @@ import { Turns } from './turns.ts'
 /** How often a message must be missing in the store before it counts as not stored. */
 const MAX_LOOKUPS = 4
 
+/** The look-up is passed in, so that it is only in the bundles of clients that can confirm a message. */
+type PushComponents = LightPushComponents & { readonly findInStore?: typeof findInStore }
+
 /** One call of {@link LightPushClient.push}. */
 export class Push {
-  readonly #components: LightPushComponents
+  readonly #components: PushComponents
   readonly #settings: PushSettings
   readonly #options: PushOptions
   readonly #timeoutMs: number
@@ -43,7 +46,7 @@ export class Push {
   #isStored: boolean | undefined
 
   constructor(
-    components: LightPushComponents,
+    components: PushComponents,
     settings: PushSettings,
     options: PushOptions,
     draft: WakuMessage
@@ -281,8 +284,8 @@ export class Push {
 
   /** Returns whether a store node has the message, or undefined if no node answers or no confirmation was requested. */
   async #lookUp(): Promise<boolean | undefined> {
-    const { store } = this.#components
-    if (store === undefined || this.#options.confirm !== 'stored') {
+    const { store, findInStore } = this.#components
+    if (!store || !findInStore || this.#options.confirm !== 'stored') {
       return undefined
     }
     const { contentTopic, info } = this.#message as EncodedMessage

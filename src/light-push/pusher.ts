@@ -1,20 +1,32 @@
 import { upgradePeers } from '../peers/deprecated.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
-import { createSettings, type OutgoingMessage, type PushOptions } from './options.ts'
+import {
+  createSettings,
+  type LightPushClientInit,
+  type OutgoingMessage,
+  type PushOptions
+} from './options.ts'
 import { copyMessage } from './prepare.ts'
 import { Push } from './push.ts'
 import type { PushResult } from './result.ts'
 
-/** Publishes messages whose topics and options need no checks. */
+/** Publishes messages whose topics and options need no checks. @internal */
 export interface Pusher {
   /** See `LightPushClient.push`. The options must not change during the push. */
   push(message: OutgoingMessage, options?: Omit<PushOptions, 'confirm'>): Promise<PushResult>
 }
 
-/** Creates a light push client without option checks and confirmation, which keeps them out of a channel's bundle. */
-export function createPusher({ servicePeers }: ClientComponents, maxMessageBytes: number): Pusher {
+/**
+ * Creates a light push client without option checks and confirmation, which keeps them out of the bundles of channels and `waku-light-sdk`.
+ *
+ * @internal
+ */
+export function createPusher(
+  { servicePeers }: ClientComponents,
+  init: LightPushClientInit
+): Pusher {
   const components = { servicePeers: upgradePeers(servicePeers) }
-  const settings = createSettings(components, { maxMessageBytes })
+  const settings = createSettings(components, init)
   return {
     async push(message, options = {}) {
       const push = new Push(components, settings, options, copyMessage(message, settings))

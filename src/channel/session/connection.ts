@@ -221,7 +221,7 @@ export class Connection implements LeaderWork {
       const { maxMessageBytes = Infinity } = node.servicePeers
       this.#clients = {
         node,
-        lightPush: createPusher(node, maxMessageBytes),
+        lightPush: createPusher(node, { maxMessageBytes }),
         store: createStoreReader(reader),
         filter: { subscribe: createSubscribe(reader) }
       }
