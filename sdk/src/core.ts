@@ -1,6 +1,7 @@
 // The SDK's namespace `waku`.
+import { sha256 } from '@noble/hashes/sha2.js'
 import type { IDecodedMessage, IProtoMessage } from '@waku/interfaces'
-import { messageHash as hashOf, toHex, toNanoseconds } from 'waku-light/message'
+import { fromMilliseconds, messageHash as hashOf, toHex } from 'waku-light/message'
 import { FILTER_PUSH_PROTOCOL, FILTER_SUBSCRIBE_PROTOCOL } from 'waku-light/wire'
 import { OWN_LIBP2P, unsupported } from './unsupported.ts'
 
@@ -26,11 +27,19 @@ export function messageHash(
   message: IProtoMessage | IDecodedMessage
 ): Uint8Array {
   const { payload, contentTopic, meta, timestamp } = message
+  if (!timestamp) {
+    // The SDK then hashes no timestamp, where nodes hash eight zero bytes.
+    const hash = sha256.create()
+    for (const part of [pubsubTopic, payload, contentTopic, meta ?? '']) {
+      hash.update(typeof part === 'string' ? new TextEncoder().encode(part) : part)
+    }
+    return hash.digest()
+  }
   return hashOf(pubsubTopic, {
     payload,
     contentTopic,
     meta,
-    timestamp: toNanoseconds(timestamp ?? 0n, 'message.timestamp')
+    timestamp: typeof timestamp === 'bigint' ? timestamp : fromMilliseconds(Number(timestamp))
   })
 }
 

@@ -1,23 +1,20 @@
-import type { PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import {
   type IEncoder,
   type ILightPush,
   type IMessage,
-  type IProtoMessage,
   type ISendOptions,
   LightPushError,
   type LightPushSDKResult
 } from '@waku/interfaces'
-import { hasErrorCode, InvalidMessageError } from 'waku-light/errors'
+import { ConnectionError, hasErrorCode } from 'waku-light/errors'
 import type { PushAttempt, PushResult } from 'waku-light/light-push'
-import { assertMessage, NANOSECONDS_PER_MS, type WakuMessage } from 'waku-light/message'
-import { LIGHT_PUSH_2_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
+import { NANOSECONDS_PER_MS, type WakuMessage } from 'waku-light/message'
+import { decodeWakuMessage, LIGHT_PUSH_2_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
 import { copyValue } from './copy-value.ts'
 import type { Libp2pView } from './libp2p.ts'
-import { assertTopics } from './messages.ts'
-import type { Settings } from './options.ts'
-import { copyProof, fromProto } from './proto.ts'
+import { type Settings, toCount } from './options.ts'
+import { copyProof, encodeProto, MAX_WIRE_BYTES } from './proto.ts'
 import type { GetSession, Session } from './session.ts'
 import { warn } from './unsupported.ts'
 
@@ -57,36 +54,50 @@ export class LightPush implements ILightPush {
     message: IMessage,
     options?: ISendOptions
   ): Promise<LightPushSDKResult> {
-    assertTopics(encoder)
-    if (!message?.payload?.length) {
-      return fail(LightPushError.EMPTY_PAYLOAD, 'message.payload has no bytes')
-    }
-    // A copy, because the app may reuse its buffer and its date while the message waits.
-    const { payload, timestamp, rateLimitProof } = message
-    const copy = {
-      ...message,
-      payload: copyValue(payload),
-      timestamp: copyValue(timestamp),
-      rateLimitProof: rateLimitProof && copyProof(rateLimitProof)
-    }
+    const { pubsubTopic } = encoder
     try {
-      return await this.#send(encoder, copy, options)
-    } catch (error) {
-      return fail(toSdkError(error), error)
+      return await this.#send(encoder, pubsubTopic, message, options)
+    } catch (reason) {
+      // The SDK encodes for each node, so each has the failure.
+      const error = toSdkError(reason)
+      const session = await this.#getSession().catch(() => undefined)
+      const peerIds = error === LightPushError.NO_PEER_AVAILABLE ? [] : this.#findPeers(session)
+      const failures = peerIds.map((id) => ({ error, peerId: peerIdFromString(id) }))
+      return fail(failures, reason, error)
     }
+  }
+
+  /** The connected nodes that a message goes to, if all is well. */
+  #findPeers(session: Session | undefined): string[] {
+    return (session?.node.peers ?? [])
+      .filter(
+        ({ isConnected, services }) => isConnected && services?.includes('light-push') !== false
+      )
+      .slice(0, this.#settings.peerCount)
+      .map(({ peerId }) => peerId)
   }
 
   async #send(
     encoder: IEncoder,
-    message: IMessage,
+    pubsubTopic: string,
+    given: IMessage,
     options?: ISendOptions
   ): Promise<LightPushSDKResult> {
-    const {
-      autoRetry = true,
-      maxAttempts,
-      useLegacy,
-      numPeersToUse
-    } = { ...this.#settings.lightPush, ...options }
+    const { autoRetry = true, maxAttempts, useLegacy } = { ...this.#settings.lightPush, ...options }
+    if (!pubsubTopic) {
+      stop(LightPushError.NO_PEER_AVAILABLE, 'the encoder has no pubsubTopic')
+    }
+    const { payload, timestamp, rateLimitProof } = given ?? stop(LightPushError.GENERIC_FAIL)
+    if (!payload?.length) {
+      stop(LightPushError.EMPTY_PAYLOAD)
+    }
+    // A copy, because the app may reuse its buffer and its date while the message waits.
+    const message = {
+      ...given,
+      payload: copyValue(payload),
+      timestamp: copyValue(timestamp),
+      rateLimitProof: rateLimitProof && copyProof(rateLimitProof)
+    }
     const startMs = Date.now()
     if (globalThis.navigator?.onLine === false) {
       // Connections are probably dead, and the fate of a message that is written to one stays unknown.
@@ -112,42 +123,72 @@ export class LightPush implements ILightPush {
       // A prover may take long, so the client sets the timestamp, unless `meta` may depend on it.
       const isStampedLate = proof && mayRestamp && !outgoing.meta
       const uploadMs = Math.min(outgoing.payload.length / MIN_BYTES_PER_MS, MAX_UPLOAD_MS)
-      const result = await client.push(
+      const redundancy = this.#findPeers(session).length || 1
+      const late = new AbortController()
+      let timer: ReturnType<typeof setTimeout> | undefined
+      const pushing = client.push(
         isStampedLate ? { ...outgoing, timestamp: undefined } : outgoing,
         {
-          pubsubTopic: encoder.pubsubTopic,
+          pubsubTopic,
           proof,
-          retry: autoRetry,
-          maxAttempts,
-          redundancy: numPeersToUse,
+          retry: Boolean(autoRetry),
+          // Sending to several nodes at once is one attempt.
+          maxAttempts: toCount(maxAttempts) && Number(maxAttempts) + redundancy - 1,
+          redundancy,
+          signal: late.signal,
+          onProgress({ type, detail }) {
+            // Once a node has published the message, the others get as long again, and a second.
+            if (type === 'light-push:attempted' && detail.status === 'published') {
+              timer ??= setTimeout(
+                () => late.abort(new ConnectionError('another node was faster')),
+                detail.durationMs + PAUSE_MS
+              )
+            }
+          },
           timeoutMs: Math.max(
             1,
             Math.min(endMs - Date.now(), isStampedLate ? Infinity : FRESH_MS) + uploadMs
           )
         }
       )
+      const result = await pushing.finally(() => clearTimeout(timer))
       if (!autoRetry || !session.mayConnect || !mayWork(result, endMs)) {
-        return toResult(result)
+        return toResult(session, result)
       }
       if (result.status === 'unknown') {
         // It may have arrived. With a new timestamp it would be shown twice.
-        return toResult(result, await isStored(session, result, endMs).catch(() => false))
+        return toResult(session, result, await isStored(session, result, endMs).catch(() => false))
       }
       await session.until(() => false, PAUSE_MS)
     }
   }
 
   async #encode(encoder: IEncoder, message: IMessage): Promise<WakuMessage> {
+    let wire: Uint8Array | undefined
+    let failure = LightPushError.SIZE_TOO_BIG
+    try {
+      const proto = await encoder.toProtoObj(message)
+      wire = proto && encodeProto(proto)
+      if (!proto && (await encoder.toWire(message))) {
+        failure = LightPushError.ENCODE_FAILED
+      }
+    } catch (cause) {
+      stop(LightPushError.GENERIC_FAIL, cause)
+    }
+    if (!wire || wire.length > MAX_WIRE_BYTES) {
+      stop(failure)
+    }
     let encoded: WakuMessage
     try {
-      encoded = fromProto((await encoder.toProtoObj(message)) as IProtoMessage)
-      assertMessage(encoded, Infinity)
+      encoded = decodeWakuMessage(wire)
     } catch (cause) {
-      throw new InvalidMessageError(`the encoder failed: ${String(cause)}`)
+      // Nodes refuse what does not decode, such as a `meta` of more than 64 bytes.
+      stop(LightPushError.REMOTE_PEER_REJECTED, cause)
     }
     const { timestamp, meta } = encoded
     if (message.timestamp || meta || !timestamp) {
-      return encoded
+      // As in the SDK, a timestamp of 0 becomes the current time.
+      return { ...encoded, timestamp: timestamp || undefined }
     }
     // Within one millisecond, equal payloads would be one message, and others would be sorted by their hash.
     const isSameMs = timestamp / NANOSECONDS_PER_MS === this.#lastTimestamp / NANOSECONDS_PER_MS
@@ -180,44 +221,81 @@ async function isStored(
   return isFound === true
 }
 
-/** Lists no failure beside a success, because apps take any failure for a lost message. */
-function toResult(result: PushResult, isFound = false): LightPushSDKResult {
-  const { status, attempts, error, hint, waitingUntilMs } = result
-  const decisive = attempts.filter((one) => one.status === status && one.reason !== 'not-sent')
-  const peerIds = [...new Set(decisive.map(({ peerId }) => peerId))]
-    .filter((peerId) => !peerId.includes('/'))
-    .map((peerId) => peerIdFromString(peerId))
-  if (status === 'published' || (isFound && peerIds.length > 0)) {
-    return { successes: peerIds, failures: [] }
+/**
+ * Lists each node once, with its own answer. A node that was silent while another took the message is left out.
+ * So is the refusal of a node that serves other shards, which the SDK does not ask.
+ */
+function toResult(session: Session, result: PushResult, isFound = false): LightPushSDKResult {
+  const { attempts, error, hint, waitingUntilMs } = result
+  const answers = new Map(
+    ['failed', 'unknown', 'published']
+      .flatMap((status) => attempts.filter((one) => one.status === status))
+      .filter(({ reason, peerId }) => reason !== 'not-sent' && !peerId.includes('/'))
+      .map((one) => [one.peerId, one])
+  )
+  const successes: LightPushSDKResult['successes'] = []
+  const failures: LightPushSDKResult['failures'] = []
+  let cause = error
+  for (const [id, { status, reason, statusDesc = '', statusCode }] of answers) {
+    const peerId = peerIdFromString(id)
+    cause = statusDesc || reason
+    if (status === (isFound ? 'unknown' : 'published')) {
+      successes.push(peerId)
+    } else if (!servesShard(session, id, result.pubsubTopic)) {
+      cause = `${id} serves other shards`
+    } else if (reason !== 'no-answer') {
+      // Only light push 2 has no status code.
+      const isProof = !statusCode && /rln (proof|validation)/i.test(statusDesc)
+      failures.push({
+        error: isProof ? LightPushError.RLN_PROOF_GENERATION : LightPushError.REMOTE_PEER_REJECTED,
+        peerId
+      })
+    } else if (result.status !== 'published') {
+      failures.push({ error: LightPushError.NO_RESPONSE, peerId })
+    }
   }
-  const last = decisive.at(-1)
-  if (last === undefined) {
-    const code = waitingUntilMs
-      ? LightPushError.TOO_MANY_REQUESTS
-      : LightPushError.NO_PEER_AVAILABLE
-    return fail(code, error ?? attempts.at(-1)?.error)
+  if (successes.length > 0) {
+    return { successes, failures }
   }
-  const code =
-    last.reason === 'no-answer' ? LightPushError.NO_RESPONSE : LightPushError.REMOTE_PEER_REJECTED
-  const advice = hint ? `; ${hint}, see setDefaultBootstrap` : ''
-  return fail(code, `${last.statusDesc ?? last.reason}${advice}`, peerIds.at(-1))
+  return fail(
+    waitingUntilMs && failures.length === 0
+      ? [{ error: LightPushError.TOO_MANY_REQUESTS }]
+      : failures,
+    `${String(cause)}${hint ? `; ${hint}, see setDefaultBootstrap` : ''}`
+  )
+}
+
+function servesShard({ node }: Session, id: string, pubsubTopic = ''): boolean {
+  const shards = node.servicePeers.candidates().find(({ peerId }) => peerId === id)?.shards
+  return !shards?.length || shards.some((shard) => pubsubTopic.endsWith(`/${shard}`))
+}
+
+/** Ends a send before any node is asked, with the error that the SDK has for that case. */
+function stop(failure: LightPushError, cause: unknown = 'nothing was sent'): never {
+  throw Object.assign(new Error(String(cause)), { failure })
 }
 
 function toSdkError(error: unknown): LightPushError {
   if (hasErrorCode(error, 'ERR_MESSAGE_TOO_LARGE')) {
     return LightPushError.SIZE_TOO_BIG
   }
-  if (hasErrorCode(error, 'ERR_INVALID_MESSAGE', 'ERR_INVALID_ARGUMENT')) {
-    return LightPushError.ENCODE_FAILED
+  if (hasErrorCode(error, 'ERR_INVALID_ARGUMENT')) {
+    return LightPushError.GENERIC_FAIL
   }
   // A push throws nothing else but the error of its prover.
   return hasErrorCode(error, 'ERR_CLOSED', 'ERR_NO_USABLE_PEER')
     ? LightPushError.NO_PEER_AVAILABLE
-    : LightPushError.RLN_PROOF_GENERATION
+    : ((error as { failure?: LightPushError } | undefined)?.failure ??
+        LightPushError.RLN_PROOF_GENERATION)
 }
 
 /** Warns, because the result has no place for the reason, and many apps do not look at it. */
-function fail(error: LightPushError, reason: unknown, peerId?: PeerId): LightPushSDKResult {
+function fail(
+  given: LightPushSDKResult['failures'],
+  reason: unknown,
+  error = given[0]?.error ?? LightPushError.NO_PEER_AVAILABLE
+): LightPushSDKResult {
   warn(`send failed: ${error}: ${String(reason)}`)
-  return { successes: [], failures: [{ error, ...(peerId && { peerId }) }] }
+  const failures = given.length > 0 ? given : [{ error: LightPushError.NO_PEER_AVAILABLE }]
+  return { successes: [], failures }
 }

@@ -10,10 +10,11 @@ import type {
   IRoutingInfo
 } from '@waku/interfaces'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { messageHash, toDate, toHex, toNanoseconds } from 'waku-light/message'
+import { messageHash, NANOSECONDS_PER_MS, toDate, toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
-import { decodeWakuMessage, encodeWakuMessage } from 'waku-light/wire'
-import { fromProto, toProto } from './proto.ts'
+import { decodeWakuMessage } from 'waku-light/wire'
+import { encodeProto, toProto } from './proto.ts'
+import { refuse } from './routing.ts'
 import { warn } from './unsupported.ts'
 
 /** A message that was received. */
@@ -52,13 +53,12 @@ class Topic {
   routingInfo: IRoutingInfo
 
   constructor(contentTopic: string, routingInfo: IRoutingInfo) {
-    this.contentTopic = contentTopic
+    this.contentTopic = contentTopic || refuse('contentTopic', 'Content topic must be specified')
     this.routingInfo = routingInfo
-    assertTopics(this)
   }
 
   get pubsubTopic(): string {
-    return this.routingInfo?.pubsubTopic
+    return this.routingInfo.pubsubTopic
   }
 }
 
@@ -80,20 +80,20 @@ export class Encoder extends Topic implements IEncoder {
 
   async toProtoObj({ payload, timestamp, rateLimitProof }: IMessage): Promise<IProtoMessage> {
     const { contentTopic, ephemeral } = this
-    const time = toNanoseconds(new Date(timestamp ?? Date.now()), 'message.timestamp')
+    const time = BigInt(new Date(timestamp ?? Date.now()).getTime()) * NANOSECONDS_PER_MS
     const proto = { payload, contentTopic, version: 0, timestamp: time, ephemeral, rateLimitProof }
     return { ...proto, meta: this.metaSetter?.({ ...proto, meta: undefined }) }
   }
 
   async toWire(message: IMessage): Promise<Uint8Array> {
-    return encodeWakuMessage(fromProto(await this.toProtoObj(message)))
+    return encodeProto(await this.toProtoObj(message))
   }
 }
 
 /** Reads unencrypted messages of one content topic. */
 export class Decoder extends Topic implements IDecoder<IDecodedMessage> {
   async fromWireToProtoObj(bytes: Uint8Array): Promise<IProtoMessage | undefined> {
-    return toProto({ version: 0, ephemeral: false, ...decodeWakuMessage(bytes) })
+    return toProto({ ephemeral: false, ...decodeWakuMessage(bytes) })
   }
 
   /** Returns undefined for an encrypted message. */

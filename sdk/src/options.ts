@@ -4,13 +4,13 @@ import {
   type CreateLibp2pOptions as SdkLibp2pOptions,
   type CreateNodeOptions as SdkOptions
 } from '@waku/interfaces'
-import { InvalidArgumentError } from 'waku-light/errors'
 import type { RateLimitProver } from 'waku-light/light-push'
-import { assertNetworkConfig } from 'waku-light/message'
+import { parsePubsubTopic } from 'waku-light/message'
 import { type Network, WAKU_NETWORK } from 'waku-light/networks'
 import type { LightNodeOptions } from 'waku-light/node'
 import { getShared } from './bootstrap.ts'
-import { type Sharding, toSharding } from './routing.ts'
+import { MAX_WIRE_BYTES } from './proto.ts'
+import type { Sharding } from './routing.ts'
 import { NAME_NODES, OWN_LIBP2P, warn, warnAboutOthers, warnUnsupported } from './unsupported.ts'
 
 type Modules =
@@ -34,23 +34,18 @@ export interface Settings {
   /** Factories of libp2p's discovery modules. */
   readonly peerDiscovery: readonly unknown[]
   readonly storePeers: readonly string[]
-  /** How many nodes to keep connected, and to subscribe at. */
+  /** How many nodes to keep connected, and to send to. */
   readonly peerCount: number
+  /** How many nodes to subscribe at. */
+  readonly filterCount: number
   readonly lightPush: NonNullable<SdkOptions['lightPush']>
   readonly proof: RateLimitProver | undefined
 }
 
-/** The SDK sends up to 1 MiB, which some networks relay. */
-const MAX_MESSAGE_BYTES = 1023 * 1024
-
-/**
- * Translates options, and warns about those that have no effect.
- *
- * @throws {@link InvalidArgumentError}
- */
+/** Translates options, and warns about those that have no effect. Like the SDK, it refuses no value. */
 export function toSettings(options: SdkOptions): Settings {
   warnAboutOptions(options)
-  const { defaultBootstrap, discovery, libp2p, lightPush = {} } = options
+  const { defaultBootstrap, discovery, libp2p, lightPush } = options
   const shared = getShared()
   const { serviceNodes, network, proof } = shared.bootstrap
   const isDefault = defaultBootstrap || discovery?.dns
@@ -60,19 +55,12 @@ export function toSettings(options: SdkOptions): Settings {
   const replacement = isReplaced ? network : undefined
   const used = replacement ?? toNetwork(config, isPublic ? WAKU_NETWORK.discovery : undefined)
   // Libraries name public nodes in these places, too.
-  const own = <T>(name: string, list: readonly T[] | undefined): readonly T[] => {
-    if (!Array.isArray(list ?? [])) {
-      throw new InvalidArgumentError(name, 'must be an array')
-    }
-    return isReplaced ? [] : [...(list ?? [])]
-  }
-  const storePeers = own('store.peers', options.store?.peers).map(String)
-  const bootstrapPeers = own('bootstrapPeers', options.bootstrapPeers).map(String)
-  const peerDiscovery = own('libp2p.peerDiscovery', libp2p?.peerDiscovery)
-  const peerCount = options.filter?.numPeersToUse ?? options.numPeersToUse ?? 2
-  if (!(Number.isInteger(peerCount) && peerCount > 0)) {
-    throw new InvalidArgumentError('numPeersToUse', 'must be an integer of at least 1')
-  }
+  const own = <T>(list: readonly T[] | undefined): T[] =>
+    isReplaced ? [] : ([] as T[]).concat(list || [])
+  const storePeers = own(options.store?.peers).map(String)
+  const bootstrapPeers = own(options.bootstrapPeers).map(String)
+  const peerDiscovery = own(libp2p?.peerDiscovery)
+  const peerCount = toCount(options.numPeersToUse) ?? 2
   shared.isPublicInUse ||= isPublic
   const log = (text: string, data?: Readonly<Record<string, unknown>>): void =>
     warn(`${text}: ${String(data?.['reason'])}`)
@@ -88,22 +76,48 @@ export function toSettings(options: SdkOptions): Settings {
       privateKey: libp2p?.privateKey,
       logger: { debug() {}, info() {}, warn: log, error: log }
     },
-    sharding: replacement ?? toSharding(config),
+    sharding: replacement ? toSharding(replacement) : { networkConfig: config },
     peerDiscovery,
     storePeers,
     peerCount,
-    lightPush: { ...lightPush },
+    filterCount: Math.min(peerCount, toCount(options.filter?.numPeersToUse) ?? 2),
+    lightPush: { ...lightPush, retryIntervalMs: toCount(lightPush?.retryIntervalMs) ?? 0 },
     proof: isDefault || used.clusterId === (network ?? WAKU_NETWORK).clusterId ? proof : undefined
   }
 }
 
-function toNetwork(config: NetworkConfig, discovery: Network['discovery']): Network {
-  // Each call names its pubsub topic, so the shards do not matter.
-  const network = { clusterId: config.clusterId, shards: [0], discovery }
-  assertNetworkConfig(network)
-  return network.clusterId === WAKU_NETWORK.clusterId
-    ? network
-    : { ...network, maxMessageBytes: MAX_MESSAGE_BYTES }
+/** Rounds down. Returns undefined for less than 1 and for what is no number, so that the default applies. */
+export function toCount(value: unknown): number | undefined {
+  return Number(value) >= 1 ? Math.floor(Number(value)) : undefined
+}
+
+function toNetwork({ clusterId }: NetworkConfig, discovery: Network['discovery']): Network {
+  return {
+    // With an impossible id, the node starts as in the SDK, and finds that its peers are in another cluster.
+    clusterId: Math.min((clusterId ?? 1) >>> 0, 0xffff),
+    // Each call names its pubsub topic, so the shards do not matter.
+    shards: [0],
+    discovery,
+    // The limit of other networks is unknown, so their nodes decide. waku-light counts 5 bytes more than the SDK.
+    maxMessageBytes: discovery && clusterId === 1 ? undefined : MAX_WIRE_BYTES + 5
+  }
+}
+
+function toSharding(network: Network): Sharding {
+  const {
+    clusterId,
+    shards,
+    pubsubTopics = []
+  } = network as Network & {
+    shards?: readonly number[]
+    pubsubTopics?: readonly string[]
+  }
+  return {
+    networkConfig: { clusterId, ...(shards && { numShardsInCluster: shards.length }) },
+    shards,
+    // Several topics in one string are no shard.
+    onlyShard: parsePubsubTopic(pubsubTopics.join())?.shard
+  }
 }
 
 function warnAboutOptions(options: SdkOptions): void {

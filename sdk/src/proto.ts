@@ -15,18 +15,27 @@ const PROOF_FIELDS = [
   'rlnIdentifier'
 ] as const
 
-export function fromProto(proto: IProtoMessage): WakuMessage {
-  const { payload, contentTopic, version, timestamp, meta, ephemeral } = proto
-  const rateLimitProof = proto.rateLimitProof && encodeProof(proto.rateLimitProof)
-  return {
-    payload,
-    contentTopic,
-    version,
-    timestamp,
-    meta,
-    ephemeral,
-    rateLimitProof
-  } as WakuMessage
+/** The SDK sends nothing for which {@link encodeProto} gives more. */
+export const MAX_WIRE_BYTES = 2 ** 20
+
+/** Writes the same bytes as the SDK, which checks no field and keeps those that have their default value. */
+export function encodeProto(proto: IProtoMessage): Uint8Array {
+  const { payload, contentTopic, version, timestamp, meta, rateLimitProof, ephemeral } = proto
+  const output = writer()
+  for (const [tag, kind, value] of [
+    [10, 'bytes', payload?.length ? payload : undefined],
+    [18, 'string', contentTopic],
+    [24, 'uint32', version],
+    [80, 'sint64', timestamp],
+    [90, 'bytes', meta],
+    [170, 'bytes', rateLimitProof && encodeProof(rateLimitProof)],
+    [248, 'bool', ephemeral]
+  ] as const) {
+    if (value !== undefined && value !== null) {
+      output.uint32(tag)[kind](value as never)
+    }
+  }
+  return output.finish().slice()
 }
 
 export function toProto(message: WakuMessage): IProtoMessage {

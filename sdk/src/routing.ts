@@ -1,50 +1,102 @@
-import type { IRoutingInfo, NetworkConfig as SdkNetworkConfig } from '@waku/interfaces'
+import { sha256 } from '@noble/hashes/sha2.js'
+import type { AutoSharding, IRoutingInfo, NetworkConfig } from '@waku/interfaces'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { formatPubsubTopic, parsePubsubTopic, toPubsubTopic } from 'waku-light/message'
+import { formatPubsubTopic } from 'waku-light/message'
 
-/** A network in our terms. With neither list, the app names the shard of each topic. */
+/** The app's `networkConfig`, or what stands for the network of `setDefaultBootstrap`. */
 export interface Sharding {
-  readonly clusterId: number
-  readonly shards?: readonly number[]
-  readonly pubsubTopics?: readonly string[]
+  readonly networkConfig: NetworkConfig
+  /** The ids of the shards. @default 0, 1, 2 and so on */
+  readonly shards?: readonly number[] | undefined
+  /** The shard of a static network that has only one. */
+  readonly onlyShard?: number | undefined
 }
 
 /** What a shard is derived from. */
 export interface Route {
   contentTopic?: string | undefined
   shardId?: number | undefined
-  pubsubTopic?: string | undefined
 }
 
-/** @throws {@link InvalidArgumentError} */
-export function toSharding(config: SdkNetworkConfig): Sharding {
-  const { clusterId, numShardsInCluster: count } = { numShardsInCluster: undefined, ...config }
-  if (count === undefined) {
-    return { clusterId }
-  }
-  if (!(Number.isInteger(count) && count > 0 && count <= 1024)) {
-    throw new InvalidArgumentError('numShardsInCluster', 'must be an integer from 1 to 1024')
-  }
-  return { clusterId, shards: [...Array(count).keys()] }
+/** Where the messages of a topic go. */
+export interface RoutingInfo extends IRoutingInfo {
+  readonly networkConfig: NetworkConfig
+  readonly isAutoSharding: boolean
+  readonly isStaticSharding: boolean
+  /** Only under automatic sharding. */
+  readonly contentTopic?: string
+}
+
+type ContentTopicParts = Record<'application' | 'version' | 'topicName' | 'encoding', string> & {
+  generation: number
+}
+
+/** Throws an {@link InvalidArgumentError} with the SDK's text, which apps may match. */
+export function refuse(parameter: string, message: string): never {
+  throw Object.assign(new InvalidArgumentError(parameter, ''), { message })
+}
+
+export function isAutoSharding(config: NetworkConfig): config is AutoSharding {
+  return (config as Partial<AutoSharding>).numShardsInCluster !== undefined
+}
+
+/**
+ * Parses a content topic by the SDK's rules, which allow more than those of waku-light.
+ *
+ * @throws {@link InvalidArgumentError}
+ */
+export function ensureValidContentTopic(contentTopic: string): ContentTopicParts {
+  const check = (isValid: unknown, problem: string): unknown =>
+    isValid || refuse('contentTopic', `${problem}: ${contentTopic}`)
+  const parts = contentTopic.split('/')
+  const generation = parts.length === 6 ? Number.parseInt(parts[1] as string, 10) : 0
+  check(parts.length === 5 || parts.length === 6, 'Content topic format is invalid')
+  check(!Number.isNaN(generation), 'Invalid generation field in content topic')
+  check(generation <= 0, 'Generation greater than 0 is not supported')
+  const fields = parts.slice(-4)
+  const empty = ['Application', 'Version', 'Topic name', 'Encoding'][fields.indexOf('')]
+  check(!empty, `${empty} field cannot be empty`)
+  const [application, version, topicName, encoding] = fields
+  return { generation, application, version, topicName, encoding } as ContentTopicParts
+}
+
+/**
+ * Derives the index of a topic's shard (51/WAKU2-RELAY-SHARDING), for any number of shards.
+ *
+ * @throws {@link InvalidArgumentError}, or a `RangeError` for 0 shards
+ */
+export function contentTopicToShardIndex(contentTopic: string, numShardsInCluster = 8): number {
+  const { application, version } = ensureValidContentTopic(contentTopic)
+  const digest = sha256(new TextEncoder().encode(application + version))
+  return Number(new DataView(digest.buffer).getBigUint64(24) % BigInt(numShardsInCluster))
 }
 
 /**
  * Finds the shard of a topic. As in the SDK, automatic sharding ignores `shardId`.
  *
- * @throws {@link InvalidArgumentError}
+ * @throws as {@link contentTopicToShardIndex}
  */
 export function toRoutingInfo(
-  { clusterId, shards, pubsubTopics }: Sharding,
-  { contentTopic = '', shardId, pubsubTopic }: Route
-): IRoutingInfo {
-  const named =
-    shardId === undefined
-      ? (pubsubTopic ?? (pubsubTopics?.length === 1 ? pubsubTopics[0] : ''))
-      : formatPubsubTopic({ clusterId, shard: shardId })
-  const topic = shards ? toPubsubTopic(contentTopic, { clusterId, shards }) : (named ?? '')
-  const parsed = parsePubsubTopic(topic)
-  if (parsed === undefined || parsed.clusterId !== clusterId) {
-    throw new InvalidArgumentError('shardId', 'is needed without numShardsInCluster')
+  { networkConfig, shards, onlyShard }: Sharding,
+  { contentTopic, shardId = onlyShard }: Route
+): RoutingInfo {
+  const clusterId = networkConfig.clusterId ?? 1
+  const isAuto = isAutoSharding(networkConfig)
+  if (isAuto) {
+    const index = contentTopicToShardIndex(
+      contentTopic || refuse('contentTopic', 'AutoSharding requires contentTopic'),
+      networkConfig.numShardsInCluster
+    )
+    shardId = shards?.[index] ?? index
   }
-  return { clusterId, shardId: parsed.shard, pubsubTopic: topic }
+  shardId ??= refuse('shardId', 'StaticSharding requires shardId or pubsubTopic')
+  return {
+    networkConfig,
+    clusterId,
+    shardId,
+    pubsubTopic: formatPubsubTopic({ clusterId, shard: shardId }),
+    isAutoSharding: isAuto,
+    isStaticSharding: !isAuto,
+    ...(isAuto && { contentTopic })
+  }
 }

@@ -1,7 +1,7 @@
 import type { Service, ServicePeers } from 'waku-light'
 import { ClosedError } from 'waku-light/errors'
 import { FilterClient } from 'waku-light/filter'
-import { LIGHT_PUSH_2, LightPushClient } from 'waku-light/light-push'
+import { createPusher, LIGHT_PUSH_2 } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
 import { createReceiver, type Receiver } from 'waku-light/resume'
 import { StoreClient } from 'waku-light/store'
@@ -17,8 +17,8 @@ export type GetSession = () => Promise<Session>
 /** A light node and its clients, from `start()` to `stop()`. */
 export class Session {
   readonly node: LightNode
-  readonly lightPush: LightPushClient
-  readonly legacyPush: LightPushClient
+  readonly lightPush: ReturnType<typeof createPusher>
+  readonly legacyPush: ReturnType<typeof createPusher>
   readonly store: StoreClient
   readonly receiver: Receiver
   readonly #settings: Settings
@@ -26,13 +26,13 @@ export class Session {
 
   constructor(node: LightNode, settings: Settings) {
     const filter = new FilterClient(node)
-    const redundancy = settings.peerCount
+    const redundancy = settings.filterCount
     const minBackoffMs = settings.lightPush.retryIntervalMs || undefined
     const servicePeers = prefer(node.servicePeers, settings.storePeers)
     this.node = node
     this.#settings = settings
-    this.lightPush = new LightPushClient(node, { minBackoffMs })
-    this.legacyPush = new LightPushClient(node, { minBackoffMs, protocols: [LIGHT_PUSH_2] })
+    this.lightPush = createPusher(node, { minBackoffMs })
+    this.legacyPush = createPusher(node, { minBackoffMs, protocols: [LIGHT_PUSH_2] })
     this.store = new StoreClient({ servicePeers })
     this.receiver = createReceiver({
       node: { servicePeers, onConnectionChange: (listener) => node.onConnectionChange(listener) },

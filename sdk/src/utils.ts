@@ -1,30 +1,37 @@
 // The SDK's namespace `utils`.
-import type { AutoSharding, IRoutingInfo, NetworkConfig, StaticSharding } from '@waku/interfaces'
-import { InvalidArgumentError } from 'waku-light/errors'
-import {
-  formatPubsubTopic as formatShard,
-  parseContentTopic,
-  parsePubsubTopic,
-  type Shard
-} from 'waku-light/message'
-import { type Route, toRoutingInfo, toSharding } from './routing.ts'
+import type {
+  AutoSharding,
+  IEncoder,
+  IMessage,
+  NetworkConfig,
+  StaticSharding
+} from '@waku/interfaces'
+import { formatPubsubTopic as formatShard, type Shard } from 'waku-light/message'
+import { MAX_WIRE_BYTES } from './proto.ts'
+import { isAutoSharding, type Route, type RoutingInfo, refuse, toRoutingInfo } from './routing.ts'
 import { unsupported } from './unsupported.ts'
 
-/** Where the messages of a topic go. */
-export interface RoutingInfo extends IRoutingInfo {
-  readonly networkConfig: NetworkConfig
-  readonly isAutoSharding: boolean
-  readonly isStaticSharding: boolean
-}
+export {
+  contentTopicToShardIndex,
+  ensureValidContentTopic,
+  isAutoSharding,
+  type RoutingInfo
+} from './routing.ts'
 
 /** Finds the shard: by `contentTopic` under automatic sharding, otherwise by `shardId` or `pubsubTopic`. */
-export function createRoutingInfo(networkConfig: NetworkConfig, route: Route): RoutingInfo {
-  return {
-    ...toRoutingInfo(toSharding(networkConfig), route),
-    networkConfig,
-    isAutoSharding: isAutoSharding(networkConfig),
-    isStaticSharding: isStaticSharding(networkConfig)
+export function createRoutingInfo(
+  networkConfig: NetworkConfig,
+  route: Route & { pubsubTopic?: string | undefined }
+): RoutingInfo {
+  const { shardId, pubsubTopic } = route
+  if (isAutoSharding(networkConfig) || shardId !== undefined || !pubsubTopic) {
+    return toRoutingInfo({ networkConfig }, route)
   }
+  const { clusterId, shard } = pubsubTopicToSingleShardInfo(pubsubTopic)
+  if (clusterId !== Number(networkConfig.clusterId)) {
+    refuse('pubsubTopic', "Pubsub topic does not match network config's cluster id")
+  }
+  return { ...toRoutingInfo({ networkConfig }, { shardId: shard }), pubsubTopic }
 }
 
 export const AutoShardingRoutingInfo = {
@@ -37,10 +44,6 @@ export const StaticShardingRoutingInfo = {
     createRoutingInfo({ clusterId }, { shardId }),
   fromPubsubTopic: (pubsubTopic: string, { clusterId }: StaticSharding): RoutingInfo =>
     createRoutingInfo({ clusterId }, { pubsubTopic })
-}
-
-export function isAutoSharding(config: NetworkConfig): config is AutoSharding {
-  return toSharding(config).shards !== undefined
 }
 
 export function isStaticSharding(config: NetworkConfig): config is StaticSharding {
@@ -61,24 +64,15 @@ export function formatPubsubTopic(clusterId: number, shard: number): string {
 
 /** @throws {@link InvalidArgumentError} */
 export function pubsubTopicToSingleShardInfo(pubsubTopic: string): Shard {
-  const shard = parsePubsubTopic(pubsubTopic)
-  if (shard === undefined) {
-    throw new InvalidArgumentError('pubsubTopic', 'must have the form /waku/2/rs/{cluster}/{shard}')
-  }
-  return shard
-}
-
-/** @throws {@link InvalidArgumentError} */
-export function ensureValidContentTopic(
-  contentTopic: string
-): Record<'application' | 'version' | 'topicName' | 'encoding', string> & { generation: number } {
-  contentTopicToShardIndex(contentTopic) // refuses other generations
-  const { name, ...parts } = parseContentTopic(contentTopic)
-  return { ...parts, topicName: name }
-}
-
-export function contentTopicToShardIndex(contentTopic: string, numShardsInCluster = 8): number {
-  return createRoutingInfo({ clusterId: 0, numShardsInCluster }, { contentTopic }).shardId
+  const match = /^[^/]*\/waku\/2\/rs\/([^/]*)\/([^/]*)$/.exec(pubsubTopic)
+  const [clusterId = Number.NaN, shard = Number.NaN] = (
+    match ?? refuse('pubsubTopic', 'Invalid pubsub topic')
+  )
+    .slice(1)
+    .map((part) => Number.parseInt(part, 10))
+  return Number.isNaN(clusterId + shard)
+    ? refuse('pubsubTopic', 'Invalid clusterId or shard')
+    : { clusterId, shard }
 }
 
 export function contentTopicToPubsubTopic(
@@ -86,6 +80,9 @@ export function contentTopicToPubsubTopic(
   clusterId = 1,
   numShardsInCluster = 8
 ): string {
+  if (!contentTopic) {
+    refuse('contentTopic', 'Content topic must be specified')
+  }
   return createRoutingInfo({ clusterId, numShardsInCluster }, { contentTopic }).pubsubTopic
 }
 
@@ -105,6 +102,18 @@ export function groupByContentTopic<T extends { contentTopic: string }>(
   return Map.groupBy(values, ({ contentTopic }) => contentTopic)
 }
 
+export function isWireSizeUnderCap(wire: Uint8Array): boolean {
+  return wire.length <= MAX_WIRE_BYTES
+}
+
+export async function isMessageSizeUnderCap(
+  encoder: IEncoder,
+  message: IMessage
+): Promise<boolean> {
+  const wire = await encoder.toWire(message)
+  return wire !== undefined && isWireSizeUnderCap(wire)
+}
+
 export function isDefined<T>(value: T | undefined): value is T {
   return Boolean(value)
 }
@@ -120,8 +129,6 @@ export {
   other as decodeRelayShard,
   other as encodeRelayShard,
   other as getPseudoRandomSubset,
-  other as isMessageSizeUnderCap,
-  other as isWireSizeUnderCap,
   other as Logger,
   other as MockWakuNode,
   other as pushOrInitMapSet,

@@ -10,6 +10,25 @@ describe('waku-light-sdk without a connection', () => {
   collectWarnings()
   afterEach(() => rig.close())
 
+  it('does not wait for a silent node, and lists only the one that has answered', async () => {
+    const nodes = await rig.pair()
+    const links = [await rig.link(nodes[0]), await rig.link(nodes[1])]
+    for (const [index, link] of links.entries()) {
+      const { send, node } = await rig.user(links)
+      link.freezeAll()
+      const { successes, failures } = await send('a')
+      // The frozen connection is still open, so `send` has not waited for its end.
+      expect([successes.join(), failures, node.libp2p.getPeers().length]).to.deep.equal([
+        nodes[1 - index]?.peerId,
+        [],
+        2
+      ])
+      await node.stop()
+    }
+    await waitFor('the archives', () => nodes.every((one) => (one.messageCount() ?? 0) >= 2))
+    expect(nodes.map((one) => one.messageCount())).to.deep.equal([2, 2])
+  })
+
   it('gives up sending after its time, and sends nothing afterwards', async () => {
     const link = await rig.link(await rig.service())
     const { node, encoder, send, pages } = await rig.user([link])

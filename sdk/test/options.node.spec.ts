@@ -36,6 +36,7 @@ describe('the options of waku-light-sdk', () => {
       expect(settings.node.network).to.include({ clusterId: 1, discovery: WAKU_NETWORK.discovery })
       expect(settings.node.allowPrivateAddresses).to.equal(false)
       expect(settings.proof).to.equal(proof)
+      expect(settings.node.network?.maxMessageBytes, 'the default, 149 KiB').to.equal(undefined)
     }
     expect(toSettings({}).proof).to.equal(proof)
     expect(toSettings({}).node.allowPrivateAddresses).to.equal(true)
@@ -88,14 +89,27 @@ describe('the options of waku-light-sdk', () => {
     }
   })
 
-  it('names a wrong option', async () => {
-    for (const [name, options] of Object.entries({
-      bootstrapPeers: { bootstrapPeers: '/ip4/127.0.0.1/tcp/1/ws' },
-      clusterId: { networkConfig: {} },
-      numShardsInCluster: { networkConfig: { clusterId: 66, numShardsInCluster: 1e9 } },
-      numPeersToUse: { numPeersToUse: 0 }
-    })) {
-      expect(await errorOf(() => rig.node(options as never))).to.include({ parameter: name })
+  it('works with values with which the original could not deliver', async () => {
+    const { address } = await rig.service()
+    const options = {
+      bootstrapPeers: address,
+      numPeersToUse: -1,
+      filter: { numPeersToUse: 0 },
+      lightPush: { retryIntervalMs: -1 },
+      networkConfig: { clusterId: '66', numShardsInCluster: 8 }
+    }
+    const { send, listen } = await rig.user([], options as never)
+    const texts = await listen()
+    await send('a')
+    expect(await waitFor('the message', () => texts[0])).to.equal('a')
+  })
+
+  it('routes to the shards of the network that the app has set', async () => {
+    const { address } = await rig.service()
+    for (const sharding of [{ shards: [5] }, { pubsubTopics: ['/waku/2/rs/66/5'] }]) {
+      sdk.setDefaultBootstrap({ serviceNodes: [address], network: { clusterId: 66, ...sharding } })
+      const node = await rig.node({ defaultBootstrap: true, autoStart: false })
+      expect(node.createEncoder({ contentTopic: TOPIC }).pubsubTopic).to.equal('/waku/2/rs/66/5')
     }
   })
 

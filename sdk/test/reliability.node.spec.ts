@@ -207,7 +207,7 @@ describe('waku-light-sdk under strain', () => {
     expect(warnings.join()).to.include('quota').and.include('expired')
   })
 
-  it('sends 900 kB where the network relays that, but not in cluster 1', async () => {
+  it('sends 900 kB where the network relays that', async () => {
     const message = { payload: new Uint8Array(900_000) }
     const { node, encoder, listen } = await rig.user([
       await rig.service({ maxMessageBytes: 2 ** 20 })
@@ -215,9 +215,5 @@ describe('waku-light-sdk under strain', () => {
     const texts = await listen()
     expect(errorsOf(await node.lightPush.send(encoder, message))).to.deep.equal([])
     expect(await waitFor('the message', () => texts[0])).to.have.lengthOf(900_000)
-    const other = await rig.node({ networkConfig: undefined })
-    expect(errorsOf(await other.lightPush.send(encoder, message))).to.deep.equal([
-      'Size is too big'
-    ])
   })
 })

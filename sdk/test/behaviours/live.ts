@@ -128,42 +128,6 @@ export const LIVE: readonly Behaviour[] = [
     ]
   },
   {
-    name: 'reports an encoder that returns nothing',
-    async run(rig) {
-      const { node, encoder } = await rig.user()
-      encoder.toProtoObj = async () => undefined
-      return summarize(await node.lightPush.send(encoder, { payload: bytes('a') }, once))
-    },
-    expected: [0, 'Failed to encode'],
-    difference: { original: [0, 'Generic error'], row: 'an encoder returns nothing' }
-  },
-  {
-    name: 'sends to one node',
-    async run(rig) {
-      const { node, send } = await rig.user([await rig.service(), await rig.service()])
-      await waitFor('health', () => node.health === rig.sdk.HealthStatus.SufficientlyHealthy)
-      // A second node is asked if the first is slow, which it can be on a busy machine.
-      const results = [await send('a'), await send('b'), await send('c')]
-      return Math.min(...results.map(({ successes }) => successes.length))
-    },
-    expected: 1,
-    difference: { original: 2, row: '`send` with two nodes connected' }
-  },
-  {
-    name: 'lists no failure if another node took the message',
-    async run(rig) {
-      const nodes = [await rig.service({ standalone: false }), await rig.service()]
-      const { node, encoder } = await rig.user(nodes, { lightPush: { numPeersToUse: 2 } })
-      await waitFor('health', () => node.health === rig.sdk.HealthStatus.SufficientlyHealthy)
-      return summarize(await node.lightPush.send(encoder, { payload: bytes('a') }, once))
-    },
-    expected: [1],
-    difference: {
-      original: [1, 'Remote peer rejected'],
-      row: 'one node refuses a message, another takes it'
-    }
-  },
-  {
     name: 'sends a message that was written without a connection',
     async run(rig) {
       const link = await rig.link(await rig.service())

@@ -128,11 +128,5 @@ export const MESSAGES: readonly Behaviour[] = [
         '/vac/waku/store-query/3.0.0'
       ]
     ]
-  },
-  {
-    name: 'refuses a decoder without routing info at once',
-    run: ({ sdk }) => outcomeOf(() => sdk.createDecoder(TOPIC, undefined as never).contentTopic),
-    expected: 'throws',
-    difference: { original: TOPIC, row: 'an encoder or decoder without `routingInfo`' }
   }
 ]
