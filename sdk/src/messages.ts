@@ -117,7 +117,7 @@ export function createDecoder(contentTopic: string, routingInfo: IRoutingInfo): 
 }
 
 /** @throws {@link InvalidArgumentError} unless an encoder or decoder has both of its topics */
-export function assertTopics(coder: Pick<IEncoder, 'contentTopic' | 'pubsubTopic'>): void {
+function assertTopics(coder: Pick<IEncoder, 'contentTopic' | 'pubsubTopic'>): void {
   for (const name of ['contentTopic', 'pubsubTopic'] as const) {
     if (typeof coder?.[name] !== 'string' || coder[name] === '') {
       throw new InvalidArgumentError(
