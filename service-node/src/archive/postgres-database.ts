@@ -68,7 +68,7 @@ export class PostgresDatabase implements Queryable {
     const parsers = new TypeOverrides()
     parsers.setTypeParser(types.builtins.INT8, BigInt)
     this.#pool = new Pool({
-      connectionString: url,
+      connectionString: withFullVerification(url),
       max: MAX_CONNECTIONS,
       connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
       query_timeout: QUERY_TIMEOUT_MS,
@@ -170,4 +170,11 @@ async function inTransaction<T>(
   const result = await run()
   await client.query('COMMIT')
   return result
+}
+
+/** pg 8 verifies the server in these modes too, but prints a warning that pg 9 will not. */
+function withFullVerification(url: string): string {
+  return /[?&]uselibpqcompat=true(&|$)/.test(url)
+    ? url
+    : url.replace(/(?<=[?&]sslmode=)(prefer|require|verify-ca)(?=&|$)/, 'verify-full')
 }
