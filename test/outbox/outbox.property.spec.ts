@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { toHex } from 'waku-light/message'
 import { isFinished, type Outbox, type OutboxEntry } from 'waku-light/outbox'
 import { isLong, runs, seed } from '../helpers/property.ts'
+import { withHeldTimers } from '../node/helpers/held-timers.ts'
 import { flush, LOOKUPS, PUSHES, Tab, TOPICS, text, World } from './world.ts'
 
 const HOUR = 3_600_000
@@ -181,16 +182,18 @@ function assertLedger(scenario: Scenario, entries: readonly OutboxEntry[], world
   }
 }
 
+/** The time limit of a look-up runs in real time, and would go on in a tab that has crashed. */
+function check(scenario: Scenario): Promise<void> {
+  return withHeldTimers([15_000], async () => {
+    const { world, tabs } = await play(scenario)
+    assertLedger(scenario, await world.storage.entries(), world)
+    await end(world, tabs)
+  })
+}
+
 describe(`createOutbox with random faults (seed ${seed})`, () => {
   it('loses no entry, sends none as two messages, keeps the order, and finishes all', async () => {
-    await fc.assert(
-      fc.asyncProperty(scenarios, async (scenario) => {
-        const { world, tabs } = await play(scenario)
-        assertLedger(scenario, await world.storage.entries(), world)
-        await end(world, tabs)
-      }),
-      { seed, numRuns: runs(200) }
-    )
+    await fc.assert(fc.asyncProperty(scenarios, check), { seed, numRuns: runs(200) })
   })
 
   it('survives a crash at any step', async () => {
@@ -206,9 +209,7 @@ describe(`createOutbox with random faults (seed ${seed})`, () => {
         confirm: crashAt % 3 === 0 ? 'stored' : 'published',
         random: 0.5
       }
-      const { world, tabs } = await play(scenario)
-      assertLedger(scenario, await world.storage.entries(), world)
-      await end(world, tabs)
+      await check(scenario)
     }
   })
 })
