@@ -6,6 +6,9 @@ import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
 import { findChromium } from '../test/helpers/browsers.ts'
 
+/** A warning of our packages or of Node.js, or one in a browser's console. A test that expects one catches it. */
+const WARNING = /(?<![\w'"`-])(waku-light[a-z-]*: |\(node:\d+\) |WARN: ).*/g
+
 const long = { TEST_LONG: '1', SPECS: 'test/**/*.browser.spec.ts' }
 const env = {
   ...process.env,
@@ -25,7 +28,7 @@ console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} ski
 process.exitCode = failed === 0 ? 0 : 1
 
 /**
- * Runs a test runner, and reads its counts. A runner that breaks without a failing test counts as one failure.
+ * Runs a test runner, and reads its counts. A runner that breaks without a failing test counts as one failure, and so does each warning.
  *
  * @param {string} script
  * @param {string[]} args
@@ -43,12 +46,14 @@ async function run(script, args, onOutput) {
     })
   }
   const [code] = await once(child, 'close')
+  const warnings = code === 0 ? (output.match(WARNING) ?? []) : []
+  for (const warning of warnings) console.log(`A test has printed a warning: ${warning}`)
   const count = (word) =>
     Number(new RegExp(`^ +(\\d+) ${word}`, 'm').exec(stripVTControlCharacters(output))?.[1] ?? 0)
   return {
     output,
     passed: count('passing'),
-    failed: Math.max(count('failing'), code === 0 ? 0 : 1),
+    failed: Math.max(count('failing'), code === 0 ? warnings.length : 1),
     skipped: count('pending')
   }
 }

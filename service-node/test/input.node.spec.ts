@@ -172,7 +172,7 @@ describe('input as people type it', () => {
 
   it('refuses a retention of 0 if there are messages, and keeps them with an unlimited one', async () => {
     const database = `${resources.directory()}/a.db`
-    const first = await resources.node({ database, standalone: true, now: () => 1n })
+    const first = await resources.node({ database, standalone: true, now: () => 1n, resume: false })
     await push(await resources.client(), first.multiaddrs[0], encodeMessage({ timestamp: 1n }))
     await first.close()
     for (const flag of ['--retention-hours', '--retention-count']) {

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { mock } from 'node:test'
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import type { Stream } from '@libp2p/interface'
 import { mplex } from '@libp2p/mplex'
 import { lpStream } from '@libp2p/utils'
@@ -160,8 +161,9 @@ describe('limits', () => {
       tls,
       listen: ['/ip4/127.0.0.1/tcp/0/tls/ws']
     })
-    process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0' // The certificate is self-signed.
-    resources.add(() => delete process.env.NODE_TLS_REJECT_UNAUTHORIZED)
+    const trusted = getCACertificates()
+    setDefaultCACertificates([tls.cert])
+    resources.add(() => setDefaultCACertificates(trusted))
     const client = await resources.client()
     // A busy machine may need several attempts.
     await waitFor('a connection that lasts longer', async () => {

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { expect } from 'chai'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import { caught } from '../node/helpers/caught.ts'
 import { selfSignedCertificate } from '../node/helpers/certificate.ts'
 import { closedPort } from '../node/helpers/raw-server.ts'
@@ -128,7 +129,7 @@ describe('waku-light check', () => {
     const expired = selfSignedCertificate()
     Date.now = now
     trust(expired.cert)
-    service.setCertificate(expired)
+    expect(String(await warningsOf(() => service.setCertificate(expired)))).to.include('expired')
     await expectFailure([`wss://127.0.0.1:${wss}`], 'tls', 'the certificate expired on')
   })
 

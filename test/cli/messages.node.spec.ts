@@ -9,6 +9,7 @@ import { LOGOS_TEST } from 'waku-light/networks'
 import { createLightNode } from 'waku-light/node'
 import { encodeWakuMessage, encodeWakuMessageKeyValue } from 'waku-light/wire'
 import { waitFor } from '../helpers/wait-for.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import { closedPort } from '../node/helpers/raw-server.ts'
 import {
   cleanUp,
@@ -76,9 +77,9 @@ describe('waku-light pub, sub and history', () => {
       meta: Uint8Array.of(0, 255),
       timestamp: BigInt(Date.now()) * 1_000_000n + 1n
     }
-    const { pubsubTopic = '' } = await (await openPusher(url)).push(message, {
-      pubsubTopic: '/waku/2/rs/66/0'
-    })
+    const pubsubTopic = '/waku/2/rs/66/0'
+    const pusher = await openPusher(url)
+    await warningsOf(() => pusher.push(message, { pubsubTopic })) // about the odd topic
     const [line] = parseLines((await command(['history', '--json', '-n', url])).stdout)
     expect(line).to.include({
       contentTopic,

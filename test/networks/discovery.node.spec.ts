@@ -53,8 +53,10 @@ describe('discovery', () => {
     return { ...CLUSTER, discovery, server }
   }
 
-  const start = async (options: LightNodeOptions): Promise<LightNode> =>
-    add(await createLightNode(options))
+  async function start(options: LightNodeOptions): Promise<LightNode> {
+    const network = options.network && { ...options.network, server: undefined }
+    return add(await createLightNode({ ...options, network }))
+  }
 
   it('publishes through a node that it knows only by the name of the list', async () => {
     const { node, record } = await listedNode()
