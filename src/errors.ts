@@ -357,11 +357,11 @@ export class DecryptionError extends WakuLightError {
 
 /** Why a local database cannot be used. */
 export type StorageFailure =
-  /** The database was deleted, upgraded by a newer version of the app, or closed by the browser. */
+  /** The database was deleted, upgraded by a newer version of the app, or closed by the browser; or the topic or consumer was deleted. */
   | 'lost'
   /** The database was written by a newer version of this package. */
   | 'newer-schema'
-  /** Another tab uses an older version of the database. */
+  /** Another tab or process holds the database: an older version of the app, a frozen tab, or a second bot. */
   | 'blocked'
   /** IndexedDB does not exist or is not allowed here. */
   | 'unavailable'
