@@ -71,6 +71,10 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
   '182939a': {
     'docs/connections.md:85': CONNECTS,
     'docs/slow-links.md:10': READS
+  },
+  '1adc5c5': {
+    'docs/access.md:31': { shows: /\/ws\/p2p\// },
+    'docs/files.md:6': { shows: /letter.txt 10 Dear Grace/ }
   }
 }
 
@@ -89,6 +93,11 @@ const NOT_RUN = [
   'storage.md:58'
 ].map((name) => `docs/${name} of 3108709`)
 NOT_RUN.push('docs/bots.md:57 of 182939a', 'docs/connections.md:106 of 182939a') // They are parts of programs.
+NOT_RUN.push(
+  ...['access.md:58', 'encryption.md:112', 'files.md:32', 'storage.md:32'].map(
+    (name) => `docs/${name} of 1adc5c5`
+  )
+)
 
 /** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */
 function withSdk(code: string): string {
