@@ -7,7 +7,7 @@ import { ERROR_CODES } from '../dist/errors.js'
 import { readBenchTables } from './lib/bench-tables.js'
 import { toHeadingId } from './lib/headings.js'
 
-/** The samples of earlier releases are a test of our API, and were not written against React's types. */
+/** For one sample of an earlier release, which tests our API but does not fit React's types. */
 const LOOSE_JSX = '/** @jsxRuntime classic */ /** @jsx looseJsx */'
 
 const documents = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...globSync('docs/*.md')]
@@ -120,7 +120,7 @@ function headingIds(file) {
   return (readFileSync(file, 'utf8').match(/(?<=^#+ ).+/gm) ?? []).map(toHeadingId)
 }
 
-/** Compiles each code sample as a module, with the globals of lib/doc-samples.d.ts; also the samples and names of earlier releases. */
+/** Compiles each code sample as a strict TypeScript module, with the globals of lib/doc-samples.d.ts; also the samples and names of earlier releases. */
 function checkSamples() {
   const folder = '.cache/samples'
   rmSync(folder, { recursive: true, force: true })
@@ -131,12 +131,16 @@ function checkSamples() {
       writeFileSync(`${folder}/${`${file}-${from}`.replace(/\W/g, '-')}.ts`, code)
     }
   }
-  for (const document of [...documents, ...globSync('test/releases/*/samples.md')]) {
+  const earlier = globSync('test/releases/*/samples.md')
+  for (const document of [...documents, ...globSync('{site/*,*/README}.md'), ...earlier]) {
     const text = readFileSync(document, 'utf8')
-    for (const { 1: type, 2: code, index } of text.matchAll(/^```(tsx?)\n([^]*?)^```/gm)) {
+    const fence = earlier.includes(document)
+      ? /^```(tsx?)\n([^]*?)^```/gm
+      : /^```([jt]sx?)\n([^]*?)^```/gm
+    for (const { 1: type, 2: code, index } of text.matchAll(fence)) {
       const line = text.slice(0, index).split('\n').length
-      const name = `${document.replace(/[/\\]/g, '-')}-${line}.${type}`
-      const head = type === 'tsx' && !documents.includes(document) ? LOOSE_JSX : ''
+      const name = `${document.replace(/[/\\]/g, '-')}-${line}.${type.replace('j', 't')}`
+      const head = type === 'tsx' && document.includes('3108709') ? LOOSE_JSX : ''
       writeFileSync(`${folder}/${name}`, `${head}${'\n'.repeat(line)}${code}export {}\n`) // keeps the line numbers
     }
   }
