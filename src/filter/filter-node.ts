@@ -87,6 +87,8 @@ export class FilterNode {
   readonly #refused = new Map<string, { readonly untilMs: number; readonly error: Error }>()
   #wanted: ReadonlyMap<string, Topic> = new Map()
   #isIdle = true
+  /** True until the next answer or failure, if `held` may be out of date. */
+  #isUnsure = false
   #pingMs = PING_MS
   #maxTopics: number = FILTER_LIMITS.contentTopics
   #sentAtMs = -Infinity
@@ -110,6 +112,23 @@ export class FilterNode {
   /** True if the node has no topics assigned, and none left to unsubscribe from. */
   get isIdle(): boolean {
     return this.#isIdle
+  }
+
+  /** True if a request is due or running whose answer tells whether the node pushes a topic. */
+  isPending(key: string): boolean {
+    return (
+      !this.#isIdle &&
+      this.#wanted.has(key) &&
+      (this.#isUnsure || !(this.held.has(key) || this.failure || this.refusalOf(key)))
+    )
+  }
+
+  /** Pings at once, unless the node has answered since this time, in milliseconds since the Unix epoch. */
+  confirmSince(timeMs: number): void {
+    if (this.held.size > 0 && this.#answeredAtMs < timeMs) {
+      this.check()
+      this.#retryAtMs = 0
+    }
   }
 
   /** Why the node does not push a topic, if it refused it in the last five minutes. */
@@ -187,6 +206,7 @@ export class FilterNode {
 
   /** Schedules a ping to check that the subscription survived a broken connection or a suspended page. */
   check(): void {
+    this.#isUnsure = true
     this.#answeredAtMs = -Infinity
     this.#retryAtMs = this.#sentAtMs + REQUEST_INTERVAL_MS // a node may disconnect after each answer
     this.#pauses.wake()
@@ -196,6 +216,7 @@ export class FilterNode {
   fail(error: Error): void {
     const { now, emit, onChange } = this.#init
     this.held.clear()
+    this.#isUnsure = false
     this.failure = error
     this.failedAtMs = now()
     this.missed.clear()
@@ -244,11 +265,14 @@ export class FilterNode {
   async #sendNext(): Promise<void> {
     const turn = await this.#pace.enter({ gapMs: REQUEST_INTERVAL_MS }, this.#init.signal)
     const { type, topics } = this.#nextChange() ?? { type: 'ping', topics: [] }
+    this.#isUnsure ||= type.startsWith('unsubscribe')
     const sinceAnswerMs = this.#init.now() - this.#answeredAtMs
     const error = await this.#request(type, topics, turn).finally(() => turn.cancel())
     if (error?.statusCode === 429 && this.#rateLimits++ < MAX_RATE_LIMITS) {
       return // the same request is sent again
     }
+    const wasUnsure = this.#isUnsure
+    this.#isUnsure = false
     this.#rateLimits = 0
     this.#failures = 0
     this.failure = undefined
@@ -264,7 +288,7 @@ export class FilterNode {
       if (sinceAnswerMs < FILTER_LIMITS.subscriptionMs) {
         this.#pingMs = FAST_PING_MS
       }
-    } else {
+    } else if (!wasUnsure) {
       return // a ping that succeeds changes nothing
     }
     this.#init.onChange()

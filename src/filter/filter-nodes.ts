@@ -131,6 +131,15 @@ export class FilterNodes implements PushReceiver {
     return this.#nodes.some(({ held }) => held.has(key))
   }
 
+  /** The number of nodes that have accepted a topic, and have not been disconnected or told to drop it since their last answer. */
+  countConfirmed(key: string): number {
+    return this.#nodes.filter((node) => node.held.has(key) && !node.isPending(key)).length
+  }
+
+  get all(): readonly FilterNode[] {
+    return this.#nodes
+  }
+
   /** Why nodes do not push a topic. */
   failuresOf(key: string): readonly PeerFailure[] {
     return this.#nodes.flatMap((node) => {

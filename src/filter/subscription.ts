@@ -35,6 +35,11 @@ export class Subscription implements FilterSubscription, Subscriber {
     this.#update()
   }
 
+  /** Read by `confirm`. */
+  get nodes(): FilterNodes {
+    return this.#nodes
+  }
+
   get state(): FilterState {
     return this.#state
   }
@@ -51,7 +56,7 @@ export class Subscription implements FilterSubscription, Subscriber {
   /** True if each topic is accepted by a node or refused by all of them. */
   get isSettled(): boolean {
     return [...this.topics.keys()].every(
-      (key) => this.#nodes.isAccepted(key) || this.#nodes.isRefused(key)
+      (key) => this.#nodes.countConfirmed(key) > 0 || this.#nodes.isRefused(key)
     )
   }
 

@@ -1,4 +1,5 @@
 import { ClosedError, InvalidArgumentError } from '../errors.ts'
+import { confirm } from '../filter/confirm.ts'
 import type { FilterClient } from '../filter/filter-client.ts'
 import type { FilterSubscription } from '../filter/options.ts'
 import { assertMethod, assertText } from '../lib/checks.ts'
@@ -40,7 +41,7 @@ export interface Receiver {
 
 /** A subscription of a {@link Receiver}. */
 export interface ReceiverSubscription {
-  /** Waits for a running attempt to subscribe, and tells whether a node pushes the topic. If none does, the store is polled meanwhile. */
+  /** Waits for running attempts to subscribe or to change nodes, and tells whether a node pushes the topic. If none does, the store is polled meanwhile. */
   isLive(): Promise<boolean>
   /** Ends the subscription. No message is delivered afterwards. */
   close(): void
@@ -126,7 +127,12 @@ export function createReceiver(
         async isLive() {
           await updating
           const subscription = await topic.attempt?.catch(() => undefined)
-          return topic.listeners.size > 0 && subscription?.state.missingTopics.length === 0
+          return (
+            subscription !== undefined &&
+            (await confirm(subscription, () => components.node?.connectedPeers?.length)) &&
+            topic.listeners.size > 0 &&
+            subscription.state.missingTopics.length === 0
+          )
         },
         close() {
           remove()

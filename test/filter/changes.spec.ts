@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
+import { confirm } from '../../src/filter/confirm.ts'
 import { fromMilliseconds } from '../../src/lib/time.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { FilterWorld, START_MS } from './scripted-nodes.ts'
@@ -32,6 +33,23 @@ describe('a filter subscription', () => {
       expect(subscription.state.peerIds).to.deep.equal([peerId])
       await subscription.close()
     }
+  })
+
+  it('is not confirmed by a node whose connection has ended, but by the one that takes over', async () => {
+    const world = new FilterWorld('a', 'b')
+    const client = world.createClient()
+    const subscription = await client.subscribe(criteria, ignore, { redundancy: 1 })
+    world.nodes[0]!.refuse = () => Promise.reject(new ConnectionError('down'))
+    world.disconnect('a')
+    const second = client.subscribe(criteria, ignore, { redundancy: 1 })
+    const peerIds = Promise.all([
+      confirm(subscription, () => 1).then(() => subscription.state.peerIds),
+      second.then(({ state }) => state.peerIds)
+    ])
+    await world.clock.pass(2_000)
+    expect(await peerIds).to.deep.equal([['b'], ['b']])
+    await (await second).close()
+    await subscription.close()
   })
 
   it('does not count a deaf node until it pushes again', async () => {
