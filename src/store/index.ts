@@ -34,6 +34,7 @@ export type {
 export { STORE_BETA4 } from './store-beta4.ts'
 export { StoreClient } from './store-client.ts'
 export { STORE_QUERY_3 } from './store-query-3.ts'
+export { createStoreReader } from './store-reader.ts'
 export { fillGaps, type MergeOptions } from './strategies/deprecated.ts'
 export { parallel } from './strategies/parallel.ts'
 export { readAhead } from './strategies/read-ahead.ts'

@@ -19,8 +19,10 @@ import { walk } from './walk.ts'
 export type StoreReader = Pick<StoreClient, 'queryPages' | 'queryHashes' | 'lookup' | 'has'>
 
 /**
- * Creates a store client for the library's own calls, which keeps option checks and earlier options out of a channel's bundle. It has no
- * strategies and no position tokens: `position` is empty in its pages and errors, and is ignored as an option.
+ * Creates a store client for the library's own calls, which keeps option checks and earlier options out of the bundles of channels and
+ * `waku-light-sdk`. It has no strategies and no position tokens: `position` is empty in its pages and errors, and is ignored as an option.
+ *
+ * @internal
  */
 export function createStoreReader({ servicePeers }: ClientComponents): StoreReader {
   const context = createContext(upgradePeers(servicePeers))
