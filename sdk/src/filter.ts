@@ -3,6 +3,7 @@ import { InvalidArgumentError } from 'waku-light/errors'
 import type { ReceiverSubscription } from 'waku-light/resume'
 import { FILTER_SUBSCRIBE_PROTOCOL } from 'waku-light/wire'
 import { decode, toDecoders } from './messages.ts'
+import { refuseIf } from './reword.ts'
 import type { Session } from './session.ts'
 
 interface Entry {
@@ -28,9 +29,12 @@ export class Filter implements IFilter {
     await this.#open([...this.#entries.keys()])
   }
 
-  /** Ends all subscriptions. */
+  /** Suspends all subscriptions until the next start. */
   async stop(): Promise<void> {
-    this.unsubscribeAll()
+    for (const entry of this.#entries.values()) {
+      entry.subscription?.close()
+      entry.subscription = undefined
+    }
   }
 
   /**
@@ -42,7 +46,7 @@ export class Filter implements IFilter {
     decoders: IDecoder<T> | IDecoder<T>[],
     callback: Callback<T>
   ): Promise<boolean> {
-    const list = toDecoders(decoders)
+    const list = toList(decoders, 'subscribe')
     if (typeof callback !== 'function') {
       throw new InvalidArgumentError('callback', 'must be a function')
     }
@@ -53,15 +57,23 @@ export class Filter implements IFilter {
     return await this.areLive(list)
   }
 
-  /** Ends the subscriptions of these decoders. Returns false if one of them has none. */
+  /** Ends the subscriptions of these decoders. Returns false if their shard has none, or if a topic ends and no node is there to be told. */
   async unsubscribe<T extends IDecodedMessage>(
     decoders: IDecoder<T> | IDecoder<T>[]
   ): Promise<boolean> {
-    const found = toDecoders(decoders).map((decoder) => {
+    const list = toList(decoders, 'unsubscribe')
+    const isInUse = (decoder: IDecoder<T>, name: 'pubsubTopic' | 'contentTopic'): boolean =>
+      [...this.#entries.keys()].some((other) => other[name] === decoder[name])
+    const hasShard = list.some((decoder) => isInUse(decoder, 'pubsubTopic'))
+    for (const decoder of list) {
       this.#entries.get(decoder)?.subscription?.close()
-      return this.#entries.delete(decoder)
-    })
-    return !found.includes(false)
+      this.#entries.delete(decoder)
+    }
+    return (
+      hasShard &&
+      (list.every((decoder) => isInUse(decoder, 'contentTopic')) ||
+        (await this.#getSession())?.offers('filter') === true)
+    )
   }
 
   unsubscribeAll(): void {
@@ -81,17 +93,40 @@ export class Filter implements IFilter {
       const entry = this.#entries.get(decoder)
       if (entry !== undefined) {
         entry.subscription ??= session?.receiver.subscribe(decoder, (message) => {
-          const decoding = this.#decoding.then(() => decode(decoder, message))
-          this.#decoding = decoding
-          decoding
-            .then((decoded) =>
-              decoded && this.#entries.get(decoder) === entry
-                ? entry.callback(decoded as never)
-                : undefined
-            )
-            .catch(console.error) // eslint-disable-line no-console -- the app's own error
+          // As in `@waku/sdk`, the callback gets undefined if the decoder returns that, and nothing if it throws.
+          let hasReturned = false
+          const watched = {
+            fromProtoObj: (...args) =>
+              Promise.resolve(decoder.fromProtoObj(...args)).then((decoded) => {
+                hasReturned = true
+                return decoded
+              })
+          } as IDecoder<IDecodedMessage>
+          this.#decoding = this.#decoding.then(async () => {
+            const decoded = await decode(watched, message)
+            if (hasReturned && entry.subscription && this.#entries.get(decoder) === entry) {
+              // Many callbacks do not expect undefined, and anybody can cause it. So only their other errors are printed.
+              new Promise((resolve) => resolve(entry.callback(decoded as never))).catch(
+                (error) => decoded && console.error(error) // eslint-disable-line no-console -- the app's own error
+              )
+            }
+          })
         })
       }
     }
   }
+}
+
+/** Checks the decoders of one call, and returns them as a list. */
+function toList<T extends IDecodedMessage>(
+  decoders: IDecoder<T> | IDecoder<T>[],
+  verb: string
+): IDecoder<T>[] {
+  const topics = [decoders].flat().map((decoder) => decoder?.pubsubTopic)
+  refuseIf(topics.length === 0, `Cannot ${verb} with 0 decoders.`)
+  refuseIf(
+    new Set(topics).size > 1,
+    `Cannot subscribe to more than one pubsub topic at the same time, got pubsubTopics:${topics.join()}`
+  )
+  return toDecoders(decoders)
 }

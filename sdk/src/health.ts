@@ -1,36 +1,45 @@
 import { HealthStatus, type IWaku, WakuEvent } from '@waku/interfaces'
-import type { LightNode } from 'waku-light/node'
+import type { Session } from './session.ts'
 
 /** Apps add their listener after `waitForPeers()`, and count on getting the first event all the same. */
 const HEALTH_DELAY_MS = 100
 
-/** Goes by the number of connected nodes that offer filter, or of those that offer light push if they are fewer. */
-export function healthOf(node: LightNode | undefined): HealthStatus {
-  const connected = node?.peers.filter(({ isConnected }) => isConnected) ?? []
-  const counts = (['filter', 'light-push'] as const).map(
-    (service) => connected.filter(({ services }) => services?.includes(service)).length
-  )
-  const levels = [HealthStatus.Unhealthy, HealthStatus.MinimallyHealthy]
-  return levels[Math.min(...counts)] ?? HealthStatus.SufficientlyHealthy
-}
-
-/** Sends `waku:connection` and `waku:health` when their values change. */
-export function reportHealth(waku: IWaku): void {
-  let { health } = waku
-  let isConnected = false
+/** Sends `waku:connection` and `waku:health` until the session is closed. Returns a function that gives the current health. */
+export function reportHealth(waku: IWaku, { node, signal }: Session): () => HealthStatus {
+  let reported = HealthStatus.Unhealthy
+  let hasPeers = false
+  let timer: ReturnType<typeof setTimeout> | undefined
+  /** Goes by the connected nodes with filter and with light push. As in `@waku/sdk`, one of these and several of those change nothing. */
+  const getHealth = (): HealthStatus => {
+    const [filter, lightPush] = (['filter', 'light-push'] as const).map(
+      (service) =>
+        node.peers.filter(({ isConnected, services }) => isConnected && services?.includes(service))
+          .length
+    ) as [number, number]
+    const one = filter === lightPush ? HealthStatus.MinimallyHealthy : reported
+    const levels = [HealthStatus.Unhealthy, one]
+    return levels[Math.min(filter, lightPush)] ?? HealthStatus.SufficientlyHealthy
+  }
+  const reportConnection = (): unknown =>
+    waku.events.safeDispatchEvent(WakuEvent.Connection, { detail: waku.isConnected() })
   const check = (): void => {
-    if (isConnected !== waku.isConnected()) {
-      isConnected = !isConnected
-      waku.events.safeDispatchEvent(WakuEvent.Connection, { detail: isConnected })
+    if (hasPeers !== node.connectedPeers.length > 0) {
+      hasPeers = !hasPeers
+      reportConnection()
     }
-    setTimeout(() => {
-      if (health !== waku.health) {
-        health = waku.health
-        waku.events.safeDispatchEvent(WakuEvent.Health, { detail: health })
+    clearTimeout(timer)
+    timer = setTimeout(() => {
+      if (!signal.aborted && reported !== getHealth()) {
+        reported = getHealth()
+        waku.events.safeDispatchEvent(WakuEvent.Health, { detail: reported })
       }
     }, HEALTH_DELAY_MS)
   }
   for (const type of ['peer:connect', 'peer:identify', 'peer:disconnect'] as const) {
-    waku.libp2p.addEventListener(type, check)
+    waku.libp2p.addEventListener(type, check, { signal })
   }
+  for (const type of ['online', 'offline']) {
+    globalThis.addEventListener?.(type, reportConnection, { signal })
+  }
+  return getHealth
 }

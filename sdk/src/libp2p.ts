@@ -3,9 +3,10 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { type IWaku, Tags } from '@waku/interfaces'
 import type { KnownPeer } from 'waku-light'
-import { ConnectionError } from 'waku-light/errors'
+import { ConnectionError, hasErrorCode } from 'waku-light/errors'
 import type { LightNode } from 'waku-light/node'
 import { FILTER_PUSH_PROTOCOL, METADATA_PROTOCOL } from 'waku-light/wire'
+import { reword } from './reword.ts'
 import type { GetSession } from './session.ts'
 import { OWN_LIBP2P, unsupported, warnUnsupported } from './unsupported.ts'
 
@@ -15,6 +16,9 @@ type Target = Parameters<IWaku['dial']>[0]
 const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 const PING_BYTES = 32
 const PING_TIMEOUT_MS = 10_000
+/** How long a node that was hung up is not used, and how long if no other is connected. */
+const HANG_UP_MS = 5_000
+const LAST_HANG_UP_MS = 1_000
 
 /** `node.libp2p`: the part of libp2p that apps use. Unlike the light node behind it, it exists before `start()` and after `stop()`. */
 export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
@@ -24,12 +28,15 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
     all: (): Promise<Peer[]> => Promise.all(this.#known.map((peer) => this.#toPeer(peer))),
     has: async (id: PeerId): Promise<boolean> => this.#find(id) !== undefined,
     get: async (id: PeerId): Promise<Peer> => this.#toPeer(this.#find(id) ?? notKnown()),
-    delete: (id: PeerId): Promise<void> => this.hangUp(id),
+    delete: async (id: PeerId): Promise<void> => {
+      this.#node?.removeServiceNode(toText(id))
+      this.#hungUp.delete(toText(id))
+    },
     ...refuse('libp2p.peerStore', ['save', 'patch', 'merge', 'forEach'])
   }
   readonly #getSession: GetSession
-  /** An address of each node that was hung up, so that it can be dialed by its peer id again. */
-  readonly #hungUp = new Map<string, string | undefined>()
+  /** The nodes that were hung up and are not in use again, by their peer ids. */
+  readonly #hungUp = new Map<string, KnownPeer>()
   #node: LightNode | undefined
 
   constructor(peerId: PeerId, getSession: GetSession) {
@@ -75,16 +82,38 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
   async dial(target: Target): Promise<Connection> {
     const { node } = await this.#getSession()
     const text = toText(target)
-    const { peerId } = await node.dial(this.#hungUp.get(text) ?? text)
+    const { peerId } = await node
+      .dial(this.#hungUp.get(text)?.multiaddrs.join() ?? text)
+      .catch((error) => {
+        const isDown =
+          hasErrorCode(error, 'ERR_NO_USABLE_PEER') &&
+          hasErrorCode(error.failures[0]?.error, 'ERR_CONNECTION')
+        throw isDown ? reword(error, `Could not connect to ${text}`) : error
+      })
+    this.#hungUp.delete(peerId)
     return this.getConnections(peerIdFromString(peerId))[0] ?? notKnown()
   }
 
-  /** Disconnects a node, and does not use it until it is dialed again. */
+  /** Disconnects a node. As in `@waku/sdk`, it is dialed again after a while if more connections are needed. */
   async hangUp(target: Target): Promise<void> {
+    const text = toText(target)
+    if (!text.includes('/')) {
+      peerIdFromString(text) // Throws for nonsense.
+    }
     const known = this.#known
-    this.#node?.removeServiceNode(toText(target))
-    for (const { peerId, multiaddrs } of known.filter(({ peerId }) => !this.#find(peerId))) {
-      this.#hungUp.set(peerId, multiaddrs[0])
+    this.#node?.removeServiceNode(text)
+    for (const peer of known.filter(({ peerId }) => !this.#find(peerId))) {
+      this.#hungUp.set(peer.peerId, peer)
+      this.#restore(peer).catch(() => {}) // The node was stopped.
+    }
+  }
+
+  async #restore(peer: KnownPeer): Promise<void> {
+    const session = await this.#getSession()
+    await session.until(() => false, this.getPeers().length > 0 ? HANG_UP_MS : LAST_HANG_UP_MS)
+    if (this.#hungUp.get(peer.peerId) === peer) {
+      this.#hungUp.delete(peer.peerId)
+      session.node.addServiceNode(peer.multiaddrs.join())
     }
   }
 
@@ -139,7 +168,7 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
 
   /** The nodes that have an address and a peer id. */
   get #known(): KnownPeer[] {
-    const peers = this.#node?.peers ?? []
+    const peers = [...(this.#node?.peers ?? []), ...this.#hungUp.values()]
     return peers.filter(({ peerId, multiaddrs }) => multiaddrs.length > 0 && !peerId.includes('/'))
   }
 

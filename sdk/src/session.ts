@@ -4,7 +4,7 @@ import { FilterClient } from 'waku-light/filter'
 import { createPusher, LIGHT_PUSH_2 } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
 import { createReceiver, type Receiver } from 'waku-light/resume'
-import { StoreClient } from 'waku-light/store'
+import { createStoreReader } from 'waku-light/store'
 import type { Settings } from './options.ts'
 
 /** Pause before a node is dialed again only to have enough connections, in milliseconds. */
@@ -19,7 +19,7 @@ export class Session {
   readonly node: LightNode
   readonly lightPush: ReturnType<typeof createPusher>
   readonly legacyPush: ReturnType<typeof createPusher>
-  readonly store: StoreClient
+  readonly store: ReturnType<typeof createStoreReader>
   readonly receiver: Receiver
   readonly #settings: Settings
   readonly #closing = new AbortController()
@@ -33,9 +33,15 @@ export class Session {
     this.#settings = settings
     this.lightPush = createPusher(node, { minBackoffMs })
     this.legacyPush = createPusher(node, { minBackoffMs, protocols: [LIGHT_PUSH_2] })
-    this.store = new StoreClient({ servicePeers })
+    this.store = createStoreReader({ servicePeers })
     this.receiver = createReceiver({
-      node: { servicePeers, onConnectionChange: (listener) => node.onConnectionChange(listener) },
+      node: {
+        servicePeers,
+        onConnectionChange: (listener) => node.onConnectionChange(listener),
+        get connectedPeers() {
+          return node.connectedPeers
+        }
+      },
       store: this.store,
       filter: {
         subscribe: (criteria, onMessage, options) =>

@@ -5,35 +5,26 @@ import type {
   QueryRequestParams,
   StoreCursor
 } from '@waku/interfaces'
-import { InvalidArgumentError } from 'waku-light/errors'
+import { hasErrorCode } from 'waku-light/errors'
 import { toHex, toNanoseconds } from 'waku-light/message'
-import type { StoreClient, StoredMessage } from 'waku-light/store'
+import type { StoredMessage } from 'waku-light/store'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { copyValue } from './copy-value.ts'
 import { messageHash } from './core.ts'
-import { decode, hashes, toDecoders } from './messages.ts'
+import { decode, hashes } from './messages.ts'
 import { channelQueries } from './reliable-channel.ts'
-import type { GetSession } from './session.ts'
-import { warnAboutOthers, warnUnsupported } from './unsupported.ts'
+import { refuseIf, reword } from './reword.ts'
+import type { GetSession, Session } from './session.ts'
+import { warn } from './unsupported.ts'
 
 type Query = Partial<QueryRequestParams>
-/** Returns true to end the query. */
+/** Returns true to end the query after the page. As in `@waku/sdk`, only the call that finishes last counts. */
 type Visitor<T> = (message: T) => Promise<void | boolean> | boolean | void
 
 const DEFAULT_PAGE = 20
 const MAX_PAGE = 100
-const OPTIONS = [
-  'includeData',
-  'pubsubTopic',
-  'contentTopics',
-  'timeStart',
-  'timeEnd',
-  'messageHashes',
-  'paginationCursor',
-  'paginationForward',
-  'paginationLimit',
-  'peerId'
-]
+const HASH_BYTES = 32
+const NO_PEERS = 'No peers available to query'
 
 /** `node.store`. A query continues at another node if one fails, and throws if it cannot be completed. */
 export class Store implements IStore {
@@ -64,108 +55,150 @@ export class Store implements IStore {
     decoders: IDecoder<T>[],
     options: Query
   ): AsyncGenerator<Promise<T | undefined>[]> {
-    const list = toDecoders(decoders)
-    const [{ pubsubTopic }] = list
-    const byTopic = new Map(list.map((decoder) => [decoder.contentTopic, decoder]))
-    if (byTopic.size < list.length || list.some((one) => one.pubsubTopic !== pubsubTopic)) {
-      throw new InvalidArgumentError(
-        'decoders',
-        'must have one pubsub topic, and different content topics'
+    const { contentTopics, messageHashes, includeData, peerId } = options
+    const byTopic = new Map(decoders.map((decoder) => [decoder.contentTopic, decoder]))
+    const pubsubTopic = decoders[0]?.pubsubTopic
+    refuseIf(decoders.length === 0, 'No decoders provided')
+    if (messageHashes?.length) {
+      refuseIf(
+        contentTopics?.length || options.timeStart || options.timeEnd,
+        'Message hash lookup queries cannot include content filter criteria (contentTopics, timeStart, or timeEnd)',
+        'messageHashes'
+      )
+    } else {
+      refuseIf(
+        decoders.some((one) => one.pubsubTopic !== pubsubTopic),
+        'API does not support querying multiple pubsub topics at once'
+      )
+      refuseIf(
+        byTopic.size < decoders.length,
+        'API does not support different decoder per content topic'
+      )
+      refuseIf(
+        contentTopics?.some((topic) => !byTopic.has(topic)),
+        "Internal error, the decoders should match the query's content topics",
+        'contentTopics'
       )
     }
-    if (options.contentTopics?.some((topic) => !byTopic.has(topic))) {
-      throw new InvalidArgumentError('contentTopics', 'must be those of the decoders')
-    }
-    warnAboutOthers('', options, OPTIONS, `use ${OPTIONS.join(', ')}`)
-    const askChannelAgain = options.peerId && channelQueries.get(options.peerId)
+    const limit = options.paginationLimit || DEFAULT_PAGE
+    const askChannelAgain = peerId && channelQueries.get(peerId)
     const query = {
+      paginationForward: true, // An explicit undefined means backward, as in `@waku/sdk`.
       ...options,
       pubsubTopic: options.pubsubTopic || pubsubTopic,
       contentTopics: [...byTopic.keys()],
-      paginationForward: options.paginationForward ?? true,
       paginationLimit: askChannelAgain
         ? Infinity
-        : Math.min(options.paginationLimit || DEFAULT_PAGE, MAX_PAGE),
-      peerId: askChannelAgain ? undefined : options.peerId
+        : limit < 0 || limit > MAX_PAGE
+          ? MAX_PAGE
+          : limit,
+      peerId: askChannelAgain ? undefined : peerId
     }
-    if (options.includeData === false) {
-      warnUnsupported('includeData: false', 'use queryHashes of waku-light/store')
+    const session = await this.#getSession().catch((error) => {
+      throw reword(error, NO_PEERS)
+    })
+    const mayAnswer = session.node.peers.some(
+      (peer) => peer.peerId === peerId?.toString() && peer.services?.includes('store') !== false
+    )
+    if (query.peerId && !mayAnswer) {
+      warn('the peerId of a query is not that of a store node')
+      return
     }
-    const { store, signal } = await this.#getSession()
     const page: StoredMessage[] = []
     const takePage = (): Promise<T | undefined>[] =>
       (query.paginationForward ? page : page.reverse())
         .splice(0)
-        .map((message) => decode(byTopic.get(message.contentTopic), message))
+        .map((message) =>
+          decode(includeData === false ? undefined : byTopic.get(message.contentTopic), message)
+        )
+    let hasBegun = false
     try {
-      for await (const message of read(store, query)) {
+      for await (const message of read(session.store, query)) {
+        hasBegun = true
         if (page.push(message) >= query.paginationLimit) {
           yield takePage()
         }
       }
     } catch (error) {
-      if (!signal.aborted) {
+      if (!session.signal.aborted) {
         askChannelAgain?.()
       }
-      throw error
+      const cause = (error as Error).cause ?? error
+      throw hasErrorCode(cause, 'ERR_REMOTE_STATUS')
+        ? reword(error, toStatusText(cause.statusCode, cause.statusDesc))
+        : hasBegun || session.offers('store')
+          ? error
+          : reword(error, NO_PEERS)
     }
     if (page.length > 0) {
       yield takePage()
     }
   }
 
-  /** Calls back with one message after the other, until the callback returns true. */
+  /** Calls back with the messages of a page in their order, and waits for all these calls before it reads the next page. */
   async queryWithOrderedCallback<T extends IDecodedMessage>(
     decoders: IDecoder<T>[],
     callback: Visitor<T>,
     options?: Query
   ): Promise<void> {
     for await (const page of this.queryGenerator(decoders, options)) {
-      for (const message of await Promise.all(page)) {
-        if (message && (await callback(message))) {
-          return
-        }
+      const messages = (await Promise.all(page)).filter((message) => message !== undefined)
+      if (await visit(messages as T[], callback)) {
+        return
       }
     }
   }
 
-  /** Calls back with all messages of a page at once, while they are decoded. Ends after a page for which the callback returns true. */
+  /** Calls back with all messages of a page at once, while they are decoded. */
   async queryWithPromiseCallback<T extends IDecodedMessage>(
     decoders: IDecoder<T>[],
     callback: Visitor<Promise<T | undefined>>,
     options?: Query
   ): Promise<void> {
     for await (const page of this.queryGenerator(decoders, options)) {
-      if ((await Promise.all(page.map(async (message) => callback(message)))).some(Boolean)) {
+      if (await visit(page, callback)) {
         return
       }
     }
   }
 }
 
+/** Starts all calls at once, and returns the result of the one that finishes last. */
+async function visit<T>(page: readonly T[], callback: Visitor<T>): Promise<unknown> {
+  let last: unknown
+  await Promise.all(
+    page.map(async (message) => {
+      last = await callback(message)
+    })
+  )
+  return last
+}
+
+function toStatusText(code: number, description: string): string {
+  return `Store query failed with status code: ${code}, description: ${description}`
+}
+
 /** Yields the matches in the direction of the query. */
-async function* read(store: StoreClient, query: Query): AsyncGenerator<StoredMessage> {
+async function* read(store: Session['store'], query: Query): AsyncGenerator<StoredMessage> {
   const { contentTopics, pubsubTopic, messageHashes, paginationCursor, paginationForward } = query
   const peerId = query.peerId?.toString()
-  const compare = (a: StoredMessage, b: StoredMessage): number =>
-    (paginationForward ? 1 : -1) * inStoreOrder(a, b)
   const lookUp = async (wanted: Uint8Array[]): Promise<StoredMessage[]> => {
     const found: StoredMessage[] = []
     for await (const message of store.lookup(wanted, { peerId })) {
       found.push(message)
     }
-    return found.sort(compare)
+    return found.sort(inStoreOrder)
   }
   // A cursor becomes a time, so that the query can move to another node.
-  const [cursor] = paginationCursor ? await lookUp([paginationCursor]) : []
-  if (paginationCursor && !cursor) {
-    throw new InvalidArgumentError(
-      'paginationCursor',
-      'is not the hash of a message that the node has'
-    )
-  }
+  const [cursor] = paginationCursor?.length === HASH_BYTES ? await lookUp([paginationCursor]) : []
+  refuseIf(
+    paginationCursor && !cursor,
+    toStatusText(300, 'BAD_RESPONSE: archive error: DRIVER_ERROR: cursor not found'),
+    'paginationCursor'
+  )
   let timeStart = query.timeStart && toNanoseconds(query.timeStart, 'timeStart')
-  let timeEnd = query.timeEnd && toNanoseconds(query.timeEnd, 'timeEnd')
+  // logos-delivery includes the end, and our store client does not.
+  let timeEnd = query.timeEnd && toNanoseconds(query.timeEnd, 'timeEnd') + 1n
   const time = cursor?.timestamp
   if (time && paginationForward && time >= (timeStart ?? time)) {
     timeStart = time
@@ -175,9 +208,9 @@ async function* read(store: StoreClient, query: Query): AsyncGenerator<StoredMes
   if ((timeStart ?? -Infinity) >= (timeEnd ?? Infinity)) {
     return
   }
-  const messages = messageHashes?.length
-    ? await lookUp(messageHashes)
-    : store.query(
+  const pages = messageHashes?.length
+    ? [{ messages: await lookUp(messageHashes) }]
+    : store.queryPages(
         { contentTopics, pubsubTopic, timeStart, timeEnd },
         {
           direction: paginationForward ? 'forward' : 'backward',
@@ -185,10 +218,10 @@ async function* read(store: StoreClient, query: Query): AsyncGenerator<StoredMes
           peerId
         }
       )
-  for await (const message of messages) {
-    if (!cursor || compare(message, cursor) > 0) {
-      yield message
-    }
+  for await (const { messages } of pages) {
+    yield* (paginationForward ? messages : [...messages].reverse()).filter(
+      (message) => !cursor || (paginationForward ? 1 : -1) * inStoreOrder(message, cursor) > 0
+    )
   }
 }
 

@@ -4,7 +4,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import {
   type CreateDecoderParams,
   type CreateEncoderParams,
-  type HealthStatus,
+  HealthStatus,
   type IDecodedMessage,
   type IDecoder,
   type IEncoder,
@@ -15,20 +15,21 @@ import {
   type Protocols
 } from '@waku/interfaces'
 import type { Service } from 'waku-light'
-import { ClosedError } from 'waku-light/errors'
+import { ClosedError, UnsupportedError } from 'waku-light/errors'
 import { createLightNode as createOurNode } from 'waku-light/node'
 import { runDiscovery } from './discovery.ts'
 import { Filter } from './filter.ts'
-import { healthOf, reportHealth } from './health.ts'
+import { reportHealth } from './health.ts'
 import { Libp2pView } from './libp2p.ts'
 import { LightPush } from './light-push.ts'
 import { Decoder, Encoder } from './messages.ts'
 import { type CreateNodeOptions, type Settings, toSettings } from './options.ts'
 import { createStoreEvents, type StoreEvents } from './reliable-channel.ts'
+import { reword } from './reword.ts'
 import { toRoutingInfo } from './routing.ts'
 import { Session } from './session.ts'
 import { Store } from './store.ts'
-import { RUN_A_NODE, unsupported } from './unsupported.ts'
+import { RUN_A_NODE, unsupported, warn } from './unsupported.ts'
 
 const SERVICES: Readonly<Record<string, Service>> = {
   lightpush: 'light-push',
@@ -79,6 +80,7 @@ export class WakuNode implements LightNode {
   /** The nodes of the next start: at first the configured ones, later those that were in use. */
   #addresses: readonly string[]
   #session: Session | undefined
+  #getHealth: (() => HealthStatus) | undefined
   /** The calls of `start` and `stop`, one after the other. */
   #changing: Promise<unknown> = Promise.resolve()
 
@@ -94,11 +96,10 @@ export class WakuNode implements LightNode {
     this.filter = new Filter(() => this.#changing.then(() => this.#session))
     this.store = new Store(this.#getSession)
     this.peerManager = { events: createStoreEvents(this.libp2p, () => this.filter.areLive()) }
-    reportHealth(this)
   }
 
   get health(): HealthStatus {
-    return healthOf(this.#session?.node)
+    return (this.#session && this.#getHealth?.()) ?? HealthStatus.Unhealthy
   }
 
   get protocols(): string[] {
@@ -110,7 +111,7 @@ export class WakuNode implements LightNode {
   }
 
   isConnected(): boolean {
-    return this.#view.getConnections().length > 0
+    return globalThis.navigator?.onLine !== false && this.#view.getConnections().length > 0
   }
 
   async start(): Promise<void> {
@@ -120,10 +121,10 @@ export class WakuNode implements LightNode {
     await this.filter.start()
   }
 
-  /** Ends all subscriptions and connections. The node can be started again. */
+  /** Ends all connections. The node can be started again, and then resumes its subscriptions. */
   async stop(): Promise<void> {
-    this.filter.unsubscribeAll()
     await this.#change(async () => {
+      await this.filter.stop()
       const session = this.#session
       this.#session = undefined
       const own = session?.node.peers.filter(({ source }) => source === 'app')
@@ -132,37 +133,74 @@ export class WakuNode implements LightNode {
     })
   }
 
-  /** Connects to a node, and keeps it among the nodes in use. The stream is closed, because requests open their own. */
+  /** Connects to a node, and keeps it among the nodes in use. Requests open their own streams, so this one is closed after 10 s. */
   async dial(...[peer, protocols]: Parameters<IWaku['dial']>): ReturnType<IWaku['dial']> {
-    const clients = {
-      'light-push': this.lightPush,
-      filter: this.filter,
-      store: this.store,
-      sync: undefined
+    const clients = { store: this.store, lightpush: this.lightPush, filter: this.filter }
+    const codecs = Object.entries(clients).flatMap(([name, { multicodec }]) =>
+      protocols?.includes(name as Protocols) === false ? [] : multicodec
+    )
+    if (codecs.length === 0) {
+      unsupported('a dial for relay or for no protocol', RUN_A_NODE)()
     }
-    const codecs = toServices(protocols).flatMap((service) => clients[service]?.multicodec ?? [])
     const connection = await this.#view.dial(peer)
+    if (protocols) {
+      // A stream opens before the node has agreed to its protocol, so the node's own list has to tell.
+      await this.waitForPeers([], STREAM_TIMEOUT_MS)
+      const offered = (await this.#view.peerStore.get(connection.remotePeer)).protocols
+      if (offered.length > 0 && !codecs.some((codec) => offered.includes(codec))) {
+        throw new UnsupportedError('protocol selection failed')
+      }
+    }
     const signal = AbortSignal.timeout(STREAM_TIMEOUT_MS)
     const stream = await connection.newStream(codecs, { signal })
-    await stream.close({ signal })
+    signal.addEventListener('abort', () => stream.abort(signal.reason as Error))
     return stream
   }
 
-  /** Disconnects a node, and does not use it until it is dialed again. */
+  /** Disconnects a node. As in `@waku/sdk`, it may be dialed again later, unless it is deleted from `libp2p.peerStore`. */
   async hangUp(...[peer]: Parameters<IWaku['hangUp']>): Promise<boolean> {
-    return await this.#view.hangUp(peer).then(
-      () => true,
-      () => false
-    )
+    await this.#view.hangUp(peer)
+    return true
   }
 
-  /** @throws {@link NoUsablePeerError} with a reason for each node, at the timeout or if none of them can ever be used */
+  /**
+   * Waits until each of the services is offered. As in `@waku/sdk`, a connection that exists at the call is enough, whatever its node offers.
+   *
+   * @throws {@link NoUsablePeerError} at the timeout, with a reason for each node in `failures`
+   */
   async waitForPeers(protocols?: Protocols[], timeoutMs?: number): Promise<void> {
-    const services = toServices(protocols)
-    const session = await this.#getSession()
-    await Promise.all(
-      services.map((service) => session.ready(service, Number(timeoutMs) || Infinity))
-    )
+    const session = await this.#getSession().catch((error) => {
+      throw reword(error, 'Waku node is not started')
+    })
+    const names: string[] = protocols?.length ? protocols : Object.keys(SERVICES)
+    if (names.includes('relay')) {
+      throw new UnsupportedError(`Cannot wait for Relay peer: protocol not mounted; ${RUN_A_NODE}`)
+    }
+    const { node } = session
+    const endMs = performance.now() + (Number(timeoutMs) || Infinity)
+    const leftMs = (): number => endMs - performance.now()
+    if (node.connectedPeers.length > 0) {
+      const isIdentified = (): boolean =>
+        node.peers.every((one) => !one.isConnected || one.services)
+      await session.until(isIdentified, Math.min(leftMs(), STREAM_TIMEOUT_MS))
+      return
+    }
+    const waitFor = async (service: Service): Promise<void> => {
+      for (;;) {
+        try {
+          return await session.ready(service, leftMs())
+        } catch (error) {
+          session.signal.throwIfAborted()
+          warn(String(error))
+          // None of the nodes can be used, but the app may dial another.
+          await session.until(() => session.mayConnect, leftMs())
+          if (leftMs() <= 1) {
+            throw reword(error, 'Timed out waiting for a remote peer.')
+          }
+        }
+      }
+    }
+    await Promise.all(names.flatMap((name) => SERVICES[name] ?? []).map(waitFor))
   }
 
   async getConnectedPeers(): ReturnType<IWaku['getConnectedPeers']> {
@@ -188,6 +226,7 @@ export class WakuNode implements LightNode {
     try {
       const session = new Session(node, settings)
       this.#view.attach(node)
+      this.#getHealth = reportHealth(this, session)
       settings.peerDiscovery.forEach((factory) => runDiscovery(factory, session))
       return session
     } catch (error) {
@@ -209,10 +248,4 @@ export class WakuNode implements LightNode {
     }
     return this.#session
   }
-}
-
-function toServices(protocols: readonly string[] | undefined): Service[] {
-  return (protocols?.length ? protocols : Object.keys(SERVICES)).map(
-    (name) => SERVICES[name] ?? unsupported(`the protocol ${name}`, RUN_A_NODE)()
-  )
 }

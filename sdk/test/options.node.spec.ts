@@ -113,15 +113,17 @@ describe('the options of waku-light-sdk', () => {
     }
   })
 
-  it('says why no node can ever be used, instead of waiting', async () => {
+  it('says why no node can ever be used, while it waits for another', async () => {
     const { address, multiaddrs } = await rig.service({ clusterId: 67 })
     const tcp = multiaddrs.filter((one) => one !== address)
-    const node = await rig.node({ bootstrapPeers: [address] })
-    expect((await errorOf(() => node.waitForPeers())).message).to.include('67')
-    const other = await rig.node({ bootstrapPeers: tcp })
-    expect((await errorOf(() => other.waitForPeers())).message).to.include(
-      'not a websocket address'
-    )
+    for (const [bootstrapPeers, reason] of [
+      [[address], /cluster 67/],
+      [tcp, /not a websocket address/]
+    ] as const) {
+      const node = await rig.node({ bootstrapPeers: [...bootstrapPeers] })
+      node.waitForPeers().catch(() => {}) // Stopping the node ends it.
+      await waitFor('the reason', () => warnings.some((text) => reason.test(text)))
+    }
   })
 
   it('warns once about each option and event that has no effect', async () => {

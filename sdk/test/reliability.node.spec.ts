@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import * as sdk from 'waku-light-sdk'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
+import { replaceNodes } from './behaviours/filter.ts'
 import { bytes, NETWORK, numbers, outcomeOf, Rig, textOf } from './rig.ts'
 import { collectWarnings } from './warnings.ts'
 
@@ -67,6 +68,12 @@ describe('waku-light-sdk under strain', () => {
     await waitFor('the last message', () => live.length >= 7)
     expect(live).to.have.members(numbers(7))
   })
+
+  for (const way of ['hangUp, dial', 'dial, hangUp'] as const) {
+    it(`loses no ephemeral message after subscribe, once its nodes are replaced by ${way}`, async () => {
+      expect(await replaceNodes(rig, way)).to.deep.equal([true, true])
+    })
+  }
 
   it('does not dial a node that was hung up, and dials the others again after a restart', async () => {
     const [first, second] = [await rig.service(), await rig.service()]

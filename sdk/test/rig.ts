@@ -4,6 +4,10 @@ import {
   type ServiceNode,
   type ServiceNodeOptions
 } from 'waku-light-service-node'
+import {
+  ReferenceNode,
+  type ReferenceNodeOptions
+} from '../../service-node/test/reference-node/reference-node.ts'
 import { ChaosProxy } from '../../test/chaos/proxy.ts'
 import { Random } from '../../test/fuzz/random.ts'
 import { waitUntilJoined } from '../../test/helpers/joined.ts'
@@ -34,6 +38,15 @@ export async function outcomeOf(call: () => unknown): Promise<unknown> {
   }
 }
 
+/** Returns the text of the error that a call throws, or else what it gives. */
+export async function textOrResultOf(call: () => unknown): Promise<unknown> {
+  try {
+    return await call()
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
 /** A node with an encoder and a decoder of one topic. */
 export interface User {
   readonly node: Ours.LightNode
@@ -59,6 +72,13 @@ export class Rig extends Resources {
     return Object.assign(node, {
       address: node.multiaddrs.find((one) => one.includes('/ws/')) ?? ''
     })
+  }
+
+  /** Our model of logos-delivery, with all services or with some. */
+  async model(services?: ReferenceNodeOptions['services']): Promise<ReferenceNode> {
+    const model = await ReferenceNode.start({ ...NETWORK, services, startsFull: true })
+    this.add({ close: () => model.stop() })
+    return model
   }
 
   /** Two nodes that relay to each other. */

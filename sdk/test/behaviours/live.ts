@@ -65,21 +65,6 @@ export const LIVE: readonly Behaviour[] = [
     expected: [[], ['a'], ['a', 'b'], true, 'throws']
   },
   {
-    name: 'returns false for unsubscribing a decoder that is not subscribed, and keeps the others',
-    async run(rig) {
-      const { node, listen, send } = await rig.user()
-      const texts = await listen()
-      const result = await node.filter.unsubscribe(node.createDecoder({ contentTopic: TOPIC }))
-      await send('a')
-      return [result, await waitFor('a', () => texts[0])]
-    },
-    expected: [false, 'a'],
-    difference: {
-      original: [true, 'a'],
-      row: '`unsubscribe` with a decoder that is not subscribed'
-    }
-  },
-  {
     name: 'keeps a subscription that was made before any node was known',
     async run(rig) {
       const service = await rig.service()
@@ -96,16 +81,6 @@ export const LIVE: readonly Behaviour[] = [
       return [result, await waitFor('a', () => send('a').then(() => sleep(200, text)))]
     },
     expected: [false, 'a']
-  },
-  {
-    name: 'subscribes to several shards in one call',
-    async run(rig) {
-      const { node, decoder } = await rig.user()
-      const other = node.createDecoder({ contentTopic: '/b/1/b/c' })
-      return await outcomeOf(() => node.filter.subscribe([decoder, other], () => {}))
-    },
-    expected: true,
-    difference: { original: 'throws', row: '`subscribe` with decoders of several shards' }
   },
   {
     name: 'reports why a message was not sent',

@@ -1,7 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { waitFor } from '../../../test/helpers/wait-for.ts'
-import { type Behaviour, outcomeOf } from '../rig.ts'
+import { type Behaviour, outcomeOf, textOrResultOf } from '../rig.ts'
+
+const TIMED_OUT = 'Timed out waiting for a remote peer.'
 
 export const NODE: readonly Behaviour[] = [
   {
@@ -11,7 +14,7 @@ export const NODE: readonly Behaviour[] = [
       const node = await rig.node({ autoStart: false, bootstrapPeers: [address] })
       const peerId = node.peerId.toString()
       const state = () => [node.isStarted(), node.libp2p.peerId.toString() === peerId]
-      const states = [state(), await outcomeOf(() => node.waitForPeers(undefined, 100))]
+      const states = [state(), await textOrResultOf(() => node.waitForPeers(undefined, 100))]
       await node.start()
       await node.start()
       await rig.sdk.waitForRemotePeer(node, [rig.sdk.Protocols.Store])
@@ -24,7 +27,7 @@ export const NODE: readonly Behaviour[] = [
     },
     expected: [
       [false, true],
-      'throws',
+      'Waku node is not started',
       [true, true],
       [false, true],
       0,
@@ -38,15 +41,101 @@ export const NODE: readonly Behaviour[] = [
     async run(rig) {
       const node = await rig.node()
       const waiting = node.waitForPeers()
-      const early = await outcomeOf(() => node.waitForPeers(undefined, 100))
+      const early = await textOrResultOf(() => node.waitForPeers(undefined, 100))
       await node.dial((await rig.service()).address)
       return [
         early,
         await waiting,
-        await outcomeOf(() => node.waitForPeers([rig.sdk.Protocols.Relay]))
+        String(await textOrResultOf(() => node.waitForPeers([rig.sdk.Protocols.Relay]))).split(
+          ';'
+        )[0]
       ]
     },
-    expected: ['throws', undefined, 'throws']
+    expected: [TIMED_OUT, undefined, 'Cannot wait for Relay peer: protocol not mounted']
+  },
+  {
+    name: 'resolves waitForPeers after a dial, whatever the node offers',
+    async run(rig) {
+      const { Store, Filter, LightPush } = rig.sdk.Protocols
+      const results = []
+      for (const services of [['filter', 'light-push'], ['store']] as const) {
+        const node = await rig.node()
+        await node.dial((await rig.model(services)).address)
+        for (const protocols of [undefined, [], [Store], [Filter, LightPush]]) {
+          results.push(await node.waitForPeers(protocols, protocols && 0))
+        }
+      }
+      return results
+    },
+    expected: Array<undefined>(8).fill(undefined)
+  },
+  {
+    name: 'lets a waitForPeers that began without a connection wait for each service',
+    async run(rig) {
+      const link = await rig.link(await rig.service({ clusterId: 67 }))
+      link.cut()
+      const useless = link.address.replace('/ws/', '/')
+      const node = await rig.node({ bootstrapPeers: [useless] })
+      const log: unknown[] = []
+      const waiting = node.waitForPeers([], 0).then(() => log.push('all'))
+      const some = node.waitForPeers([rig.sdk.Protocols.Filter])
+      log.push(await textOrResultOf(() => node.waitForPeers(undefined, 50)))
+      await node.dial((await rig.model(['filter', 'light-push'])).address)
+      await some
+      const { address } = await rig.model(['store'])
+      log.push('store')
+      await node.dial(address)
+      await waiting
+      return log
+    },
+    expected: [TIMED_OUT, 'store', 'all']
+  },
+  {
+    name: 'keeps its health while filter and light push disagree, and reports nothing at a stop',
+    async run(rig) {
+      const node = await rig.node()
+      const events: unknown[] = []
+      const [first, second] = [await rig.service(), await rig.service()]
+      for (const { address } of [first, second, await rig.model(['filter'])]) {
+        await node.dial(address)
+      }
+      await waitFor('health', () => node.health === rig.sdk.HealthStatus.SufficientlyHealthy)
+      await sleep(150)
+      for (const type of [rig.sdk.WakuEvent.Health, rig.sdk.WakuEvent.Connection]) {
+        node.events.addEventListener(type, ({ detail }) => events.push(detail))
+      }
+      await first.close()
+      await waitFor('the loss', () => node.libp2p.getPeers().length === 2)
+      await sleep(150)
+      const { health } = node
+      await node.stop()
+      await sleep(150)
+      return [health, events]
+    },
+    expected: ['SufficientlyHealthy', []]
+  },
+  {
+    name: 'is not connected while the browser is offline',
+    async run(rig) {
+      const page = new EventTarget()
+      const { onLine } = navigator
+      Object.assign(globalThis, { addEventListener: page.addEventListener.bind(page) })
+      try {
+        const { node } = await rig.user()
+        const log: boolean[] = []
+        node.events.addEventListener(rig.sdk.WakuEvent.Connection, ({ detail }) => log.push(detail))
+        for (const type of ['offline', 'online']) {
+          Object.assign(navigator, { onLine: type === 'online' })
+          page.dispatchEvent(new Event(type))
+          log.push(node.isConnected())
+        }
+        return log
+      } finally {
+        Object.assign(navigator, { onLine })
+        Reflect.deleteProperty(globalThis, 'addEventListener')
+      }
+    },
+    expected: [false, false, true, true]
   },
   {
     name: 'reports health and connection as nodes come and go',
@@ -142,25 +231,58 @@ export const NODE: readonly Behaviour[] = [
     expected: [true, false, true]
   },
   {
+    name: 'remembers a node that was hung up, and returns to it if there is no other',
+    async run(rig) {
+      const { node } = await rig.user()
+      const [peerId] = node.libp2p.getPeers()
+      await node.hangUp(peerId!)
+      const isKnown = await node.libp2p.peerStore.has(peerId!)
+      await waitFor('a connection', () => node.isConnected())
+      return [
+        isKnown,
+        await node.hangUp(node.peerId),
+        await outcomeOf(() => node.hangUp('nonsense'))
+      ]
+    },
+    expected: [true, true, 'throws']
+  },
+  {
     name: 'rejects a dial that cannot work',
     async run(rig) {
       const link = await rig.link(await rig.service())
       link.cut()
       const node = await rig.node()
       return [
-        await outcomeOf(() => node.dial(link.address)),
+        (await textOrResultOf(() => node.dial(link.address))) ===
+          `Could not connect to ${link.address}`,
         await outcomeOf(() => node.dial('nonsense'))
       ]
     },
-    expected: ['throws', 'throws']
+    expected: [true, 'throws']
   },
   {
-    name: 'returns a closed stream from dial',
+    name: 'returns an open stream from dial, of the first protocol that the node offers',
     async run(rig) {
-      const stream = await (await rig.node()).dial((await rig.service()).address)
-      return [stream.protocol.startsWith('/vac/waku/'), stream.writeStatus === 'closed']
+      const { Store, Filter, LightPush, Relay } = rig.sdk.Protocols
+      const node = await rig.node()
+      const { address } = await rig.model(['store', 'light-push'])
+      const results = []
+      for (const protocols of [undefined, [LightPush, Store], [Relay, LightPush], [Filter], []]) {
+        results.push(
+          await outcomeOf(async () => {
+            const { protocol, writeStatus } = await node.dial(address, protocols)
+            return [protocol.split('/')[3], writeStatus === 'closed']
+          })
+        )
+      }
+      return results
     },
-    expected: [true, true],
-    difference: { original: [true, false], row: 'the stream that `dial` returns' }
+    expected: [
+      ['store-query', false],
+      ['store-query', false],
+      ['lightpush', false],
+      'throws',
+      'throws'
+    ]
   }
 ]
