@@ -79,7 +79,8 @@ const SELECTION: readonly Setup[] = [
   ),
   withSdkAlias('Vite', 'npx vite build --logLevel error --config sdk/vite.config.js'),
   withSdkAlias('webpack', 'npx webpack --stats errors-only --config sdk/webpack.config.js'),
-  { name: 'waku-light-sdk, as an override', command: 'sh sdk/override.sh' },
+  afterSwitch('npm'),
+  afterSwitch('pnpm'),
   { name: 'waku-light-rln in Node 22', command: 'node_modules/node22/bin/node prover.js' },
   typeCheck('6')
 ]
@@ -129,6 +130,8 @@ const TIMEOUT_S = 480
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const project = join(root, '.cache/reach')
 const run = promisify(execFile)
+/** The commands that have run. Some build the pages of several set-ups. */
+const built = new Set<string | undefined>()
 
 const [, , word] = process.argv
 const isFull = word === 'all'
@@ -137,16 +140,26 @@ const setups =
     ? SELECTION
     : [...SELECTION, ...OTHERS].filter(({ name }) => isFull || name.includes(word))
 
+// npm would ask the registry for advisories and for its own updates in each installation.
+Object.assign(process.env, {
+  npm_config_audit: 'false',
+  npm_config_fund: 'false',
+  npm_config_update_notifier: 'false'
+})
 install()
+// That has refreshed what the cache knows about our dependencies.
+process.env.npm_config_prefer_offline = 'true'
 const nodes = await startServiceNodes()
 const browser = await chromium.launch(chromiumOptions())
 const results: string[] = []
 for (const [index, setup] of setups.entries()) {
+  const start = performance.now()
   const problem = await check(setup, `setup-${index}`).catch(
     (error: Error & { stdout?: string }) => `${error.message}${error.stdout ?? ''}`
   )
   results.push(`| ${setup.name} | ${problem === undefined ? 'works' : 'fails'} |`)
-  console.log(problem === undefined ? `ok      ${setup.name}` : `FAILED  ${setup.name}: ${problem}`)
+  const title = `${setup.name} (${Math.round((performance.now() - start) / 1_000)} s)`
+  console.log(problem === undefined ? `ok      ${title}` : `FAILED  ${title}: ${problem}`)
 }
 if (isFull) {
   writeTable('results', ['| set-up | result |', '|---|---|', ...results])
@@ -177,6 +190,13 @@ function withSdkAlias(bundler: string, command: string): Setup {
   }
 }
 
+function afterSwitch(manager: string): Setup {
+  return {
+    name: `waku-light-sdk, after npm run switch in a project of ${manager}`,
+    command: `"${process.execPath}" ../../test/reach/switch.ts ${manager}`
+  }
+}
+
 /** Installs the library with a command, and the service node with it. The project is outside of the clone, whose packages it must not find. */
 function inEmptyProject(name: string, installLibrary: string): Setup {
   const steps = [
@@ -200,7 +220,6 @@ function install(): void {
   pack('service-node')
   cpSync(join(root, 'rln/test/vectors/rln-keystore.json'), join(project, 'keystore.json'))
   writeFileSync(join(project, 'sdk/alias.js'), `export default { ${readSdkSample('alias')} }`)
-  writeFileSync(join(project, 'sdk/override.json'), readSdkSample('overrides'))
   const platforms = readFileSync(join(root, 'docs/platforms.md'), 'utf8')
   writeFileSync(
     join(project, 'jsdom-setup.js'),
@@ -215,7 +234,9 @@ function install(): void {
 async function check(setup: Setup, name: string): Promise<string | undefined> {
   const serviceNode = nodes.addresses[0]?.[0] ?? ''
   const env = { SERVICE_NODE: serviceNode, NAME: name }
-  const printed = await runCommand(setup.command, env)
+  const isBuilt = setup.page !== undefined && built.has(setup.command)
+  const printed = isBuilt ? '' : await runCommand(setup.command, env)
+  built.add(setup.command)
   const result = setup.page === undefined ? printed : await runPage(setup, [serviceNode, name])
   return result === name ? undefined : `read '${result}'`
 }

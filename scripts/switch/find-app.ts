@@ -1,0 +1,118 @@
+// Finds the root of an app, its workspaces and its package manager.
+import { existsSync, globSync, realpathSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { readJson } from './json-file.ts'
+import { CLONE, run } from './run.ts'
+
+export interface App {
+  /** The folder of the lock file. */
+  readonly root: string
+  /** The root, and the folders of its workspaces. */
+  readonly projects: readonly string[]
+  readonly manager: 'npm' | 'pnpm'
+  /** May not exist yet. */
+  readonly lockFile: string
+}
+
+export const PNPM_SETTINGS = 'pnpm-workspace.yaml'
+
+export const LOCK_FILES = {
+  'npm-shrinkwrap.json': 'npm',
+  'package-lock.json': 'npm',
+  'pnpm-lock.yaml': 'pnpm',
+  'yarn.lock': 'yarn',
+  'bun.lock': 'bun',
+  'bun.lockb': 'bun'
+}
+
+const INSTALLED_BY = {
+  'node_modules/.modules.yaml': 'pnpm',
+  'node_modules/.package-lock.json': 'npm'
+}
+const CONFIGURED_FOR = { [PNPM_SETTINGS]: 'pnpm', '.yarnrc.yml': 'yarn', 'bunfig.toml': 'bun' }
+
+/** @param path - the root of the app, or one of its workspaces */
+export async function findApp(path: string): Promise<App> {
+  if (!existsSync(join(path, 'package.json'))) {
+    throw new Error(`There is no package.json in ${path}. Give the folder of your app.`)
+  }
+  const folder = realpathSync(path)
+  readJson(join(folder, 'package.json'))
+  const root = findRoot(folder)
+  if (root === CLONE) {
+    throw new Error(`${path} belongs to waku-light itself. Give the folder of your app.`)
+  }
+  const manager = findManager(root)
+  if (manager !== 'npm' && manager !== 'pnpm') {
+    throw new Error(
+      `${root} uses ${manager}, and this command supports only npm and pnpm. Use a bundler alias instead: see docs/from-waku-sdk.md.`
+    )
+  }
+  const members = manager === 'npm' ? listNpmWorkspaces(root) : await listPnpmWorkspaces(root)
+  const projects = [...new Set([root, ...members])]
+  if (!projects.includes(folder)) {
+    throw new Error(`${folder} is inside the workspace ${root}, but not a member. Add it there.`)
+  }
+  const npmLock = existsSync(join(root, 'npm-shrinkwrap.json')) ? 'npm-shrinkwrap' : 'package-lock'
+  const lockFile = join(root, manager === 'npm' ? `${npmLock}.json` : 'pnpm-lock.yaml')
+  return { root, projects, manager, lockFile }
+}
+
+function findRoot(folder: string): string {
+  const isNpmApp = existsSync(join(folder, 'package-lock.json'))
+  for (let parent = folder; parent !== dirname(parent); parent = dirname(parent)) {
+    const isPnpmRoot = !isNpmApp && existsSync(join(parent, PNPM_SETTINGS))
+    if (isPnpmRoot || listNpmWorkspaces(parent).includes(folder)) {
+      return parent
+    }
+  }
+  return folder
+}
+
+function findManager(root: string): string {
+  const file = join(root, 'package.json')
+  if (!existsSync(file)) {
+    throw new Error(`The workspace ${root} has no package.json. Create one with \`pnpm init\`.`)
+  }
+  const { packageManager, pnpm } = readJson(file)
+  if (typeof packageManager === 'string') {
+    return packageManager.replace(/@.*/, '')
+  }
+  const find = (signs: Record<string, string>): string[] => {
+    const found = Object.entries(signs).filter(([name]) => existsSync(join(root, name)))
+    return [...new Set(found.map(([, manager]) => manager))]
+  }
+  const locked = find(LOCK_FILES)
+  if (locked.length > 1) {
+    throw new Error(
+      `${root} has lock files of ${locked.join(' and ')}. Delete the one that you do not use, or set "packageManager" in package.json.`
+    )
+  }
+  return locked[0] ?? find(INSTALLED_BY)[0] ?? find(CONFIGURED_FOR)[0] ?? (pnpm ? 'pnpm' : 'npm')
+}
+
+function listNpmWorkspaces(root: string): string[] {
+  const file = join(root, 'package.json')
+  const { workspaces = [] } = existsSync(file) ? readJson(file) : {}
+  const patterns = Array.isArray(workspaces) ? workspaces : (workspaces.packages ?? [])
+  const match = (globs: readonly string[]): string[] =>
+    globSync(
+      globs.map((glob) => join(glob, 'package.json')),
+      { cwd: root, exclude: ['**/node_modules'] }
+    )
+  const excluded = match(patterns.filter((glob) => glob[0] === '!').map((glob) => glob.slice(1)))
+  return match(patterns.filter((glob) => glob[0] !== '!'))
+    .filter((manifest) => !excluded.includes(manifest))
+    .map((manifest) => realpathSync(join(root, dirname(manifest))))
+}
+
+async function listPnpmWorkspaces(root: string): Promise<string[]> {
+  if (!existsSync(join(root, PNPM_SETTINGS))) {
+    return []
+  }
+  const lines = await run('pnpm', ['list', '--recursive', '--depth=-1', '--parseable'], root)
+  return lines
+    .split('\n')
+    .filter((line) => line !== '' && existsSync(join(line, 'package.json')))
+    .map((line) => realpathSync(line))
+}

@@ -1,0 +1,70 @@
+// Runs the app's package manager.
+import { existsSync, rmSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import type { App } from './find-app.ts'
+import type { Installed, Package } from './installed.ts'
+import { editJson } from './json-file.ts'
+import { run } from './run.ts'
+
+const SDK_FOLDER = /(^|\/)node_modules\/(@waku\/sdk|waku-light-sdk)$/
+
+const FLAGS = {
+  npm: ['--package-lock', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'],
+  pnpm: ['--no-frozen-lockfile', '--config.confirm-modules-purge=false']
+}
+
+/** Installs what package.json asks for. Runs no scripts. */
+export async function install(app: App, flags: readonly string[] = []): Promise<void> {
+  await run(app.manager, ['install', '--ignore-scripts', ...FLAGS[app.manager], ...flags], app.root)
+}
+
+/** Installs the tarball, after package.json has been changed. */
+export async function installSwitched(app: App, tarball: string): Promise<void> {
+  if (app.manager === 'pnpm') {
+    await install(app)
+    return
+  }
+  // npm keeps a library's locked copy in spite of an override, and later looks for the tarball in that library's folder.
+  if (existsSync(app.lockFile)) {
+    editJson<{ packages?: Record<string, { resolved?: string }> }>(
+      app.lockFile,
+      ({ packages = {} }) => {
+        const stale = Object.keys(packages).filter(
+          (path) => SDK_FOLDER.test(path) && !packages[path]?.resolved?.endsWith(basename(tarball))
+        )
+        for (const path of Object.keys(packages)) {
+          if (stale.some((folder) => `${path}/`.startsWith(`${folder}/`))) {
+            delete packages[path]
+          }
+        }
+      }
+    )
+  }
+  // By default, npm would raise the app's packages to share them with ours. This puts ours below the SDK, where the lock file keeps them.
+  await install(app, ['--install-strategy=shallow'])
+}
+
+/** Installs an app for the first time, with its scripts. */
+export async function installWithScripts(app: App): Promise<void> {
+  for (const project of app.projects) {
+    rmSync(join(project, 'node_modules'), { recursive: true, force: true })
+  }
+  await run(app.manager, ['install', ...FLAGS[app.manager]], app.root)
+}
+
+/** Runs the install scripts of the app's packages that have been unpacked again. All others still have what they built. */
+export async function rebuild(app: App, before: Installed, after: Installed): Promise<void> {
+  const built = new Set([...before.ofApp, ...before.ofSdk].map(({ stamp }) => stamp))
+  const unbuilt = after.ofApp.filter((found) => !built.has(found.stamp) && hasInstallScript(found))
+  const names = [...new Set(unbuilt.map(({ manifest }) => String(manifest.name)))]
+  if (names.length > 0) {
+    console.log(`Running the install scripts of ${names.join(', ')}`)
+    const flags = app.manager === 'pnpm' && app.projects.length > 1 ? ['--recursive'] : []
+    await run(app.manager, ['rebuild', ...flags, ...names], app.root)
+  }
+}
+
+function hasInstallScript({ folder, manifest: { scripts = {} } }: Package): boolean {
+  const hasScript = ['preinstall', 'install', 'postinstall'].some((name) => name in scripts)
+  return hasScript || existsSync(join(folder, 'binding.gyp'))
+}
