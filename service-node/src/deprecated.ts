@@ -68,25 +68,25 @@ export function withDeprecatedDefaults<T extends Defaults>(defaults: T): T & Dep
   return defaults as T & DeprecatedDefaults
 }
 
-/** Earlier fields of `resumed`. Times are in nanoseconds. */
+/** Earlier fields of `resumed`. Use `status` and `added`, or the node's metrics. Times are in nanoseconds. */
 export interface DeprecatedResumed {
-  /** @deprecated The time from which messages were fetched. */
+  /** @deprecated No replacement. The time from which messages were fetched. */
   readonly resumedFrom: bigint
-  /** @deprecated The time at which the last query for new messages began. */
+  /** @deprecated No replacement. The time at which the last query for new messages began. */
   readonly resumedTo: bigint
-  /** @deprecated The part of the absence that is older than `resume.windowMs`. */
+  /** @deprecated No replacement. The part of the absence that is older than `resume.windowMs`. */
   readonly gap?: TimeRange
-  /** @deprecated Whether the peers confirmed the end of their history. */
+  /** @deprecated No replacement. Whether the peers confirmed the end of their history. */
   readonly completeness: 'complete' | 'unverifiable'
-  /** @deprecated Whether the database was complete until a time in the future. */
+  /** @deprecated No replacement. Whether the database was complete until a time in the future. */
   readonly clockSetBack: boolean
   /** @deprecated Always absent, because the node reads from one peer at a time. */
   readonly sources?: readonly SourceState[]
   /** @deprecated Messages that peers sent. Use `added`. */
   readonly fetched: number
-  /** @deprecated Bytes of the peers' answers. */
+  /** @deprecated No replacement. Bytes of the peers' answers. */
   readonly bytes: number
-  /** @deprecated Messages that a peer listed, but did not deliver. */
+  /** @deprecated No replacement. Messages that a peer listed, but did not deliver. */
   readonly missing: number
 }
 

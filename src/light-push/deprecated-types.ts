@@ -2,7 +2,7 @@ import type { ProgressEvent } from '../options.ts'
 import type { LightPushProtocol } from './protocols.ts'
 import type { PreparedMessage } from './result.ts'
 
-/** `light-push:sealed` is the earlier name of `light-push:prepared`, and follows it. */
+/** @deprecated Use the event `light-push:prepared`, which comes just before this one. */
 export type DeprecatedPushProgress = ProgressEvent<'light-push:sealed', PreparedMessage>
 
 /** Earlier options of {@link LightPushClient}. */

@@ -39,10 +39,11 @@ export type OutboxChannel = TabChannel
 
 /** @deprecated Use {@link OutboxOptions}, and pass the storage with the components. */
 export interface OutboxInit extends OutboxOptions {
+  /** @deprecated Pass it with the components. */
   readonly storage: OutboxStorage
 }
 
-/** The components of an outbox whose storage is among its options. */
+/** @deprecated Use {@link OutboxComponents}, which includes the storage. */
 export interface DeprecatedOutboxComponents {
   readonly lightPush: OutboxLightPush
   readonly store?: OutboxStore | undefined

@@ -39,23 +39,26 @@ export interface SyncVisibility {
 
 /** @deprecated Use {@link SyncOptions}, and pass `archive` with the components. */
 export interface SyncInit extends SyncOptions {
+  /** @deprecated Pass it with the components. */
   readonly archive:
     | SyncArchive
     | (Omit<SyncArchive, 'onAdd'> & {
-        /** The earlier name of `onAdd`. */
+        /** @deprecated Use `onAdd`. */
         subscribe: SyncArchive['onAdd']
       })
-  /** The time in milliseconds. */
+  /** @deprecated Use fake timers in tests. */
   readonly now?: (() => number) | undefined
-  /** Replaces `Math.random`. */
+  /** @deprecated Replace `Math.random` in tests. */
   readonly random?: (() => number) | undefined
-  /** Replaces the timer. */
+  /** @deprecated Use fake timers in tests. */
   readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined
+  /** @deprecated Sync uses `navigator.locks`. */
   readonly locks?: SyncLocks | null | undefined
+  /** @deprecated Sync uses `document`. */
   readonly visibility?: SyncVisibility | null | undefined
 }
 
-/** The components that go with a {@link SyncInit}. */
+/** @deprecated Use {@link SyncComponents}, which includes the archive. */
 export interface DeprecatedSyncComponents extends Pick<SyncComponents, 'node'> {
   readonly store?: SyncStore | undefined
 }

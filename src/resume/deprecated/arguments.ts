@@ -15,7 +15,11 @@ import type { ResumeArchive, ResumeFollowOptions, ResumePage, ResumeStore } from
 /** @deprecated Use {@link ResumeOptions}. */
 export type ResumeInit = ResumeOptions
 
-/** {@link ResumeComponents} with an archive or a store client that was written for the first release. */
+/**
+ * Components with an archive or a store client that was written for the first release.
+ *
+ * @deprecated Use {@link ResumeComponents}. Give the archive `getCoverage`, so that resume notices pruning.
+ */
 export interface DeprecatedResumeComponents extends Omit<ResumeComponents, 'archive' | 'store'> {
   readonly archive: ResumeArchive
   readonly store: ResumeStore

@@ -17,7 +17,7 @@ export type HistoryGap = TimeRange
 /** @deprecated Resume uses the platform's Web Locks. */
 export type ResumeLocks = Locks
 
-/** @deprecated Use `ResumeComponents['archive']`. */
+/** @deprecated Use `ResumeComponents['archive']`, which has `getCoverage` instead of `getMark`. */
 export type ResumeArchive = Pick<Archive, 'putMany' | 'has' | 'getMark' | 'walkKeys'>
 
 /** @deprecated Use `MessagePage` of `waku-light/store`. */
