@@ -15,7 +15,13 @@ export interface ProverOptions {
   readonly password: string
   /** The folder that the command `waku-light-rln` wrote: a URL, or in Node also a path. */
   readonly files: string | URL
-  /** An HTTP(S) JSON-RPC endpoint of the chain that the keystore names. */
+  /**
+   * An HTTP(S) JSON-RPC endpoint of the chain that the keystore names.
+   *
+   * Its provider learns which member you are when the prover fetches its Merkle path: at the start, after others have registered, and when
+   * the membership expires. Otherwise the prover asks only for the roots: before a message, at most every 30 s, and after a refusal.
+   * During an outage, it uses the path that it has until a node refuses it.
+   */
   readonly rpcUrl?: string | URL | undefined
   /** Another source of memberships, instead of `rpcUrl`. */
   readonly membership?: MembershipSource | undefined
@@ -27,7 +33,7 @@ export interface ProverOptions {
   readonly epochSeconds?: number | undefined
   /** In Node, the file with the used ids; `.waku-light-rln/counters.sqlite` in the home folder by default. */
   readonly counterFile?: string | undefined
-  /** Leaves the membership and the files for the first message, so that an app can start offline. */
+  /** Leaves the membership and the files for the first message, so that an app can start offline. Only the tab that sends then runs a worker. */
   readonly lazy?: boolean | undefined
   /** Called with each step, also for later proofs. */
   readonly onProgress?: ((progress: ProverProgress) => void) | undefined

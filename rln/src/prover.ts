@@ -16,7 +16,7 @@ import {
 
 /** Pass it as the option `proof` of a push, an outbox or a channel. */
 export interface Prover {
-  /** Makes the proof of a message. Each call uses up one message id. */
+  /** Makes the proof of a message. Each call uses up one message id, also if it replaces a proof that a node has refused. */
   (
     message: ProvedMessage,
     pubsubTopic?: string,

@@ -79,7 +79,12 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * @default no limit
    */
   readonly budget?: Budget
-  /** @default {@link DEFAULT_OPTIONS} */
+  /**
+   * Requests above a limit count in `waku_requests_total{status="rate-limited"}`.
+   *
+   * @default each second: 5000 pushes, 2000 of them from one address; 2000 store queries from each address; 100 filter requests from each
+   * peer, and 1000 from each address
+   */
   readonly rateLimits?: {
     readonly lightPush?: RateLimits
     readonly store?: RateLimits

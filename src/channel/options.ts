@@ -61,7 +61,7 @@ export interface ChannelOptions<T> {
   readonly storage?: string | ChannelStorage | undefined
   /**
    * Your public key, compressed or not. Messages with this `signer` are your own, also those from your other devices. That includes
-   * messages that are already stored, and applies to consumers and `onEphemeral` too.
+   * messages that are already stored, and applies to consumers and `onEphemeral` too. Each device keeps its own unread count.
    * @default only messages that were sent from this storage are your own
    */
   readonly ownSigner?: Uint8Array | undefined

@@ -106,7 +106,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    * @throws {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral message within five seconds
    */
   send(data: T, options?: SendOptions): Promise<string>
-  /** Resends a message whose status is `unknown` or `failed`. Recipients do not see it twice. */
+  /** Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice. */
   retry(id: string): Promise<void>
   /**
    * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless the outcome is `cancelled`.
@@ -129,7 +129,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    */
   remove(id: string): Promise<void>
   /**
-   * Waits until a store node has every message that was sent so far.
+   * Waits until a store node has every message that was sent so far. Giving up the wait does not stop the sending.
    *
    * @throws {@link NotStoredError} with the ids of the messages that are not stored in time. Messages that are `failed` or `unknown`
    * cause this error too, until you retry them

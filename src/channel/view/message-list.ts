@@ -11,7 +11,7 @@ import { SortedItems } from './sorted-items.ts'
  * - `sending`: stored here. It is sent as soon as there is a connection, and again until a node accepts it.
  * - `published`: a service node has accepted it and passed it on.
  * - `stored`: a store node has it, so that everybody can read it later.
- * - `unknown`: it may have been sent, but no store node has it.
+ * - `unknown`: it may have been sent, but no store node has confirmed it.
  * - `failed`: it was not sent.
  */
 export type MessageStatus = 'sending' | 'published' | 'stored' | 'unknown' | 'failed'
