@@ -37,12 +37,14 @@ export function warnAboutOthers(
   }
 }
 
-/** Stands in for a function or a class of the SDK. Throws {@link UnsupportedError}. */
+/** Stands in for a function or a class of the SDK. Throws {@link UnsupportedError}, and prints it, because apps swallow errors. */
 export type Unsupported = ((...args: unknown[]) => never) & (new (...args: unknown[]) => never)
 
 export function unsupported(what: string, alternative: string): Unsupported {
   function refuse(): never {
-    throw new UnsupportedError(`${what} is not supported; ${alternative}`)
+    const error = new UnsupportedError(`${what} is not supported; ${alternative}`)
+    warn(error.message)
+    throw error
   }
   return refuse as Unsupported
 }
