@@ -5,6 +5,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { buildConnectionModules } from './lib/connection-modules.js'
+import { buildOriginalChannel } from './lib/original-channel.js'
 import { packages, root } from './lib/package.js'
 
 if (process.argv.includes('--clean')) {
@@ -12,6 +13,7 @@ if (process.argv.includes('--clean')) {
     rmSync(join(root, folder, 'dist'), { recursive: true, force: true })
   }
 }
+await buildOriginalChannel() // first, because the sources of sdk/ import it
 const projects = packages.map((folder) => `${folder}/tsconfig.build.json`).join(' ')
 execSync(`tsc -b ${projects}${process.argv.includes('--types') ? '' : ' --noCheck'}`, {
   cwd: root,

@@ -4,9 +4,11 @@
  * @packageDocumentation
  */
 /* eslint-disable no-restricted-syntax -- the SDK has these namespaces, and TypeScript tells enums apart by where they are declared */
+import type { ReliableChannelEvent as OriginalEvent } from '../dist/original/index.js'
 import { OWN_LIBP2P, unsupported } from './unsupported.ts'
 
 export * from '@waku/interfaces'
+export type { ReliableChannelEvents, ReliableChannelOptions } from '../dist/original/index.js'
 export { type DefaultBootstrap, setDefaultBootstrap } from './bootstrap.ts'
 export * as waku from './core.ts'
 export type { CoreProtocolResult, Failure, SDKProtocolResult } from './earlier-types.ts'
@@ -14,6 +16,7 @@ export { Filter } from './filter.ts'
 export { LightPush } from './light-push.ts'
 export { createDecoder, createEncoder, DecodedMessage, Decoder, Encoder } from './messages.ts'
 export type { CreateLibp2pOptions, CreateNodeOptions } from './options.ts'
+export { ReliableChannel } from './original-channel.ts'
 export { Store } from './store.ts'
 export * as utils from './utils.ts'
 export { createLightNode, WakuNode, waitForRemotePeer } from './waku-node.ts'
@@ -32,14 +35,7 @@ export const createLibp2pAndUpdateOptions = /* @__PURE__ */ unsupported(
   OWN_LIBP2P
 )
 
-const missingChannel = /* @__PURE__ */ unsupported(
-  'ReliableChannel',
-  'take it from the original SDK, see "ReliableChannel" in from-waku-sdk.md, or use openChannel of waku-light'
-)
-
-/** Not included. The class of the original SDK works on our node. */
-export const ReliableChannel = { create: missingChannel, getMessageId: missingChannel }
-
+/** The SDK's values. Its own object has no literal types, so TypeScript does not accept them in `addEventListener`. */
 export const ReliableChannelEvent = {
   SendingMessage: 'sending-message',
   MessageSent: 'message-sent',
@@ -49,3 +45,4 @@ export const ReliableChannelEvent = {
   MessageReceived: 'message-received',
   IrretrievableMessage: 'irretrievable-message'
 } as const
+export type ReliableChannelEvent = OriginalEvent

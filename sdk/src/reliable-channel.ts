@@ -1,4 +1,4 @@
-// What the SDK's own ReliableChannel needs from a node beyond the public types. Its format, SDS, is not implemented here.
+// What the SDK's own ReliableChannel needs from a node beyond the public types. The class is in original-channel.ts.
 import type { PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { Libp2p } from '@waku/interfaces'

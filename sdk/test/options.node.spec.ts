@@ -156,8 +156,7 @@ describe('the options of waku-light-sdk', () => {
       [() => sdk.defaultLibp2p(), 'your own libp2p'],
       [() => new sdk.waku.StoreCore(), 'your own libp2p'],
       [() => new sdk.utils.Logger(), '@waku/utils'],
-      [() => new sdk.WakuNode({} as never), 'createLightNode'],
-      [() => sdk.ReliableChannel.create(node, TOPIC), 'the original SDK']
+      [() => new sdk.WakuNode({} as never), 'createLightNode']
     ] as const) {
       const { code, message } = await errorOf(call)
       expect(`${code} ${message}`).to.include('ERR_UNSUPPORTED').and.include(alternative)

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { globSync, realpathSync, writeFileSync } from 'node:fs'
+import { globSync, realpathSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { resolve } from 'node:path'
@@ -18,6 +18,7 @@ import { createRecord, createTree } from '../helpers/node-tree.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 
 const APPS = resolve('test/interop/sdk-apps')
+const ALIAS = { '@waku/sdk': 'waku-light-sdk' }
 const BROWSER_ARGS = [
   '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
   '--allow-loopback-in-peer-connection',
@@ -137,10 +138,8 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
   })
 
   it("runs the SDK's ReliableChannel with more than a page of history, whenever it is created", async () => {
-    const file = `${APPS}/node_modules/waku-sdk.js`
-    writeFileSync(file, readSdkSample("from 'waku-sdk-original'"))
     const nodes = await rig.pair()
-    const open = await serve("import './reliable-channel.js'", { '@waku/sdk': file })
+    const open = await serve("import './reliable-channel.js'", ALIAS)
     const writer = await open(nodes, 'writer')
     await say(writer, ...numbers(120))
     await waitFor('the archives', () => nodes.every((node) => node.messageCount() >= 120))
@@ -150,6 +149,38 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
     }
     await say(late, 'answer')
     await until(writer, "seen.includes('answer') && globalThis.isAcknowledged")
+  })
+
+  it('runs the ReliableChannel of an installed original, as the guide of 0.1.0 said', async () => {
+    const service = await rig.service()
+    const open = await serve("import './reliable-channel.js'", {
+      '@waku/sdk': `${APPS}/waku-sdk.js`
+    })
+    await say(await open([service], 'writer'), 'hello')
+    await waitFor('the archive', () => service.messageCount())
+    expect(await seen(await open([service], 'reader'), 1)).to.deep.equal(['hello'])
+  })
+
+  it('bundles ReliableChannel only for an app that imports it, and with no other package', async () => {
+    const filesOf = async (names: string) => {
+      const { metafile, warnings } = await build({
+        stdin: { contents: `export { ${names} } from '@waku/sdk'`, resolveDir: APPS },
+        bundle: true,
+        format: 'esm',
+        write: false,
+        metafile: true,
+        tsconfigRaw: {}
+      })
+      expect(warnings).to.deep.equal([])
+      return Object.values(metafile.outputs).flatMap(({ inputs }) => Object.keys(inputs))
+    }
+    const others = Object.keys(sdk).filter((name) => name !== 'ReliableChannel')
+    const without = await filesOf(others.join())
+    const all = await filesOf(Object.keys(sdk).join())
+    expect(all.filter((file) => !without.includes(file))).to.have.members([
+      'sdk/dist/original/index.js',
+      'sdk/dist/original-channel.js'
+    ])
   })
 
   it('runs discovery modules and the encoders of @waku/message-encryption', async () => {
@@ -198,7 +229,7 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
   it("shows every message of the guide's chat once, through both outages", async () => {
     const nodes = await rig.pair(FORGETFUL)
     const links = await Promise.all(nodes.map((node) => rig.link(node)))
-    const open = await serve(readSdkChat(), { '@waku/sdk': 'waku-light-sdk' })
+    const open = await serve(readSdkChat(), ALIAS)
     const [home, away] = [await open(nodes), await open(links)]
     const expectAll = async (count: number) => {
       await Promise.all([seen(home, count), seen(away, count)])

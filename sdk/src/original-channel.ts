@@ -1,0 +1,43 @@
+// The SDK's own ReliableChannel, which the build bundles into dist/original. Bundlers leave out this file and that one, unless the
+// app imports the class.
+import type { IDecodedMessage } from '@waku/interfaces'
+import { ReliableChannel } from '../dist/original/index.js'
+import { warnUnsupported } from './unsupported.ts'
+
+type Listen = (
+  type: 'syncing' | 'synced',
+  listener: (event: CustomEvent<{ received: number; missing: number; lost: number }>) => void
+) => void
+
+interface SyncStatus {
+  readonly addEventListener: Listen
+  readonly removeEventListener: Listen
+}
+
+declare module '../dist/original/sdk/dist/reliable_channel/reliable_channel.js' {
+  // eslint-disable-next-line @typescript-eslint/no-unused-vars -- must match the class
+  interface ReliableChannel<T> {
+    /** Came after 0.0.36. It prints a warning, and never has an event. */
+    readonly syncStatus: SyncStatus
+  }
+}
+
+const silent: SyncStatus = { addEventListener() {}, removeEventListener() {} }
+
+// If it were undefined, an app for 0.0.37 would throw here, perhaps before it listens for messages.
+Object.defineProperty(ReliableChannel.prototype, 'syncStatus', {
+  configurable: true,
+  get(): SyncStatus {
+    warnUnsupported(
+      'ReliableChannel.syncStatus',
+      'messages arrive, but do not wait for "syncing" or "synced"'
+    )
+    return silent
+  }
+})
+
+/** A constant, because a bundler may skip a file that only passes on an export. */
+const Channel = ReliableChannel
+type Channel<T extends IDecodedMessage> = ReliableChannel<T>
+
+export { Channel as ReliableChannel }
