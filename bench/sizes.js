@@ -115,7 +115,7 @@ async function sizeOf(imports) {
 
 async function sizeOfCode(contents, resolveDir, alias = {}) {
   const { outputFiles } = await build({
-    stdin: { contents, resolveDir },
+    stdin: { contents, resolveDir, loader: 'ts' },
     absWorkingDir: root,
     alias,
     bundle: true,

@@ -9,7 +9,7 @@ import {
 } from '@waku/interfaces'
 import { ConnectionError, hasErrorCode } from 'waku-light/errors'
 import type { PushAttempt, PushResult } from 'waku-light/light-push'
-import { NANOSECONDS_PER_MS, type WakuMessage } from 'waku-light/message'
+import { messageSizeBytes, NANOSECONDS_PER_MS, type WakuMessage } from 'waku-light/message'
 import { decodeWakuMessage, LIGHT_PUSH_2_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
 import { copyValue } from './copy-value.ts'
 import type { Libp2pView } from './libp2p.ts'
@@ -26,6 +26,10 @@ const FRESH_MS = 15_000
 const MAX_UPLOAD_MS = 5_000
 const MIN_BYTES_PER_MS = 3
 const PAUSE_MS = 1_000
+/** The usual size limits of logos-delivery. */
+const NODE_LIMITS = [153_600, MAX_WIRE_BYTES]
+/** What relay adds to a message, besides its pubsub topic. */
+const RELAY_BYTES = 10
 
 /** `node.lightPush`. */
 export class LightPush implements ILightPush {
@@ -184,6 +188,11 @@ export class LightPush implements ILightPush {
     } catch (cause) {
       // Nodes refuse what does not decode, such as a `meta` of more than 64 bytes.
       stop(LightPushError.REMOTE_PEER_REJECTED, cause)
+    }
+    const size = messageSizeBytes(encoded)
+    const relayedSize = size + encoder.pubsubTopic.length + RELAY_BYTES
+    if (NODE_LIMITS.some((limit) => size <= limit && relayedSize > limit)) {
+      stop(failure, 'nodes drop this size without an error')
     }
     const { timestamp, meta } = encoded
     if (message.timestamp || meta || !timestamp) {

@@ -55,7 +55,7 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
     const bundles = await Promise.all(
       [setup, app].map((contents) =>
         build({
-          stdin: { contents, resolveDir: APPS },
+          stdin: { contents, resolveDir: APPS, loader: 'ts' },
           alias,
           bundle: true,
           format: 'esm',

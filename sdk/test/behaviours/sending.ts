@@ -1,3 +1,4 @@
+import { messageSizeBytes } from 'waku-light/message'
 import type { IEncoder, IMessage, ISendOptions, LightPushSDKResult } from 'waku-light-sdk'
 import { waitFor } from '../../../test/helpers/wait-for.ts'
 import { type Behaviour, bytes, outcomeOf, type Rig, TOPIC } from '../rig.ts'
@@ -149,6 +150,25 @@ export const SENDING: readonly Behaviour[] = [
       nothing: ['Failed to encode 0', 'Size is too big 0'],
       thrown: ['throws', 'throws']
     }
+  },
+  {
+    name: 'refuses the sizes that logos-delivery accepts and then drops',
+    async run(rig) {
+      const { node, encoder } = await rig.user([await rig.service({ maxMessageBytes: 2 ** 21 })])
+      const empty = { contentTopic: TOPIC, timestamp: BigInt(Date.now()) * 1_000_000n }
+      const overhead = messageSizeBytes({ ...empty, payload: new Uint8Array(100_000) }) - 100_000
+      const counts = []
+      for (const limit of [150 * 1024, 2 ** 20]) {
+        const largestRelayed = limit - 10 - encoder.pubsubTopic.length
+        for (const size of [largestRelayed, largestRelayed + 1, limit, limit + 1]) {
+          const payload = new Uint8Array(size - overhead)
+          counts.push((await node.lightPush.send(encoder, { payload }, once)).successes.length)
+        }
+      }
+      return counts.join('')
+    },
+    expected: '10011001',
+    difference: { original: '11111111', row: 'a message is just below 150 KiB or 1 MiB' }
   },
   {
     name: 'creates a node with any network config, and throws when a shard cannot be found',
