@@ -141,7 +141,8 @@ function checkSamples() {
       const line = text.slice(0, index).split('\n').length
       const name = `${document.replace(/[/\\]/g, '-')}-${line}.${type.replace('j', 't')}`
       const head = type === 'tsx' && document.includes('3108709') ? LOOSE_JSX : ''
-      writeFileSync(`${folder}/${name}`, `${head}${'\n'.repeat(line)}${code}export {}\n`) // keeps the line numbers
+      const switched = code.replaceAll("from '@waku/sdk'", "from 'waku-light-sdk'")
+      writeFileSync(`${folder}/${name}`, `${head}${'\n'.repeat(line)}${switched}export {}\n`) // keeps the line numbers
     }
   }
   writeFileSync(

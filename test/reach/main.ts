@@ -219,7 +219,7 @@ function install(): void {
   const tarballs = ['.', 'sdk', 'rln'].map(pack)
   pack('service-node')
   cpSync(join(root, 'rln/test/vectors/rln-keystore.json'), join(project, 'keystore.json'))
-  writeFileSync(join(project, 'sdk/alias.js'), `export default { ${readSdkSample('alias')} }`)
+  writeFileSync(join(project, 'sdk/alias.js'), readSdkSample('alias'))
   const platforms = readFileSync(join(root, 'docs/platforms.md'), 'utf8')
   writeFileSync(
     join(project, 'jsdom-setup.js'),
