@@ -119,7 +119,8 @@ export class FilterNode {
     return (
       !this.#isIdle &&
       this.#wanted.has(key) &&
-      (this.#isUnsure || !(this.held.has(key) || this.failure || this.refusalOf(key)))
+      !this.refusalOf(key) &&
+      (this.#isUnsure || !(this.held.has(key) || this.failure))
     )
   }
 

@@ -52,6 +52,19 @@ describe('a filter subscription', () => {
     await subscription.close()
   })
 
+  it('is confirmed without waiting for a node that has refused it and was disconnected since', async () => {
+    const world = new FilterWorld('a', 'b')
+    world.nodes[1]!.refuse = () => 503
+    const subscription = await world.createClient().subscribe(criteria, ignore)
+    await world.clock.pass(0)
+    world.disconnect('b')
+    const confirming = confirm(subscription, () => 2)
+    const waiting = world.clock.pass(2_000).then(() => 'waiting')
+    expect(await Promise.race([confirming, waiting])).to.equal(true)
+    await waiting
+    await subscription.close()
+  })
+
   it('does not count a deaf node until it pushes again', async () => {
     const world = new FilterWorld('a')
     const subscription = await world.createClient().subscribe(criteria, ignore)
