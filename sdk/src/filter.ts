@@ -1,13 +1,21 @@
 import type { Callback, IDecodedMessage, IDecoder, IFilter } from '@waku/interfaces'
 import { InvalidArgumentError } from 'waku-light/errors'
+import { toHex } from 'waku-light/message'
 import type { ReceiverSubscription } from 'waku-light/resume'
+import type { StoredMessage } from 'waku-light/store'
 import { FILTER_SUBSCRIBE_PROTOCOL } from 'waku-light/wire'
 import { decode, toDecoders } from './messages.ts'
 import { refuseIf } from './reword.ts'
 import type { Session } from './session.ts'
 
+/** How long later messages wait for a message that is still being decoded, in milliseconds. */
+const MAX_DECODING_MS = 1_000
+const MAX_SEEN = 10_000
+
 interface Entry {
   callback: Callback<never>
+  /** The hashes of the last messages. After a restart, a node may push those again that it has not seen arrive. */
+  readonly seen: Set<string>
   subscription?: ReceiverSubscription | undefined
 }
 
@@ -51,7 +59,8 @@ export class Filter implements IFilter {
       throw new InvalidArgumentError('callback', 'must be a function')
     }
     for (const decoder of list) {
-      this.#entries.set(decoder, Object.assign(this.#entries.get(decoder) ?? {}, { callback }))
+      const entry = this.#entries.get(decoder) ?? { seen: new Set<string>() }
+      this.#entries.set(decoder, Object.assign(entry, { callback }))
     }
     await this.#open(list)
     return await this.areLive(list)
@@ -92,28 +101,42 @@ export class Filter implements IFilter {
     for (const decoder of decoders) {
       const entry = this.#entries.get(decoder)
       if (entry !== undefined) {
-        entry.subscription ??= session?.receiver.subscribe(decoder, (message) => {
-          // As in `@waku/sdk`, the callback gets undefined if the decoder returns that, and nothing if it throws.
-          let hasReturned = false
-          const watched = {
-            fromProtoObj: (...args) =>
-              Promise.resolve(decoder.fromProtoObj(...args)).then((decoded) => {
-                hasReturned = true
-                return decoded
-              })
-          } as IDecoder<IDecodedMessage>
-          this.#decoding = this.#decoding.then(async () => {
-            const decoded = await decode(watched, message)
-            if (hasReturned && entry.subscription && this.#entries.get(decoder) === entry) {
-              // Many callbacks do not expect undefined, and anybody can cause it. So only their other errors are printed.
-              new Promise((resolve) => resolve(entry.callback(decoded as never))).catch(
-                (error) => decoded && console.error(error) // eslint-disable-line no-console -- the app's own error
-              )
-            }
-          })
-        })
+        entry.subscription ??= session?.receiver.subscribe(decoder, (message) =>
+          this.#receive(decoder, entry, message)
+        )
       }
     }
+  }
+
+  #receive(decoder: IDecoder<IDecodedMessage>, entry: Entry, message: StoredMessage): void {
+    const { seen } = entry
+    if (seen.size === seen.add(toHex(message.messageHash)).size) {
+      return
+    }
+    if (seen.size > MAX_SEEN) {
+      seen.delete(seen.keys().next().value as string)
+    }
+    // As in `@waku/sdk`, the callback gets undefined if the decoder returns that, and nothing if it throws.
+    let hasReturned = false
+    const watched = {
+      fromProtoObj: (...args) =>
+        Promise.resolve(decoder.fromProtoObj(...args)).then((decoded) => {
+          hasReturned = true
+          return decoded
+        })
+    } as IDecoder<IDecodedMessage>
+    const delivering = Promise.all([decode(watched, message), this.#decoding]).then(([decoded]) => {
+      if (hasReturned && entry.subscription && this.#entries.get(decoder) === entry) {
+        // Many callbacks do not expect undefined, and anybody can cause it. So only their other errors are printed.
+        new Promise((resolve) => resolve(entry.callback(decoded as never))).catch(
+          (error) => decoded && console.error(error) // eslint-disable-line no-console -- the app's own error
+        )
+      }
+    })
+    this.#decoding = new Promise((resolve) => {
+      const timer = setTimeout(resolve, MAX_DECODING_MS)
+      delivering.finally(() => clearTimeout(timer)).then(resolve, resolve)
+    })
   }
 }
 

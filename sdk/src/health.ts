@@ -6,7 +6,8 @@ const HEALTH_DELAY_MS = 100
 
 /** Sends `waku:connection` and `waku:health` until the session is closed. Returns a function that gives the current health. */
 export function reportHealth(waku: IWaku, { node, signal }: Session): () => HealthStatus {
-  let reported = HealthStatus.Unhealthy
+  let reported: HealthStatus = HealthStatus.Unhealthy
+  let health: HealthStatus = reported
   let hasPeers = false
   let timer: ReturnType<typeof setTimeout> | undefined
   /** Goes by the connected nodes with filter and with light push. As in `@waku/sdk`, one of these and several of those change nothing. */
@@ -16,9 +17,10 @@ export function reportHealth(waku: IWaku, { node, signal }: Session): () => Heal
         node.peers.filter(({ isConnected, services }) => isConnected && services?.includes(service))
           .length
     ) as [number, number]
-    const one = filter === lightPush ? HealthStatus.MinimallyHealthy : reported
+    const one = filter === lightPush ? HealthStatus.MinimallyHealthy : health
     const levels = [HealthStatus.Unhealthy, one]
-    return levels[Math.min(filter, lightPush)] ?? HealthStatus.SufficientlyHealthy
+    health = levels[Math.min(filter, lightPush)] ?? HealthStatus.SufficientlyHealthy
+    return health
   }
   const reportConnection = (): unknown =>
     waku.events.safeDispatchEvent(WakuEvent.Connection, { detail: waku.isConnected() })
@@ -27,6 +29,7 @@ export function reportHealth(waku: IWaku, { node, signal }: Session): () => Heal
       hasPeers = !hasPeers
       reportConnection()
     }
+    getHealth() // A state counts even if it is too short to be reported.
     clearTimeout(timer)
     timer = setTimeout(() => {
       if (!signal.aborted && reported !== getHealth()) {

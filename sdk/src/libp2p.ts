@@ -110,8 +110,14 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
 
   async #restore(peer: KnownPeer): Promise<void> {
     const session = await this.#getSession()
-    await session.until(() => false, this.getPeers().length > 0 ? HANG_UP_MS : LAST_HANG_UP_MS)
-    if (this.#hungUp.get(peer.peerId) === peer) {
+    const isHungUp = (): boolean => this.#hungUp.get(peer.peerId) === peer
+    const isDue = (): boolean => !isHungUp() || session.needs(peer.services)
+    // A node that is not needed stays away. Otherwise subscriptions would return to it when the app replaces its nodes again.
+    do {
+      await session.until(isDue, Infinity)
+      await session.until(() => false, this.getPeers().length > 0 ? HANG_UP_MS : LAST_HANG_UP_MS)
+    } while (!isDue())
+    if (isHungUp()) {
       this.#hungUp.delete(peer.peerId)
       session.node.addServiceNode(peer.multiaddrs.join())
     }

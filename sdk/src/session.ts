@@ -66,6 +66,14 @@ export class Session {
     return this.node.state.services.includes(service)
   }
 
+  /** True if too few nodes are connected, or if none of them offers one of these services. */
+  needs(services: readonly Service[] = []): boolean {
+    return (
+      this.node.connectedPeers.length < this.#settings.peerCount ||
+      !services.every((service) => this.offers(service))
+    )
+  }
+
   /**
    * Waits until a change of the nodes makes a condition true, or the time is up.
    *

@@ -197,8 +197,8 @@ async function* read(store: Session['store'], query: Query): AsyncGenerator<Stor
     'paginationCursor'
   )
   let timeStart = query.timeStart && toNanoseconds(query.timeStart, 'timeStart')
-  // logos-delivery includes the end, and our store client does not.
-  let timeEnd = query.timeEnd && toNanoseconds(query.timeEnd, 'timeEnd') + 1n
+  // logos-delivery includes the end, and our store client does not. `send` adds a nanosecond for each further message of a millisecond.
+  let timeEnd = query.timeEnd && toNanoseconds(query.timeEnd, 'timeEnd') + 1_000n
   const time = cursor?.timestamp
   if (time && paginationForward && time >= (timeStart ?? time)) {
     timeStart = time

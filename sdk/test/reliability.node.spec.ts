@@ -4,7 +4,7 @@ import * as sdk from 'waku-light-sdk'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { replaceNodes } from './behaviours/filter.ts'
-import { bytes, NETWORK, numbers, outcomeOf, Rig, textOf } from './rig.ts'
+import { bytes, NETWORK, numbers, outcomeOf, Rig, TOPIC, textOf } from './rig.ts'
 import { collectWarnings } from './warnings.ts'
 
 describe('waku-light-sdk under strain', () => {
@@ -74,6 +74,75 @@ describe('waku-light-sdk under strain', () => {
       expect(await replaceNodes(rig, way)).to.deep.equal([true, true])
     })
   }
+
+  it('does not move a subscription back to nodes that were replaced earlier', async () => {
+    const create = () => Promise.all([rig.service(), rig.service()])
+    const [first, second, third] = [await create(), await create(), await create()]
+    const { node, listen } = await rig.user([...first, ...second])
+    await listen()
+    await Promise.all(first.map(({ address }) => node.hangUp(address)))
+    const [writers] = await Promise.all([
+      Promise.all(third.map((service) => rig.user([service]))),
+      sleep(5_200) // A node that is needed returns after 5 s.
+    ])
+    await Promise.all(second.map(({ address }) => node.hangUp(address)))
+    await Promise.all(third.map(({ address }) => node.dial(address)))
+    const texts = await listen()
+    const encoder = node.createEncoder({ contentTopic: TOPIC, ephemeral: true })
+    for (const [index, writer] of writers.entries()) {
+      await writer.node.lightPush.send(encoder, { payload: bytes(`${index}`) })
+    }
+    await waitFor('a message from each node', () => texts.length === 2)
+  })
+
+  it('delivers no message again after a restart', async () => {
+    const service = await rig.service()
+    const [{ node, listen }, { send }] = [await rig.user([service]), await rig.user([service])]
+    const texts = await listen()
+    for (const text of numbers(3)) {
+      await node.stop()
+      await send('while away')
+      await node.start()
+      await node.waitForPeers()
+      await send(text)
+      await waitFor(text, () => texts.includes(text))
+    }
+    expect(texts.filter((text) => text !== 'while away')).to.deep.equal(numbers(3))
+  })
+
+  it('delivers the messages behind one whose decoder never resolves', async () => {
+    const { decoder, listen, send } = await rig.user()
+    const decode = decoder.fromProtoObj.bind(decoder)
+    decoder.fromProtoObj = (topic, proto) =>
+      textOf(proto) === 'stuck' ? new Promise(() => {}) : decode(topic, proto)
+    const texts = await listen()
+    await send('stuck')
+    await send('a')
+    expect(await waitFor('the next message', () => texts[0])).to.equal('a')
+  })
+
+  it('finds all messages that it sent in the millisecond of timeEnd', async () => {
+    const service = await rig.service()
+    const { node, encoder, pages } = await rig.user([service])
+    const timeEnd = new Date()
+    const encode = encoder.toProtoObj.bind(encoder)
+    encoder.toProtoObj = (message) => encode({ ...message, timestamp: timeEnd })
+    for (const text of numbers(3)) {
+      await node.lightPush.send(encoder, { payload: bytes(text) })
+    }
+    await waitFor('the archive', () => service.messageCount() === 3)
+    expect(await pages({ timeEnd })).to.deep.equal([numbers(3)])
+  })
+
+  it('stays healthy when a node with only filter joins before the first event', async () => {
+    const [service, other] = [await rig.service(), await rig.model(['filter'])]
+    const node = await rig.node()
+    for (const { address } of [service, other]) {
+      await node.dial(address)
+      await node.waitForPeers()
+    }
+    expect(node.health).to.equal(sdk.HealthStatus.MinimallyHealthy)
+  })
 
   it('does not dial a node that was hung up, and dials the others again after a restart', async () => {
     const [first, second] = [await rig.service(), await rig.service()]

@@ -95,15 +95,20 @@ export const NODE: readonly Behaviour[] = [
     async run(rig) {
       const node = await rig.node()
       const events: unknown[] = []
+      for (const type of [rig.sdk.WakuEvent.Health, rig.sdk.WakuEvent.Connection]) {
+        node.events.addEventListener(type, ({ detail }) => events.push(detail))
+      }
       const [first, second] = [await rig.service(), await rig.service()]
       for (const { address } of [first, second, await rig.model(['filter'])]) {
         await node.dial(address)
       }
-      await waitFor('health', () => node.health === rig.sdk.HealthStatus.SufficientlyHealthy)
-      await sleep(150)
-      for (const type of [rig.sdk.WakuEvent.Health, rig.sdk.WakuEvent.Connection]) {
-        node.events.addEventListener(type, ({ detail }) => events.push(detail))
-      }
+      await waitFor('identify', async () =>
+        (await node.getConnectedPeers()).every(({ protocols }) =>
+          protocols.includes(node.filter.multicodec)
+        )
+      )
+      await waitFor('health', () => events.includes(rig.sdk.HealthStatus.SufficientlyHealthy))
+      events.length = 0
       await first.close()
       await waitFor('the loss', () => node.libp2p.getPeers().length === 2)
       await sleep(150)
