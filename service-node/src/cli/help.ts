@@ -6,6 +6,7 @@ const {
   maxPageLimit,
   maxConnections,
   maxConnectionsPerAddress,
+  rateLimits,
   retention,
   resume,
   filter
@@ -59,7 +60,9 @@ Limits
                                   the same for each IPv4 address or IPv6 /64 network (default: ${maxConnectionsPerAddress})
   --trusted-proxy <address>       address or subnet of a reverse proxy that sets X-Forwarded-For; may be repeated
   --light-push-rate-limit <n/t>   total rate of pushes, for example 5/1s; each address is limited to 75% of it
+                                  (default: ${rateLimits.lightPush.perService.count}/1s, and ${rateLimits.lightPush.perAddress.count}/1s for each address)
   --store-rate-limit <n/t>        total rate of store queries; each address is limited to 75% of it
+                                  (default: only ${rateLimits.store.perAddress.count}/1s for each address)
   --filter-rate-limit <n/t>       rate of filter requests from each peer (default: 100/1s)
                                   and ten times as many from each address
   --filter-max-subscribers <n>    maximum number of filter clients (default: ${filter.maxSubscribers})
