@@ -1,23 +1,32 @@
 // What `npm run switch` does without a registry. test/reach/switch.ts switches real apps.
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import {
+  linkSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   realpathSync,
   rmSync,
+  statSync,
+  symlinkSync,
   writeFileSync
 } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
+import { backUp } from '../scripts/switch/backup.ts'
 import { dependOnTarball } from '../scripts/switch/edit.ts'
 import { findApp } from '../scripts/switch/find-app.ts'
+import { installOriginal } from '../scripts/switch/install.ts'
 import { readInstalled } from '../scripts/switch/installed.ts'
 import { override } from '../scripts/switch/override.ts'
-import { findMoves } from '../scripts/switch/verify.ts'
+import { findMoves, listUnpublishable } from '../scripts/switch/verify.ts'
 
 const MAIN = fileURLToPath(new URL('../scripts/switch/main.ts', import.meta.url))
 const WITH_SDK = '{ "dependencies": { "@waku/sdk": "0.0.36" } }'
@@ -88,5 +97,93 @@ describe('npm run switch', () => {
     write({ 'node_modules/b/package.json': '{ "name": "b", "version": "1.1.0" }' })
     const moves = findMoves(before, readInstalled(app))
     expect(moves).to.eql([{ text: 'b of a@1.0.0: 1.0.0 -> 1.1.0', isOfApp: true }])
+  })
+
+  it('restores a node_modules that is a symbolic link, which npm replaces with a folder', async () => {
+    write({ 'package.json': WITH_SDK, 'modules.nosync/.package-lock.json': 'before' })
+    symlinkSync('modules.nosync', join(root, 'node_modules'))
+    const backup = backUp(await findApp(root))
+    write({ 'node_modules/.package-lock.json': 'after' })
+    rmSync(join(root, 'node_modules'))
+    write({ 'node_modules/.package-lock.json': 'after' })
+    backup.restore()
+    expect(readlinkSync(join(root, 'node_modules'))).to.equal('modules.nosync')
+    expect(read('node_modules/.package-lock.json')).to.equal('before')
+  })
+
+  it('restores in place, because a file may have hard links, and node_modules may be a mounted volume', async () => {
+    write({ 'package.json': WITH_SDK, 'node_modules/a/index.js': 'a' })
+    linkSync(join(root, 'package.json'), join(root, 'linked.json'))
+    const { ino } = statSync(join(root, 'node_modules'))
+    const backup = backUp(await findApp(root))
+    rmSync(join(root, 'node_modules/a'), { recursive: true })
+    write({ 'package.json': '{}', 'package-lock.json': '{}', 'node_modules/b/index.js': 'b' })
+    backup.restore()
+    expect(read('linked.json')).to.equal(WITH_SDK)
+    expect(statSync(join(root, 'node_modules')).ino).to.equal(ino)
+    expect(readdirSync(root, { recursive: true })).to.have.members([
+      'linked.json',
+      'node_modules',
+      'node_modules/a',
+      'node_modules/a/index.js',
+      'package.json'
+    ])
+  })
+
+  it('keeps the backup of a run that was killed', async () => {
+    write({ 'package.json': WITH_SDK })
+    const app = await findApp(root)
+    backUp(app)
+    write({ 'package.json': '{}' })
+    expect(() => backUp(app)).to.throw('was killed')
+    expect(read('.waku-light-backup/package.json')).to.equal(WITH_SDK)
+  })
+
+  it('hides the backup from git', async () => {
+    write({ 'package.json': WITH_SDK })
+    backUp(await findApp(root))
+    spawnSync('git', ['init'], { cwd: root })
+    const { stdout } = spawnSync('git', ['status', '--porcelain'], { cwd: root, encoding: 'utf8' })
+    expect(stdout).to.equal('?? package.json\n')
+  })
+
+  it("does not delete the app's files if somebody has deleted their backup", async () => {
+    write({ 'package.json': WITH_SDK })
+    const backup = backUp(await findApp(root))
+    rmSync(join(root, '.waku-light-backup'), { recursive: true })
+    expect(() => backup.restore()).to.throw('is gone')
+    expect(read('package.json')).to.equal(WITH_SDK)
+  })
+
+  it('names the packages that would be published with a path to the tarball', async () => {
+    const library = { files: ['dist'], dependencies: { '@waku/sdk': '0.0.36' } }
+    write({
+      'package.json': '{ "workspaces": ["*"] }',
+      'core/package.json': JSON.stringify(library),
+      'internal/package.json': JSON.stringify({ ...library, private: true }),
+      'react/package.json': '{ "files": ["dist"] }'
+    })
+    const app = await findApp(root)
+    dependOnTarball(app, join(root, 'sdk.tgz'), readInstalled(app))
+    expect(listUnpublishable(app)).to.eql(['core/package.json'])
+  })
+
+  it('goes on if the registry lacks the SDK that it replaces, but no other package', async () => {
+    const registry = createServer((_, response) => response.writeHead(404).end('{}'))
+    await once(registry.listen(0, '127.0.0.1'), 'listening')
+    const { env } = process
+    const url = `http://127.0.0.1:${(registry.address() as AddressInfo).port}/`
+    // With a new cache, npm cannot know the SDK from earlier.
+    process.env = { ...env, npm_config_registry: url, npm_config_cache: join(root, 'cache') }
+    try {
+      write({ 'package.json': WITH_SDK })
+      const app = await findApp(root)
+      expect(await installOriginal(app)).to.equal(false)
+      write({ 'package.json': '{ "dependencies": { "other": "1.0.0" } }' })
+      expect(await installOriginal(app).catch(String)).to.match(/cannot be installed.*\.npmrc/)
+    } finally {
+      process.env = env
+      registry.close()
+    }
   })
 })

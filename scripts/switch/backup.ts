@@ -4,13 +4,17 @@ import {
   cpSync,
   existsSync,
   linkSync,
+  lstatSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   readlinkSync,
   realpathSync,
   renameSync,
   rmSync,
-  symlinkSync
+  statSync,
+  symlinkSync,
+  writeFileSync
 } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { type App, LOCK_FILES, PNPM_SETTINGS } from './find-app.ts'
@@ -29,7 +33,7 @@ export function backUp({ root, projects }: App): Backup {
   const folder = join(root, '.waku-light-backup')
   if (existsSync(folder)) {
     throw new Error(
-      `Another switch is running, or was killed. ${folder} has the files from before it. Copy back what you need, and delete that folder.`
+      `Another switch is running, or was killed. ${folder} has the files from before it. Copy them back, except node_modules, then delete that folder and install the app.`
     )
   }
   const inProjects = (names: readonly string[]): string[] =>
@@ -37,31 +41,63 @@ export function backUp({ root, projects }: App): Backup {
   const files = inProjects(['package.json', PNPM_SETTINGS, ...Object.keys(LOCK_FILES)])
   const modules = inProjects(['node_modules'])
   const entries = [...files, join(root, VENDOR), ...modules].map((path) => ({
-    path: existsSync(path) ? realpathSync(path) : path,
+    path,
+    link: lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() && readlinkSync(path),
+    real: existsSync(path) ? realpathSync(path) : path,
     // A workspace may lie outside of the root.
     copy: join(folder, relative(root, path).replaceAll('../', '__/')),
     save: modules.includes(path) ? linkTree : copyTree
   }))
   const discard = (): void => rmSync(folder, { recursive: true, force: true })
+  const saved = entries.filter(({ real }) => existsSync(real))
+  mkdirSync(folder)
   try {
-    for (const { path, copy, save } of entries.filter(({ path }) => existsSync(path))) {
+    writeFileSync(join(folder, '.gitignore'), '*\n')
+    for (const { real, copy, save } of saved) {
       mkdirSync(dirname(copy), { recursive: true })
-      save(path, copy)
+      save(real, copy)
     }
   } catch (error) {
     discard()
     throw error
   }
   const restore = (): void => {
-    for (const { path, copy } of entries) {
-      rmSync(path, { recursive: true, force: true })
-      if (existsSync(copy)) {
-        move(copy, path)
+    if (!saved.every(({ copy }) => existsSync(copy))) {
+      throw new Error(`The backup ${folder} is gone.`)
+    }
+    for (const { path, link, real, copy } of entries) {
+      putBack(copy, real)
+      // npm replaces a linked node_modules with a folder.
+      if (typeof link === 'string') {
+        rmSync(path, { recursive: true, force: true })
+        symlinkSync(link, path)
       }
     }
     discard()
   }
   return { restore, discard }
+}
+
+/** Works in place, because a file may have hard links, and a folder may be a mounted volume. */
+function putBack(copy: string, path: string): void {
+  if (!existsSync(copy)) {
+    rmSync(path, { recursive: true, force: true })
+  } else if (statSync(copy).isDirectory()) {
+    empty(path)
+    for (const name of readdirSync(copy)) {
+      move(join(copy, name), join(path, name))
+    }
+  } else if (!existsSync(path) || !readFileSync(path).equals(readFileSync(copy))) {
+    copyFileSync(copy, path)
+  }
+}
+
+/** Leaves an empty folder. A mounted volume cannot be removed. */
+export function empty(folder: string): void {
+  mkdirSync(folder, { recursive: true })
+  for (const name of readdirSync(folder)) {
+    rmSync(join(folder, name), { recursive: true })
+  }
 }
 
 function copyTree(from: string, to: string): void {
@@ -85,7 +121,7 @@ function linkTree(from: string, to: string): void {
       linkTree(source, target)
     } else if (entry.isSymbolicLink()) {
       symlinkSync(readlinkSync(source), target)
-    } else if (CHANGED_IN_PLACE.test(source)) {
+    } else if (CHANGED_IN_PLACE.test(target)) {
       copyFileSync(source, target)
     } else {
       try {

@@ -1,12 +1,16 @@
 // Runs the app's package manager.
-import { existsSync, rmSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { empty } from './backup.ts'
 import type { App } from './find-app.ts'
 import type { Installed, Package } from './installed.ts'
 import { editJson } from './json-file.ts'
-import { run } from './run.ts'
+import { assertNotInterrupted, run } from './run.ts'
 
 const SDK_FOLDER = /(^|\/)node_modules\/(@waku\/sdk|waku-light-sdk)$/
+
+/** Failures that the switch may cure: a tarball that was added by hand, or a version of the SDK that the registry lacks. */
+const CURABLE = /waku-light(-sdk)?-\d[^/]*\.tgz|(404|No matching version).*@waku(\/|%2f)/i
 
 const FLAGS = {
   npm: ['--package-lock', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'],
@@ -14,8 +18,24 @@ const FLAGS = {
 }
 
 /** Installs what package.json asks for. Runs no scripts. */
-export async function install(app: App, flags: readonly string[] = []): Promise<void> {
+async function install(app: App, flags: readonly string[] = []): Promise<void> {
   await run(app.manager, ['install', '--ignore-scripts', ...FLAGS[app.manager], ...flags], app.root)
+}
+
+/** Installs the app as it is. Returns false if that fails because of what the switch replaces. */
+export async function installOriginal(app: App): Promise<boolean> {
+  try {
+    await install(app)
+    return true
+  } catch (cause) {
+    await assertNotInterrupted()
+    const { message } = cause as Error
+    if (CURABLE.test(message)) {
+      return false
+    }
+    const hint = 'If it needs a flag, put that in its .npmrc, as in `legacy-peer-deps=true`.'
+    throw new Error(`The app cannot be installed as it is. ${hint} ${message}`, { cause })
+  }
 }
 
 /** Installs the tarball, after package.json has been changed. */
@@ -46,8 +66,10 @@ export async function installSwitched(app: App, tarball: string): Promise<void> 
 
 /** Installs an app for the first time, with its scripts. */
 export async function installWithScripts(app: App): Promise<void> {
-  for (const project of app.projects) {
-    rmSync(join(project, 'node_modules'), { recursive: true, force: true })
+  for (const folder of app.projects.map((project) => join(project, 'node_modules'))) {
+    if (existsSync(folder)) {
+      empty(folder)
+    }
   }
   await run(app.manager, ['install', ...FLAGS[app.manager]], app.root)
 }

@@ -18,6 +18,8 @@ export interface Overrides {
 export interface Manifest {
   name?: string
   version?: string
+  private?: boolean
+  publishConfig?: object
   files?: string[]
   scripts?: Specs
   packageManager?: string

@@ -5,13 +5,20 @@ import { backUp } from './backup.ts'
 import { declareImports, dependOnTarball, removeLibrary } from './edit.ts'
 import { type App, findApp } from './find-app.ts'
 import { findUndeclaredImports, type UndeclaredImport, usesLibrary } from './imports.ts'
-import { install, installSwitched, installWithScripts, rebuild } from './install.ts'
+import { installOriginal, installSwitched, installWithScripts, rebuild } from './install.ts'
 import { type Installed, listRequired, readInstalled, usesSdk } from './installed.ts'
 import { declares, OUR_SDK, readJson, SDK } from './json-file.ts'
 import { override } from './override.ts'
 import { buildIfStale, packInto, removeOtherTarballs, VENDOR } from './pack.ts'
 import { assertNotInterrupted, catchSignals } from './run.ts'
-import { assertSwitched, findMovedImports, findMoves, readLocked, toList } from './verify.ts'
+import {
+  assertSwitched,
+  findMovedImports,
+  findMoves,
+  listUnpublishable,
+  readLocked,
+  toList
+} from './verify.ts'
 
 const USAGE = `Usage: npm run switch -- /path/to/app
 
@@ -56,8 +63,13 @@ async function main(folder: string): Promise<void> {
     await switchApp(app)
     await assertNotInterrupted()
   } catch (cause) {
-    backup.restore()
-    throw new Error(`${(cause as Error).message}\n\nThe app is as it was.`, { cause })
+    let outcome = 'The app is as it was.'
+    try {
+      backup.restore()
+    } catch (error) {
+      outcome = `The app could NOT be restored. ${(error as Error).message}`
+    }
+    throw new Error(`${(cause as Error).message}\n\n${outcome}`, { cause })
   }
   backup.discard()
   const cleanInstall = app.manager === 'npm' ? 'npm ci' : 'pnpm install --frozen-lockfile'
@@ -93,22 +105,17 @@ async function switchApp(app: App): Promise<void> {
   if (hasLibrary(app)) {
     console.log('\nThe app also uses waku-light directly. That copy has not been updated.')
   }
+  const unpublishable = listUnpublishable(app)
+  if (unpublishable.length > 0) {
+    const title = 'Warning: do not publish these, because their users would lack the tarball:'
+    console.log(toList(title, unpublishable))
+  }
 }
 
 /** Installs the app as it is, to learn which versions its packages get. */
 async function readOriginal(app: App): Promise<Original> {
   const locked = readLocked(app)
-  let isComplete = true
-  try {
-    await install(app)
-  } catch (error) {
-    await assertNotInterrupted()
-    // A tarball or an override that was added by hand may be the cause, and the switch replaces both.
-    if (!/waku-light(-sdk)?-\d[^/]*\.tgz/.test((error as Error).message)) {
-      throw new Error(`The app cannot be installed as it is. ${(error as Error).message}`)
-    }
-    isComplete = false
-  }
+  const isComplete = await installOriginal(app)
   const installed = readInstalled(app)
   if (isComplete && installed.ofSdk.length === 0 && !installed.ofApp.some(usesSdk)) {
     throw noSdkError(app)

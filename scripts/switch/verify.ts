@@ -1,6 +1,6 @@
 // Checks the result of a switch.
 import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import type { App } from './find-app.ts'
 import type { UndeclaredImport } from './imports.ts'
 import { findPackage, findVersion, type Installed, usesSdk } from './installed.ts'
@@ -90,6 +90,16 @@ export function readLocked({ lockFile, manager }: App): Set<string> {
         ([path, { name, version }]) => `${name ?? path.split('node_modules/').at(-1)}@${version}`
       )
   )
+}
+
+/** Lists the projects that look as if they were published, and whose users would not find the tarball. */
+export function listUnpublishable({ root, projects }: App): string[] {
+  return projects.flatMap((project) => {
+    const file = join(project, 'package.json')
+    const { private: isPrivate, files, publishConfig, dependencies = {} } = readJson(file)
+    const isPublished = isPrivate !== true && (files ?? publishConfig) !== undefined
+    return isPublished && dependencies[SDK]?.startsWith('file:') ? [relative(root, file)] : []
+  })
 }
 
 export function toList(title: string, lines: readonly string[]): string {
