@@ -215,7 +215,7 @@ describe('filter pushes', () => {
     expect(await metric(node, 'waku_filter_pushes_total')).to.equal(sent.length)
   })
 
-  it('reaches a client that reads one message per stream, as go-waku does', async () => {
+  it('reaches a client that reads one message per stream, as go-waku does [long]', async () => {
     const node = await resources.node({ standalone: true })
     const { client, texts } = await subscribe(node, async (next, stream) => {
       await next()

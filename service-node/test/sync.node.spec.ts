@@ -254,7 +254,7 @@ describe('sync', () => {
     await waitFor('both to have all', () => a.messageCount() === 41 && b.messageCount() === 41)
   })
 
-  it('transfers hundreds of messages each way', async () => {
+  it('transfers hundreds of messages each way [long]', async () => {
     const count = isLong ? 1_000 : 200
     const [theirs, ours] = [makeStored(count), makeStored(count, 20n)]
     const database = `${resources.directory()}/archive.db`

@@ -275,7 +275,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     ])
   })
 
-  it('share the work without Web Locks', async () => {
+  it('share the work without Web Locks [long]', async () => {
     const tabs = [await newTab(), await newTab()] as const
     const [first, second] = tabs
     for (const tab of tabs) {
@@ -303,7 +303,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
   })
 
   if (isLong) {
-    it('take over from a frozen tab, which catches up when it wakes', async () => {
+    it('take over from a frozen tab, which catches up when it wakes [long]', async () => {
       const [first, second] = await openTabs()
       const tools = await context.newCDPSession(first)
       await first.evaluate(() => {
@@ -316,7 +316,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
       await until([first], ({ texts, connection }) => texts.length === 3 && connection === 'live')
     })
 
-    it('show every message and an error while the quota is full', async () => {
+    it('show every message and an error while the quota is full [long]', async () => {
       // Chromium remembers the free space, so the quota is set before the first write.
       const tools = await context.newCDPSession(await newTab())
       await tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 500_000 })

@@ -105,7 +105,7 @@ describe('waku-light with a long history, and as a process', () => {
   })
 
   if (isLong) {
-    it('needs no more memory for 100,000 messages than for 10,000', async () => {
+    it('needs no more memory for 100,000 messages than for 10,000 [long]', async () => {
       const WAKU_LIGHT_NODE = await startWithHistory(100_000, 1n)
       const measure = async (flag: string, count: number): Promise<number> => {
         const MEMORY_FILE = join(folder, `${flag}${count}`)

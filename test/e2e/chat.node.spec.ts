@@ -192,7 +192,7 @@ describe('the example page', () => {
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 
-  it('stays in place while older messages are loaded and new ones arrive', async () => {
+  it('stays in place while older messages are loaded and new ones arrive [long]', async () => {
     const texts = Array.from({ length: 60 }, (_, index) => `number ${index + 1}.`)
     const typedCount = isLong ? texts.length : 5 // the others are published without a page, which is faster
     await publish('long room', texts.slice(0, -typedCount))

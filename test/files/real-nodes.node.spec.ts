@@ -100,7 +100,7 @@ describe('files, over real connections', () => {
     })
   })
 
-  it("works within the rate limits of our model of logos-delivery, and tells 'expired' from 'closed'", async () => {
+  it("works within the rate limits of our model of logos-delivery, and tells 'expired' from 'closed' [long]", async () => {
     const [model, empty] = [await ReferenceNode.start(network), await startNode()]
     cleanUps.push(() => model.stop())
     const file = createBlob(isLong ? 3_000_000 : 300_000)
@@ -123,7 +123,7 @@ describe('files, over real connections', () => {
   })
 
   if (isLong) {
-    it('sends each part once at 100 kbit/s, although the file takes longer than a timestamp lasts', async () => {
+    it('sends each part once at 100 kbit/s, although the file takes longer than a timestamp lasts [long]', async () => {
       const link = new SlowLink({ kbitPerSecond: 100, roundTripMs: 300 })
       cleanUps.push(() => link.close())
       const nodes = [await startNode(), await startNode()]

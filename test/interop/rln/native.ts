@@ -1,5 +1,6 @@
 import { type ChildProcessByStdio, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
@@ -7,7 +8,8 @@ import { promisify } from 'node:util'
 import type { Verify } from '../../../service-node/test/reference-node/rln-validator.ts'
 
 const PROJECT = join(import.meta.dirname, '../rln-native')
-const TARGET = join(import.meta.dirname, '../../../.cache/rln-native')
+/** Shared by all clones, like the caches of npm and Go, because the first build takes minutes. */
+const TARGET = join(homedir(), '.cache/waku-light/rln-native')
 
 /** The crate that logos-delivery uses, in a process of its own. */
 export class Native {
