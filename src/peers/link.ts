@@ -70,6 +70,8 @@ export class Link {
   #uploadedAtMs = 0
   /** When the answers have arrived that nobody waits for any more. */
   #abandonedAtMs = 0
+  /** A transfer that was given up before the node was heard, as in a page that was frozen. Its answer may still come. */
+  #unheard: Transfer | undefined
   #ping: Ping | undefined
   /** Of the fastest ping; 0 until one is answered. */
   #roundTripMs = 0
@@ -104,6 +106,10 @@ export class Link {
       if (transfer.frameAtMs === 0) {
         transfer.expectFrame() // The node is there, so it may be sending now.
       }
+    }
+    if (this.#unheard !== undefined) {
+      this.#unheard.expectFrame()
+      this.#abandon(this.#unheard)
     }
   }
 
@@ -148,9 +154,10 @@ export class Link {
     try {
       return await run(transfer)
     } catch (error) {
-      this.#abandonedAtMs = Math.max(this.#abandonedAtMs, transfer.frameAtMs)
       if (transfer.frameAtMs > 0) {
-        this.ping() // Its answer ends that allowance.
+        this.#abandon(transfer)
+      } else {
+        this.#unheard = transfer
       }
       throw error
     } finally {
@@ -160,6 +167,12 @@ export class Link {
         this.#confirm(transfer.position)
       }
     }
+  }
+
+  #abandon({ frameAtMs }: Transfer): void {
+    this.#unheard = undefined
+    this.#abandonedAtMs = Math.max(this.#abandonedAtMs, frameAtMs)
+    this.ping() // Its answer ends that allowance.
   }
 
   /** Counts bytes that are about to be sent. Returns how many there have been. */

@@ -70,3 +70,23 @@ describe('a default time limit', () => {
     expect(silent).to.include({ code: 'ERR_TIMEOUT' })
   })
 })
+
+describe('a request that was given up before the node was heard', () => {
+  useSteppedTime()
+
+  it('excuses silence only once the node is heard, and until a ping is answered', async () => {
+    const answers: (() => void)[] = []
+    const link = new Link({ ping: () => new Promise<void>((resolve) => answers.push(resolve)) })
+    const giveUp = () => Promise.reject(new Error('too late'))
+    await caught(link.carry(() => {}, giveUp, { isLarge: true }))
+    expect(link.busyUntilMs).to.equal(0)
+    const heardAtMs = performance.now()
+    link.hear(12)
+    expect(link.busyUntilMs).to.be.at.least(heardAtMs + 45_000)
+    answers.splice(0).forEach((answer) => answer())
+    await delay(1)
+    link.hear(12)
+    expect(link.busyUntilMs).to.equal(0)
+    expect(answers).to.have.length(0)
+  })
+})
