@@ -115,7 +115,7 @@ describe('a slow link', () => {
   })
 
   if (isLong) {
-    it('lets loadOlder wait for a first page that takes longer than its 30 s [long]', async (resources) => {
+    it('lets loadOlder wait for a first page that takes longer than its 30 s', async (resources) => {
       const { link, node } = await setUp(resources, 50, [11, 20_000])
       const chat = await openChannel(contentTopic, { codec: bytes(), connect: async () => node })
       resources.add(() => chat.close())
