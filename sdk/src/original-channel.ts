@@ -36,6 +36,20 @@ Object.defineProperty(ReliableChannel.prototype, 'syncStatus', {
   }
 })
 
+interface Private {
+  _started: boolean
+  restartSync: (this: Private, multiplier?: number) => void
+}
+
+// A message that arrives after `stop` would start this timer again. It then throws for ever, which ends a Node.js process.
+const prototype = ReliableChannel.prototype as unknown as Private
+const { restartSync } = prototype
+prototype.restartSync = function (multiplier) {
+  if (this._started) {
+    restartSync.call(this, multiplier)
+  }
+}
+
 /** A constant, because a bundler may skip a file that only passes on an export. */
 const Channel = ReliableChannel
 type Channel<T extends IDecodedMessage> = ReliableChannel<T>

@@ -15,7 +15,8 @@ export const RELIABLE_CHANNEL: readonly Behaviour[] = [
           syncMinIntervalMs: 100,
           processTaskMinElapseMs: 10
         })
-        rig.add({ close: async () => channel.stop() })
+        // In the original, a message that arrives after `stop` starts a timer that throws.
+        rig.add({ close: async () => Object.assign(channel, { syncMinIntervalMs: 0 }).stop() })
         return channel
       }
       const [writer, reader] = [await join('writer'), await join('reader')]
