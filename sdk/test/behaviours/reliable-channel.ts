@@ -16,7 +16,12 @@ export const RELIABLE_CHANNEL: readonly Behaviour[] = [
           processTaskMinElapseMs: 10
         })
         // In the original, a message that arrives after `stop` starts a timer that throws.
-        rig.add({ close: async () => Object.assign(channel, { syncMinIntervalMs: 0 }).stop() })
+        rig.add({
+          async close() {
+            Object.assign(channel, { syncMinIntervalMs: 0 })
+            channel.stop()
+          }
+        })
         return channel
       }
       const [writer, reader] = [await join('writer'), await join('reader')]
