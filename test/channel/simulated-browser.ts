@@ -178,6 +178,7 @@ export class Tab {
       getMark: (...args) => wait(() => archive.getMark(...args)),
       setMark: (...args) => wait(() => archive.setMark(...args)),
       identify: archive.identify,
+      reserveBytes: archive.reserveBytes,
       receipts: (...args) => wait(() => archive.receipts(...args)),
       findReceipts: (...args) => wait(() => archive.findReceipts(...args)),
       updateReceipts: (...args) => wait(() => archive.updateReceipts(...args)),

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'chai'
 import {
   type Channel,
@@ -85,8 +86,26 @@ describe('deleting from an SQLite file', () => {
   })
 
   it('removes many messages at once from a full file', async () => {
-    const chat = await open()
-    const ids = await write(chat, ...Array.from({ length: 30 }, (_, index) => `private ${index}`))
+    // Each deletion takes longer than the one before, so that one ends while the others still have to write.
+    let delayMs = 0
+    const { name, open: openFile } = sqliteStorage(path)
+    const chat = await open(TOPIC, {
+      storage: {
+        name,
+        async open(init) {
+          const opened = await openFile(init)
+          const { setMark } = opened.archive
+          opened.archive.setMark = async (...args) => {
+            await setMark(...args)
+            await sleep(delayMs++)
+          }
+          return opened
+        }
+      }
+    })
+    const ids = await write(chat, 'private '.repeat(400)) // Without it, the whole reserve fits again.
+    // Messages that have not arrived yet need room, and free none.
+    ids.push(...Array.from({ length: 29 }, (_, index) => String(index).padStart(32, '0')))
     const file = findOpenFile(toFileId(path))!
     file.run('PRAGMA max_page_count = 1')
     await failureOf('ERR_STORAGE_FULL', async () => {

@@ -3,7 +3,7 @@ import { assertText } from '../../lib/checks.ts'
 import { identify } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
-import { assertRoom, withReserve } from '../session/reserve.ts'
+import { assertRoom } from '../session/reserve.ts'
 import { toKey } from '../topics.ts'
 import type { CancelOutcome } from '../types.ts'
 import type { Feed } from '../view/feed.ts'
@@ -17,15 +17,15 @@ export async function removeMessage<T>(
   id: string
 ): Promise<void> {
   const replayId = list.replayIdOf(id) // Now, because stopping a message takes it off the list.
-  const { archive } = context.stores
-  await withReserve(archive, async () => {
+  const { archive, reserve } = context.stores
+  await reserve.use(async () => {
     await stop(context, id, true)
     if (!list.removed.has(id)) {
       await assertRoom(archive)
       await feed.remove([...new Set([id, replayId ?? (await findReplayId(context, id)) ?? id])])
     }
     await archive.scrub?.()
-  })
+  }, context.signal)
 }
 
 /** See {@link Channel.cancel}. */
@@ -34,7 +34,7 @@ export async function cancelMessage<T>(
   view: View<T>,
   id: string
 ): Promise<CancelOutcome> {
-  const entry = await withReserve(context.stores.archive, () => stop(context, id, false))
+  const entry = await context.stores.reserve.use(() => stop(context, id, false), context.signal)
   const shown = await view.change(async () => view.list.get(id)?.status)
   const state = entry?.state ?? shown // The outbox forgets finished entries.
   if (state === 'failed') {

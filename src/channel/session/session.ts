@@ -137,7 +137,7 @@ async function openSession(
   try {
     await stores.check()
     ending.signal.throwIfAborted()
-    stores.fillReserve()
+    stores.reserve.fill(ending.signal)
     return await connectParts(init, stores, ending, isNodeAwaited)
   } catch (error) {
     await stores.archive.close()

@@ -11,7 +11,7 @@ import { replayId } from '../../message/identity.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { indexedDbStorage } from '../../outbox/indexed-db-storage.ts'
 import { memoryStorage, type OutboxStorage } from '../../outbox/storage.ts'
-import { fillReserve } from './reserve.ts'
+import { Reserve } from './reserve.ts'
 
 const SECRET = 'waku-light/channel/secret'
 const SECRET_BYTES = 32
@@ -90,8 +90,8 @@ export class Stores {
   error: Error | undefined
   /** How long {@link Stores.check} has taken lately. */
   checkMs = 0
-  /** See {@link fillReserve}. A lack of room for it is no {@link Stores.error}. */
-  readonly fillReserve: () => void
+  /** A lack of room for it is no {@link Stores.error}. */
+  readonly reserve: Reserve
   readonly #init: StoresInit
   readonly #ended: AbortSignal
   #cleared = new AbortController()
@@ -105,9 +105,7 @@ export class Stores {
   ) {
     this.archive = watch(opened.archive, this.report)
     this.outbox = watch(opened.outbox, this.report)
-    this.fillReserve = () => {
-      fillReserve(opened.archive).catch(() => {}) // The next start tries again.
-    }
+    this.reserve = new Reserve(opened.archive, init.locks, init.name)
     this.#init = init
     this.#ended = ended
   }
@@ -175,12 +173,14 @@ export class Stores {
         await this.check()
         await this.outbox.entry(PROBE)
         const saving = this.#unsaved
-        await this.archive.putMany(saving, { marks: { [PROBE]: randomBytes(PROBE_BYTES) } })
-        await this.archive.setMark(PROBE, undefined)
+        await this.reserve.inTurn(async () => {
+          await this.archive.putMany(saving, { marks: { [PROBE]: randomBytes(PROBE_BYTES) } })
+          await this.archive.setMark(PROBE, undefined)
+        }, this.#ended)
         if (saving === this.#unsaved) {
           this.#unsaved = []
           this.error = undefined
-          this.fillReserve()
+          this.reserve.fill(this.#ended)
         }
       } catch {
         // It still fails.
