@@ -22,6 +22,11 @@ const data = `test/releases/${release}/data`
 const inCheckout = (path) => pathToFileURL(resolve(checkout, path))
 const inRln = (name) => inCheckout(`rln/dist/${name}.js`)
 const { exports } = JSON.parse(readFileSync(inCheckout('package.json'), 'utf8'))
+const importAll = async (...names) =>
+  Object.assign(
+    {},
+    ...(await Promise.all(names.map((name) => import(inCheckout(exports[name].default)))))
+  )
 rmSync(data, { recursive: true, force: true })
 mkdirSync(data, { recursive: true })
 
@@ -66,6 +71,7 @@ const facts = {
   peerId: node.peerId,
   inboxIds,
   counters: hasCounters ? await writeCounters() : undefined,
+  ...('./files' in exports && (await writeFiles())),
   ...(await tab.evaluate(writeArchive, node.multiaddrs)),
   ...(!isFirst && (await tab.evaluate(writeChannel, node.multiaddrs))),
   ...(await tab.evaluate(writeOutbox, [node.multiaddrs, isFirst])),
@@ -131,10 +137,7 @@ async function writeChannel(serviceNodes) {
 }
 
 async function writeInboxes() {
-  const modules = ['./node', './channel', './sqlite'].map(
-    (name) => import(inCheckout(exports[name].default))
-  )
-  globalThis.page = Object.assign({}, ...(await Promise.all(modules)))
+  globalThis.page = await importAll('./node', './channel', './sqlite')
   const file = page.sqliteStorage(`${data}/channel.db`)
   return {
     IndexedDB: await tab.evaluate(writeInbox, [
@@ -170,6 +173,21 @@ async function writeInbox([topic, serviceNodes, storage]) {
   ids.push(await offline.send('offline'))
   await offline.close()
   return ids
+}
+
+/** Uploads a file, and creates the key file of a bot. */
+async function writeFiles() {
+  const library = await importAll('.', './node', './files', './key-file', './encryption')
+  const light = await library.createLightNode({ serviceNodes: node.multiaddrs })
+  const clients = {
+    lightPush: new library.LightPushClient(light),
+    store: new library.StoreClient(light)
+  }
+  const letter = new File(['Dear Grace'], 'letter.txt', { type: 'text/plain' })
+  const file = await library.uploadFile(clients, letter, { contentTopic: '/release/1/files/plain' })
+  await light.close()
+  const { publicKey } = await library.loadKeyFile(`${data}/bot.key`)
+  return { file, botKey: library.formatKey(publicKey) }
 }
 
 async function writeCounters() {
