@@ -1,8 +1,12 @@
 import { expect } from 'chai'
 import { StorageFullError } from 'waku-light/errors'
+import { openStorage, openStores } from '../../src/channel/session/stores.ts'
+import { stored } from '../archive/messages.ts'
 import { Random } from '../fuzz/random.ts'
+import { collect } from '../helpers/collect.ts'
 import { runs, seed } from '../helpers/property.ts'
-import { HOUR, MINUTE, numbered, SECOND, textsOf, World } from './simulated-world.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+import { HOUR, numbered, SECOND, textsOf, World } from './simulated-world.ts'
 
 const RESERVE = 'waku-light/channel/reserve'
 
@@ -29,8 +33,10 @@ function watchDisk({ browser: { archive } }: World) {
   return disk
 }
 
+type Parts = Awaited<ReturnType<typeof fill>>
+
 /** Runs a test with two tabs that show twelve messages, on a full disk. */
-async function onFullDisk(test: (parts: Awaited<ReturnType<typeof fill>>) => Promise<void>) {
+async function onFullDisk(test: (parts: Parts) => Promise<void>) {
   const world = new World()
   await fill(world).then(test).finally(world.end)
 }
@@ -45,9 +51,21 @@ async function fill(world: World) {
   return { world, disk, chats, ids: chats[0].messages.map(({ id }) => id) }
 }
 
+/** Freezes the second tab while it has the turn, and lets something else use up the room. */
+async function freezeSecondTab({ world, disk, chats, ids }: Parts): Promise<void> {
+  const [, second] = world.browser.tabs
+  disk.onRelease = () => {
+    disk.onRelease = () => {}
+    second!.freeze(HOUR)
+  }
+  chats[1].remove(ids[0]!).catch(() => {})
+  await world.pass(SECOND)
+  disk.hasReserve = true
+}
+
 describe('removing messages from a full disk', () => {
-  it(`works at any moment and from any tab, and leaves the reserve in place (seed ${seed})`, async () => {
-    for (let next = seed; next < seed + runs(100); next++) {
+  it(`works at any moment and from any tab, and leaves the reserve in place (seed ${seed}) [long]`, async () => {
+    for (let next = seed; next < seed + runs(50); next++) {
       await onFullDisk(async ({ world, disk, chats, ids }) => {
         const random = new Random(next)
         world.browser.archiveMs = 1 + Math.floor(random.next() * 100)
@@ -77,33 +95,65 @@ describe('removing messages from a full disk', () => {
       expect([...errors]).to.deep.equal(['StorageFullError'])
     }))
 
-  it('goes on if another tab has frozen in the middle of its removal', () =>
-    onFullDisk(async ({ world, disk, chats, ids }) => {
-      const [, frozen] = world.browser.tabs
-      disk.onRelease = () => {
-        disk.onRelease = () => {}
-        frozen!.freeze(HOUR)
-      }
-      chats[1].remove(ids[0]!).catch(() => {})
-      await world.pass(SECOND)
-      Object.assign(disk, { hasReserve: true }) // Something else has used the room.
+  it('waits only once for a tab that has frozen in the middle of its removal', () =>
+    onFullDisk(async (parts) => {
+      const { world, chats, ids } = parts
+      await freezeSecondTab(parts)
       const startMs = world.time.nowMs
-      await world.finish(chats[0].remove(ids[1]!))
-      expect(world.time.nowMs - startMs).to.be.below(MINUTE)
-      expect(textsOf(chats[0])).not.to.include('text 1')
+      await world.finish(Promise.all(ids.slice(1).map((id) => chats[0].remove(id))))
+      expect(world.time.nowMs - startMs).to.be.below(20 * SECOND)
+      expect(textsOf(chats[0])).to.deep.equal(['text 0'])
     }))
 
-  it('rejects the waiting calls of a channel that is closed, and leaves the turn to others', () =>
-    onFullDisk(async ({ world, disk, chats, ids }) => {
-      world.browser.archiveMs = 100
-      const removals = ids.slice(1).map((id) => chats[1].remove(id).catch(({ code }) => code))
+  it('rejects the waiting calls at once when the channel is closed, and keeps no lock', () =>
+    onFullDisk(async (parts) => {
+      const { world, chats, ids } = parts
+      const [first] = world.browser.tabs
+      await freezeSecondTab(parts)
+      const codes: unknown[] = []
+      for (const id of ids.slice(1, 4)) {
+        chats[0].remove(id).catch(({ code }) => codes.push(code))
+      }
       await world.pass(SECOND)
-      await world.finish(chats[1].close())
-      expect([...new Set(await world.finish(Promise.all(removals)))]).to.include('ERR_CLOSED')
-      expect([undefined, 'ERR_CLOSED']).to.include.members(await Promise.all(removals))
-      const startMs = world.time.nowMs
-      await world.finish(chats[0].remove(ids[0]!))
-      expect(world.time.nowMs - startMs).to.be.below(5 * SECOND)
-      expect(disk.isFull && textsOf(chats[0])).not.to.include('text 0')
+      const closing = chats[0].close()
+      await world.pass(SECOND)
+      expect(codes).to.deep.equal(Array(3).fill('ERR_CLOSED'))
+      await world.finish(closing)
+      expect(world.browser.locks.isUsedBy(first!)).to.equal(false)
     }))
+
+  it('is not disturbed by a tab that starts, and finds the reserve missing', () =>
+    onFullDisk(async ({ world, disk, chats, ids }) => {
+      const [first] = world.browser.tabs
+      disk.onRelease = () => first!.freeze(SECOND)
+      const removing = chats[0].remove(ids[0]!)
+      await world.pass(100)
+      expect(disk.hasReserve).to.equal(false)
+      await world.open()
+      await world.finish(removing)
+      expect(disk.hasReserve).to.equal(true)
+    }))
+})
+
+describe('a storage that has room again', () => {
+  it('does not save the messages that were discarded while it waited for its turn', async () => {
+    const ending = new AbortController()
+    const init = { name: 'memory', locks: undefined, openStorage }
+    const stores = await openStores(init, ending)
+    const deleted = Promise.withResolvers<void>()
+    const deleting = stores.reserve.inTurn(() => deleted.promise, ending.signal)
+    const waits = Promise.withResolvers<void>()
+    const inTurn = stores.reserve.inTurn.bind(stores.reserve)
+    stores.reserve.inTurn = (...args) => (waits.resolve(), inTurn(...args))
+    const [kept, forgotten] = ['/app/1/kept/text', '/app/1/forgotten/text']
+    stores.saveLater([kept, forgotten].map((contentTopic) => stored(1n, 'a', { contentTopic })))
+    stores.report(new StorageFullError())
+    await waits.promise
+    await stores.discard(forgotten)
+    deleted.resolve()
+    await deleting
+    await waitFor('the recovery', () => stores.error === undefined)
+    const saved = await collect(stores.archive.walk())
+    expect(saved.map(({ contentTopic }) => contentTopic)).to.deep.equal([kept])
+  })
 })

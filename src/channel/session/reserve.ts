@@ -9,8 +9,10 @@ const RESERVE = 'waku-light/channel/reserve'
 const RESERVE_BYTES = 'waku-light/channel/reserve-bytes'
 const ROOM = 'waku-light/channel/room'
 const PIECE_BYTES = 16_384
-/** A tab that keeps its turn for longer than this is probably frozen, and the others go on without waiting for it. */
-const MAX_TURN_MS = 10_000
+/** Tasks that follow each other share the lock for this long, because getting it takes half a second without Web Locks. */
+const HOLD_MS = 3_000
+/** A tab that keeps the lock for this long is probably frozen, and the others go on without it. */
+const MAX_WAIT_MS = 15_000
 
 /**
  * Room that a storage holds back, because deleting a message has to write as well. Whatever gives up this room or could take it runs
@@ -21,6 +23,7 @@ export class Reserve {
   readonly #locks: TabLocks | undefined
   readonly #lockName: string
   readonly #turns = new Semaphore(1, Infinity)
+  #lock: { readonly release: () => void; readonly endMs: number } | undefined
 
   /** @param name - identifies the storage */
   constructor(archive: ChannelArchive, locks: TabLocks | undefined, name: string) {
@@ -59,24 +62,41 @@ export class Reserve {
 
   /** Runs a task while no deletion is using the room. The signal ends only the wait. */
   async inTurn<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    return await this.#turns.run(async () => {
-      const done = Promise.withResolvers<void>()
-      const lock = (waiting: AbortSignal): Promise<void> =>
-        new Promise((granted, reject) => {
-          requestLock(this.#locks, this.#lockName, { signal: waiting }, () => {
-            granted()
-            return done.promise
-          }).catch(reject)
-        })
-      try {
-        await withDeadline('lock', { signal }, MAX_TURN_MS, lock).catch(() =>
-          signal.throwIfAborted()
-        )
+    try {
+      return await this.#turns.run(async () => {
+        if (this.#lock === undefined || performance.now() > this.#lock.endMs) {
+          await this.#takeLock(signal)
+        }
         return await task()
-      } finally {
-        done.resolve()
+      }, signal)
+    } finally {
+      if (this.#turns.running === 0) {
+        this.#releaseLock()
       }
-    }, signal)
+    }
+  }
+
+  async #takeLock(signal: AbortSignal): Promise<void> {
+    this.#releaseLock()
+    const { promise: released, resolve: release } = Promise.withResolvers<void>()
+    const lock = { release, endMs: -Infinity }
+    this.#lock = lock
+    const request = (waiting: AbortSignal): Promise<void> =>
+      new Promise((granted, reject) => {
+        requestLock(this.#locks, this.#lockName, { signal: waiting }, () => {
+          granted()
+          return released
+        }).catch(reject)
+      })
+    await withDeadline('lock', { signal }, MAX_WAIT_MS, request).catch(() =>
+      signal.throwIfAborted()
+    )
+    lock.endMs = performance.now() + HOLD_MS
+  }
+
+  #releaseLock(): void {
+    this.#lock?.release()
+    this.#lock = undefined
   }
 
   async #heldBytes(): Promise<number> {

@@ -172,10 +172,11 @@ export class Stores {
       try {
         await this.check()
         await this.outbox.entry(PROBE)
-        const saving = this.#unsaved
-        await this.reserve.inTurn(async () => {
+        const saving = await this.reserve.inTurn(async () => {
+          const saving = this.#unsaved
           await this.archive.putMany(saving, { marks: { [PROBE]: randomBytes(PROBE_BYTES) } })
           await this.archive.setMark(PROBE, undefined)
+          return saving
         }, this.#ended)
         if (saving === this.#unsaved) {
           this.#unsaved = []
