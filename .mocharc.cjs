@@ -4,7 +4,7 @@ const { listSpecs, TIMEOUT_MS } = require('./test/specs.cjs')
 const isAll = !process.argv.some((argument) => argument.includes('.spec.ts'))
 
 module.exports = {
-  spec: isAll ? listSpecs(['test/**/*.spec.ts', '*/test/**/*.spec.ts']) : [],
+  spec: isAll ? listSpecs('{test,*/test}/**/*.spec.ts') : [],
   ignore: '**/*.browser.spec.ts',
   import: ['./scripts/use-sources.js'],
   require: ['test/setup.ts'],

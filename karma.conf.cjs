@@ -1,12 +1,13 @@
 // Runs the specs that work in browsers: in Chromium, and in Firefox if it is installed. SPECS=glob selects some of them.
 // BROWSERS=Chromium,Firefox names the browsers, and fails if one is missing.
+const { mkdtempSync, rmSync } = require('node:fs')
+const { tmpdir } = require('node:os')
 const { join } = require('node:path')
 const { build } = require('esbuild')
-const { listSpecs, TIMEOUT_MS } = require('./test/specs.cjs')
+const { listSpecs, LONG_TITLES, QUICK_TITLES, TIMEOUT_MS } = require('./test/specs.cjs')
 
-const BUNDLE = join(__dirname, '.cache/karma/specs.js')
-
-/** With `--short`, as in `npm test`: the main specs of IndexedDB, WebCrypto and websockets. The others run only in Node then. */
+const ALL_SPECS = '{test,*/test}/**/*.spec.ts'
+/** With `--short`, as in `npm test`: the main specs of IndexedDB, WebCrypto and websockets. `--rest` runs the others. */
 const SHORT_SPECS = [
   '{test,*/test}/**/*.browser.spec.ts',
   'test/{channel,conformance}/*.spec.ts',
@@ -25,9 +26,13 @@ module.exports = async (config) => {
     process.env.FIREFOX_BIN = firefox
     installed.push('Firefox')
   }
-  await bundleSpecs(
-    process.env.SPECS ?? (config.short ? SHORT_SPECS : '{test,*/test}/**/*.spec.ts')
+  const leftOut = config.rest ? listSpecs(SHORT_SPECS) : []
+  const bundle = await bundleSpecs(
+    listSpecs(process.env.SPECS ?? (config.short ? SHORT_SPECS : ALL_SPECS)).filter(
+      (spec) => !spec.endsWith('.node.spec.ts') && !leftOut.includes(spec)
+    )
   )
+  const titles = process.env.TEST_LONG === undefined ? QUICK_TITLES : LONG_TITLES
   const { close: _, ...serviceNodes } = await startServiceNodes()
 
   config.set({
@@ -38,8 +43,9 @@ module.exports = async (config) => {
       'karma-firefox-launcher',
       { 'reporter:counts': ['type', CountsReporter] }
     ],
-    files: [BUNDLE, { pattern: `${BUNDLE}.map`, included: false }],
+    files: [bundle, { pattern: `${bundle}.map`, included: false }],
     client: {
+      args: config.short ? ['--grep', titles] : [],
       mocha: { timeout: TIMEOUT_MS, forbidOnly: process.env.CI !== undefined },
       serviceNodes, // test/browser/service-nodes.ts reads them
       env: { FC_SEED: process.env.FC_SEED, TEST_LONG: process.env.TEST_LONG }
@@ -65,15 +71,23 @@ module.exports = async (config) => {
   })
 }
 
-/** Prints the counts as mocha does, for scripts/test.js and .ci/run. */
+/** Prints how far the run is, and then the counts as mocha does. scripts/test.js reads both. */
 function CountsReporter() {
+  this.onSpecComplete = ({ lastResult: { success, failed, total } }, { suite }) => {
+    if ((success + failed) % 25 === 0) {
+      console.log(`\n${success + failed} of ${total} tests, now ${suite[0]}`)
+    }
+  }
   this.onRunComplete = (_, { success, failed }) => {
     console.log(`\n  ${success} passing\n  ${failed} failing`)
   }
 }
 
-async function bundleSpecs(patterns) {
-  const specs = listSpecs(patterns).filter((spec) => !spec.endsWith('.node.spec.ts'))
+/** Returns the path of the bundle. Each run has its own, because several run at a time. */
+async function bundleSpecs(specs) {
+  const folder = mkdtempSync(join(tmpdir(), 'waku-light-karma-'))
+  process.on('exit', () => rmSync(folder, { recursive: true }))
+  const outfile = join(folder, 'specs.js')
   // mocha ignores unhandled rejections; thrown, they fail the running test
   const setup = "addEventListener('unhandledrejection', ({ reason }) => { throw reason })"
   await build({
@@ -85,7 +99,7 @@ async function bundleSpecs(patterns) {
       resolveDir: __dirname
     },
     bundle: true,
-    outfile: BUNDLE,
+    outfile,
     sourcemap: true,
     target: 'es2022',
     external: ['waku-light-service-node'], // runs in this process
@@ -93,4 +107,5 @@ async function bundleSpecs(patterns) {
     logOverride: { 'empty-import-meta': 'silent' }, // only for the prover's worker, which test/interop runs
     define: { global: 'globalThis' }
   })
+  return outfile
 }

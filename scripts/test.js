@@ -1,59 +1,81 @@
-// `npm test`: runs the specs in Node and in browsers at the same time, and ends with one line that sums up both.
-// With --long, it runs the long form of the specs that have one.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { fileURLToPath } from 'node:url'
-import { stripVTControlCharacters } from 'node:util'
+// `npm test` runs the quick tests, and `npm run test:long` all others. test/specs.cjs says which test belongs where.
+// Names after `--` select parts, as in `npm run test:long -- node firefox`.
+import { globSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { resolve } from 'node:path'
 import { findChromium } from '../test/helpers/browsers.ts'
+import { LONG_TITLES, listSpecs, QUICK_TITLES } from '../test/specs.cjs'
+import { runJobs } from './lib/jobs.ts'
 
-/** A warning of our packages or of Node.js, or one in a browser's console. A test that expects one catches it. */
-const WARNING = /(?<![\w'"`-])(waku-light[a-z-]*: |\(node:\d+\) |WARN: ).*/g
+const NODE_SPECS = listSpecs('{test,*/test}/**/*.spec.ts').filter(
+  (spec) => !spec.endsWith('.browser.spec.ts')
+)
+const LONG_FORM = { TEST_LONG: '1' }
+/** Without a seed, these commands draw one. */
+const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
 
-const long = { TEST_LONG: '1', SPECS: 'test/**/*.browser.spec.ts' }
-const env = {
-  ...process.env,
-  ...(process.argv.includes('--long') && long),
-  CHROME_BIN: findChromium() // before the runners start, because only one can install it
+const QUICK = {
+  // Most specs also wait for timers and sockets, so more processes than cores help.
+  node: mocha(`--grep "${QUICK_TITLES}" --jobs ${Math.max(6, availableParallelism())}`, NODE_SPECS),
+  chromium: karma('Chromium', '--short')
 }
 
-const [node, browsers] = await Promise.all([
-  run('mocha/bin/mocha.js', [], (text) => process.stdout.write(text)),
-  run('karma/bin/karma', ['start', 'karma.conf.cjs', '--short'], () => {})
-])
-const [passed, failed, skipped] = ['passed', 'failed', 'skipped'].map(
-  (name) => node[name] + browsers[name]
+/** The longest parts come first. */
+const LONG = {
+  node: { ...mocha(`--grep "${LONG_TITLES}" --jobs 4`, NODE_SPECS), env: LONG_FORM },
+  reach: script('test/reach/main.ts'),
+  firefox: karma('Firefox'),
+  interop: interop(),
+  chromium: karma('Chromium', '--rest'),
+  'chromium-long': karma('Chromium', '--short', LONG_FORM),
+  'chaos-pages': script(`test/chaos/main.ts --channel${SEED}`),
+  chaos: script(`test/chaos/main.ts --count 5${SEED}`),
+  mini: {
+    ...mocha('--jobs 2 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),
+    env: { LIGHT_NODE: 'mini' }
+  },
+  fuzz: script(`--expose-gc test/fuzz/main.ts --frames 30000${SEED}`)
+}
+
+const isLong = process.argv.includes('--long')
+const parts = isLong ? LONG : QUICK
+const names = process.argv.slice(2).filter((name) => name !== '--long')
+const unknown = names.find((name) => !Object.hasOwn(parts, name))
+if (unknown !== undefined) {
+  console.error(`There is no part '${unknown}'. The parts are: ${Object.keys(parts).join(', ')}.`)
+  process.exit(2)
+}
+
+process.env.CHROME_BIN = findChromium() // before the parts start, because only one can install it
+process.env.NODE_COMPILE_CACHE ??= resolve('.cache/compiled')
+const { failed } = await runJobs(
+  names.length === 0 ? parts : Object.fromEntries(names.map((name) => [name, parts[name]])),
+  { lanes: isLong ? 3 : 2, intervalMs: isLong ? 30_000 : 10_000, print: console.log }
 )
-console.log(browsers.output)
-console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
 process.exitCode = failed === 0 ? 0 : 1
 
-/**
- * Runs a test runner, and reads its counts. A runner that breaks without a failing test counts as one failure, and so does each warning.
- *
- * @param {string} script
- * @param {string[]} args
- * @param {(text: string) => void} onOutput
- * @returns {Promise<{ output: string, passed: number, failed: number, skipped: number }>}
- */
-async function run(script, args, onOutput) {
-  const file = fileURLToPath(new URL(`../node_modules/${script}`, import.meta.url))
-  const child = spawn(process.execPath, [file, ...args], { env })
-  let output = ''
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding('utf8').on('data', (text) => {
-      output += text
-      onOutput(text)
-    })
-  }
-  const [code] = await once(child, 'close')
-  const warnings = code === 0 ? (output.match(WARNING) ?? []) : []
-  for (const warning of warnings) console.log(`A test has printed a warning: ${warning}`)
-  const count = (word) =>
-    Number(new RegExp(`^ +(\\d+) ${word}`, 'm').exec(stripVTControlCharacters(output))?.[1] ?? 0)
-  return {
-    output,
-    passed: count('passing'),
-    failed: Math.max(count('failing'), code === 0 ? warnings.length : 1),
-    skipped: count('pending')
-  }
+function mocha(args, specs) {
+  return { command: `mocha --parallel --require test/progress.ts ${args}`, specs }
+}
+
+function karma(browser, flag = '', env = {}) {
+  return { command: `karma start karma.conf.cjs ${flag}`, env: { ...env, BROWSERS: browser } }
+}
+
+function script(args) {
+  return { command: `node --import=./scripts/use-sources.js ${args}`, mayWarn: true }
+}
+
+/** Runs the other implementations, and then go-waku again with the small host. */
+function interop() {
+  const specs = globSync('test/interop/*.spec.ts').sort()
+  const onMini = specs.filter((spec) =>
+    /go-waku-(conformance|discovery|filter|service-node|store-node)/.test(spec)
+  )
+  const commands = [
+    'npm run --silent pretest:interop',
+    mocha(`--jobs 2 ${specs.join(' ')}`).command,
+    `LIGHT_NODE=mini ${mocha(`--jobs 2 ${onMini.join(' ')}`).command}`
+  ]
+  return { command: commands.join(' && '), specs, mayWarn: true }
 }

@@ -16,14 +16,11 @@ export function mochaGlobalSetup(): void {
 
 /** Runs once for each file, since mocha runs files in parallel. */
 export const mochaHooks = {
-  beforeAll(this: Mocha.Context): void {
+  beforeAll(): void {
     // Makes mocha fail the running test on an unhandled rejection, which it would ignore.
     process.on('unhandledRejection', (reason) => {
       throw reason
     })
-    if (process.env.TEST_LONG !== undefined) {
-      keepLongTests(this.test?.parent as Mocha.Suite)
-    }
   },
 
   /** A parallel run sends failures as JSON. One with a bigint would hide itself, and all results of its file. */
@@ -53,18 +50,6 @@ export const mochaHooks = {
       await new Promise((resolve) => setTimeout(resolve, 10).unref())
     }
   }
-}
-
-/** In a file that marks its tests with `[long]`, the others have no long form, and `npm test` has run them. */
-function keepLongTests(root: Mocha.Suite): void {
-  const isMarked = ({ title }: Mocha.Test): boolean => title.endsWith('[long]')
-  const marking = new Set<string | undefined>()
-  root.eachTest((test) => isMarked(test) && marking.add(test.file))
-  const prune = (suite: Mocha.Suite): void => {
-    suite.tests = suite.tests.filter((test) => isMarked(test) || !marking.has(test.file))
-    suite.suites.forEach(prune)
-  }
-  prune(root)
 }
 
 function listOpen(): string[] {

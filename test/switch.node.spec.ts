@@ -168,7 +168,7 @@ describe('npm run switch', () => {
     expect(listUnpublishable(app)).to.eql(['core/package.json'])
   })
 
-  it('goes on if the registry lacks the SDK that it replaces, but no other package', async () => {
+  it('goes on if the registry lacks the SDK that it replaces, but no other package [slow]', async () => {
     const registry = createServer((_, response) => response.writeHead(404).end('{}'))
     await once(registry.listen(0, '127.0.0.1'), 'listening')
     const { env } = process

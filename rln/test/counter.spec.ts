@@ -130,7 +130,7 @@ describe('RLN counter', () => {
     }
   })
 
-  it(`gives out no id twice, across devices, tabs, crashes and clock changes (seed ${seed})`, async () => {
+  it(`gives out no id twice, across devices, tabs, crashes and clock changes (seed ${seed}) [long]`, async () => {
     const step = fc.record({
       device: fc.nat(1),
       jumpMs: fc.oneof(fc.constant(0), fc.integer({ min: -2 * EPOCH_MS, max: 3 * EPOCH_MS })),

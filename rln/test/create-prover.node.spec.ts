@@ -73,7 +73,7 @@ describe('createProver in Node', () => {
     expect((await expectCode(proof.prepare(), 'ERR_RLN_FILES')).message).to.include('SHA-256')
   })
 
-  it("says that it got the app's page instead of a file, with or without a slash after the folder", async () => {
+  it("says that it got the app's page instead of a file, with or without a slash after the folder [slow]", async () => {
     const server = createServer((_, response) => response.end('<!DOCTYPE html><title>App</title>'))
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/base/rln`
@@ -113,7 +113,7 @@ describe('createProver in Node', () => {
     expect(await readdir(folder)).to.eql([])
   })
 
-  it('shares its counter file between processes, also with one that is killed while it holds the lock', async () => {
+  it('shares its counter file between processes, also with one that is killed while it holds the lock [slow]', async () => {
     const script = `import { createCounterStore } from '${import.meta.resolve('../src/platform.ts')}'
       import { writeSync } from 'node:fs'
       const store = createCounterStore(process.argv[1])

@@ -10,7 +10,7 @@ describe('waku-light-sdk without a connection', () => {
   collectWarnings()
   afterEach(() => rig.close())
 
-  it('does not wait for a silent node, and lists only the one that has answered', async () => {
+  it('does not wait for a silent node, and lists only the one that has answered [slow]', async () => {
     const nodes = await rig.pair()
     const links = [await rig.link(nodes[0]), await rig.link(nodes[1])]
     for (const [index, link] of links.entries()) {
@@ -29,7 +29,7 @@ describe('waku-light-sdk without a connection', () => {
     expect(nodes.map((one) => one.messageCount())).to.deep.equal([2, 2])
   })
 
-  it('gives up sending after its time, and sends nothing afterwards', async () => {
+  it('gives up sending after its time, and sends nothing afterwards [long]', async () => {
     const link = await rig.link(await rig.service())
     const { node, encoder, send, pages } = await rig.user([link])
     link.cut()

@@ -34,7 +34,7 @@ describe('waku-light-sdk under strain', () => {
     expect((await pages()).flat()).to.deep.equal(texts)
   })
 
-  it('gets a burst through the default limits of our model of logos-delivery', async () => {
+  it('gets a burst through the default limits of our model of logos-delivery [slow]', async () => {
     const model = await ReferenceNode.start({ release: '0.38', ...NETWORK })
     rig.add({ close: () => model.stop() })
     const { send, listen, pages } = await rig.user([model])
@@ -46,7 +46,7 @@ describe('waku-light-sdk under strain', () => {
     expect((await pages()).flat()).to.have.members(numbers(20))
   })
 
-  it('moves a query, a subscription and sending to the other node', async () => {
+  it('moves a query, a subscription and sending to the other node [slow]', async () => {
     const nodes = await rig.pair()
     const [first, second] = nodes
     const { node, decoder, send, listen } = await rig.user([first], {
@@ -70,12 +70,12 @@ describe('waku-light-sdk under strain', () => {
   })
 
   for (const way of ['hangUp, dial', 'dial, hangUp'] as const) {
-    it(`loses no ephemeral message after subscribe, once its nodes are replaced by ${way}`, async () => {
+    it(`loses no ephemeral message after subscribe, once its nodes are replaced by ${way} [slow]`, async () => {
       expect(await replaceNodes(rig, way)).to.deep.equal([true, true])
     })
   }
 
-  it('does not move a subscription back to nodes that were replaced earlier', async () => {
+  it('does not move a subscription back to nodes that were replaced earlier [slow]', async () => {
     const create = () => Promise.all([rig.service(), rig.service()])
     const [first, second, third] = [await create(), await create(), await create()]
     const { node, listen } = await rig.user([...first, ...second])
@@ -283,7 +283,7 @@ describe('waku-light-sdk under strain', () => {
     expect(warnings.join()).to.include('quota').and.include('expired')
   })
 
-  it('sends 900 kB where the network relays that', async () => {
+  it('sends 900 kB where the network relays that [slow]', async () => {
     const message = { payload: new Uint8Array(900_000) }
     const { node, encoder, listen } = await rig.user([
       await rig.service({ maxMessageBytes: 2 ** 20 })

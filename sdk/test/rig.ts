@@ -1,3 +1,4 @@
+import { generateKeyPair } from '@libp2p/crypto/keys'
 import type * as Ours from 'waku-light-sdk'
 import {
   createServiceNode,
@@ -68,7 +69,11 @@ export class Rig extends Resources {
   }
 
   async service(options: ServiceNodeOptions = {}): Promise<Service> {
-    const node = this.add(await createServiceNode({ ...NETWORK, standalone: true, ...options }))
+    // Node has Ed25519 built in. The default, secp256k1, makes each handshake much slower.
+    const privateKey = await generateKeyPair('Ed25519')
+    const node = this.add(
+      await createServiceNode({ ...NETWORK, standalone: true, privateKey, ...options })
+    )
     return Object.assign(node, {
       address: node.multiaddrs.find((one) => one.includes('/ws/')) ?? ''
     })

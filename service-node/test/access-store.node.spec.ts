@@ -4,7 +4,6 @@ import { messageHash, toHex, type WakuMessage } from 'waku-light/message'
 import { encodeWakuMessage } from 'waku-light/wire'
 import type { ServiceNodeOptions } from 'waku-light-service-node'
 import { createDatabase, findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
-import { isLong } from '../../test/helpers/property.ts'
 import { Refusal } from '../src/access/refusal.ts'
 import { VisiblePages } from '../src/access/visible-pages.ts'
 import type { Pages } from '../src/archive/archive.ts'
@@ -38,8 +37,8 @@ const MESSAGES = TOPICS.map((contentTopic, index) =>
 )
 const VISIBLE = MESSAGES.filter(({ contentTopic }) => contentTopic === MINE)
 
-for (const kind of isLong ? ['SQLite', 'PostgreSQL'] : ['SQLite']) {
-  describe(`the store of a restricted node: ${kind}`, () => {
+for (const kind of ['SQLite', 'PostgreSQL']) {
+  describe(`the store of a restricted node: ${kind}${kind === 'SQLite' ? '' : ' [slow]'}`, () => {
     const resources = new Resources()
     const base = { now: () => NOW, resume: false }
     let database: string

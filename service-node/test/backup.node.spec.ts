@@ -79,7 +79,7 @@ describe('the SQLite file of a node', () => {
   }
 
   describe('backup', () => {
-    it('has every message that was acknowledged before it, while pushes go on', async () => {
+    it('has every message that was acknowledged before it, while pushes go on [slow]', async () => {
       const node = await resources.node({ database: file, standalone: true })
       const client = await resources.client()
       const acknowledged: string[] = []
@@ -240,7 +240,7 @@ describe('the SQLite file of a node', () => {
       expect((await fill(2)).count).to.equal(9)
     })
 
-    it('keep a second node out under every name, also after a copy of all files', async () => {
+    it('keep a second node out under every name, also after a copy of all files [slow]', async () => {
       await fill(1)
       for (const name of readdirSync(directory)) {
         readFileSync(join(directory, name))

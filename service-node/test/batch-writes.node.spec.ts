@@ -14,7 +14,7 @@ const NETWORK = { clusterId: 42, shards: [0] }
 const CONTENT_TOPIC = '/test/1/joined/bytes'
 
 describe('batchWrites with mplex', () => {
-  it('loses no data in concurrent small and large writes', async () => {
+  it('loses no data in concurrent small and large writes [long]', async () => {
     const listen = ['/ip4/127.0.0.1/tcp/0/ws']
     const node = await createServiceNode({ ...NETWORK, listen, standalone: true })
     const libp2p = await createLibp2p({

@@ -61,9 +61,9 @@ describe('the buffers of a node', () => {
   }
 
   for (const [name, { muxer, needsWebSocket, run }] of Object.entries(HOARDINGS)) {
-    const isOverTcp = !needsWebSocket && (isLong || name.startsWith('an unfinished'))
-    for (const transport of isOverTcp ? (['ws', 'tcp'] as const) : (['ws'] as const)) {
-      it(`count ${name} over ${transport}, and a slow client stays`, async () => {
+    for (const transport of needsWebSocket ? (['ws'] as const) : (['ws', 'tcp'] as const)) {
+      const tag = transport === 'ws' && name.includes('unfinished') ? '' : ' [slow]'
+      it(`count ${name} over ${transport}, and a slow client stays${tag}`, async () => {
         const node = await start({ maxIncomingBytes: MAX_BYTES })
         const finishPush = await startPush(await connect(node, '127.0.0.3'), 100_000)
         const stranger = await connect(node, '127.0.0.2', { transport, muxer })
@@ -101,7 +101,7 @@ describe('the buffers of a node', () => {
     expect(await evictions(node)).to.equal(0)
   })
 
-  it('keep relaying to a peer that has fallen behind by more than 16 MiB', async () => {
+  it('keep relaying to a peer that has fallen behind by more than 16 MiB [slow]', async () => {
     // The clock stands still, because the peer does not archive a message that arrives over 20 s late.
     const options = { maxMessageBytes: 1_100_000, now: () => NOW }
     const node = await start(options)
@@ -146,10 +146,7 @@ describe('the buffers of a node', () => {
     expect(await evictions(node)).to.equal(0)
   })
 
-  it('take a large push on every stream at once, with a raised maxMessageBytes', async function () {
-    if (!isLong) {
-      this.skip()
-    }
+  it('take a large push on every stream at once, with a raised maxMessageBytes [slow]', async () => {
     const node = await start({ maxMessageBytes: 2 ** 20 })
     const stranger = await connect(node, '127.0.0.2', { muxer: 'mplex', transport: 'tcp' })
     const finishers = []
@@ -161,7 +158,7 @@ describe('the buffers of a node', () => {
     }
   })
 
-  it('take many large pushes of a light node at once', async () => {
+  it('take many large pushes of a light node at once [slow]', async () => {
     const network = { clusterId: CLUSTER, shards: [0] }
     const node = await start()
     const light = await createLightNode({ serviceNodes: [addressOf(node)], network })
@@ -233,7 +230,7 @@ describe('the buffers of a node', () => {
     )
   })
 
-  it('let the neighbours of a slow client query, up to twelve unread pages for the address', async () => {
+  it('let the neighbours of a slow client query, up to twelve unread pages for the address [slow]', async () => {
     const { node, reader, answered, askWithoutReading } = await startWithFullPage()
     await askWithoutReading(20)
     await waitFor('eight pages', async () => (await answered()) >= 8)

@@ -14,7 +14,7 @@ describe('waku-light-service-node with a certificate', () => {
   const resources = new Resources()
   afterEach(() => resources.release())
 
-  it('reloads the certificate when its files have changed', async () => {
+  it('reloads the certificate when its files have changed [slow]', async () => {
     const directory = resources.directory()
     const [cert, key] = [join(directory, 'cert.pem'), join(directory, 'key.pem')]
     const install = (prefix: string): void => {

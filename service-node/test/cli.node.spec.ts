@@ -132,7 +132,7 @@ describe('waku-light-service-node', () => {
     ])
   })
 
-  it('reports a database that it cannot open in one line and exits with code 1', async () => {
+  it('reports a database that it cannot open in one line and exits with code 1 [slow]', async () => {
     const file = join(resources.directory(), 'missing', 'archive.db')
     const { stdout, stderr, code } = await runCli(['--database', file, '--log-level', 'silent'])
     expect([stdout, code]).to.deep.equal(['', 1])
@@ -140,7 +140,7 @@ describe('waku-light-service-node', () => {
   })
 
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    it(`serves requests, logs JSON, and shuts down cleanly on ${signal}`, async () => {
+    it(`serves requests, logs JSON, and shuts down cleanly on ${signal}${signal === 'SIGTERM' ? '' : ' [slow]'}`, async () => {
       const files = resources.directory()
       const database = join(files, 'archive.db')
       const keyFile = join(files, 'key')

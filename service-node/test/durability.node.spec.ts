@@ -35,7 +35,7 @@ describe('durability', () => {
     return { child, address }
   }
 
-  it('keeps every acknowledged message when the process is killed [ST-13]', async () => {
+  it('keeps every acknowledged message when the process is killed [ST-13] [slow]', async () => {
     const file = join(resources.directory(), 'archive.db')
     const { child, address } = await spawnNode(file)
     const exited = once(child, 'exit')

@@ -18,7 +18,7 @@ describe(`a topic with ${SUBSCRIBERS} subscribers`, () => {
   const resources = new Resources()
   afterEach(() => resources.release())
 
-  it('delivers each message to all of them over their own connections [FI-5]', async () => {
+  it('delivers each message to all of them over their own connections [FI-5] [long]', async () => {
     const { multiaddrs: serviceNodes } = await resources.node({
       standalone: true,
       shards: [0],

@@ -20,7 +20,7 @@ const MESSAGES = 2
 describe('FilterSubscriptions', () => {
   afterEach(closeMemoryConnections)
 
-  it('pushes each message to many subscribers without blocking the event loop [FI-5]', async () => {
+  it('pushes each message to many subscribers without blocking the event loop [FI-5] [long]', async () => {
     let pushed = 0
     let streams = 0
     const connections = new Map<string, Connection>()

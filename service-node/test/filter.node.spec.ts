@@ -291,7 +291,7 @@ describe('filter pushes', () => {
     expect(texts).to.deep.equal([['first'], ['first', 'second']])
   })
 
-  it('buffers messages for a slow client up to a limit, without delaying other clients', async () => {
+  it('buffers messages for a slow client up to a limit, without delaying other clients [slow]', async () => {
     const node = await resources.node({
       standalone: true,
       admin: { port: 0 },

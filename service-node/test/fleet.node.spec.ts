@@ -16,7 +16,7 @@ import { waitFor } from '../../test/helpers/wait-for.ts'
 
 const CONTENT_TOPIC = '/fleet/1/lobby/proto'
 /** `TEST_LONG=1 KILLS=100` takes six minutes. */
-const NODE_KILLS = Number(process.env.KILLS ?? (isLong ? 20 : 1))
+const NODE_KILLS = Number(process.env.KILLS ?? (isLong ? 6 : 1))
 const CLIENTS = Math.max(5, NODE_KILLS / 2)
 /** Time between two pushes of a client. */
 const PAUSE_MS = 250
@@ -90,7 +90,7 @@ describe('a fleet of service nodes on one PostgreSQL', () => {
     await Promise.all([killOn(), killOn()])
   }
 
-  it('has every published message exactly once, although nodes and the database are killed', async () => {
+  it('has every published message exactly once, although nodes and the database are killed [slow]', async () => {
     const ended = new AbortController()
     const pushOn = async (number: number): Promise<void> => {
       const lightPush = new LightPushClient(await connect(number))

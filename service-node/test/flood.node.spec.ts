@@ -46,7 +46,7 @@ describe('the deployment of the guide', () => {
     expect(bytes).to.be.above(2.1 * MAX_FILE_BYTES)
   })
 
-  it('keeps its history, its users and its memory while another address floods it', async function () {
+  it('keeps its history, its users and its memory while another address floods it [slow]', async function () {
     const hasNginx = existsSync(isLong ? '/etc/debian_version' : NGINX)
     if (process.platform !== 'linux' || !hasNginx || !canRunUnprivileged()) {
       this.skip()

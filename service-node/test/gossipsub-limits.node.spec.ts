@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import { isLong } from '../../test/helpers/property.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { generateKey } from '../src/input/key-file.ts'
 import { resolveOptions } from '../src/input/resolve-options.ts'
@@ -38,7 +37,7 @@ describe('gossipsub in the node', () => {
     return { gossipsub, receive, cachedBytes }
   }
 
-  it('caches at most 16 MiB of messages, and has that room again when they expire', async () => {
+  it('caches at most 16 MiB of messages, and has that room again when they expire [slow]', async () => {
     const { gossipsub, receive, cachedBytes } = await create()
     for (const first of [0, 100]) {
       for (let mark = first; mark < first + 30; mark++) {
@@ -60,10 +59,7 @@ describe('gossipsub in the node', () => {
     expect(cachedBytes()).to.equal(10)
   })
 
-  it('remembers at most 50,000 ids', async function () {
-    if (!isLong) {
-      this.skip()
-    }
+  it('remembers at most 50,000 ids [slow]', async () => {
     const { gossipsub, receive } = await create()
     for (let count = 0; count < 51_000; count++) {
       await receive(Buffer.from(String(count)))

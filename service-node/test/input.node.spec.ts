@@ -170,7 +170,7 @@ describe('input as people type it', () => {
     ).to.have.length(1)
   })
 
-  it('refuses a retention of 0 if there are messages, and keeps them with an unlimited one', async () => {
+  it('refuses a retention of 0 if there are messages, and keeps them with an unlimited one [slow]', async () => {
     const database = `${resources.directory()}/a.db`
     const first = await resources.node({ database, standalone: true, now: () => 1n, resume: false })
     await push(await resources.client(), first.multiaddrs[0], encodeMessage({ timestamp: 1n }))

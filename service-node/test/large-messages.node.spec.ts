@@ -21,7 +21,7 @@ describe('a service node on a network that allows 1 MiB', () => {
   const resources = new Resources()
   afterEach(() => resources.release())
 
-  it('resumes from a peer whose pages are limited by count only', async () => {
+  it('resumes from a peer whose pages are limited by count only [slow]', async () => {
     const peer = await ReferenceNode.start(NETWORK)
     resources.add(() => peer.stop())
     for (let number = 0; number < 20; number++) {

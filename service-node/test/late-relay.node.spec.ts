@@ -76,7 +76,7 @@ describe('a message that no relay peer has got', () => {
     expect(relayed).to.deep.equal(['ahead', 'fresh', 'next'])
   })
 
-  it('is not acknowledged while the only peer has fallen behind, and reaches it later', async () => {
+  it('is not acknowledged while the only peer has fallen behind, and reaches it later [slow]', async () => {
     const node = await start()
     const link = new SlowLink({ kbitPerSecond: 1e7 })
     resources.add(() => link.close())

@@ -4,7 +4,6 @@ import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
-import { isLong } from '../../test/helpers/property.ts'
 import { startNginx } from './helpers/deployment.ts'
 import { readFixture } from './helpers/fixtures.ts'
 import { CLUSTER, CONTENT_TOPIC } from './helpers/messages.ts'
@@ -15,8 +14,8 @@ describe('the nginx sample of the guide', () => {
   const resources = new Resources()
   afterEach(() => resources.release())
 
-  it('serves a light node under a path, gives each address its own limit, and passes origins on', async function () {
-    if (!isLong || !existsSync('/etc/debian_version')) {
+  it('serves a light node under a path, gives each address its own limit, and passes origins on [slow]', async function () {
+    if (!existsSync('/etc/debian_version')) {
       this.skip()
     }
     const trusted = getCACertificates()

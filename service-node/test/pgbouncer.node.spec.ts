@@ -19,7 +19,7 @@ const SETTINGS = `SELECT ARRAY[current_setting('statement_timeout'), current_set
   current_setting('idle_in_transaction_session_timeout'), current_setting('synchronous_commit')] AS values`
 const OF_THE_NODE = [{ values: ['10s', '5s', '10s', 'on'] }]
 
-describe('PostgreSQL behind PgBouncer', () => {
+describe('PostgreSQL behind PgBouncer [slow]', () => {
   const resources = new Resources()
   let program: string
   let postgres: Postgres

@@ -22,7 +22,7 @@ function row(number: number): ArchivedMessage {
   return toArchivedMessage(TOPIC, decodeWakuMessage(encoded), encoded, NOW)
 }
 
-describe('PostgresArchive, shared by several nodes', () => {
+describe('PostgresArchive, shared by several nodes [slow]', () => {
   const resources = new Resources()
   const installation = findPostgres()
   let postgres: Postgres

@@ -40,7 +40,7 @@ function row(fields: Partial<WakuMessage> = {}): ArchivedMessage {
   return toArchivedMessage(TOPIC, decodeWakuMessage(encoded), encoded, NOW)
 }
 
-describe('PostgreSQL as it is deployed', () => {
+describe('PostgreSQL as it is deployed [slow]', () => {
   const resources = new Resources()
   let postgres: Postgres
   let database: string

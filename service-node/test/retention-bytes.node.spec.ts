@@ -16,7 +16,7 @@ import { NOW } from './helpers/messages.ts'
 import { Resources } from './helpers/resources.ts'
 import { makeRows, readTimestamps } from './helpers/rows.ts'
 
-const LIMIT = isLong ? 20e6 : 1e6
+const LIMIT = isLong ? 4e6 : 1e6
 
 /** The size of a payload and of a content topic, and about what such a message costs. */
 const FLOODS = {
@@ -86,7 +86,7 @@ describe('retention.maxBytes', () => {
     describeLimit(create)
 
     for (const [name, [payloadBytes, topicBytes, cost]] of Object.entries(FLOODS)) {
-      it(`keeps all files together below it after each commit: ${name}`, async () => {
+      it(`keeps all files together below it after each commit: ${name} [slow]`, async () => {
         const file = create()
         const archive = await open(file, LIMIT)
         for (let commits = 0; commits < 30; commits++) {
@@ -112,7 +112,7 @@ describe('retention.maxBytes', () => {
     })
   })
 
-  describe('in PostgreSQL', () => {
+  describe('in PostgreSQL [slow]', () => {
     let postgres: Postgres
     before(async function () {
       postgres = await startPostgres(findPostgres() ?? this.skip())

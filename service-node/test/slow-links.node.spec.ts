@@ -114,7 +114,7 @@ describe('a client on a slow link', () => {
   const isReset = ({ status }: Stream) => status !== 'open'
 
   for (const [muxer, init] of Object.entries({ yamux: {}, mplex: { muxers: [mplex()] } })) {
-    it(`gets a page that takes 100 s, with ${muxer}`, async () => {
+    it(`gets a page that takes 100 s, with ${muxer} [slow]`, async () => {
       const node = await start()
       await publish(node, 6)
       const { link, client } = await connectSlowly(node, init)
@@ -123,7 +123,7 @@ describe('a client on a slow link', () => {
     })
   }
 
-  it('uploads for 100 s, with the answer to a ping behind its messages', async () => {
+  it('uploads for 100 s, with the answer to a ping behind its messages [slow]', async () => {
     const { link, client } = await connectSlowly(await start())
     const answers = await Promise.all(
       [1, 2, 3, 4].map((mark) => push(client, link.address, large(150_000, mark)))
@@ -131,7 +131,7 @@ describe('a client on a slow link', () => {
     expect(answers.map(({ statusCode }) => statusCode)).to.deep.equal([200, 200, 200, 200])
   })
 
-  it('gets each push once while its stream waits behind a page', async () => {
+  it('gets each push once while its stream waits behind a page [slow]', async () => {
     const node = await start()
     await publish(node, 2)
     const { link, client } = await connectSlowly(node)
@@ -149,7 +149,7 @@ describe('a client on a slow link', () => {
     expect(pushes.streams).to.have.length(1)
   })
 
-  it('gets the pushes again that a dead link has swallowed', async () => {
+  it('gets the pushes again that a dead link has swallowed [slow]', async () => {
     let deadSinceMs = Infinity
     const node = await start({
       now: () =>
@@ -218,7 +218,7 @@ describe('a client on a slow link', () => {
     requestTimeoutMs: `${STORE}"unread"\\}`,
     idleTimeoutMs: IDLE
   })) {
-    it(`is held to the ${option} that the operator gives`, async () => {
+    it(`is held to the ${option} that the operator gives [slow]`, async () => {
       const node = await start({ [option]: 80_000 })
       await publish(node, 10)
       const { link, client } = await connectSlowly(node)

@@ -17,7 +17,7 @@ declare global {
 }
 
 /** Covers what needs a real browser with a disk: tabs, workers, a quota, cleared site data, crashes. */
-describe('createIndexedDbArchive in a real Chromium', () => {
+describe('createIndexedDbArchive in a real Chromium [slow]', () => {
   let testPage: TestPage
   let folder: string
   let browser: BrowserContext

@@ -35,7 +35,7 @@ export function archiveContract(name: string, create: () => Promise<Archive>): v
         expect(await archive.count()).to.equal(3)
       })
 
-      it('accepts no messages, and more than a thousand', async () => {
+      it('accepts no messages, and more than a thousand [long]', async () => {
         expect(await archive.putMany([])).to.deep.equal([])
         const many = history(isLong ? 2_500 : 1_100)
         expect(await archive.putMany(many)).to.have.length(many.length)

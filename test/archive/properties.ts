@@ -112,7 +112,7 @@ export function archiveProperties(
   count: number
 ): void {
   describe(`${name} compared with a model (seed ${seed})`, () => {
-    it('returns the same messages as the model after random puts, prunes and walks', async () => {
+    it('returns the same messages as the model after random puts, prunes and walks [long]', async () => {
       const property = fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
         const [archive, model, reported] = [await create(), new Model(), [] as string[]]
         archive.onAdd((messages) => reported.push(...hashesOf(messages)))

@@ -155,7 +155,7 @@ describe('planRetention', () => {
     ])
   })
 
-  it(`removes just the excess, and leaves no hole among the readable messages (seed ${seed})`, () => {
+  it(`removes just the excess, and leaves no hole among the readable messages (seed ${seed}) [long]`, () => {
     const topics = fc.array(
       fc.array(fc.constantFrom(true, false, undefined), { maxLength: 60, size: 'max' })
     )

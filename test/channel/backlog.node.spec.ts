@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { type Channel, type Codec, text } from 'waku-light/channel'
+import { OUTBOX_DEFAULTS } from 'waku-light/outbox'
 import {
   DAY,
   HOUR,
@@ -89,7 +90,7 @@ inBothRoles('a consumer with a backlog', (it) => {
     expect(texts).to.deep.equal(missed)
   })
 
-  it('gets a message that reaches a node after its neighbours were pruned, and fetches none twice', async (world, open) => {
+  it('gets a message that reaches a node after its neighbours were pruned, and fetches none twice [slow]', async (world, open) => {
     await visit(world, open)
     const inbox = await open(SMALL)
     const texts = collect(inbox)
@@ -278,7 +279,7 @@ inBothRoles('a message that could not be decoded', (it) => {
     expect(texts).to.deep.equal(['v2 a'])
   })
 
-  it('is found by scrolling back after it was dropped, although only one node has it', async (world, open) => {
+  it('is found by scrolling back after it was dropped, although only one node has it [slow]', async (world, open) => {
     for (const [index, node] of world.network.nodes.entries()) {
       world.store([`v2 ${index}`], 3 * HOUR, [node])
     }
@@ -298,7 +299,7 @@ inBothRoles('a message that could not be decoded', (it) => {
     expect(textsOf(chat)).to.include.members(['v2 0', 'v2 1'])
   })
 
-  it('holds up no new message, and is tried a few times at a start and never later', async (world, open) => {
+  it('holds up no new message, and is tried a few times at a start and never later [slow]', async (world, open) => {
     world.store([...numbered('junk', 300), ...numbered('v1', 5)], HOUR)
     collect(await open({ ...SMALL, maxMessages: 1_000, codec: knowing(['v1']) }))
     await world.pass(5 * MINUTE)
@@ -315,6 +316,11 @@ inBothRoles('a message that could not be decoded', (it) => {
 })
 
 inBothRoles('a consumer that answers', (it) => {
+  // A channel has no option for this limit. sending.node.spec.ts fills the real one.
+  const { maxEntries } = OUTBOX_DEFAULTS
+  before(() => Object.assign(OUTBOX_DEFAULTS, { maxEntries: 100 }))
+  after(() => Object.assign(OUTBOX_DEFAULTS, { maxEntries }))
+
   it('gets a message again whose answer still waited when the channel was closed', async (world, open) => {
     world.store(['question'], HOUR)
     const tab = world.browser.openTab()
@@ -322,7 +328,7 @@ inBothRoles('a consumer that answers', (it) => {
     const inbox = await world.open({}, tab)
     await world.finish(inbox.synced())
     world.browser.isOffline = true
-    await world.finish(Promise.all(numbered('unsent', 1_000).map((data) => other.send(data))))
+    await world.finish(Promise.all(numbered('unsent', 100).map((data) => other.send(data))))
     const consuming = inbox.consume('bot', () => {
       inbox.send('answer').catch(() => {})
     })
@@ -349,21 +355,21 @@ inBothRoles('a consumer that answers', (it) => {
       inbox
         .consume('bot', async ({ data, isOwn }) => {
           if (!isOwn) {
-            const sends = numbered(data, 101).map(answer)
+            const sends = numbered(data, 11).map(answer)
             await (awaits && Promise.all(sends))
             handled++
           }
         })
         .catch((error) => outcomes.push(error))
       await world.pass(MINUTE)
-      expect([handled, outcomes.length]).to.deep.equal([awaits ? 9 : 10, 1_000])
+      expect([handled, outcomes.length]).to.deep.equal([awaits ? 9 : 10, 100])
       const flushing = inbox.flush({ timeoutMs: SECOND })
       expect(await world.failure(flushing)).to.have.property('code', 'ERR_NOT_STORED')
       world.browser.isOffline = false
-      while (outcomes.length < 1_111) {
+      while (outcomes.length < 121) {
         await world.pass(SECOND)
       }
-      expect(outcomes).to.deep.equal(Array(1_111).fill('queued'))
+      expect(outcomes).to.deep.equal(Array(121).fill('queued'))
     })
   }
 })

@@ -100,7 +100,7 @@ describe('the work of a channel', () => {
     expect(chat.status.unread).to.equal(1)
   })
 
-  it('catches up when more has arrived than may wait in memory', async () => {
+  it('catches up when more has arrived than may wait in memory [slow]', async () => {
     const { promise: started, resolve: start } = Promise.withResolvers<void>()
     const codec = text()
     const chat = await open({

@@ -97,7 +97,7 @@ describe('a client that a node refuses', () => {
     })
   }
 
-  it('says so, stops asking, and goes on when the app has logged in', async () => {
+  it('says so, stops asking, and goes on when the app has logged in [long]', async () => {
     const chat = await open(OPEN)
     const id = await chat.send('hello')
     await waitFor('the refusals', () => chat.status.error && chat.messages[0]?.status === 'failed')
@@ -145,7 +145,7 @@ describe('a client that a node refuses', () => {
     expect(subscribes).to.equal(1)
   })
 
-  it('does not keep asking whether a message is stored if it may only write', async () => {
+  it('does not keep asking whether a message is stored if it may only write [long]', async () => {
     isAllowed = ({ action }) => action === 'push'
     const chat = await open(OPEN)
     await chat.send('hello')
@@ -153,7 +153,7 @@ describe('a client that a node refuses', () => {
     expect(chat.messages[0]?.status).to.equal('published')
   })
 
-  it('polls the node that admits it, and leaves the other alone', async () => {
+  it('polls the node that admits it, and leaves the other alone [slow]', async () => {
     node = await connect(strict, await startNode({}))
     const components = { node, store: new StoreClient(node), archive: createMemoryArchive() }
     const resume = createResume(components, { contentTopics: [OPEN], pollIntervalMs: 100 })

@@ -36,7 +36,7 @@ describe('a channel with a raised maxMessageBytes', () => {
     return channel
   }
 
-  it('sends and receives large messages, though its storage was opened without the option', async () => {
+  it('sends and receives large messages, though its storage was opened without the option [slow]', async () => {
     const storage = { name: 'alice', open: openStorage.bind(undefined, undefined) }
     await open({ storage })
     const alice = await open({ storage, maxMessageBytes })
@@ -73,7 +73,7 @@ describe('a channel with a raised maxMessageBytes', () => {
 })
 
 describe('a tab with a raised maxMessageBytes', () => {
-  it('sends and receives through a leading tab without the option', async () => {
+  it('sends and receives through a leading tab without the option [slow]', async () => {
     const world = new World()
     try {
       await world.open({}, undefined, '/app/1/other/text')

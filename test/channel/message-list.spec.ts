@@ -64,7 +64,7 @@ describe('the identity of a message', () => {
 })
 
 describe('the message list', () => {
-  it(`is the same whatever the order in which copies arrive (seed ${seed})`, () => {
+  it(`is the same whatever the order in which copies arrive (seed ${seed}) [long]`, () => {
     const copies = fc.array(
       fc.record({
         id: fc.constantFrom('a', 'b', 'c', 'd'),

@@ -165,6 +165,20 @@ inBothRoles('sending', (it) => {
   })
 })
 
+describe('a channel without a connection', () => {
+  it('takes 1,000 messages, and refuses the next', async () => {
+    const world = new World()
+    try {
+      world.connectError = new Error('offline')
+      const chat = await world.open()
+      await world.finish(Promise.all(numbered('text', 1_000).map((data) => chat.send(data))))
+      expect(await world.failure(chat.send('more'))).to.include({ code: 'ERR_LIMIT_EXCEEDED' })
+    } finally {
+      world.end()
+    }
+  })
+})
+
 describe('closing a channel without a storage', () => {
   let world: World
   beforeEach(() => {

@@ -127,7 +127,7 @@ export class World {
   }
 }
 
-/** Declares a suite twice: for a channel in the tab that leads, and for one in another tab. */
+/** Declares a suite twice: for a channel in the tab that leads, and for one in another tab. `npm test` runs only the second. */
 export function inBothRoles(
   title: string,
   declare: (
@@ -138,7 +138,7 @@ export function inBothRoles(
   ) => void
 ): void {
   for (const leads of [true, false]) {
-    describe(`${title}, in a tab that ${leads ? 'leads' : 'does not lead'}`, () => {
+    describe(`${title}, in a tab that ${leads ? 'leads [slow]' : 'does not lead'}`, () => {
       declare((name, run) => {
         it(name, async () => {
           const world = new World()

@@ -4,7 +4,8 @@ import { simulate } from './simulation.ts'
 
 /** Short runs repeat the same histories; `npm run test:long` looks for new ones. */
 const FIRST = isLong ? seed : 1
-const RUNS = isLong ? 100 : 1
+/** After a large change, run `CHANNEL_RUNS=500`. A history takes over a second. */
+const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 20 : 1))
 /** Earlier versions lost or doubled messages, or ended the history early or never, with these seeds. */
 const INSTRUCTIVE = [11, 31, 35, 127, 201428, 747126444]
 
@@ -15,20 +16,20 @@ async function expectNoProblems(next: number, withRemovals = false): Promise<voi
 
 describe('openChannel in simulated time', () => {
   // A test for each history: together, they can take longer than the time limit of one test.
-  for (const next of [
-    ...INSTRUCTIVE,
-    ...Array.from({ length: RUNS }, (_, index) => FIRST + index)
+  for (const [next, tag] of [
+    ...INSTRUCTIVE.map((one) => [one, '[slow]'] as const),
+    ...Array.from({ length: RUNS }, (_, index) => [FIRST + index, '[long]'] as const)
   ]) {
-    it(`shows the same messages everywhere, each one once, with a true status (seed ${next})`, () =>
+    it(`shows the same messages everywhere, each one once, with a true status (seed ${next}) ${tag}`, () =>
       expectNoProblems(next))
   }
 
   for (let next = FIRST; next <= FIRST + RUNS / 4 + 1; next++) {
-    it(`never shows a removed message again, and never sends a cancelled one (seed ${next})`, () =>
+    it(`never shows a removed message again, and never sends a cancelled one (seed ${next}) [long]`, () =>
       expectNoProblems(next, true))
   }
 
-  it('plays the same history again for the same seed', async () => {
+  it('plays the same history again for the same seed [slow]', async () => {
     const withWrongClocksAndRetries = 101491
     expect(await simulate(withWrongClocksAndRetries)).to.deep.equal(
       await simulate(withWrongClocksAndRetries)

@@ -72,7 +72,8 @@ describe('openChannel, as time passes', () => {
     const ann = new Browser('ann', time)
     ann.isOffline = true
     const before = await open(ann)
-    const sending = before.send('hello')
+    const [tab] = ann.tabs
+    const sending = tab!.run(() => before.send('hello')) // so that its timers end with the tab
     await pass(MINUTE)
     const id = await sending
     await leave(ann, 29 * DAY)

@@ -6,7 +6,7 @@ import { chaos } from './run.ts'
 
 describe(`clients under network faults (seed ${seed})`, () => {
   // `npm run chaos` runs more seeds.
-  it('report nothing that contradicts the archives [RE-1]', async () => {
+  it('report nothing that contradicts the archives [RE-1] [slow]', async () => {
     const { violations, results } = await chaos(seed)
     expect(violations).to.deep.equal([])
     expect(results.pushes.length + results.walks.length).to.be.at.least(1)

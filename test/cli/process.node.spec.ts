@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
-import { isLong } from '../helpers/property.ts'
 import {
   cleanUp,
   command,
@@ -20,7 +19,7 @@ import { startWithHistory } from './scripted-service.ts'
 /** More than `--last` keeps in memory. */
 const COUNT = 7_000
 
-describe('waku-light with a long history, and as a process', () => {
+describe('waku-light with a long history, and as a process [slow]', () => {
   let folder: string
   let env: Record<string, string>
 
@@ -104,25 +103,23 @@ describe('waku-light with a long history, and as a process', () => {
     expect(last).to.not.include(first)
   })
 
-  if (isLong) {
-    it('needs no more memory for 100,000 messages than for 10,000 [long]', async () => {
-      const WAKU_LIGHT_NODE = await startWithHistory(100_000, 1n)
-      const measure = async (flag: string, count: number): Promise<number> => {
-        const MEMORY_FILE = join(folder, `${flag}${count}`)
-        const line = `waku history ${TOPIC} --json ${flag} ${count} | wc -l`
-        expect(await startShell(line, { WAKU_LIGHT_NODE, MEMORY_FILE }).ended).to.include({
-          code: 0,
-          stdout: `${count}\n`
-        })
-        return Number(readFileSync(MEMORY_FILE, 'utf8'))
-      }
-      const [baseline, forward, last] = await Promise.all([
-        measure('--limit', 10_000),
-        measure('--limit', 100_000),
-        measure('--last', 100_000)
-      ])
-      expect(forward).to.be.below(baseline + 5e6)
-      expect(last).to.be.below(baseline + 20e6)
-    })
-  }
+  it('needs no more memory for 100,000 messages than for 10,000', async () => {
+    const WAKU_LIGHT_NODE = await startWithHistory(100_000, 1n)
+    const measure = async (flag: string, count: number): Promise<number> => {
+      const MEMORY_FILE = join(folder, `${flag}${count}`)
+      const line = `waku history ${TOPIC} --json ${flag} ${count} | wc -l`
+      expect(await startShell(line, { WAKU_LIGHT_NODE, MEMORY_FILE }).ended).to.include({
+        code: 0,
+        stdout: `${count}\n`
+      })
+      return Number(readFileSync(MEMORY_FILE, 'utf8'))
+    }
+    const [baseline, forward, last] = await Promise.all([
+      measure('--limit', 10_000),
+      measure('--limit', 100_000),
+      measure('--last', 100_000)
+    ])
+    expect(forward).to.be.below(baseline + 5e6)
+    expect(last).to.be.below(baseline + 20e6)
+  })
 })

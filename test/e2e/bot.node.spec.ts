@@ -60,8 +60,11 @@ describe('the example bot', () => {
     return bot
   }
 
-  for (const key of isLong ? [undefined, createKey()] : [createKey()]) {
-    it(`answers each ${key ? 'encrypted' : 'plain'} command once through crashes, and none from before its first start`, async () => {
+  for (const [key, kills] of [
+    [undefined, 1],
+    [createKey(), KILLS]
+  ] as const) {
+    it(`answers each ${key ? 'encrypted' : 'plain'} command once through crashes, and none from before its first start [slow]`, async () => {
       const files = { url: join(folder, 'node.db'), directory: folder }
       const [node] = (await startFleet(1, files as Parameters<typeof startFleet>[1])) as [FleetNode]
       const args = [node.address, ...(key ? [`#${formatKey(key)}\n`] : [])]
@@ -81,7 +84,7 @@ describe('the example bot', () => {
       try {
         await chat.send({ nick: 'Ada', text: 'history' })
         await chat.flush()
-        for (let round = 1; round <= KILLS; round++) {
+        for (let round = 1; round <= kills; round++) {
           const bot = startBot(args, `${round}/${(round * 7) % COMMANDS_PER_KILL}.`)
           await waitFor('the first start', () => round > 1 || bot.output.includes('Join the room'))
           for (let index = 0; index < COMMANDS_PER_KILL; index++) {

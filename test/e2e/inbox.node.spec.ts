@@ -20,7 +20,7 @@ const TIMEOUT_MS = 150_000
 const PHOTO = { name: 'chat.webp', mimeType: 'image/webp', buffer: readFileSync('docs/chat.webp') }
 
 // One story: each test goes on where the one before has stopped.
-describe('the example inbox', () => {
+describe('the example inbox [slow]', () => {
   let server: PreviewServer
   let browser: Browser
   let first: ServiceNode

@@ -17,7 +17,7 @@ import { serveExample } from './serve-example.ts'
 const OUTAGES = Number(process.env['TEXT_OUTAGES'] ?? (isLong ? 3 : 1))
 const TOPIC = '/waku-light-text/1/notes/yjs'
 
-describe('the shared text', () => {
+describe('the shared text [slow]', () => {
   const cleanups: (() => unknown)[] = []
   let address: string
 

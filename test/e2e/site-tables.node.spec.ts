@@ -22,7 +22,7 @@ const REFERENCE = `| Property | Type | Default value | Description |
 | \`allowPrivateAddressesOfDiscoveredNodesAndTheirPeers\` | \`boolean\` |`
 
 // Renders the tables with the website's options and styles, which is much faster than building it.
-describe("the website's tables at a width of 360 px", () => {
+describe("the website's tables at a width of 360 px [slow]", () => {
   let browser: Browser
   let page: Page
 

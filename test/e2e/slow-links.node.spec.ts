@@ -68,7 +68,7 @@ const PROGRAMS: readonly Program[] = [
   }
 ]
 
-describe("the README's programs in Chromium, with a history of large messages", () => {
+describe("the README's programs in Chromium, with a history of large messages [slow]", () => {
   let server: Server
   let browser: Browser
   const cases = PROGRAMS.flatMap((program) => LINKS.map((speeds) => ({ program, speeds })))

@@ -7,7 +7,7 @@ import { expect } from 'chai'
 import { waitFor } from '../helpers/wait-for.ts'
 import { startSeededNode } from '../samples/seeded-node.ts'
 
-describe('npm start', () => {
+describe('npm start [slow]', () => {
   const slips = [
     [['--node', ''], {}, '--node is empty'],
     [['--fleet', '2.5'], {}, 'a whole number'],

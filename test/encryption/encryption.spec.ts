@@ -76,7 +76,7 @@ for (const kind of ['symmetric', 'asymmetric'] as const) {
       expect(new Set(await Promise.all(lengths)).size).to.equal(1)
     })
 
-    it('cannot be decrypted with another key, or after the message is altered or truncated', async () => {
+    it('cannot be decrypted with another key, or after the message is altered or truncated [long]', async () => {
       const { payload: bytes } = await encrypt(payload, to)
       const other = kind === 'symmetric' ? { key: createKey() } : createKeyPair()
       const isRejected = async (altered: Uint8Array<ArrayBuffer>, options: object) =>

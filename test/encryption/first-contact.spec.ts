@@ -157,7 +157,7 @@ describe('encrypted channels', () => {
     }
   })
 
-  it('take the messages of my other device for mine, with ownSigner only', async () => {
+  it('take the messages of my other device for mine, with ownSigner only [slow]', async () => {
     const codec = between(ada, agent)
     const compressed = secp256k1.getPublicKey(ada.privateKey, true)
     const devices = await Promise.all(

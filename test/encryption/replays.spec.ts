@@ -64,7 +64,7 @@ describe('encrypted, against replays', () => {
     }
   })
 
-  it('refuses what is too large for the format or the channel, or is not bytes', async () => {
+  it('refuses what is too large for the format or the channel, or is not bytes [slow]', async () => {
     const huge = new Uint8Array(2 ** 24)
     expect(await errorOf(encrypt(huge, { key }))).to.contain('MessageTooLargeError')
     const largest = await decrypt(await encrypt(huge.subarray(1), { key }), { key })

@@ -17,6 +17,7 @@ describe('downloadFile', () => {
   let other: ScriptedNode
   let reference: string
   let rows: readonly Stored[]
+  let uploaded: { reference: string; rows: readonly Stored[] } | undefined
   const download = (...nodes: ScriptedNode[]): Promise<Blob> =>
     downloadFile(connect([node, ...nodes]), reference)
 
@@ -32,8 +33,12 @@ describe('downloadFile', () => {
   beforeEach(async () => {
     node = new ScriptedNode()
     other = new ScriptedNode('other')
-    reference = await uploadFile(connect([node]), file, { contentTopic })
-    rows = [...node.archive.rows]
+    if (uploaded === undefined) {
+      const first = await uploadFile(connect([node]), file, { contentTopic })
+      uploaded = { reference: first, rows: [...node.archive.rows] }
+    }
+    ;({ reference, rows } = uploaded)
+    node.keep(rows)
     node.sentBytes = 0
   })
 
@@ -58,7 +63,7 @@ describe('downloadFile', () => {
     await expectSame(await download(other), file)
   })
 
-  it('reads a twin that has the hash of a part, with other borders between its fields', async () => {
+  it('reads a twin that has the hash of a part, with other borders between its fields [slow]', async () => {
     const toTwin = ({ payload, contentTopic: topic, timestamp }: WakuMessage): WakuMessage => ({
       payload: Uint8Array.from([...payload, 0x2f]),
       contentTopic: topic.slice(1, -1),
@@ -189,7 +194,7 @@ describe('downloadFile', () => {
     expect(error).to.include({ code: 'ERR_NO_USABLE_PEER' })
   })
 
-  it('works at nodes that cannot look up hashes, and reads little junk there', async () => {
+  it('works at nodes that cannot look up hashes, and reads little junk there [slow]', async () => {
     node.protocols = [LIGHT_PUSH_3_PROTOCOL, STORE_BETA4_PROTOCOL]
     node.keep([])
     reference = await uploadFile(connect([node]), file, { contentTopic })

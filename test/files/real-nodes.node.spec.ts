@@ -41,7 +41,7 @@ describe('files, over real connections', () => {
     }
   })
 
-  it('continues in both directions when the node restarts', async () => {
+  it('continues in both directions when the node restarts [slow]', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'waku-light-files-'))
     cleanUps.push(() => rmSync(folder, { recursive: true }))
     const files = { database: join(folder, 'messages.sqlite'), keyFile: join(folder, 'node.key') }
@@ -122,15 +122,13 @@ describe('files, over real connections', () => {
     })
   })
 
-  if (isLong) {
-    it('sends each part once at 100 kbit/s, although the file takes longer than a timestamp lasts [long]', async () => {
-      const link = new SlowLink({ kbitPerSecond: 100, roundTripMs: 300 })
-      cleanUps.push(() => link.close())
-      const nodes = [await startNode(), await startNode()]
-      const addresses = await Promise.all(nodes.map(({ address }) => link.relay(address)))
-      const clients = await connect(...addresses)
-      await transfer(clients, createBlob(390_000))
-      expect(Math.max(link.bytes.up, link.bytes.down)).to.be.below(1.1 * 390_000)
-    })
-  }
+  it('sends each part once at 100 kbit/s, although the file takes longer than a timestamp lasts [slow]', async () => {
+    const link = new SlowLink({ kbitPerSecond: 100, roundTripMs: 300 })
+    cleanUps.push(() => link.close())
+    const nodes = [await startNode(), await startNode()]
+    const addresses = await Promise.all(nodes.map(({ address }) => link.relay(address)))
+    const clients = await connect(...addresses)
+    await transfer(clients, createBlob(390_000))
+    expect(Math.max(link.bytes.up, link.bytes.down)).to.be.below(1.1 * 390_000)
+  })
 })

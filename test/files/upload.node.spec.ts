@@ -11,19 +11,26 @@ import { messageSizeBytes, toPubsubTopic } from 'waku-light/message'
 import { type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
 import { isLong } from '../helpers/property.ts'
 import { contentTopic, createBlob, expectSame, failureOf } from './blobs.ts'
-import { connect, ScriptedNode } from './network.ts'
+import { connect as connectClients, ScriptedNode } from './network.ts'
 import { useSkippedTime } from './skipped-time.ts'
+
+/** With parts of a tenth of the usual size, a small file shows the same as a large one. */
+const connect: typeof connectClients = (nodes, network, init) =>
+  connectClients(nodes, network, { maxMessageBytes: 15_360, ...init })
 
 describe('uploadFile', () => {
   const time = useSkippedTime()
-  const file = createBlob(1_000_000)
+  const megabyte = createBlob(1_000_000)
+  const file = createBlob(110_000)
   /** The messages of that file: eight parts and their list. */
   const MESSAGES = 9
   let node: ScriptedNode
   const upload = (options: Partial<UploadOptions> = {}, blob = file): Promise<string> =>
     uploadFile(connect([node]), blob, { contentTopic, ...options })
+  const uploadInFullParts = (options: Partial<UploadOptions>, blob = megabyte): Promise<string> =>
+    uploadFile(connectClients([node]), blob, { contentTopic, ...options })
   const expectStored = async (reference: string, blob = file): Promise<void> =>
-    await expectSame(await downloadFile(connect([node]), reference), blob)
+    await expectSame(await downloadFile(connectClients([node]), reference), blob)
 
   beforeEach(() => {
     node = new ScriptedNode()
@@ -54,10 +61,10 @@ describe('uploadFile', () => {
     expect(error).to.include({ parameter: 'pubsubTopic' })
   })
 
-  it('stores files of sizes around the borders of parts', async () => {
+  it('stores files of sizes around the borders of parts [long]', async () => {
     const sizes = [152_400, 152_576, 152_577, 245_000, ...(isLong ? [MAX_FILE_BYTES] : [])]
     for (const blob of sizes.map(createBlob)) {
-      const reference = await upload({}, blob)
+      const reference = await uploadInFullParts({}, blob)
       expect(reference.length).to.be.below(150)
       await expectStored(reference, blob)
     }
@@ -65,7 +72,7 @@ describe('uploadFile', () => {
 
   it('refuses wrong input before any traffic', async () => {
     const clients = connect([node])
-    const large = new Blob([...Array<Blob>(25).fill(file), 'x'])
+    const large = new Blob([...Array<Blob>(25).fill(megabyte), 'x'])
     const error = await failureOf(uploadFile(clients, large, { contentTopic }))
     expect(error).to.include({ code: 'ERR_LIMIT_EXCEEDED', limit: 25_000_000 })
     const calls: [string, unknown, unknown, unknown][] = [
@@ -156,7 +163,7 @@ describe('uploadFile', () => {
 
   it('makes parts smaller if they arrive too late to be stored', async () => {
     node.onPush = ({ payload }) => void time.advance(payload.length / 6) // 48 kbit/s
-    await expectStored(await upload())
+    await expectStored(await uploadInFullParts({}), megabyte)
     expect(node.pushed.length - node.archive.rows.length).to.be.within(1, 4)
   })
 
@@ -244,19 +251,20 @@ describe('uploadFile', () => {
   it("finds a node's lower size limit, also one that the list of parts exceeds", async () => {
     node.maxMessageBytes = 2_500
     const blob = createBlob(120_000)
-    await expectStored(await upload({}, blob), blob)
+    await expectStored(await uploadInFullParts({}, blob), blob)
     expect(node.pushed.length - node.archive.rows.length).to.be.below(30)
     node.maxMessageBytes = 1_000
-    expect(await failureOf(upload())).to.include({ statusCode: 420 })
+    expect(await failureOf(uploadInFullParts({}))).to.include({ statusCode: 420 })
   })
 
   it("keeps to the client's size limit, with room for proofs", async () => {
     const clients = connect([node], undefined, { maxMessageBytes: 20_000 })
     const proof = (): Uint8Array => new Uint8Array(335)
-    await expectStored(await uploadFile(clients, file, { contentTopic, proof }))
+    const blob = createBlob(192_000)
+    await expectStored(await uploadFile(clients, blob, { contentTopic, proof }), blob)
     expect(Math.max(...node.pushed.map(messageSizeBytes))).to.be.within(19_000, 20_000)
     const tiny = connect([node], undefined, { maxMessageBytes: 1_000 })
-    const error = await failureOf(uploadFile(tiny, file, { contentTopic }))
+    const error = await failureOf(uploadFile(tiny, megabyte, { contentTopic }))
     expect(error).to.include({ code: 'ERR_LIMIT_EXCEEDED' })
   })
 
@@ -271,13 +279,13 @@ describe('uploadFile', () => {
     })
     const waits: (number | undefined)[] = []
     const onProgress = ({ detail }: FileProgress) => waits.push(detail.waitingUntilMs)
-    await expectStored(await upload({ proof, onProgress }))
+    await expectStored(await uploadInFullParts({ proof, onProgress }), megabyte)
     expect(epochs).to.have.length(8)
     expect(node.pushed.every(({ rateLimitProof }) => rateLimitProof?.length === 335)).to.equal(true)
     expect(waits).to.contain(epoch() * 600_000)
   })
 
-  it('needs as many proofs as the guide says', async () => {
+  it('needs as many proofs as the guide says [long]', async () => {
     const costs = [
       [150_000, 1],
       ...(isLong
@@ -289,7 +297,7 @@ describe('uploadFile', () => {
     ]
     for (const [size = 0, expected] of costs) {
       let count = 0
-      await upload({ proof: () => new Uint8Array(335).fill(count++) }, createBlob(size))
+      await uploadInFullParts({ proof: () => new Uint8Array(335).fill(count++) }, createBlob(size))
       expect(count).to.equal(expected)
     }
   })

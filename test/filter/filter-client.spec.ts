@@ -128,7 +128,7 @@ describe('FilterClient, with scripted nodes', () => {
       await subscription.close()
     })
 
-    it('holds 250 topics for hours below the limits of both reference nodes', async () => {
+    it('holds 250 topics for hours below the limits of both reference nodes [long]', async () => {
       const world = new FilterWorld('logos-delivery', 'go-waku')
       const [, goWaku] = world.nodes
       limitRate(goWaku!, world.clock)

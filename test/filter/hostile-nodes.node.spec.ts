@@ -80,7 +80,7 @@ describe('FilterClient, with hostile nodes', () => {
     await stopScriptedNodes()
   })
 
-  it('receives 300 messages of one node while another one opens hundreds of bad streams [FI-12] [FI-14]', async () => {
+  it('receives 300 messages of one node while another one opens hundreds of bad streams [FI-12] [FI-14] [slow]', async () => {
     const [good, bad] = await Promise.all([startFilterNode(), startFilterNode()])
     const node = await startLightNode([good.address, bad.address])
     const received: StoredMessage[] = []
@@ -130,7 +130,7 @@ describe('FilterClient, with hostile nodes', () => {
     )
   })
 
-  it('holds back a node that pushes faster than the listener takes the messages [FI-12]', async () => {
+  it('holds back a node that pushes faster than the listener takes the messages [FI-12] [slow]', async () => {
     const count = isLong ? 150 : 80
     const far = await startFilterNode()
     const node = await startLightNode([far.address])
@@ -161,7 +161,7 @@ describe('FilterClient, with hostile nodes', () => {
     await subscription.close()
   })
 
-  it('closes the streams of a node beyond the first 512, and keeps receiving from another one [FI-14]', async () => {
+  it('closes the streams of a node beyond the first 512, and keeps receiving from another one [FI-14] [slow]', async () => {
     const [good, bad] = await Promise.all([startFilterNode(), startFilterNode()])
     const node = await startLightNode([good.address, bad.address])
     const received: StoredMessage[] = []

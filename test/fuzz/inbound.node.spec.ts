@@ -42,7 +42,7 @@ const HARMLESS = [
 /** Protocols that the client supports, and others that it does not. */
 const PROTOCOLS = [METADATA_PROTOCOL, METADATA_PROTOCOL, ECHO_PROTOCOL, '/no/such/protocol/1.0.0']
 
-describe(`unsolicited inbound streams (seed ${seed})`, () => {
+describe(`unsolicited inbound streams (seed ${seed}) [slow]`, () => {
   afterEach(async () => {
     await closeLightNodes()
     await stopScriptedNodes()

@@ -119,16 +119,16 @@ export class Archive {
   add(message: WakuMessage, pubsubTopic: string, arrivedAt = 0n): Stored {
     const hash = toHex(messageHash(pubsubTopic, message))
     const storedTime = message.timestamp ? message.timestamp : arrivedAt
-    const digest = sha256
-      .create()
-      .update(new TextEncoder().encode(message.contentTopic))
-      .update(message.payload)
-      .digest()
+    let digest: string | undefined
     const stored: Stored = {
       message,
       pubsubTopic,
       hash,
-      digest: toHex(digest),
+      // Only the earlier protocols need it, and hashing is most of the work for a large message.
+      get digest() {
+        const topic = new TextEncoder().encode(message.contentTopic)
+        return (digest ??= toHex(sha256.create().update(topic).update(message.payload).digest()))
+      },
       storedTime,
       receivedTime: Math.fround(Number(storedTime) / 1e9)
     }

@@ -2,6 +2,7 @@ import { Resources } from '../../service-node/test/helpers/resources.ts'
 
 /**
  * Returns an `it` for tests that mostly wait in real time. They all start when the first one does, and each gets its own resources.
+ * So only their suite can be `[slow]` or `[long]`.
  */
 export function sideBySide(timeoutMs: number) {
   const tests: (() => void)[] = []

@@ -2,7 +2,8 @@
  * Shorter than the time limit of a test, so that the error names the condition that was not met.
  */
 const TIMEOUT_MS = 150_000
-const INTERVAL_MS = 10
+/** The pause grows from 5 ms to this, because asking a page or a process takes the time that it needs for its work. */
+const MAX_PAUSE_MS = 100
 
 /** Polls until `condition` returns a truthy value, and returns it. */
 export async function waitFor<T>(
@@ -10,7 +11,7 @@ export async function waitFor<T>(
   condition: () => T | Promise<T>
 ): Promise<Exclude<T, undefined | null | false | '' | 0>> {
   const deadline = Date.now() + TIMEOUT_MS
-  for (;;) {
+  for (let pauseMs = 5; ; pauseMs = Math.min(pauseMs * 1.2, MAX_PAUSE_MS)) {
     const value = await condition()
     if (value) {
       return value as Exclude<T, undefined | null | false | '' | 0>
@@ -18,6 +19,6 @@ export async function waitFor<T>(
     if (Date.now() > deadline) {
       throw new Error(`did not happen within ${TIMEOUT_MS / 1000} s: ${what}`)
     }
-    await new Promise((resolve) => setTimeout(resolve, INTERVAL_MS))
+    await new Promise((resolve) => setTimeout(resolve, pauseMs))
   }
 }

@@ -105,7 +105,7 @@ function messageOf({ protocol, bytes }: FakeRequest): Uint8Array {
 }
 
 describe(`LightPushClient.push, with random nodes (seed ${seed})`, () => {
-  it('never exceeds its attempts, and never reports more than it knows [RE-1]', () =>
+  it('never exceeds its attempts, and never reports more than it knows [RE-1] [long]', () =>
     fc.assert(
       fc.asyncProperty(
         fc.array(script, { maxLength: 5 }),

@@ -199,7 +199,7 @@ for (const name of HOST_NAMES) {
       })
     }
 
-    it('gives up on a stream whose protocol is not negotiated in time', async () => {
+    it('gives up on a stream whose protocol is not negotiated in time [slow]', async () => {
       const { host } = await start({ optimisticNegotiation: false })
       const odd = await startOddNode({ streams: { [PROTOCOL]: hold } })
       const unanswered = await dial(host, odd.address)

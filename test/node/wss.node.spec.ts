@@ -29,7 +29,7 @@ describe('createLightNode over wss', () => {
     return answers
   }
 
-  it('connects only if the certificate of the node is trusted', async () => {
+  it('connects only if the certificate of the node is trusted [slow]', async () => {
     const { cert, key } = selfSignedCertificate()
     const file = join(folder, 'cert.pem')
     await writeFile(file, cert)

@@ -191,7 +191,7 @@ function check(scenario: Scenario): Promise<void> {
   })
 }
 
-describe(`createOutbox with random faults (seed ${seed})`, () => {
+describe(`createOutbox with random faults (seed ${seed}) [long]`, () => {
   it('loses no entry, sends none as two messages, keeps the order, and finishes all', async () => {
     await fc.assert(fc.asyncProperty(scenarios, check), { seed, numRuns: runs(200) })
   })

@@ -59,7 +59,7 @@ describe('an outbox at the model of the reference node', () => {
     expect(outbox.get(id)?.sent.length).to.be.above(1)
   })
 
-  it('proves nothing while the node is down', async () => {
+  it('proves nothing while the node is down [slow]', async () => {
     const { address } = server
     await server.stop()
     let proofs = 0

@@ -27,7 +27,7 @@ async function setUp(resources: Resources, options: Partial<ReferenceNodeOptions
   return { server, node }
 }
 
-describe('a busy node', () => {
+describe('a busy node [slow]', () => {
   const it = sideBySide(240_000)
   const count = isLong ? 200 : 80
 

@@ -78,7 +78,7 @@ describe('createServicePeers', () => {
     expect(new LightPushClient({ servicePeers })).to.be.instanceOf(LightPushClient)
   })
 
-  it('completes hundreds of requests without exceeding the limit on concurrent ones [RE-8]', async () => {
+  it('completes hundreds of requests without exceeding the limit on concurrent ones [RE-8] [long]', async () => {
     let running = 0
     let most = 0
     const service = await startScriptedNode({

@@ -21,7 +21,6 @@ import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import type { Resources } from '../../service-node/test/helpers/resources.ts'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { collect } from '../helpers/collect.ts'
-import { isLong } from '../helpers/property.ts'
 import { sideBySide } from '../helpers/side-by-side.ts'
 import { SlowLink } from '../helpers/slow-link.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -69,7 +68,7 @@ async function setUp(
   return { link, node, servers, serviceNodes, stored, connections, store: new StoreClient(node) }
 }
 
-describe('a slow link', () => {
+describe('a slow link [slow]', () => {
   const it = sideBySide(240_000)
 
   for (const timeoutMs of [undefined, 120_000]) {
@@ -114,19 +113,15 @@ describe('a slow link', () => {
     expect(link.bytes.down).to.be.below(1_700_000)
   })
 
-  if (isLong) {
-    it('lets loadOlder wait for a first page that takes longer than its 30 s', async (resources) => {
-      const { link, node } = await setUp(resources, 50, [11, 20_000])
-      const chat = await openChannel(contentTopic, { codec: bytes(), connect: async () => node })
-      resources.add(() => chat.close())
-      await waitFor('the first request', () =>
-        node.queues.some(({ service }) => service === 'store')
-      )
-      expect(await chat.loadOlder()).to.equal('end')
-      expect(chat.messages).to.have.length(11)
-      expect(link.bytes.down).to.be.below(250_000)
-    })
-  }
+  it('lets loadOlder wait for a first page that takes longer than its 30 s', async (resources) => {
+    const { link, node } = await setUp(resources, 50, [11, 20_000])
+    const chat = await openChannel(contentTopic, { codec: bytes(), connect: async () => node })
+    resources.add(() => chat.close())
+    await waitFor('the first request', () => node.queues.some(({ service }) => service === 'store'))
+    expect(await chat.loadOlder()).to.equal('end')
+    expect(chat.messages).to.have.length(11)
+    expect(link.bytes.down).to.be.below(250_000)
+  })
 
   it('gets smaller pages than a fast one, and larger ones when it is fast again', async (resources) => {
     const { link, store } = await setUp(resources, 200, [80, 20_000])
@@ -295,7 +290,7 @@ describe('a slow link', () => {
 })
 
 // The upload takes 16 of the 20 s that stores allow. Beside the tests above, a busy machine uses up the rest.
-describe('a link that is just fast enough', () => {
+describe('a link that is just fast enough [slow]', () => {
   const it = sideBySide(240_000)
 
   it('uploads 100 kB at 50 kbit/s once, although a second node could be asked', async (resources) => {

@@ -1,11 +1,14 @@
 // Opens what each release has stored. write-data.js says what that is.
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { build } from 'esbuild'
 import { Client } from 'pg'
 import { type Browser, chromium, type Page } from 'playwright-core'
+import { formatKey } from 'waku-light/encryption'
+import { describeFile, downloadFile } from 'waku-light/files'
+import { loadKeyFile } from 'waku-light/key-file'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { sqliteStorage } from 'waku-light/sqlite'
@@ -21,8 +24,12 @@ import { finishInbox } from './inbox.ts'
 
 declare const page: typeof dataPage
 
+/** One release for each variant of a format. 182939a added fields to the records of 3108709, without a new version. */
+const RELEASES = ['9615d23', 'e4b5b28', '3108709', '182939a', 'abe9f3f']
 const HISTORY = '/release/1/history/plain'
 const THREE_DAYS_MS = 3 * 24 * 3_600_000
+/** More than a page. */
+const MISSED = 120
 const countTo = (length: number) => Array.from({ length }, (_, index) => String(index))
 
 /** The prover needs a module, which the script of the page is not. */
@@ -51,8 +58,9 @@ describe('data that was stored', () => {
     site?.close()
   })
 
-  for (const release of ['9615d23', 'e4b5b28', '1ee0cee', '3108709', '182939a', '1adc5c5']) {
-    describe(`by ${release}`, () => {
+  for (const release of RELEASES) {
+    const isFirstOrLast = release === RELEASES[0] || release === RELEASES.at(-1)
+    describe(`by ${release}${isFirstOrLast ? '' : ' [slow]'}`, () => {
       const data = `test/releases/${release}/data`
       const facts = JSON.parse(readFileSync(`${data}/facts.json`, 'utf8'))
       let nowMs: number
@@ -126,8 +134,8 @@ describe('data that was stored', () => {
 
       it('has the archive, and fetches everything that was missed in three days', async () => {
         const lightPush = new LightPushClient(node)
-        for (const text of countTo(312).slice(12)) {
-          nowMs += THREE_DAYS_MS / 300
+        for (const text of countTo(12 + MISSED).slice(12)) {
+          nowMs += THREE_DAYS_MS / MISSED
           const payload = new TextEncoder().encode(text)
           await lightPush.push({ contentTopic: HISTORY, payload, timestamp: new Date(nowMs) })
         }
@@ -135,8 +143,8 @@ describe('data that was stored', () => {
         const readArchive = () => tab.evaluate((topic) => page.readArchive(topic), HISTORY)
         expect(await readArchive()).to.deep.equal({ texts: countTo(12), mark: 7 })
         await tab.evaluate((topic) => page.follow(topic), HISTORY)
-        await waitFor('all messages', async () => (await readArchive()).texts.length >= 312)
-        expect((await readArchive()).texts).to.deep.equal(countTo(312))
+        await waitFor('all messages', async () => (await readArchive()).texts.length >= 12 + MISSED)
+        expect((await readArchive()).texts).to.deep.equal(countTo(12 + MISSED))
       })
 
       it("has the outbox in today's states, and sends what was unfinished", async () => {
@@ -174,21 +182,33 @@ describe('data that was stored', () => {
         expect(await read('/release/1/chat/rfc26')).to.have.length(3)
       })
 
-      it('has the messages in PostgreSQL', async function () {
-        const postgres = await startPostgres(findPostgres() ?? this.skip())
-        try {
-          const client = new Client(postgres.url)
-          await client.connect()
-          await client.query(readFileSync(`${data}/postgres.sql`, 'utf8'))
-          await client.end()
-          await stop()
-          await start(postgres.url)
-          expect(await read(HISTORY)).to.deep.equal(countTo(12))
-        } finally {
-          await stop()
-          await postgres.stop()
-        }
-      })
+      if (facts.file !== undefined) {
+        it("has the file of a reference, and a bot's key", async () => {
+          expect(describeFile(facts.file)).to.include({ name: 'letter.txt', type: 'text/plain' })
+          const blob = await downloadFile({ store: new StoreClient(node) }, facts.file)
+          expect(await blob.text()).to.equal('Dear Grace')
+          const { publicKey } = await loadKeyFile(join(folder, 'bot.key'))
+          expect(formatKey(publicKey)).to.equal(facts.botKey)
+        })
+      }
+
+      if (existsSync(`${data}/postgres.sql`)) {
+        it('has the messages in PostgreSQL', async function () {
+          const postgres = await startPostgres(findPostgres() ?? this.skip())
+          try {
+            const client = new Client(postgres.url)
+            await client.connect()
+            await client.query(readFileSync(`${data}/postgres.sql`, 'utf8'))
+            await client.end()
+            await stop()
+            await start(postgres.url)
+            expect(await read(HISTORY)).to.deep.equal(countTo(12))
+          } finally {
+            await stop()
+            await postgres.stop()
+          }
+        })
+      }
 
       for (const [kind, ids] of Object.entries<string[]>(facts.inboxIds ?? {})) {
         it(`has a channel in ${kind} with its consumer, unread count, keys and unsent message`, async () => {
@@ -220,7 +240,7 @@ describe('data that was stored', () => {
         })
       }
 
-      for (const kind of facts.counters ? ['IndexedDB', 'SQLite'] : []) {
+      for (const kind of existsSync(`${data}/counters.db`) ? ['IndexedDB', 'SQLite'] : []) {
         it(`has the used message ids of a prover in ${kind}`, async () => {
           const quotas =
             kind === 'SQLite'

@@ -1,11 +1,17 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { CONNECTS, readExamples } from '../samples/examples.ts'
-import { type Expectation, itRuns } from '../samples/run.ts'
+import { readGuides } from '../samples/guides.ts'
+import { type Expectation, itRuns, type Sample, withoutRepeats } from '../samples/run.ts'
 
 const READS = { shows: /earlier/ }
 const FOLLOWS = { shows: /later/, isEndless: true }
 const CONFIRMS = { append: 'show(status, stored)', shows: /"published",true/ }
+const PUBLISHES = { append: 'show(status)', shows: /published/ }
 const SYNCS = /in-sync|reconciled/
+const SDK_CHAT = {
+  prepend: "const show = console.log, onSend = (send) => send('hello')",
+  shows: /earlier[^]*hello/
+}
 
 /** What the samples of each release do. Those that are not listed have to run to their end. */
 const RELEASES: Record<string, Record<string, Expectation>> = {
@@ -50,7 +56,7 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
     'docs/operating.md:69': CONNECTS,
     'docs/operating.md:86': CONNECTS,
     'docs/outbox.md:6': { shows: /stored/ },
-    'docs/publishing.md:6': { append: 'show(status)', shows: /published/ },
+    'docs/publishing.md:6': PUBLISHES,
     'docs/publishing.md:30': CONFIRMS,
     'docs/resume.md:6': FOLLOWS,
     'docs/resume.md:35': READS,
@@ -62,10 +68,7 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
     'README.md:76': { shows: /published[^]*earlier[^]*hello/ },
     'docs/bots.md:5': { shows: /You said: earlier/, isEndless: true },
     'docs/channel.md:107': { shows: /\d+ unread/ },
-    'docs/from-waku-sdk.md:119': {
-      prepend: "const show = console.log, onSend = (send) => send('hello')",
-      shows: /earlier[^]*hello/
-    },
+    'docs/from-waku-sdk.md:119': SDK_CHAT,
     'docs/resume.md:37': FOLLOWS
   },
   '182939a': {
@@ -75,6 +78,30 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
   '1adc5c5': {
     'docs/access.md:31': { shows: /\/ws\/p2p\// },
     'docs/files.md:6': { shows: /letter.txt 10 Dear Grace/ }
+  },
+  abe9f3f: {
+    'README.md:52': { shows: /Grace: earlier[^]*Ada: hello/ },
+    'docs/channel.md:6': { shows: /earlier[^]*"stored"/ },
+    'docs/connections.md:5': {
+      append: 'retryButton.onclick(); await node.close()',
+      shows: /closed/
+    },
+    'docs/encryption.md:6': { shows: /[\w-]{6}: hello/ },
+    'docs/from-waku-sdk.md:99': SDK_CHAT,
+    'docs/history.md:5': READS,
+    'docs/history.md:31': { append: 'await loadOlder()', shows: /payload/ },
+    'docs/history.md:61': READS,
+    'docs/history.md:73': READS,
+    'docs/live-messages.md:5': FOLLOWS,
+    'docs/outbox.md:5': { shows: /stored/ },
+    'docs/porting.md:6': PUBLISHES,
+    'docs/publishing.md:5': PUBLISHES,
+    'docs/publishing.md:29': { append: 'show(stored)', shows: /true/ },
+    'docs/resume.md:6': { shows: /earlier[^]*later/, isEndless: true },
+    'docs/shared-state.md:6': { shows: /1 for pizza/ },
+    'docs/slow-links.md:5': READS,
+    'docs/storage.md:6': READS,
+    'docs/sync.md:5': { append: 'show(outcome)', shows: SYNCS }
   }
 }
 
@@ -98,6 +125,19 @@ NOT_RUN.push(
     (name) => `docs/${name} of 1adc5c5`
   )
 )
+// These are parts of programs, set-up files for tools that test:reach uses, or an earlier sample in other words.
+NOT_RUN.push(
+  ...[
+    'channel.md:108',
+    'channel.md:151',
+    'connections.md:45',
+    'encryption.md:82',
+    'from-waku-sdk.md:18',
+    'outbox.md:54',
+    'platforms.md:21',
+    'resume.md:49'
+  ].map((name) => `docs/${name} of abe9f3f`)
+)
 
 /** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */
 function withSdk(code: string): string {
@@ -105,26 +145,20 @@ function withSdk(code: string): string {
   return code.replace(sdk, "import 'node:process'\n$1 'waku-light-sdk'")
 }
 
-describe('programs written against a release', () => {
-  itRuns(
-    Object.entries(RELEASES)
-      .flatMap(([release, expectations]) => {
-        const text = readFileSync(`test/releases/${release}/samples.md`, 'utf8')
-        const samples = [...text.matchAll(/^## (.+)\n\n```[jt]s\n([^]*?)^```/gm)].map(
-          ([, name = '', code = '']) => ({
-            name,
-            code: withSdk(code),
-            ...expectations[name]
-          })
-        )
-        const examples = `test/releases/${release}/examples`
-        return [...samples, ...(existsSync(examples) ? readExamples(examples) : [])].map(
-          (sample) => ({
-            ...sample,
-            name: `${sample.name} of ${release}`
-          })
-        )
-      })
-      .filter(({ name }) => !NOT_RUN.includes(name))
+function readRelease(release: string): Sample[] {
+  const text = readFileSync(`test/releases/${release}/samples.md`, 'utf8')
+  const samples = [...text.matchAll(/^## (.+)\n\n```[jt]s\n([^]*?)^```/gm)].map(
+    ([, name = '', code = '']) => ({ name, code: withSdk(code), ...RELEASES[release]?.[name] })
   )
+  const examples = `test/releases/${release}/examples`
+  return [...samples, ...(existsSync(examples) ? readExamples(examples) : [])]
+    .map((sample) => ({ ...sample, name: `${sample.name} of ${release}` }))
+    .filter(({ name }) => !NOT_RUN.includes(name))
+}
+
+// A program that is still in today's manual runs in test/samples. It starts to run here when the manual changes.
+describe('programs written against a release [slow]', () => {
+  const today = readGuides()
+  const all = withoutRepeats([...today, ...Object.keys(RELEASES).flatMap(readRelease)])
+  itRuns(all.filter((sample) => !today.includes(sample)))
 })

@@ -1,5 +1,5 @@
 // Lets a release write the files in test/releases/COMMIT/data. Needs pg_dump. A release's names.json needs only the names that it added,
-// and its samples.md and examples only the programs that are new.
+// and its samples.md and examples only the programs that are new. If the data repeats the variants of an earlier release, delete the earlier copy.
 //
 //   npx node test/releases/write-data.js COMMIT FOLDER     FOLDER is a built checkout of that commit
 import { execFileSync } from 'node:child_process'

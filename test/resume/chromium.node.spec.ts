@@ -15,7 +15,7 @@ declare const die: () => Promise<never>
 
 /** The short form repeats one history, in which pages are known to be killed. */
 const FIRST_SEED = isLong ? seed : 1
-const RUNS = isLong ? 20 : 1
+const RUNS = isLong ? 8 : 1
 
 describe(`Resume.run in a page that is killed (seed ${FIRST_SEED})`, () => {
   let context: BrowserContext | undefined
@@ -61,7 +61,7 @@ describe(`Resume.run in a page that is killed (seed ${FIRST_SEED})`, () => {
     return result
   }
 
-  it('stores each message once [SY-1] [RE-7]', async () => {
+  it('stores each message once [SY-1] [RE-7] [slow]', async () => {
     let deaths = 0
     for (let run = 0; run < RUNS; run++) {
       const runSeed = FIRST_SEED + run

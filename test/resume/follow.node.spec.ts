@@ -113,7 +113,7 @@ describe('Resume.follow', () => {
     expect(messages.map(({ isLate }) => isLate)).to.deep.equal([true, undefined, undefined])
   })
 
-  it('marks a message as late that reaches the store nodes late', async () => {
+  it('marks a message as late that reaches the store nodes late [slow]', async () => {
     world.send(-2 * MINUTE_MS, 'before')
     await follow({ filter })
     await pass(30 * MINUTE_MS)

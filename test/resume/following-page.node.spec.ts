@@ -17,7 +17,7 @@ const NO_FAULTS = { refuse: 0, cut: 0, corrupt: 0, stall: 0, blackhole: 0, maxDe
 /** A global variable in the pages. */
 declare const page: typeof followingPage
 
-describe('Resume.follow in Chromium over service nodes', () => {
+describe('Resume.follow in Chromium over service nodes [slow]', () => {
   let nodes: ServiceNodes
   /** All connections of the pages pass through them. */
   let proxies: readonly ChaosProxy[]

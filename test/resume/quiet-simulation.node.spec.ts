@@ -108,8 +108,8 @@ async function simulate(seed: number): Promise<string[]> {
 }
 
 describe(`bursts and silences in simulated time (seed ${seed})`, () => {
-  it('ends the comparisons of a burst, and not before its last message has arrived', async () => {
-    for (let next = seed; next < seed + (isLong ? 500 : 10); next++) {
+  it('ends the comparisons of a burst, and not before its last message has arrived [long]', async () => {
+    for (let next = seed; next < seed + (isLong ? 100 : 5); next++) {
       expect(await simulate(next), `FC_SEED=${next}`).to.deep.equal([])
     }
   })

@@ -88,7 +88,7 @@ describe('a receiver', () => {
   afterEach(() => receiver.close())
 
   for (const skewMs of [0, 5 * MINUTE_MS, HOUR_MS, -5 * MINUTE_MS, -24 * HOUR_MS]) {
-    it(`delivers what it missed, and no history, with a clock ${skewMs / MINUTE_MS} minutes ahead`, async () => {
+    it(`delivers what it missed, and no history, with a clock ${skewMs / MINUTE_MS} minutes ahead${Math.abs(skewMs) === 5 * MINUTE_MS ? '' : ' [slow]'}`, async () => {
       start(skewMs)
       for (const agoMs of [30 * HOUR_MS, 2 * MINUTE_MS, 1_000]) {
         publish('history', -agoMs)
@@ -108,7 +108,7 @@ describe('a receiver', () => {
     })
   }
 
-  it('delivers many pages that were published before the first connection', async () => {
+  it('delivers many pages that were published before the first connection [slow]', async () => {
     start()
     publish('history', -1_000)
     setOnline(false)
@@ -222,7 +222,7 @@ describe('a receiver', () => {
   })
 
   for (let seed = 1; seed <= 6; seed++) {
-    it(`delivers each message once through random outages (seed ${seed})`, async () => {
+    it(`delivers each message once through random outages (seed ${seed})${seed === 1 ? '' : ' [slow]'}`, async () => {
       const random = new Random(seed)
       start(random.pick([0, 0, 50 * MINUTE_MS, -3 * HOUR_MS]))
       const topics = [TOPIC, '/app/22/b/proto']
@@ -254,7 +254,7 @@ describe('a receiver', () => {
 })
 
 describe('an inbox', () => {
-  it('keeps at most 20,000 keys, and does not deliver a forgotten message again', () => {
+  it('keeps at most 20,000 keys, and does not deliver a forgotten message again [slow]', () => {
     const inbox = new Inbox(() => START_MS)
     const messages = Array.from({ length: 45_000 }, (_, index) =>
       withHash(messageAt(BigInt(START_MS) * 1_000_000n + BigInt(index), '', TOPIC))

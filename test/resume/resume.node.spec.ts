@@ -62,7 +62,7 @@ describe('createResume over service nodes', function () {
   const texts = async (): Promise<string[]> =>
     (await collect(archive.walk())).map(({ payload }) => new TextDecoder().decode(payload))
 
-  it('reads the history, then what is new', async () => {
+  it('reads the history, then what is new [slow]', async () => {
     const sent: string[] = []
     for (let index = 0; index < 130; index++) {
       sent.push(`${index}`)

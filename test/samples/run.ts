@@ -6,9 +6,9 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
-import { build } from 'esbuild'
+import { build, transformSync } from 'esbuild'
 import { type Browser, chromium } from 'playwright-core'
-import { type PreviewServer, preview } from 'vite'
+import type { PreviewServer } from 'vite'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
 
@@ -40,6 +40,20 @@ interface Running {
   stop(): Promise<unknown>
 }
 
+/** Returns the samples that no earlier one repeats. Comments, types and addresses make no difference. */
+export function withoutRepeats(samples: readonly Sample[]): Sample[] {
+  const keys = samples.map((sample) => {
+    const { code } = transformSync(toProgram(sample), { loader: 'ts', minifyWhitespace: true })
+    return [code, sample.shows, sample.isEndless].join()
+  })
+  return samples.filter((_, index) => keys.indexOf(keys[index]!) === index)
+}
+
+function toProgram({ code, prepend = '', append = '' }: Sample): string {
+  const local = code.replace(ADDRESS, 'globalThis.serviceNodes[0]')
+  return `${prepend}\n${local}\n${append}\nconsole.log('${END}')\nexport {}`
+}
+
 /** Defines a test for each sample. */
 export function itRuns(samples: readonly Sample[]): void {
   let folder: string
@@ -51,12 +65,8 @@ export function itRuns(samples: readonly Sample[]): void {
     mkdirSync('.cache', { recursive: true })
     folder = resolve(mkdtempSync('.cache/run-'))
     node = await startSeededNode()
-    for (const [index, { code, prepend = '', append = '' }] of samples.entries()) {
-      const local = code.replace(ADDRESS, 'globalThis.serviceNodes[0]')
-      writeFileSync(
-        join(folder, `${index}.ts`),
-        `${prepend}\n${local}\n${append}\nconsole.log('${END}')\nexport {}`
-      )
+    for (const [index, sample] of samples.entries()) {
+      writeFileSync(join(folder, `${index}.ts`), toProgram(sample))
     }
     server = await servePages(folder, samples)
     browser = await chromium.launch(chromiumOptions())
@@ -116,6 +126,7 @@ async function servePages(folder: string, samples: readonly Sample[]): Promise<P
     outdir: join(folder, 'dist')
   })
   writeFileSync(join(folder, 'dist/index.html'), '<!doctype html><meta charset=utf-8><body>')
+  const { preview } = await import('vite')
   return await preview({ root: folder, configFile: false, preview: { host: '127.0.0.1', port: 0 } })
 }
 

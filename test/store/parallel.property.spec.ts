@@ -32,7 +32,7 @@ const scenario = fc.record({
 })
 
 describe(`parallel, with random timestamps (seed ${seed})`, () => {
-  it('delivers each match once and in order, buffers one page per walk, and limits its requests', async () => {
+  it('delivers each match once and in order, buffers one page per walk, and limits its requests [long]', async () => {
     const check = fc.asyncProperty(scenario, async (given) => {
       const { forward, maxPage, walks, hops } = given
       const archive = new Archive({ maxPage, isEndExclusive: true })

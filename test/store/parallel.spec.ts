@@ -61,7 +61,7 @@ async function walkAll(
 
 describe('parallel', () => {
   for (const shape of SHAPE_NAMES) {
-    it(`needs far fewer round trips than a sequential walk if times are ${shape}`, async () => {
+    it(`needs far fewer round trips than a sequential walk if times are ${shape} [long]`, async () => {
       const archive = archiveOf(SHAPES[shape], 50)
       for (const direction of DIRECTIONS) {
         const plain = await walkAll(archive, { direction })
@@ -160,7 +160,7 @@ describe('parallel', () => {
     expect((await walkAll(archive, { strategy: parallel(8) })).hashes).to.deep.equal(plain.hashes)
   })
 
-  it('buffers at most one page per walk, and sends no request while nobody pulls', async () => {
+  it('buffers at most one page per walk, and sends no request while nobody pulls [long]', async () => {
     for (const shape of isLong ? (['random', 'clumps', 'bursts'] as const) : SHAPE_NAMES) {
       const rounds = new Rounds()
       const archive = archiveOf(SHAPES[shape].slice(0, 200))
@@ -185,7 +185,7 @@ describe('parallel', () => {
     }
   })
 
-  it('respects the time range, and returns positions that every strategy can resume from', async () => {
+  it('respects the time range, and returns positions that every strategy can resume from [long]', async () => {
     const count = isLong ? 1650 : 450
     const archive = archiveOf(SHAPES.random.slice(0, count + 350))
     const times = archive.rows.map(({ message }) => message.timestamp ?? 0n)

@@ -36,7 +36,7 @@ const scenario = fc.record({
 })
 
 describe(`StoreClient.queryHashes, against a model (seed ${seed})`, () => {
-  it('delivers each match once, despite failures and restarts at any point', async () => {
+  it('delivers each match once, despite failures and restarts at any point [long]', async () => {
     await fc.assert(
       fc.asyncProperty(scenario, async (given) => {
         const archive = new Archive({ maxPage: given.maxPage, isEndExclusive: true })

@@ -132,7 +132,7 @@ describe(`strategies, nodes with the complete history (seed ${seed})`, () => {
     ]
   }
   for (const [name, walkersOf] of Object.entries(cases)) {
-    it(`${name}: deliver each match once and in order, whichever node fails`, () =>
+    it(`${name}: deliver each match once and in order, whichever node fails [long]`, () =>
       check(async (given) => {
         const world = setUp(given, { isFull: true, hasFaults: true })
         const { messages } = await walk(world, given, walkersOf(given))
@@ -142,7 +142,7 @@ describe(`strategies, nodes with the complete history (seed ${seed})`, () => {
   }
 })
 
-describe(`strategies, nodes with gaps (seed ${seed})`, () => {
+describe(`strategies, nodes with gaps (seed ${seed}) [long]`, () => {
   const cases: Record<
     string,
     (given: Scenario) => [WalkStrategy<SourcesPage>, ...WalkStrategy<SourcesPage>[]]

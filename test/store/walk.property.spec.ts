@@ -83,7 +83,7 @@ function expectedOf(stored: readonly Stored[], given: Scenario): Stored[] {
 const order = (rows: readonly Stored[], by: (a: Stored, b: Stored) => number, forward: boolean) =>
   [...rows].sort((a, b) => by(a, b) * (forward ? 1 : -1)).map(({ hash }) => hash)
 
-describe(`StoreClient.queryPages (seed ${seed})`, () => {
+describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
   const check = (run: (scenario: Scenario) => Promise<void>, numRuns: number): Promise<void> =>
     fc.assert(fc.asyncProperty(scenario, run), {
       seed,

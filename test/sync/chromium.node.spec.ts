@@ -20,7 +20,7 @@ declare global {
 const CLUSTER = 42
 
 /** Covers what needs a real browser: its WebSocket, IndexedDB, and Web Locks shared by tabs. */
-describe('createSync in Chromium', () => {
+describe('createSync in Chromium [slow]', () => {
   let browser: Browser
   let context: BrowserContext
   let testPage: TestPage

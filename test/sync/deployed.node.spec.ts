@@ -90,7 +90,7 @@ describe('at the model of the reference node', () => {
     })
   }
 
-  it('the store client reads and looks up 30 messages of 900 kB', async () => {
+  it('the store client reads and looks up 30 messages of 900 kB [slow]', async () => {
     const messages = makeMessages(30, { pubsubTopic, payload: new Uint8Array(900_000) })
     const { node } = await start({ maxMessageBytes: 1024 * 1024 }, messages)
     const store = new StoreClient(node, { requestTimeoutMs: 120_000 })

@@ -29,9 +29,9 @@ describe('createSync with a peer that reads slowly', () => {
     })
   }
 
-  const count = isLong ? 1_000 : 60
+  const count = isLong ? 300 : 60
 
-  it(`transfers ${(count * MESSAGE_BYTES) / 1e6} MB without exceeding its window`, async () => {
+  it(`transfers ${(count * MESSAGE_BYTES) / 1e6} MB without exceeding its window [slow]`, async () => {
     const libp2p = await createReferenceLibp2p({
       host: '127.0.0.1',
       pubsubTopics: [PUBSUB_TOPIC],

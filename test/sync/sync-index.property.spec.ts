@@ -66,7 +66,7 @@ function fill(list: readonly Entry[]): SyncIndex {
 
 const ALL = { lower: 0n, upper: 2n ** 63n - 1n }
 
-describe(`SyncIndex (seed ${seed})`, () => {
+describe(`SyncIndex (seed ${seed}) [long]`, () => {
   it('has the same entries as a sorted set, in the same order', () => {
     check(
       fc.property(entries, entry, (list, other) => {

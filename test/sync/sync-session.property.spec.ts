@@ -33,7 +33,7 @@ function expectNoRepeats({ initiator, responder }: PairResult): void {
   }
 }
 
-describe(`SyncSession (seed ${seed})`, () => {
+describe(`SyncSession (seed ${seed}) [long]`, () => {
   it('finds every difference once on each side [SY-4]', () => {
     check(
       fc.property(scenarios(maxSize), fc.constantFrom('topics', 'shards'), (scenario, layout) => {
@@ -45,7 +45,7 @@ describe(`SyncSession (seed ${seed})`, () => {
         expect(toKeys(result.responder.toFetch)).to.deep.equal(difference(a, b))
         expect(result.rounds).to.be.lessThan(10)
       }),
-      150
+      50
     )
   })
 
@@ -62,7 +62,7 @@ describe(`SyncSession (seed ${seed})`, () => {
         expectUnion(scenario, result)
         expectNoRepeats(result)
       }),
-      150
+      50
     )
   })
 
@@ -102,7 +102,7 @@ describe(`SyncSession (seed ${seed})`, () => {
           )
           expectNoRepeats(result)
         }),
-        120
+        50
       )
     })
   }

@@ -56,7 +56,7 @@ describe('SyncSession', () => {
       { size: large, differences: 10, bytes: 28_000, rounds: 4 }
     ]
     for (const { size, differences, bytes, rounds } of goals) {
-      it(`are at most ${bytes} bytes and ${rounds} rounds for ${differences} differences in ${size}`, () => {
+      it(`are at most ${bytes} bytes and ${rounds} rounds for ${differences} differences in ${size} [long]`, () => {
         const { a, b } = spread(size, differences)
         const result = reconcile(ours(a, { window }), ours(b, { window }))
         expect(result.initiator.toSend.length + result.initiator.toFetch.length).to.equal(
@@ -142,7 +142,7 @@ describe('SyncSession', () => {
     const apart = (a: readonly string[], b: readonly string[]): boolean =>
       a.length > 0 && b.length > 0 && !a.some((topic) => b.includes(topic))
 
-    it(`of both filters are reconciled, or there is a mismatch (seed ${seed})`, () => {
+    it(`of both filters are reconciled, or there is a mismatch (seed ${seed}) [long]`, () => {
       check(
         fc.property(
           fc.array(entry, { maxLength: 60 }),
@@ -369,7 +369,7 @@ describe('SyncSession', () => {
       ])
     })
 
-    it('finds any number of differences at one timestamp', () => {
+    it('finds any number of differences at one timestamp [long]', () => {
       const count = isLong ? 150_000 : 15_000
       const items = Array.from({ length: count }, (_, number) => {
         const hash = new Uint8Array(32)
@@ -467,7 +467,7 @@ describe('SyncSession', () => {
       ).to.be.greaterThan(0)
     })
 
-    it('throws a typed error for every truncated frame', () => {
+    it('throws a typed error for every truncated frame [long]', () => {
       for (const { bytes, resume } of frames(a, b)) {
         // samples fewer of the long frames unless all tests run
         for (let length = 0; length < bytes.length; length += isLong ? 1 : 1 + (length >> 5)) {
@@ -477,7 +477,7 @@ describe('SyncSession', () => {
       }
     })
 
-    it(`throws a typed error or limits its reply for mutated frames (seed ${seed})`, () => {
+    it(`throws a typed error or limits its reply for mutated frames (seed ${seed}) [long]`, () => {
       const all = frames(a, b)
       const mutation = fc.tuple(fc.nat(), fc.nat({ max: 3 }), fc.uint8Array({ maxLength: 3 }))
       let answers = 0

@@ -16,7 +16,7 @@ import { PUBSUB_TOPIC } from './twin.ts'
 const START = NOW - 3_620_000_000_000n
 const END = NOW - 20_000_000_000n
 
-describe(`createSync (seed ${seed})`, () => {
+describe(`createSync (seed ${seed}) [long]`, () => {
   afterEach(closeSyncs)
 
   function pair(): [MemoryNode, MemoryNode] {

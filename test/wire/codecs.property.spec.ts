@@ -71,7 +71,7 @@ const mutation = fc.record({
 })
 
 for (const codec of CODECS) {
-  describe(`${codec.name} (seed ${seed})`, () => {
+  describe(`${codec.name} (seed ${seed}) [long]`, () => {
     it('round-trips every value', () => {
       check(
         fc.property(codec.values, (value) => {

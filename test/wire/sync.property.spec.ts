@@ -94,7 +94,7 @@ function attempt(bytes: Uint8Array): SyncPayload | EmptySyncPayload | undefined 
   }
 }
 
-describe(`decodeSyncPayload (seed ${seed})`, () => {
+describe(`decodeSyncPayload (seed ${seed}) [long]`, () => {
   it('round-trips every payload', () => {
     check(
       fc.property(payloads, (payload) => {

@@ -137,7 +137,7 @@ describe('the scripted reference node', () => {
     })
   }
 
-  it('keeps answering after more refusals than it allows open streams', async () => {
+  it('keeps answering after more refusals than it allows open streams [slow]', async () => {
     const node = await start({ now: () => 0 })
     const client = await resources.client()
     for (let index = 0; index < 300; index++) {

@@ -1,0 +1,47 @@
+import { globSync, readFileSync } from 'node:fs'
+import { CONNECTS, readExamples } from './examples.ts'
+import type { Expectation, Sample } from './run.ts'
+
+/** What the first samples of each guide do. The first one of a guide that is not listed has to run to its end. */
+const GUIDES: Record<string, readonly Expectation[]> = {
+  'README.md': [
+    { shows: /Grace: earlier[^]*Ada: hello/ },
+    { shows: /published[^]*earlier[^]*hello/ }
+  ],
+  'docs/bots.md': [{ shows: /You said: earlier/, isEndless: true }],
+  'docs/channel.md': [{ shows: /earlier[^]*"stored"/ }],
+  'docs/connections.md': [{ append: 'retryButton.onclick(); await node.close()', shows: /closed/ }],
+  'docs/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
+  'docs/history.md': [{ shows: /earlier/ }],
+  'docs/live-messages.md': [{ shows: /later/, isEndless: true }, {}],
+  'docs/operating.md': [CONNECTS],
+  'docs/outbox.md': [{ shows: /stored/ }],
+  'docs/porting.md': [{ append: 'show(status)', shows: /published/ }],
+  'docs/publishing.md': [{ append: 'show(status)', shows: /published/ }],
+  'docs/resume.md': [{ shows: /earlier[^]*later/, isEndless: true }],
+  'docs/rln.md': [], // It needs the crate, so test/interop runs it.
+  'docs/shared-state.md': [{ shows: /1 for pizza/ }],
+  'docs/storage.md': [{ shows: /earlier/ }],
+  'docs/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
+  'docs/which-node.md': [CONNECTS],
+  'service-node/README.md': [{ shows: /\/ws\/p2p\// }]
+}
+
+/** Returns the first samples of each guide, and the examples. */
+export function readGuides(): Sample[] {
+  const guides = globSync(['README.md', 'service-node/README.md', 'docs/*.md'])
+  const samples = guides.sort().flatMap((path) => {
+    const guide = path.replaceAll('\\', '/')
+    const expectations = GUIDES[guide] ?? [{}]
+    return [...readFileSync(guide, 'utf8').matchAll(/^```[jt]s\n([^]*?)^```/gm)]
+      .map(([, code = '']) => code)
+      .filter((code) => !code.includes('@waku/sdk')) // test/interop runs those
+      .slice(0, expectations.length)
+      .map((code, index) => ({
+        name: `sample ${index + 1} of ${guide}`,
+        code,
+        ...expectations[index]
+      }))
+  })
+  return [...samples, ...readExamples('examples')]
+}
