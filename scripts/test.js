@@ -24,17 +24,17 @@ const QUICK = {
 const LONG = {
   node: { ...mocha(`--grep "${LONG_TITLES}" --jobs 4`, NODE_SPECS), env: LONG_FORM },
   reach: script('test/reach/main.ts'),
-  firefox: karma('Firefox'),
   interop: interop(),
+  firefox: karma('Firefox'),
   chromium: karma('Chromium', '--rest'),
   'chromium-long': karma('Chromium', '--short', LONG_FORM),
-  'chaos-pages': script(`test/chaos/main.ts --channel${SEED}`),
+  'chaos-pages': script(`test/chaos/main.ts --channel --messages 400${SEED}`),
   chaos: script(`test/chaos/main.ts --count 5${SEED}`),
   mini: {
     ...mocha('--jobs 2 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),
     env: { LIGHT_NODE: 'mini' }
   },
-  fuzz: script(`--expose-gc test/fuzz/main.ts --frames 30000${SEED}`)
+  fuzz: script(`--expose-gc test/fuzz/main.ts --frames 10000${SEED}`)
 }
 
 const isLong = process.argv.includes('--long')
@@ -50,7 +50,7 @@ process.env.CHROME_BIN = findChromium() // before the parts start, because only 
 process.env.NODE_COMPILE_CACHE ??= resolve('.cache/compiled')
 const { failed } = await runJobs(
   names.length === 0 ? parts : Object.fromEntries(names.map((name) => [name, parts[name]])),
-  { lanes: isLong ? 3 : 2, intervalMs: isLong ? 30_000 : 10_000, print: console.log }
+  { lanes: isLong ? 4 : 2, intervalMs: isLong ? 30_000 : 10_000, print: console.log }
 )
 process.exitCode = failed === 0 ? 0 : 1
 

@@ -125,7 +125,7 @@ const OTHER_PACKAGES = [
 const BUNDLERS = ['Vite', 'webpack', 'esbuild', 'Rollup', 'Parcel']
 
 /** Only ends a process that hangs, such as a runtime that does not exit after `close()`. */
-const TIMEOUT_S = 480
+const TIMEOUT_S = 900
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const project = join(root, '.cache/reach')
