@@ -125,7 +125,7 @@ NOT_RUN.push(
     (name) => `docs/${name} of 1adc5c5`
   )
 )
-// These are parts of programs, set-up files for tools that test:reach uses, or an earlier sample in other words.
+// These are parts of programs, set-up files for tools that test:reach uses, or have placeholders.
 NOT_RUN.push(
   ...[
     'channel.md:108',
@@ -135,7 +135,8 @@ NOT_RUN.push(
     'from-waku-sdk.md:18',
     'outbox.md:54',
     'platforms.md:21',
-    'resume.md:49'
+    'resume.md:49',
+    'which-node.md:95'
   ].map((name) => `docs/${name} of abe9f3f`)
 )
 
