@@ -1,5 +1,5 @@
 // Opens what each release has stored. write-data.js says what that is.
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -187,6 +187,7 @@ describe('data that was stored', () => {
           expect(describeFile(facts.file)).to.include({ name: 'letter.txt', type: 'text/plain' })
           const blob = await downloadFile({ store: new StoreClient(node) }, facts.file)
           expect(await blob.text()).to.equal('Dear Grace')
+          chmodSync(join(folder, 'bot.key'), 0o600) // as it was written; git does not keep that
           const { publicKey } = await loadKeyFile(join(folder, 'bot.key'))
           expect(formatKey(publicKey)).to.equal(facts.botKey)
         })
