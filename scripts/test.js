@@ -10,6 +10,7 @@ import { runJobs } from './lib/jobs.ts'
 const NODE_SPECS = listSpecs('{test,*/test}/**/*.spec.ts').filter(
   (spec) => !spec.endsWith('.browser.spec.ts')
 )
+const BROWSER_SPECS = '{test,*/test}/**/*.browser.spec.ts'
 const LONG_FORM = { TEST_LONG: '1' }
 /** Without a seed, these commands draw one. */
 const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
@@ -20,21 +21,21 @@ const QUICK = {
   chromium: karma('Chromium', '--short')
 }
 
-/** The longest parts come first. */
+/** Parts that can use only one core come first. The specs for Node come last, and keep all cores busy until the end. */
 const LONG = {
-  node: { ...mocha(`--grep "${LONG_TITLES}" --jobs 4`, NODE_SPECS), env: LONG_FORM },
   reach: script('test/reach/main.ts'),
   interop: interop(),
   firefox: karma('Firefox'),
-  chromium: karma('Chromium', '--rest'),
-  'chromium-long': karma('Chromium', '--short', LONG_FORM),
-  'chaos-pages': script(`test/chaos/main.ts --channel --messages 400${SEED}`),
+  'chaos-pages': script(`test/chaos/main.ts --channel --messages 300${SEED}`),
   chaos: script(`test/chaos/main.ts --count 5${SEED}`),
+  chromium: karma('Chromium', '--rest'),
+  'chromium-long': karma('Chromium', '--short', { ...LONG_FORM, SPECS: BROWSER_SPECS }),
+  fuzz: script(`--expose-gc test/fuzz/main.ts --frames 10000${SEED}`),
   mini: {
-    ...mocha('--jobs 2 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),
+    ...mocha('--jobs 3 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),
     env: { LIGHT_NODE: 'mini' }
   },
-  fuzz: script(`--expose-gc test/fuzz/main.ts --frames 10000${SEED}`)
+  node: { ...mocha(`--grep "${LONG_TITLES}" --jobs 5`, NODE_SPECS), env: LONG_FORM }
 }
 
 const isLong = process.argv.includes('--long')

@@ -173,7 +173,7 @@ export class Rig extends Resources {
   }
 }
 
-/** Something that an app can observe. `npm test` checks it with our package, `npm run test:interop` with both. */
+/** Something that an app can observe. `npm test` checks it with our package, `npm run test:interop` with the original. */
 export interface Behaviour {
   readonly name: string
   run(rig: Rig): Promise<unknown>

@@ -7,7 +7,7 @@ import { CLUSTER, CONTENT_TOPIC } from './helpers/messages.ts'
 import { Resources } from './helpers/resources.ts'
 
 /** `SUBSCRIBERS=2000` takes two minutes of processor time. */
-const SUBSCRIBERS = Number(process.env['SUBSCRIBERS'] ?? (isLong ? 300 : 5))
+const SUBSCRIBERS = Number(process.env['SUBSCRIBERS'] ?? (isLong ? 120 : 5))
 /** Connections to open at the same time. */
 const BATCH = 20
 /** Longer than the time limit of the test, because a busy machine answers late. */

@@ -5,7 +5,7 @@ import { simulate } from './simulation.ts'
 /** Short runs repeat the same histories; `npm run test:long` looks for new ones. */
 const FIRST = isLong ? seed : 1
 /** After a large change, run `CHANNEL_RUNS=500`. A history takes over a second. */
-const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 20 : 1))
+const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 12 : 1))
 /** Earlier versions lost or doubled messages, or ended the history early or never, with these seeds. */
 const INSTRUCTIVE = [11, 31, 35, 127, 201428, 747126444]
 

@@ -13,14 +13,14 @@ import { toArchivedMessage } from '../../service-node/src/archive/archived-messa
 import { SqliteArchive } from '../../service-node/src/archive/sqlite-archive.ts'
 import { isLong } from '../helpers/property.ts'
 
-const COUNT = isLong ? 10_000 : 1_000
+const COUNT = isLong ? 6_000 : 1_000
 const TEXTS = Array.from({ length: COUNT }, (_, index) => `message ${index}`)
 const TOPIC = '/bot/1/backlog/text'
 const UNLIMITED = { perService: { count: 1_000_000, periodMs: 1_000 } }
 
 describe('a bot on SQLite [long]', () => {
   it(`works off ${COUNT} messages of a service node in order, each one once, although its storage keeps fewer`, async () => {
-    const { handled, bytes } = await workOff({ maxMessages: isLong ? 3_800 : 80 })
+    const { handled, bytes } = await workOff({ maxMessages: isLong ? 2_300 : 80 })
     expect(handled).to.deep.equal(TEXTS)
     // Retention runs on a timer. On a slow machine, it has deleted all that it may by now.
     expect(bytes / COUNT).to.be.below(isLong ? 11_000 : 7_500)

@@ -5,14 +5,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
 import * as ours from 'waku-light-sdk'
 import { BEHAVIOURS } from '../../sdk/test/behaviours/index.ts'
-import { observe } from '../../sdk/test/rig.ts'
-import { collectWarnings } from '../../sdk/test/warnings.ts'
 
 describe('waku-light-sdk beside @waku/sdk', () => {
   const guide = readFileSync('docs/from-waku-sdk.md', 'utf8')
   let original: ChildProcess
   let names: Record<'sdk' | 'utils' | 'waku', string[]>
-  collectWarnings()
 
   before(async () => {
     original = fork('test/interop/js-waku/behaviours.js', {
@@ -35,15 +32,12 @@ describe('waku-light-sdk beside @waku/sdk', () => {
     it(difference ? `difference: ${name}` : name, async () => {
       const theirs = difference ? difference.original : expected
       let result: unknown
-      // The original has races, which are not ours to fix. Our package gets one try.
+      // The original has races, which are not ours to fix. sdk/test holds our package to `expected`, in one try.
       for (let tries = 0; tries < 3 && !isDeepStrictEqual(result, theirs); tries++) {
         original.send(index)
         result = (await once(original, 'message'))[0].result
       }
-      expect({ original: result, ours: await observe(behaviour, ours) }).to.deep.equal({
-        original: theirs,
-        ours: expected
-      })
+      expect(result).to.deep.equal(theirs)
       if (difference) {
         expect(guide.includes(`| ${difference.row} |`), 'its row in the guide').to.equal(true)
       }

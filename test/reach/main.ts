@@ -23,6 +23,8 @@ interface Setup {
   /** The name of the function, if it is not `run`. */
   readonly call?: string
   readonly csp?: string
+  /** It installs into a folder of its own, so it can run beside the others. */
+  readonly isApart?: boolean
 }
 
 const STRICT = "default-src 'none'; script-src 'self'; connect-src ws://127.0.0.1:*"
@@ -140,6 +142,7 @@ const setups =
     ? SELECTION
     : [...SELECTION, ...OTHERS].filter(({ name }) => isFull || name.includes(word))
 
+console.log('installing the package and the bundlers')
 // npm would ask the registry for advisories and for its own updates in each installation.
 Object.assign(process.env, {
   npm_config_audit: 'false',
@@ -152,15 +155,11 @@ process.env.npm_config_prefer_offline = 'true'
 const nodes = await startServiceNodes()
 const browser = await chromium.launch(chromiumOptions())
 const results: string[] = []
-for (const [index, setup] of setups.entries()) {
-  const start = performance.now()
-  const problem = await check(setup, `setup-${index}`).catch(
-    (error: Error & { stdout?: string }) => `${error.message}${error.stdout ?? ''}`
-  )
-  results.push(`| ${setup.name} | ${problem === undefined ? 'works' : 'fails'} |`)
-  const title = `${setup.name} (${Math.round((performance.now() - start) / 1_000)} s)`
-  console.log(problem === undefined ? `ok      ${title}` : `FAILED  ${title}: ${problem}`)
-}
+const apart = setups.filter(({ isApart }) => isApart)
+await Promise.all([
+  checkAll(apart),
+  checkAll(setups.filter(({ isApart }) => !isApart)).then(() => checkAll(apart))
+])
 if (isFull) {
   writeTable('results', ['| set-up | result |', '|---|---|', ...results])
   writeTable('sizes', await compareSizes())
@@ -170,6 +169,19 @@ await nodes.close()
 const failing = results.filter((row) => row.endsWith('fails |')).length
 console.log(`\n  ${results.length - failing} passing\n  ${failing} failing`)
 process.exit(failing === 0 ? 0 : 1)
+
+/** Takes one set-up after the other off a list. */
+async function checkAll(waiting: Setup[]): Promise<void> {
+  for (let setup = waiting.shift(); setup !== undefined; setup = waiting.shift()) {
+    const [index, start] = [setups.indexOf(setup), performance.now()]
+    const problem = await check(setup, `setup-${index}`).catch(
+      (error: Error & { stdout?: string }) => `${error.message}${error.stdout ?? ''}`
+    )
+    results[index] = `| ${setup.name} | ${problem === undefined ? 'works' : 'fails'} |`
+    const title = `${setup.name} (${Math.round((performance.now() - start) / 1_000)} s)`
+    console.log(problem === undefined ? `ok      ${title}` : `FAILED  ${title}: ${problem}`)
+  }
+}
 
 function typeCheck(version: string): Setup {
   return {
@@ -193,7 +205,8 @@ function withSdkAlias(bundler: string, command: string): Setup {
 function afterSwitch(manager: string): Setup {
   return {
     name: `waku-light-sdk, after npm run switch in a project of ${manager}`,
-    command: `"${process.execPath}" ../../test/reach/switch.ts ${manager}`
+    command: `"${process.execPath}" ../../test/reach/switch.ts ${manager}`,
+    isApart: true
   }
 }
 
@@ -206,7 +219,7 @@ function inEmptyProject(name: string, installLibrary: string): Setup {
     `${installLibrary} "$PROJECT"/waku-light-service-node-*.tgz >&2`,
     'cp "$PROJECT"/pages.js "$PROJECT"/command.js . && node command.js && node pages.js'
   ]
-  return { name, command: steps.join(' && ') }
+  return { name, command: steps.join(' && '), isApart: true }
 }
 
 /** Installs the packed package, and what the set-ups need. */

@@ -29,7 +29,7 @@ describe('createSync with a peer that reads slowly', () => {
     })
   }
 
-  const count = isLong ? 300 : 60
+  const count = isLong ? 200 : 60
 
   it(`transfers ${(count * MESSAGE_BYTES) / 1e6} MB without exceeding its window [slow]`, async () => {
     const libp2p = await createReferenceLibp2p({

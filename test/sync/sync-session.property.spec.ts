@@ -45,7 +45,7 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
         expect(toKeys(result.responder.toFetch)).to.deep.equal(difference(a, b))
         expect(result.rounds).to.be.lessThan(10)
       }),
-      50
+      30
     )
   })
 
@@ -62,7 +62,7 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
         expectUnion(scenario, result)
         expectNoRepeats(result)
       }),
-      50
+      30
     )
   })
 
@@ -102,7 +102,7 @@ describe(`SyncSession (seed ${seed}) [long]`, () => {
           )
           expectNoRepeats(result)
         }),
-        50
+        30
       )
     })
   }

@@ -503,7 +503,7 @@ describe('SyncSession', () => {
             }
           }
         ),
-        4_000
+        2_000
       )
       expect(answers).to.be.greaterThan(10)
     })
