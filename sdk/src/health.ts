@@ -32,6 +32,7 @@ export function reportHealth(waku: IWaku, { node, signal }: Session): () => Heal
     getHealth() // A state counts even if it is too short to be reported.
     clearTimeout(timer)
     timer = setTimeout(() => {
+      timer = undefined
       if (!signal.aborted && reported !== getHealth()) {
         reported = getHealth()
         waku.events.safeDispatchEvent(WakuEvent.Health, { detail: reported })
@@ -41,6 +42,12 @@ export function reportHealth(waku: IWaku, { node, signal }: Session): () => Heal
   for (const type of ['peer:connect', 'peer:identify', 'peer:disconnect'] as const) {
     waku.libp2p.addEventListener(type, check, { signal })
   }
+  // The light node may learn a node's services after these events.
+  node.servicePeers.onChange?.(() => {
+    if (timer === undefined && !signal.aborted && reported !== getHealth()) {
+      check()
+    }
+  })
   for (const type of ['online', 'offline']) {
     globalThis.addEventListener?.(type, reportConnection, { signal })
   }

@@ -134,6 +134,22 @@ describe('waku-light-sdk under strain', () => {
     expect(await pages({ timeEnd })).to.deep.equal([numbers(3)])
   })
 
+  it('reports its health although the page stalls while a node is identified', async () => {
+    const node = await rig.node()
+    const reported: string[] = []
+    node.events.addEventListener(sdk.WakuEvent.Health, ({ detail }) => reported.push(detail))
+    const stall = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120)
+    for (const type of ['peer:connect', 'peer:identify'] as const) {
+      node.libp2p.addEventListener(type, () => setImmediate(stall))
+    }
+    for (const health of ['MinimallyHealthy', 'SufficientlyHealthy']) {
+      await node.dial((await rig.service()).address)
+      await waitFor(health, () => String(node.health) === health)
+      await sleep(200) // This timer ends after that of the event.
+      expect(reported.at(-1)).to.equal(health)
+    }
+  })
+
   it('stays healthy when a node with only filter joins before the first event', async () => {
     const [service, other] = [await rig.service(), await rig.model(['filter'])]
     const node = await rig.node()
