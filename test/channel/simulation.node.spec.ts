@@ -2,8 +2,6 @@ import { expect } from 'chai'
 import { isLong, seed } from '../helpers/property.ts'
 import { simulate } from './simulation.ts'
 
-/** Short runs repeat the same histories; `npm run test:long` looks for new ones. */
-const FIRST = isLong ? seed : 1
 /** After a large change, run `CHANNEL_RUNS=500`. A history takes over a second. */
 const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 12 : 1))
 /** Earlier versions lost or doubled messages, or ended the history early or never, with these seeds. */
@@ -18,13 +16,13 @@ describe('openChannel in simulated time', () => {
   // A test for each history: together, they can take longer than the time limit of one test.
   for (const [next, tag] of [
     ...INSTRUCTIVE.map((one) => [one, '[slow]'] as const),
-    ...Array.from({ length: RUNS }, (_, index) => [FIRST + index, '[long]'] as const)
+    ...Array.from({ length: RUNS }, (_, index) => [seed + index, '[long]'] as const)
   ]) {
     it(`shows the same messages everywhere, each one once, with a true status (seed ${next}) ${tag}`, () =>
       expectNoProblems(next))
   }
 
-  for (let next = FIRST; next <= FIRST + RUNS / 4 + 1; next++) {
+  for (let next = seed; next <= seed + RUNS / 4 + 1; next++) {
     it(`never shows a removed message again, and never sends a cancelled one (seed ${next}) [long]`, () =>
       expectNoProblems(next, true))
   }

@@ -13,11 +13,11 @@ interface Global {
 const { process, __karma__ } = globalThis as Global
 const environment = __karma__?.config.env ?? process?.env ?? {}
 
-/** The seed of every random test in this run. Titles show it; set `FC_SEED` to repeat a run. */
-export const seed = Number(environment.FC_SEED ?? Date.now() & 0x7fffffff)
-
 /** True in `npm run test:long`. A test that depends on it, also through the functions below, needs `[long]` or `[slow]` in its title. */
 export const isLong = environment.TEST_LONG !== undefined
+
+/** The seed of every random test in this run. Only the long run draws a new one. Titles show it; set `FC_SEED` to repeat a run. */
+export const seed = Number(environment.FC_SEED ?? (isLong ? Date.now() & 0x7fffffff : 1))
 
 /** The number of runs of a random test: `count` in `npm run test:long`, otherwise a tenth of it. */
 export function runs(count: number): number {

@@ -196,6 +196,19 @@ describe(`createOutbox with random faults (seed ${seed}) [long]`, () => {
     await fc.assert(fc.asyncProperty(scenarios, check), { seed, numRuns: runs(200) })
   })
 
+  it('finds a message that left late, although a store is slow to list it', () =>
+    check({
+      orders: [{ topic: 0, tab: 0, afterMs: 0 }],
+      pushes: ['rate-limited', 'request-lost', 'request-lost', 'not-relayed'],
+      lookups: ['answered', 'answered', 'missed', 'failed', 'missed', 'missed'],
+      lives: [[], []],
+      pushMs: 3_000,
+      downMs: 0,
+      restamp: false,
+      confirm: 'published',
+      random: 0
+    }))
+
   it('survives a crash at any step', async () => {
     for (let crashAt = 1; crashAt < 100; crashAt += isLong ? 1 : 5) {
       const scenario: Scenario = {

@@ -137,6 +137,8 @@ export interface Departure {
   readonly hash: string
   readonly bytes: string
   readonly atMs: number
+  /** The timestamp of the message. */
+  readonly stampMs: number
 }
 
 /** The storage, the network and the other tabs: everything that survives a crash of a page. */
@@ -211,7 +213,8 @@ export class World {
           }
           return hashes.map((hash) => {
             const departure = this.departures.find((other) => other.hash === toHex(hash))
-            const isEarly = departure !== undefined && this.clock.nowMs - departure.atMs < 20_000
+            // A store node takes no message whose timestamp is older than this.
+            const isEarly = departure !== undefined && this.clock.nowMs - departure.stampMs < 20_000
             return this.archive.has(toHex(hash)) && !(outcome === 'missed' && isEarly)
           })
         }
@@ -261,14 +264,16 @@ export class World {
       options.signal?.throwIfAborted()
       if (outcome === 'accepted' || outcome === 'answer-lost' || outcome === 'not-relayed') {
         const hash = toHex(messageHash(pubsubTopic, message))
+        const stampMs = Number((message.timestamp ?? 0n) / 1_000_000n)
         this.departures.push({
+          stampMs,
           text: new TextDecoder().decode(message.payload),
           topic: message.contentTopic,
           hash,
           bytes: `${hash} ${toHex(proof ?? new Uint8Array())} ${message.version ?? 0}`,
           atMs: this.clock.nowMs
         })
-        if (Math.abs(this.clock.nowMs - Number((message.timestamp ?? 0n) / 1_000_000n)) < 20_000) {
+        if (Math.abs(this.clock.nowMs - stampMs) < 20_000) {
           this.archive.add(hash)
         }
       }

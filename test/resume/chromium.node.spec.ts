@@ -13,11 +13,9 @@ import { type Death, OPENED_MS, type Outcome, toRandom } from './killed-page.ts'
 declare const page: typeof killed
 declare const die: () => Promise<never>
 
-/** The short form repeats one history, in which pages are known to be killed. */
-const FIRST_SEED = isLong ? seed : 1
 const RUNS = isLong ? 8 : 1
 
-describe(`Resume.run in a page that is killed (seed ${FIRST_SEED})`, () => {
+describe(`Resume.run in a page that is killed (seed ${seed})`, () => {
   let context: BrowserContext | undefined
   let folder = ''
   let testPage: TestPage
@@ -64,7 +62,7 @@ describe(`Resume.run in a page that is killed (seed ${FIRST_SEED})`, () => {
   it('stores each message once [SY-1] [RE-7] [slow]', async () => {
     let deaths = 0
     for (let run = 0; run < RUNS; run++) {
-      const runSeed = FIRST_SEED + run
+      const runSeed = seed + run
       const random = toRandom(runSeed)
       let outcome: Outcome | undefined
       for (const nowMs of OPENED_MS) {
