@@ -10,7 +10,6 @@ import { runJobs } from './lib/jobs.ts'
 const NODE_SPECS = listSpecs('{test,*/test}/**/*.spec.ts').filter(
   (spec) => !spec.endsWith('.browser.spec.ts')
 )
-const BROWSER_SPECS = '{test,*/test}/**/*.browser.spec.ts'
 const LONG_FORM = { TEST_LONG: '1' }
 /** Without a seed, these commands draw one. */
 const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
@@ -29,7 +28,7 @@ const LONG = {
   'chaos-pages': script(`test/chaos/main.ts --channel --messages 300${SEED}`),
   chaos: script(`test/chaos/main.ts --count 5${SEED}`),
   chromium: karma('Chromium', '--rest'),
-  'chromium-long': karma('Chromium', '--short', { ...LONG_FORM, SPECS: BROWSER_SPECS }),
+  'chromium-long': karma('Chromium', '--short', LONG_FORM),
   fuzz: script(`--expose-gc test/fuzz/main.ts --frames 10000${SEED}`),
   mini: {
     ...mocha('--jobs 3 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),

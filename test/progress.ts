@@ -13,7 +13,11 @@ export const mochaHooks = {
   },
   afterEach(this: Mocha.Context): void {
     if (this.currentTest?.isFailed()) {
-      tell('failure', this, this.currentTest.fullTitle())
+      tell(
+        'failure',
+        this,
+        `${this.currentTest.fullTitle()}: ${String(this.currentTest.err).slice(0, 300)}`
+      )
     }
   },
   afterAll(this: Mocha.Context): void {

@@ -57,7 +57,7 @@ describe('the runner of the tests', () => {
       const command = `${mocha} --require test/progress.ts ${specs.join(' ')}`
       let hasFailed = false
       const { counts } = await run({ node: { command, specs } }, (line) => {
-        hasFailed ||= line.endsWith('FAILED is wrong')
+        hasFailed ||= line.endsWith('FAILED is wrong: Error: wrong')
         if (hasFailed && /1 of 2 files, now \S*waiting/.test(line)) writeFileSync(seen, '')
       })
       expect(counts).to.include({ passed: 1, failed: 1 })

@@ -33,8 +33,9 @@ export interface RunOptions {
 /** A warning of our packages or of Node.js, or one in a browser's console. A test that expects one catches it. */
 const WARNING = /(?<![\w'"`-])(waku-light[a-z-]*: |\(node:\d+\) |WARN: ).*/g
 const MAX_STATUS_LENGTH = 160
+const LAST_LINES = 15
 
-/** Runs the jobs in their order. Prints the output of those that have failed, and then the sum of all. */
+/** Runs the jobs in their order. Prints the output of one that fails at once and again at the end, and then the sum of all. */
 export async function runJobs(
   jobs: Readonly<Record<string, Job>>,
   { lanes, intervalMs, print }: RunOptions
@@ -46,13 +47,18 @@ export async function runJobs(
   const waiting = Object.entries(jobs)
   const total = { passed: 0, failed: 0, skipped: 0 }
   const reports: string[] = []
+  const running = new Map<string, readonly string[]>()
   let finished = 0
 
   async function work(): Promise<void> {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
       const [name, job] = next
       const jobStartMs = performance.now()
-      const { code, output } = await run(job, intervalMs, (text) => say(name, text))
+      const lines: string[] = []
+      running.set(name, lines)
+      const code = await run(job, lines, intervalMs, (text) => say(name, text))
+      running.delete(name)
+      const output = lines.join('\n')
       const warnings = (job.mayWarn ? undefined : output.match(WARNING)) ?? []
       const counts = count(output, code, warnings.length)
       total.passed += counts.passed
@@ -63,28 +69,42 @@ export async function runJobs(
       say(name, `${counts.failed > 0 ? 'FAILED' : 'ok'} after ${time}: ${format(counts)}; ${place}`)
       if (counts.failed > 0) {
         const notes = warnings.map((warning) => `A test has printed a warning: ${warning}`)
-        reports.push([`\n--- ${name}: ${job.command}`, output, ...notes].join('\n'))
+        const report = [`\n--- ${name}: ${job.command}`, output, ...notes].join('\n')
+        reports.push(report)
+        if (running.size + waiting.length > 0) {
+          print(report)
+        }
       }
     }
   }
 
+  // Ctrl-C and `timeout` send their signal to the jobs too.
+  const onSignal = (signal: NodeJS.Signals): void => {
+    for (const [name, lines] of running) {
+      print([`\n--- ${name} had not ended`, ...lines.slice(-LAST_LINES)].join('\n'))
+    }
+    process.kill(process.pid, signal)
+  }
+  process.once('SIGINT', onSignal).once('SIGTERM', onSignal)
   await Promise.all(Array.from({ length: lanes }, work))
+  process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
   print([...reports, format(total)].join('\n'))
   return total
 }
 
+/** Adds the output of a job to `lines`, and returns its exit code. */
 async function run(
   { command, env, specs }: Job,
+  lines: string[],
   intervalMs: number,
   say: (text: string) => void
-): Promise<{ code: unknown; output: string }> {
+): Promise<unknown> {
   const child = spawn(command, {
     shell: true,
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe']
   })
   const progress = specs && new SpecProgress(specs)
-  const lines: string[] = []
   for (const stream of [child.stdout, child.stderr]) {
     createInterface(stream).on('line', (raw) => {
       const line = stripVTControlCharacters(raw)
@@ -103,7 +123,7 @@ async function run(
     say(String(progress ?? lines.at(-1)?.trim().slice(0, MAX_STATUS_LENGTH) ?? 'running'))
   }, intervalMs)
   const [code] = (await once(child, 'close').finally(() => clearInterval(timer))) as unknown[]
-  return { code, output: lines.join('\n') }
+  return code
 }
 
 /** Reads the counts. A job that breaks without a failing test, or that runs none, counts as one failure, and so does each warning. */

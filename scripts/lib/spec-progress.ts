@@ -1,6 +1,6 @@
 import { relative, resolve } from 'node:path'
 
-/** What a worker of mocha reports. `text` is a file, or the title of a test that has failed. */
+/** What a worker of mocha reports. `text` is a file, or the title and error of a test that has failed. */
 export interface SpecEvent {
   readonly type: 'start' | 'end' | 'failure'
   readonly text: string
@@ -13,7 +13,9 @@ export function formatEvent(event: SpecEvent): string {
 }
 
 export function parseEvent(line: string): SpecEvent | undefined {
-  return line.startsWith(MARK) ? (JSON.parse(line.slice(MARK.length)) as SpecEvent) : undefined
+  return line.startsWith(MARK) && line.endsWith('"}')
+    ? (JSON.parse(line.slice(MARK.length)) as SpecEvent)
+    : undefined
 }
 
 /** How far mocha is. It starts files in their order, and says nothing about a file without a selected test. */

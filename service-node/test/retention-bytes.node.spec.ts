@@ -149,6 +149,14 @@ describe('retention.maxBytes', () => {
       })
     }
 
+    it('deletes more messages than one statement may', async () => {
+      const database = await createDatabase(postgres)
+      await (await open(database)).insertAll(makeRows(8_000, 1))
+      const limited = await open(database, 1e6)
+      await limited.prune()
+      expect(await readTimestamps(limited)).to.have.length.within(500, 2_000)
+    })
+
     it('counts what a node without the limit writes, and what is deleted by hand', async () => {
       const database = await createDatabase(postgres)
       const [limited, other] = [await open(database, 1e6), await open(database)]

@@ -36,6 +36,8 @@ const POLL_MS = 1_000
 /** How far the clock of one page is ahead. Store nodes accept 20 s. */
 const WRONG_CLOCK_MS = 45_000
 
+const FAULTS = ['pages frozen', 'outages', 'tabs frozen', 'storages full']
+
 /** The result of {@link runConversation}. */
 export interface ConversationReport {
   readonly violations: readonly string[]
@@ -137,7 +139,14 @@ export async function runConversation(seed: number, messages: number): Promise<C
       injectNodeFaults(world, member, new Random(random.int(2 ** 32)), () => isOver)
     )
     const share = Math.ceil(messages / writers.length)
-    const writing = writers.map((writer) => writer.write(share, new Random(random.int(2 ** 32))))
+    const writing = writers.map(async (writer) => {
+      const own = new Random(random.int(2 ** 32))
+      await writer.write(share, own)
+      // A short conversation goes on until each kind of fault has happened.
+      while (!FAULTS.every((name) => results.counts.list(name).some(([, times]) => times >= 2))) {
+        await writer.write(5, own)
+      }
+    })
     await Promise.all([
       Promise.all(writing).finally(() => {
         isOver = true

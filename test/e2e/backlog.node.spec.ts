@@ -23,13 +23,13 @@ describe('a bot on SQLite [long]', () => {
     const { handled, bytes } = await workOff({ maxMessages: isLong ? 2_300 : 80 })
     expect(handled).to.deep.equal(TEXTS)
     // Retention runs on a timer. On a slow machine, it has deleted all that it may by now.
-    expect(bytes / COUNT).to.be.below(isLong ? 11_000 : 7_500)
+    expect(bytes / COUNT).to.be.below(isLong ? 9_700 : 7_500)
   })
 
   it(`writes a few kB to store and handle each of ${COUNT} messages, if it deletes none`, async () => {
     const { handled, bytes } = await workOff({ maxMessages: COUNT })
     expect(handled).to.deep.equal(TEXTS)
-    expect(bytes / COUNT).to.be.below(isLong ? 8_000 : 6_000)
+    expect(bytes / COUNT).to.be.below(isLong ? 6_900 : 6_000)
   })
 })
 

@@ -10,7 +10,8 @@ const RUNS = Number(process.env['RESUME_RUNS'] ?? (isLong ? 150 : 5))
 const ONCE_FAILED = [51, 1_004_657, 4_001_155, 7_000_849]
 
 describe(`createResume in simulated time (seed ${seed}) [long]`, () => {
-  it('loses no message that a reachable node had, and records nothing that was not compared', async () => {
+  it('loses no message that a reachable node had, and records nothing that was not compared', async function () {
+    this.timeout(Math.max(this.timeout(), RUNS * 1_000))
     const seeds = Array.from({ length: RUNS }, (_, index) => seed + index)
     for (const next of [...ONCE_FAILED, ...seeds]) {
       const { problems, log } = await simulate(next)
