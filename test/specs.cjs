@@ -16,7 +16,7 @@ exports.LONG_TITLES = String.raw`\[(slow|long)\]`
 
 /** Lists specs, without those that need other implementations. */
 exports.listSpecs = (patterns) =>
-  globSync(patterns, { cwd: ROOT })
+  globSync(patterns, { cwd: ROOT, exclude: (path) => path.endsWith('node_modules') })
     .map((spec) => spec.replaceAll(sep, '/'))
-    .filter((spec) => !/node_modules|^test.interop/.test(spec))
+    .filter((spec) => !spec.startsWith('test/interop/'))
     .sort()

@@ -98,7 +98,10 @@ describe('store-query 3.0.0', () => {
       ({ timestamp }) => timestamp === NOW + 5n || timestamp === NOW + 6n
     )
     expect((await ask(range)).hashes).to.deep.equal(expected.map(({ hash }) => hash))
-    expect((await ask({ timeStart: NOW, timeEnd: NOW })).hashes).to.deep.equal([])
+    expect(await ask({ timeStart: NOW, timeEnd: NOW })).to.deep.include({
+      statusCode: 200,
+      hashes: []
+    })
   })
 
   it('filters by content topics, with or without a pubsub topic', async () => {

@@ -41,6 +41,15 @@ for (const role of ['sends', 'does not send']) {
       expect(world.departures.map((one) => one.text)).to.deep.equal(['first', 'elsewhere', 'later'])
     })
 
+    it('tells equal keys on two pubsub topics apart', async () => {
+      const outbox = await open()
+      for (const pubsubTopic of ['/waku/2/rs/1/0', '/waku/2/rs/1/1']) {
+        await outbox.enqueue(text(pubsubTopic), { key: 'reply', pubsubTopic })
+      }
+      await world.clock.pass(1_000)
+      expect(world.departures).to.have.length(2)
+    })
+
     it('recognises the key of a waiting entry when it is full', async () => {
       const outbox = await open({ maxEntries: 1 })
       const { id } = await outbox.enqueue(text('one'), { key: 'a' })

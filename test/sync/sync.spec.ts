@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import { hasErrorCode, StorageError, StorageFullError } from 'waku-light/errors'
 import { toHex } from 'waku-light/message'
 import {
+  decodeStoreQueryResponse,
   encodeStoreQueryRequest,
   RECONCILIATION_PROTOCOL,
   STORE_QUERY_3_PROTOCOL,
@@ -102,6 +103,24 @@ describe('createSync', () => {
     const { sync } = await startSync(a, [])
     const error = await sync.syncNow().catch((reason: unknown) => reason)
     expect(hasErrorCode(error, 'ERR_NO_USABLE_PEER') && error.failures).to.deep.equal([])
+  })
+
+  it('lets no peer look up its messages without a session', async () => {
+    const [a, b] = pair()
+    const messages = makeMessages(1)
+    await startSync(a, messages, { serve: true })
+    const stream = lpStream(await b.open(a, STORE_QUERY_3_PROTOCOL))
+    await stream.write(
+      encodeStoreQueryRequest({
+        requestId: 'r',
+        includeData: true,
+        contentTopics: [],
+        messageHashes: [messages[0]!.messageHash],
+        paginationForward: true
+      })
+    )
+    const answer = decodeStoreQueryResponse((await stream.read()).subarray(), 10)
+    expect(answer).to.deep.include({ statusCode: 503, messages: [] })
   })
 
   it('emits sync:failed if the archive fails during a lookup', async () => {
