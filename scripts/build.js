@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { build } from 'esbuild'
 import { buildConnectionModules } from './lib/connection-modules.js'
 import { buildOriginalChannel } from './lib/original-channel.js'
-import { packages, root } from './lib/package.js'
+import { packages, root, TSC } from './lib/package.js'
 
 if (process.argv.includes('--clean')) {
   for (const folder of packages) {
@@ -15,7 +15,7 @@ if (process.argv.includes('--clean')) {
 }
 await buildOriginalChannel() // first, because the sources of sdk/ import it
 const projects = packages.map((folder) => `${folder}/tsconfig.build.json`).join(' ')
-execSync(`tsc -b ${projects}${process.argv.includes('--types') ? '' : ' --noCheck'}`, {
+execSync(`${TSC} -b ${projects}${process.argv.includes('--types') ? '' : ' --noCheck'}`, {
   cwd: root,
   stdio: 'inherit'
 })

@@ -1,11 +1,13 @@
 // `npm run check`: every gate that is not a test, two at a time. `npm run check -- lint types` runs only these.
 import { exec } from 'node:child_process'
-import { packages } from './lib/package.js'
+import { packages, TSC } from './lib/package.js'
 
 const sources = packages.map((folder) => `${folder}/src`).join(' ')
 const gates = {
   lint: 'eslint --max-warnings=0 .',
-  types: 'tsc && tsc -p examples/chat && tsc -p examples/inbox',
+  types: ['.', 'examples/chat', 'examples/inbox']
+    .map((folder) => `${TSC} -p ${folder}`)
+    .join(' && '),
   generated: 'node scripts/generate.js --check',
   format: 'biome check',
   layers: `depcruise --config .dependency-cruiser.cjs ${sources} examples bench test`,

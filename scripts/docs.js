@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { ERROR_CODES } from '../dist/errors.js'
 import { readBenchTables } from './lib/bench-tables.js'
 import { toHeadingId } from './lib/headings.js'
+import { TSC } from './lib/package.js'
 
 /** For one sample of an earlier release, which tests our API but does not fit React's types. */
 const LOOSE_JSX = '/** @jsxRuntime classic */ /** @jsx looseJsx */'
@@ -152,7 +153,7 @@ function checkSamples() {
       include: ['*.ts', '*.tsx', '../../scripts/lib/doc-samples.d.ts']
     })
   )
-  const { status, stdout, stderr } = spawnSync(`tsc -p ${folder} --pretty false`, {
+  const { status, stdout, stderr } = spawnSync(`${TSC} -p ${folder} --pretty false`, {
     encoding: 'utf8',
     shell: true
   })

@@ -5,6 +5,9 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))
 
+/** The command that compiles and checks types. The older and slower `typescript` is there for ESLint and TypeDoc, which need its API. */
+export const TSC = 'node node_modules/typescript7/bin/tsc'
+
 const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
 /** The folders of the workspaces that are built and packed. */
