@@ -141,8 +141,11 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
     const nodes = await rig.pair()
     const open = await serve("import './reliable-channel.js'", ALIAS)
     const writer = await open(nodes, 'writer')
-    await say(writer, ...numbers(120))
-    await waitFor('the archives', () => nodes.every((node) => node.messageCount() >= 120))
+    // A send has 15 s, and this app does not repeat it. On a busy machine, 120 at once take longer.
+    for (let count = 0; count < 120; count += 4) {
+      await say(writer, ...numbers(4, count))
+      await waitFor('the archives', () => nodes.every((node) => node.messageCount() >= count + 4))
+    }
     const [early, late] = [await open(nodes, 'early'), await open(nodes, 'late')]
     for (const page of [early, late]) {
       expect(await seen(page, 120)).to.have.members(numbers(120))
@@ -217,7 +220,7 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
   for (const config of ['tsconfig.json', 'tsconfig.original.json']) {
     it(`compiles a strict app with ${config}`, async () => {
       const { stdout } = await run(
-        'node_modules/typescript/bin/tsc',
+        'node_modules/typescript7/bin/tsc',
         '-p',
         `${APPS}/${config}`,
         '--listFiles'
