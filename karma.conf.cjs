@@ -4,15 +4,11 @@ const { mkdtempSync, rmSync } = require('node:fs')
 const { tmpdir } = require('node:os')
 const { join } = require('node:path')
 const { build } = require('esbuild')
-const { listSpecs, LONG_TITLES, QUICK_TITLES, TIMEOUT_MS } = require('./test/specs.cjs')
+const { listSpecs, TIMEOUT_MS } = require('./test/specs.cjs')
 
 const ALL_SPECS = '{test,*/test}/**/*.spec.ts'
-/** With `--short`, as in `npm test`: the main specs of IndexedDB, WebCrypto and websockets. `--rest` runs the others. */
-const SHORT_SPECS = [
-  '{test,*/test}/**/*.browser.spec.ts',
-  'test/{channel,conformance}/*.spec.ts',
-  'test/{encryption/encryption,files/round-trip,node/crypto}.spec.ts'
-]
+/** With `--short`, as in `npm test`: the specs that Node.js cannot run. `--rest` runs the others. */
+const SHORT_SPECS = '{test,*/test}/**/*.browser.spec.ts'
 
 module.exports = async (config) => {
   await import('./scripts/use-sources.js')
@@ -32,7 +28,6 @@ module.exports = async (config) => {
       (spec) => !spec.endsWith('.node.spec.ts') && !leftOut.includes(spec)
     )
   )
-  const titles = process.env.TEST_LONG === undefined ? QUICK_TITLES : LONG_TITLES
   const { close: _, ...serviceNodes } = await startServiceNodes()
 
   config.set({
@@ -45,7 +40,6 @@ module.exports = async (config) => {
     ],
     files: [bundle, { pattern: `${bundle}.map`, included: false }],
     client: {
-      args: config.short ? ['--grep', titles] : [],
       mocha: { timeout: TIMEOUT_MS, forbidOnly: process.env.CI !== undefined },
       serviceNodes, // test/browser/service-nodes.ts reads them
       env: { FC_SEED: process.env.FC_SEED, TEST_LONG: process.env.TEST_LONG }

@@ -10,7 +10,6 @@ import { runJobs } from './lib/jobs.ts'
 const NODE_SPECS = listSpecs('{test,*/test}/**/*.spec.ts').filter(
   (spec) => !spec.endsWith('.browser.spec.ts')
 )
-const LONG_FORM = { TEST_LONG: '1' }
 /** Without a seed, these commands draw one. */
 const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
 
@@ -28,13 +27,12 @@ const LONG = {
   'chaos-pages': script(`test/chaos/main.ts --channel --messages 300${SEED}`),
   chaos: script(`test/chaos/main.ts --count 5${SEED}`),
   chromium: karma('Chromium', '--rest'),
-  'chromium-long': karma('Chromium', '--short', LONG_FORM),
   fuzz: script(`--expose-gc test/fuzz/main.ts --frames 10000${SEED}`),
   mini: {
     ...mocha('--jobs 3 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),
     env: { LIGHT_NODE: 'mini' }
   },
-  node: { ...mocha(`--grep "${LONG_TITLES}" --jobs 5`, NODE_SPECS), env: LONG_FORM }
+  node: { ...mocha(`--grep "${LONG_TITLES}" --jobs 5`, NODE_SPECS), env: { TEST_LONG: '1' } }
 }
 
 const isLong = process.argv.includes('--long')
@@ -50,7 +48,7 @@ process.env.CHROME_BIN = findChromium() // before the parts start, because only 
 process.env.NODE_COMPILE_CACHE ??= resolve('.cache/compiled')
 const { failed } = await runJobs(
   names.length === 0 ? parts : Object.fromEntries(names.map((name) => [name, parts[name]])),
-  { lanes: isLong ? 4 : 2, intervalMs: isLong ? 30_000 : 10_000, print: console.log }
+  { lanes: isLong ? 3 : 2, intervalMs: isLong ? 30_000 : 10_000, print: console.log }
 )
 process.exitCode = failed === 0 ? 0 : 1
 
@@ -58,8 +56,8 @@ function mocha(args, specs) {
   return { command: `mocha --parallel --require test/progress.ts ${args}`, specs }
 }
 
-function karma(browser, flag = '', env = {}) {
-  return { command: `karma start karma.conf.cjs ${flag}`, env: { ...env, BROWSERS: browser } }
+function karma(browser, flag = '') {
+  return { command: `karma start karma.conf.cjs ${flag}`, env: { BROWSERS: browser } }
 }
 
 function script(args) {

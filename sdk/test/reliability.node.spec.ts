@@ -24,7 +24,7 @@ describe('waku-light-sdk under strain', () => {
     sdk.setDefaultBootstrap({})
   })
 
-  it('stores a burst in order, equal payloads included', async () => {
+  it('stores a burst in order, equal payloads included [slow]', async () => {
     const service = await rig.service()
     const { send, pages } = await rig.user([service])
     const texts = [...numbers(20), ...Array<string>(20).fill('+1')]

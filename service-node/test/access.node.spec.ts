@@ -263,7 +263,7 @@ describe('a restricted node', () => {
     })
 
     for (const [name, topicBytes] of Object.entries({ short: 1, long: 1100, huge: 100_000 })) {
-      it(`lets an address fill no more disk than its bytes, with ${name} topics`, async () => {
+      it(`lets an address fill no more disk than its bytes, with ${name} topics [slow]`, async () => {
         const [database, bytes] = [`${resources.directory()}/a.db`, 160_000]
         await (await start({ database })).node.close()
         const emptyBytes = statSync(database).size

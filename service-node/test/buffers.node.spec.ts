@@ -76,7 +76,7 @@ describe('the buffers of a node', () => {
     }
   }
 
-  it('are taken from the address that holds most, even if another has the largest connection', async () => {
+  it('are taken from the address that holds most, even if another has the largest connection [slow]', async () => {
     const node = await start({ maxIncomingBytes: MAX_BYTES })
     const slow = await connect(node, '127.0.0.3')
     const finishers = [await startPush(slow, 140_000), await startPush(slow, 140_000)]
@@ -122,7 +122,7 @@ describe('the buffers of a node', () => {
     expect(isCutOff()).to.equal(false)
   })
 
-  it('take a large message to every subscriber at once, although TLS makes each write wait', async () => {
+  it('take a large message to every subscriber at once, although TLS makes each write wait [slow]', async () => {
     const node = await start({
       maxIncomingBytes: MAX_BYTES / 2,
       listen: ['/ip4/127.0.0.1/tcp/0/tls/ws', '/ip4/127.0.0.1/tcp/0'],
@@ -214,7 +214,7 @@ describe('the buffers of a node', () => {
     return { node, reader, answered, askWithoutReading }
   }
 
-  it('hold eight unread pages for a client, whose other queries wait without loss', async () => {
+  it('hold eight unread pages for a client, whose other queries wait without loss [slow]', async () => {
     const { node, reader, answered, askWithoutReading } = await startWithFullPage()
     const streams = await askWithoutReading(20)
     await waitFor('eight pages', async () => (await answered()) >= 8)

@@ -113,7 +113,7 @@ describe('waku-light-service-node', () => {
     expect((await runCli(['--version'])).stdout).to.match(/^\d+\.\d+\.\d+\n$/)
   })
 
-  it('reports an invalid option in one line and exits with code 2', async () => {
+  it('reports an invalid option in one line and exits with code 2 [slow]', async () => {
     const runs = await Promise.all([
       runCli(['--bogus']),
       runCli(['--shard', '9', '--shard-count', '8'])

@@ -46,7 +46,7 @@ describe('a message that no relay peer has got', () => {
     expect(await metric(peer, 'waku_relay_received_total')).to.equal(1)
   })
 
-  it('is one of at most 4 MiB that wait', async () => {
+  it('is one of at most 4 MiB that wait [slow]', async () => {
     const [node, peer] = [await start(), await start()]
     const send = await pushTo(node)
     for (const message of [...[1, 2, 3, 4, 5].map(large), encodeMessage({ timestamp: now })]) {

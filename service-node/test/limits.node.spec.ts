@@ -195,7 +195,7 @@ describe('limits', () => {
     expect(await upgrade(direct, '192.0.2.2')).to.be.NaN
   })
 
-  it('serves others during a flood from one address with changing peer ids', async () => {
+  it('serves others during a flood from one address with changing peer ids [slow]', async () => {
     const perSecond = (count: number) => ({ count, periodMs: 1000 })
     const node = await start({
       now: () => NOW,
@@ -343,7 +343,7 @@ describe('limits', () => {
       )
     }
 
-    it('drops the oldest responses when their total size exceeds the limit', async () => {
+    it('drops the oldest responses when their total size exceeds the limit [slow]', async () => {
       const node = await start({ maxUnreadBytes: 5_000_000 })
       const streams = await askWithoutReading(node, 30)
       const isReset = ({ status }: Stream) => status !== 'open'

@@ -78,7 +78,7 @@ describe('connections', () => {
     expect(response.statusCode).to.equal(101)
   })
 
-  it('serves other clients while one peer stalls as many streams as it can', async () => {
+  it('serves other clients while one peer stalls as many streams as it can [slow]', async () => {
     const node = await resources.node({ standalone: true })
     const [staller, client] = [await resources.client(), await resources.client()]
     const connection = await staller.dial(node.multiaddrs[0])

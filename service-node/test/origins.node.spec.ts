@@ -48,7 +48,7 @@ describe('origins', () => {
     expect(await requestUpgrade(resources, url, { headers: { origin: 'null' } })).to.equal(101)
   })
 
-  it('let a browser connect from the page of the app, and from no other', async () => {
+  it('let a browser connect from the page of the app, and from no other [slow]', async () => {
     const [own, other] = [await serveTestPage(), await serveTestPage()]
     resources.add(() => [own.close(), other.close()])
     const node = await resources.node({ origins: [own.url], listen: ['/ip4/127.0.0.1/tcp/0/ws'] })

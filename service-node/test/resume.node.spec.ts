@@ -268,7 +268,7 @@ describe('resume', () => {
     expect(node.messageCount()).to.equal(50)
   })
 
-  it('tries another peer when one takes too long', async () => {
+  it('tries another peer when one takes too long [slow]', async () => {
     const database = await fileOf(3)
     const { hashes, node: honest } = await nodeWith([[1, 12]])
     const slow = await startStorePeer(resources, endless(1))

@@ -200,7 +200,7 @@ describe('a client on a slow link', () => {
     expect([stream.status, connection.status]).to.deep.equal(['reset', 'open'])
   })
 
-  it('is given up if it never reads', async () => {
+  it('is given up if it never reads [slow]', async () => {
     const node = await start()
     await publish(node, 10)
     const client = await resources.client()

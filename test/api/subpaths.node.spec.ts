@@ -21,7 +21,7 @@ describe('exports map', () => {
     expect(resolvable(specifiers)).to.deep.equal(specifiers)
   })
 
-  it('works with require()', () => {
+  it('works with require() [slow]', () => {
     const code = `
       for (const subpath of Object.keys(require('waku-light/package.json').exports)) {
         require('waku-light' + subpath.slice(1))

@@ -44,7 +44,7 @@ inBothRoles('a consumer with a backlog', (it) => {
     ['days', MINUTE],
     ['seconds', 0]
   ] as const) {
-    it(`gets all of it oldest first after ${absence}, past the limit of the storage`, async (world, open) => {
+    it(`gets all of it oldest first after ${absence}, past the limit of the storage${spacingMs ? '' : ' [slow]'}`, async (world, open) => {
       await visit(world, open)
       const missed = numbered('missed', 600)
       for (const data of missed) {
@@ -148,7 +148,7 @@ inBothRoles('a consumer with a backlog', (it) => {
     expect(await world.browser.archive.count()).to.equal(20)
   })
 
-  it('goes on with live messages while no node delivers the backlog', async (world, open) => {
+  it('goes on with live messages while no node delivers the backlog [slow]', async (world, open) => {
     await visit(world, open)
     await world.pass(DAY)
     const missed = numbered('missed', 300)
@@ -265,7 +265,7 @@ inBothRoles('a message that could not be decoded', (it) => {
     expect([texts, inbox.status.unread]).to.deep.equal([['v2 a'], 2])
   })
 
-  it('waits for the consumer although another tab could decode it, and newer ones are pruned', async (world, open) => {
+  it('waits for the consumer although another tab could decode it, and newer ones are pruned [slow]', async (world, open) => {
     collect(await open({ ...SMALL, codec: knowing(['v1']) }))
     await open({ ...SMALL, codec: knowing(['v1', 'v2']) })
     await world.pass(5 * SECOND)

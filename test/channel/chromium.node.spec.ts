@@ -149,7 +149,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
       return chat.remove(chat.messages.find(({ data }) => data === one)!.id)
     }, data)
 
-  it('remove messages from IndexedDB and all lists, also when the quota is full', async () => {
+  it('remove messages from IndexedDB and all lists, also when the quota is full [slow]', async () => {
     // Chromium remembers the free space, so the quota is set before the first write.
     const tools = await context.newCDPSession(await newTab())
     await tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 1_000_000 })

@@ -51,7 +51,7 @@ describe('the work of a channel', () => {
     expect(calls, calls.join()).to.have.length.at.most(10)
   })
 
-  it('does not include reading history back', async () => {
+  it('does not include reading history back [slow]', async () => {
     world.store(numbered('old', 300), MINUTE)
     const calls = recordCalls(world)
     const chat = await world.open({ history: 'all' })

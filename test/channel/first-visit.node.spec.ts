@@ -74,7 +74,7 @@ describe('the first visit to a busy channel', () => {
     })
   }
 
-  it('fetches everything that a returning visitor has missed, and no more of the past', async () => {
+  it('fetches everything that a returning visitor has missed, and no more of the past [slow]', async () => {
     store(TEXTS, 5)
     await world.open()
     await world.pass(5 * SECOND)
@@ -141,7 +141,7 @@ describe('the first visit to a busy channel', () => {
     expect(channel.status.unread).to.equal(0)
   })
 
-  it('lets a bot that dies during a burst find a message from a slow clock', async () => {
+  it('lets a bot that dies during a burst find a message from a slow clock [slow]', async () => {
     store(TEXTS, 5)
     const handled: string[] = []
     const handle = ({ data }: { data: string }): unknown => handled.push(data)

@@ -74,7 +74,7 @@ describe('the room for a backlog', () => {
     expect([plan.pruned.length, plan.overflowed]).to.deep.equal([0, []])
   })
 
-  it('pauses the follower, which then fetches only the newest, and goes on later', async () => {
+  it('pauses the follower, which then fetches only the newest, and goes on later [slow]', async () => {
     for (const [index, data] of numbered('missed', 200).entries()) {
       world.store([data], 5 * HOUR - index * MINUTE)
     }

@@ -207,7 +207,7 @@ inBothRoles('receiving', (it) => {
     }
   })
 
-  it('shows messages and an error while the disk is full, and saves them afterwards', async (world, open) => {
+  it('shows messages and an error while the disk is full, and saves them afterwards [slow]', async (world, open) => {
     const chat = await open()
     await world.finish(chat.synced())
     world.browser.isFull = true

@@ -95,7 +95,7 @@ describe('removing messages from a full disk', () => {
       expect([...errors]).to.deep.equal(['StorageFullError'])
     }))
 
-  it('waits only once for a tab that has frozen in the middle of its removal', () =>
+  it('waits only once for a tab that has frozen in the middle of its removal [slow]', () =>
     onFullDisk(async (parts) => {
       const { world, chats, ids } = parts
       await freezeSecondTab(parts)

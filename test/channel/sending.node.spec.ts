@@ -69,7 +69,7 @@ inBothRoles('sending', (it) => {
     expect([...world.network.fates.keys()]).to.deep.equal(['first'])
   })
 
-  it('sends many messages at a time if their order does not matter', async (world, open) => {
+  it('sends many messages at a time if their order does not matter [slow]', async (world, open) => {
     const chat = await open({ ordered: false })
     await world.finish(chat.synced())
     await world.finish(Promise.all(numbered('update', 100).map((data) => chat.send(data))))
@@ -166,7 +166,7 @@ inBothRoles('sending', (it) => {
 })
 
 describe('a channel without a connection', () => {
-  it('takes 1,000 messages, and refuses the next', async () => {
+  it('takes 1,000 messages, and refuses the next [slow]', async () => {
     const world = new World()
     try {
       world.connectError = new Error('offline')

@@ -93,7 +93,7 @@ describe('openChannel, as time passes', () => {
     expect(ben.messages.map((message) => message.id)).to.deep.equal([id])
   })
 
-  it('keeps 10,000 messages for 90 days, and shows 50 at first', async () => {
+  it('keeps 10,000 messages for 90 days, and shows 50 at first [slow]', async () => {
     const ann = new Browser('ann', time)
     ann.isOffline = true
     const put = async (agesMs: readonly number[]): Promise<void> => {

@@ -72,7 +72,7 @@ describe('waku-light: keys', () => {
     expect(lines[1]!.writtenAt).to.match(/^\d{19}$/)
   })
 
-  it('talks with a passphrase that PowerShell has saved', async () => {
+  it('talks with a passphrase that PowerShell has saved [slow]', async () => {
     const file = save(Buffer.from('\ufeffcorrect hörse\r\n', 'utf16le'))
     await talk({ key: await deriveKey('correct hörse', TOPIC) }, ['--passphrase-file', file])
   })

@@ -117,9 +117,9 @@ describe('waku-light with a long history, and as a process [slow]', () => {
     const [baseline, forward, last] = await Promise.all([
       measure('--limit', 10_000),
       measure('--limit', 100_000),
-      measure('--last', 100_000)
+      measure('--last', 30_000)
     ])
     expect(forward).to.be.below(baseline + 5e6)
-    expect(last).to.be.below(baseline + 20e6)
+    expect(last).to.be.below(baseline + 4.4e6)
   })
 })

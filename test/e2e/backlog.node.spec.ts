@@ -26,7 +26,7 @@ describe('a bot on SQLite [long]', () => {
     expect(bytes / COUNT).to.be.below(isLong ? 9_700 : 7_500)
   })
 
-  it(`writes a few kB to store and handle each of ${COUNT} messages, if it deletes none`, async () => {
+  it(`writes a few kB to store and handle each of ${COUNT} messages, if it deletes none [slow]`, async () => {
     const { handled, bytes } = await workOff({ maxMessages: COUNT })
     expect(handled).to.deep.equal(TEXTS)
     expect(bytes / COUNT).to.be.below(isLong ? 6_900 : 6_000)

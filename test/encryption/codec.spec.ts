@@ -50,7 +50,7 @@ describe('encrypted', () => {
   const show = ({ messages }: Channel<string>) =>
     messages.map(({ data, signer }) => ({ data, signer }))
 
-  it('lets only holders of the key read a room, and reports the signers', async () => {
+  it('lets only holders of the key read a room, and reports the signers [slow]', async () => {
     const topic = newTopic()
     const key = createKey()
     const signed = await open(topic, withKeys({ key, signingKey: ada.privateKey }))

@@ -128,7 +128,7 @@ describe('FilterClient, with scripted nodes', () => {
       await subscription.close()
     })
 
-    it('holds 250 topics for hours below the limits of both reference nodes [long]', async () => {
+    it('holds 250 topics for hours below the limits of both reference nodes [slow]', async () => {
       const world = new FilterWorld('logos-delivery', 'go-waku')
       const [, goWaku] = world.nodes
       limitRate(goWaku!, world.clock)
@@ -405,7 +405,7 @@ describe('FilterClient, with scripted nodes', () => {
       await subscription.close()
     })
 
-    it('a node with silent streams does not block another', async () => {
+    it('a node with silent streams does not block another [slow]', async () => {
       const world = new FilterWorld('a', 'b')
       const received: StoredMessage[] = []
       const subscription = await world

@@ -221,7 +221,7 @@ describe('FilterClient, with hostile nodes', () => {
     })
   }
 
-  it('receives 300 messages on a stream each, which the node leaves open [FI-12]', async () => {
+  it('receives 300 messages on a stream each, which the node leaves open [FI-12] [slow]', async () => {
     const far = await startFilterNode()
     const node = await startLightNode([far.address])
     const received: StoredMessage[] = []

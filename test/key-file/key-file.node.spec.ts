@@ -48,7 +48,7 @@ describe('a key file', () => {
     expect(readdirSync(folder)).to.deep.equal(['bot.key'])
   })
 
-  itOnPosix('is private, and the same for processes that start together', async () => {
+  itOnPosix('is private, and the same for processes that start together [slow]', async () => {
     const code = `process.umask(0)
       const { loadKeyFile } = await import('waku-light/key-file')
       const pairs = await Promise.all(Array.from({ length: 20 }, () => loadKeyFile(process.argv[1])))

@@ -12,7 +12,7 @@ describe('an outbox with many messages', () => {
     [5, false, 1],
     [Infinity, true, 200]
   ] as const) {
-    it(`confirms 1,000 in 150 requests: ${perSecond} a second, ordered: ${ordered}, ${topics} topics${topics === 1 ? ' [slow]' : ''}`, async () => {
+    it(`confirms 1,000 in 150 requests: ${perSecond} a second, ordered: ${ordered}, ${topics} topics [slow]`, async () => {
       const node = Object.assign(new LimitedNode(), { perSecond })
       outbox = await node.openOutbox()
       for (let index = 0; index < 1000; index++) {

@@ -717,7 +717,7 @@ describe('createOutbox', () => {
       expect(listeners.size).to.equal(0)
     })
 
-    it('stop after a day', async () => {
+    it('stop after a day [slow]', async () => {
       world.pushes = Array.from({ length: 5_000 }, () => 'not-sent')
       const outbox = await create()
       const { id } = await outbox.enqueue(text('one'))

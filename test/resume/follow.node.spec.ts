@@ -334,7 +334,7 @@ describe('Resume.follow', () => {
     expect(resume.state).to.include({ status: 'polling', error: undefined })
   })
 
-  it('waits while the archive is full, and ends when it is closed', async () => {
+  it('waits while the archive is full, and ends when it is closed [slow]', async () => {
     world.isFull = true
     world.send(-2 * MINUTE_MS, 'one')
     const resume = await follow({})

@@ -93,7 +93,7 @@ describe('the follower', () => {
   }
 
   for (const agoMs of [0, 30 * HOUR_MS]) {
-    it(`shares the requests of 40 topics that open one by one, with messages from ${agoMs / HOUR_MS} hours ago`, async () => {
+    it(`shares the requests of 40 topics that open one by one, with messages from ${agoMs / HOUR_MS} hours ago [slow]`, async () => {
       world = new World(1, 100)
       const topics = Array.from({ length: 40 }, (_, index) => room(index))
       topics.forEach((_, index) => sendMany(index, 40, MINUTE_MS, agoMs + index * 1_000))

@@ -130,7 +130,7 @@ describe('deleting from an SQLite file', () => {
     expect(['kept', 'private'].map(isOnDisk)).to.deep.equal([true, false])
   })
 
-  it('forgets a topic while it is written and consumed, and then opens it as new', async () => {
+  it('forgets a topic while it is written and consumed, and then opens it as new [slow]', async () => {
     const [chat, other] = [await open(), await open(OTHER)]
     await Promise.all([write(chat, 'one'), write(other, 'kept')])
     const consuming = failureOf('ERR_STORAGE', () =>

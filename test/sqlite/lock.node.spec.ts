@@ -16,7 +16,7 @@ describe('the lock of an SQLite file', () => {
   const { at, open, visit, end } = useFiles()
 
   onLinux(
-    'holds under every name after the process has copied the file and its folder',
+    'holds under every name after the process has copied the file and its folder [slow]',
     async () => {
       const path = at('data/bot.db')
       const archive = await open(path)

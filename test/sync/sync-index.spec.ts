@@ -66,7 +66,7 @@ describe('SyncIndex', () => {
     expect(index.size).to.equal(1)
   })
 
-  it('keeps counts and fingerprints correct while a large index grows', () => {
+  it('keeps counts and fingerprints correct while a large index grows [slow]', () => {
     const size = 30_000
     const middle = size / 2
     const index = new SyncIndex()
