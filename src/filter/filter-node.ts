@@ -114,6 +114,11 @@ export class FilterNode {
     return this.#isIdle
   }
 
+  /** True if the node should push a topic. */
+  get isWanted(): boolean {
+    return this.#wanted.size > 0
+  }
+
   /** True if a request is due or running whose answer tells whether the node pushes a topic. */
   isPending(key: string): boolean {
     return (
@@ -167,12 +172,12 @@ export class FilterNode {
         this.failedAtMs = 0 // makes it the first choice among the failed nodes
         this.check()
       }
-      this.#init.onChange()
     } else if (this.failure === undefined && dropError !== undefined) {
       this.fail(dropError)
     } else if (this.failure === undefined) {
       this.check()
     }
+    this.#init.onChange()
   }
 
   /**

@@ -258,8 +258,9 @@ export class FilterNodes implements PushReceiver {
       return
     }
     this.#updateNodes(this.#running.signal)
+    const { connectedPeers } = this.#components
     const ranked = this.#nodes.toSorted(
-      (a, b) => rankOf(a) - rankOf(b) || a.failedAtMs - b.failedAtMs
+      (a, b) => rankOf(a, connectedPeers) - rankOf(b, connectedPeers) || a.failedAtMs - b.failedAtMs
     )
     const wanted = new Map(ranked.map((node) => [node, new Map<string, Topic>()]))
     for (const { topics, redundancy } of this.#subscribers) {
@@ -414,7 +415,11 @@ function hasFailedForGood({ failure }: FilterNode): boolean {
   )
 }
 
-/** Nodes in use come first, so that topics stay where they are. Failed nodes come last. */
-function rankOf({ failure, isIdle }: FilterNode): number {
-  return failure !== undefined ? 2 : isIdle ? 1 : 0
+/** Topics stay where they are, unless that connection has ended and another node is connected. Failed nodes come last. */
+function rankOf(node: FilterNode, connectedPeers: readonly string[] | undefined): number {
+  const isConnected = connectedPeers?.includes(node.peerId)
+  const isCutOff = isConnected === false && node.held.size > 0
+  return node.failure !== undefined
+    ? 4
+    : [node.isWanted && !isCutOff, isConnected, !node.isIdle, true].indexOf(true)
 }
