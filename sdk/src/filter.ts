@@ -13,7 +13,10 @@ const MAX_DECODING_MS = 1_000
 const MAX_SEEN = 10_000
 
 interface Entry {
+  decoder: IDecoder<IDecodedMessage>
   callback: Callback<never>
+  /** True if the node was stopped since the app last subscribed. */
+  isCarriedOver: boolean
   /** The hashes of the last messages. After a restart, a node may push those again that it has not seen arrive. */
   readonly seen: Set<string>
   subscription?: ReceiverSubscription | undefined
@@ -39,14 +42,21 @@ export class Filter implements IFilter {
 
   /** Suspends all subscriptions until the next start. */
   async stop(): Promise<void> {
+    this.carryOver()
     for (const entry of this.#entries.values()) {
       entry.subscription?.close()
       entry.subscription = undefined
     }
   }
 
+  /** Lets the next `subscribe` that repeats one of the present subscriptions replace it. @internal */
+  carryOver(): void {
+    this.#entries.forEach((entry) => Object.assign(entry, { isCarriedOver: true }))
+  }
+
   /**
-   * Subscribes. A decoder that is subscribed already gets the new callback.
+   * Subscribes. A decoder that is subscribed already gets the new callback. After a restart, a call with an equal decoder and a
+   * callback of the same code replaces the earlier subscription: some apps count on keeping theirs, and others subscribe anew.
    *
    * @returns false if no node pushes the messages yet. The subscription stays, and keeps trying
    */
@@ -59,8 +69,9 @@ export class Filter implements IFilter {
       throw new InvalidArgumentError('callback', 'must be a function')
     }
     for (const decoder of list) {
-      const entry = this.#entries.get(decoder) ?? { seen: new Set<string>() }
-      this.#entries.set(decoder, Object.assign(entry, { callback }))
+      const entry = this.#entries.get(decoder) ?? this.#takeRepeated(decoder, callback)
+      const fields = { decoder, callback, isCarriedOver: false }
+      this.#entries.set(decoder, Object.assign(entry ?? { seen: new Set<string>() }, fields))
     }
     await this.#open(list)
     return await this.areLive(list)
@@ -96,19 +107,36 @@ export class Filter implements IFilter {
     return (await Promise.all(states)).every(Boolean)
   }
 
+  /** Finds the subscription from before a restart that a new one repeats, and takes it away from its decoder. */
+  #takeRepeated(decoder: IDecoder<IDecodedMessage>, callback: Callback<never>): Entry | undefined {
+    const entries = [...this.#entries.values()].filter(
+      (entry) =>
+        entry.isCarriedOver &&
+        entry.decoder.contentTopic === decoder.contentTopic &&
+        entry.decoder.pubsubTopic === decoder.pubsubTopic &&
+        String(entry.callback) === String(callback) &&
+        isAlike(entry.decoder, decoder)
+    )
+    const entry = entries.find((one) => one.callback === callback) ?? entries[0]
+    if (entry !== undefined) {
+      this.#entries.delete(entry.decoder)
+    }
+    return entry
+  }
+
   async #open(decoders: readonly IDecoder<IDecodedMessage>[]): Promise<void> {
     const session = await this.#getSession()
     for (const decoder of decoders) {
       const entry = this.#entries.get(decoder)
       if (entry !== undefined) {
         entry.subscription ??= session?.receiver.subscribe(decoder, (message) =>
-          this.#receive(decoder, entry, message)
+          this.#receive(entry, message)
         )
       }
     }
   }
 
-  #receive(decoder: IDecoder<IDecodedMessage>, entry: Entry, message: StoredMessage): void {
+  #receive(entry: Entry, message: StoredMessage): void {
     const { seen } = entry
     if (seen.size === seen.add(toHex(message.messageHash)).size) {
       return
@@ -116,23 +144,14 @@ export class Filter implements IFilter {
     if (seen.size > MAX_SEEN) {
       seen.delete(seen.keys().next().value as string)
     }
-    // As in `@waku/sdk`, the callback gets undefined if the decoder returns that, and nothing if it throws.
-    let hasReturned = false
-    const watched = {
-      fromProtoObj: (...args) =>
-        Promise.resolve(decoder.fromProtoObj(...args)).then((decoded) => {
-          hasReturned = true
-          return decoded
-        })
-    } as IDecoder<IDecodedMessage>
-    const delivering = Promise.all([decode(watched, message), this.#decoding]).then(([decoded]) => {
-      if (hasReturned && entry.subscription && this.#entries.get(decoder) === entry) {
-        // Many callbacks do not expect undefined, and anybody can cause it. So only their other errors are printed.
-        new Promise((resolve) => resolve(entry.callback(decoded as never))).catch(
-          (error) => decoded && console.error(error) // eslint-disable-line no-console -- the app's own error
-        )
+    const delivering = Promise.all([decode(entry.decoder, message), this.#decoding]).then(
+      ([decoded]) => {
+        if (decoded && entry.subscription && this.#entries.get(entry.decoder) === entry) {
+          // eslint-disable-next-line no-console -- the app's own error
+          new Promise((resolve) => resolve(entry.callback(decoded as never))).catch(console.error)
+        }
       }
-    })
+    )
     this.#decoding = new Promise((resolve) => {
       const timer = setTimeout(resolve, MAX_DECODING_MS)
       delivering.finally(() => clearTimeout(timer)).then(resolve, resolve)
@@ -145,11 +164,15 @@ function toList<T extends IDecodedMessage>(
   decoders: IDecoder<T> | IDecoder<T>[],
   verb: string
 ): IDecoder<T>[] {
-  const topics = [decoders].flat().map((decoder) => decoder?.pubsubTopic)
-  refuseIf(topics.length === 0, `Cannot ${verb} with 0 decoders.`)
-  refuseIf(
-    new Set(topics).size > 1,
-    `Cannot subscribe to more than one pubsub topic at the same time, got pubsubTopics:${topics.join()}`
-  )
+  refuseIf([decoders].flat().length === 0, `Cannot ${verb} with 0 decoders.`)
   return toDecoders(decoders)
+}
+
+/** True if two decoders have the same class and fields, such as keys. */
+function isAlike(one: object, other: object): boolean {
+  try {
+    return one.constructor === other.constructor && JSON.stringify(one) === JSON.stringify(other)
+  } catch {
+    return false // They refer to objects that cannot be compared.
+  }
 }

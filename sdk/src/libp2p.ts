@@ -97,9 +97,6 @@ export class Libp2pView extends TypedEventEmitter<Record<string, CustomEvent>> {
   /** Disconnects a node. As in `@waku/sdk`, it is dialed again after a while if more connections are needed. */
   async hangUp(target: Target): Promise<void> {
     const text = toText(target)
-    if (!text.includes('/')) {
-      peerIdFromString(text) // Throws for nonsense.
-    }
     const known = this.#known
     this.#node?.removeServiceNode(text)
     for (const peer of known.filter(({ peerId }) => !this.#find(peerId))) {

@@ -77,7 +77,7 @@ export class LightPush implements ILightPush {
       .filter(
         ({ isConnected, services }) => isConnected && services?.includes('light-push') !== false
       )
-      .slice(0, this.#settings.peerCount)
+      .slice(0, this.#settings.pushCount)
       .map(({ peerId }) => peerId)
   }
 
@@ -231,8 +231,8 @@ async function isStored(
 }
 
 /**
- * Lists each node once, with its own answer. A node that was silent while another took the message is left out.
- * So is the refusal of a node that serves other shards, which the SDK does not ask.
+ * Lists the nodes that took the message, or else each node's failure: apps take any failure for a lost message, and send it again.
+ * The refusal of a node that serves other shards is left out, because the SDK does not ask such a node.
  */
 function toResult(session: Session, result: PushResult, isFound = false): LightPushSDKResult {
   const { attempts, error, hint, waitingUntilMs } = result
@@ -259,12 +259,12 @@ function toResult(session: Session, result: PushResult, isFound = false): LightP
         error: isProof ? LightPushError.RLN_PROOF_GENERATION : LightPushError.REMOTE_PEER_REJECTED,
         peerId
       })
-    } else if (result.status !== 'published') {
+    } else {
       failures.push({ error: LightPushError.NO_RESPONSE, peerId })
     }
   }
   if (successes.length > 0) {
-    return { successes, failures }
+    return { successes, failures: [] }
   }
   return fail(
     waitingUntilMs && failures.length === 0

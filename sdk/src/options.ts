@@ -34,8 +34,10 @@ export interface Settings {
   /** Factories of libp2p's discovery modules. */
   readonly peerDiscovery: readonly unknown[]
   readonly storePeers: readonly string[]
-  /** How many nodes to keep connected, and to send to. */
+  /** How many nodes to keep connected. */
   readonly peerCount: number
+  /** How many nodes to send to. */
+  readonly pushCount: number
   /** How many nodes to subscribe at. */
   readonly filterCount: number
   readonly lightPush: NonNullable<SdkOptions['lightPush']>
@@ -60,7 +62,9 @@ export function toSettings(options: SdkOptions): Settings {
   const storePeers = own(options.store?.peers).map(String)
   const bootstrapPeers = own(options.bootstrapPeers).map(String)
   const peerDiscovery = own(libp2p?.peerDiscovery)
-  const peerCount = toCount(options.numPeersToUse) ?? 2
+  const count = toCount(options.numPeersToUse) ?? 2
+  const pushCount = Math.max(count, toCount(lightPush?.numPeersToUse) ?? 0)
+  const filterCount = toCount(options.filter?.numPeersToUse) ?? count
   shared.isPublicInUse ||= isPublic
   const log = (text: string, data?: Readonly<Record<string, unknown>>): void =>
     warn(`${text}: ${String(data?.['reason'])}`)
@@ -79,8 +83,9 @@ export function toSettings(options: SdkOptions): Settings {
     sharding: replacement ? toSharding(replacement) : { networkConfig: config },
     peerDiscovery,
     storePeers,
-    peerCount,
-    filterCount: Math.min(peerCount, toCount(options.filter?.numPeersToUse) ?? 2),
+    peerCount: Math.max(pushCount, filterCount),
+    pushCount,
+    filterCount,
     lightPush: { ...lightPush, retryIntervalMs: toCount(lightPush?.retryIntervalMs) ?? 0 },
     proof: isDefault || used.clusterId === (network ?? WAKU_NETWORK).clusterId ? proof : undefined
   }
@@ -88,7 +93,7 @@ export function toSettings(options: SdkOptions): Settings {
 
 /** Rounds down. Returns undefined for less than 1 and for what is no number, so that the default applies. */
 export function toCount(value: unknown): number | undefined {
-  return Number(value) >= 1 ? Math.floor(Number(value)) : undefined
+  return Number(value) >= 1 ? Math.floor(Math.min(Number(value), 2 ** 31 - 1)) : undefined
 }
 
 function toNetwork({ clusterId }: NetworkConfig, discovery: Network['discovery']): Network {

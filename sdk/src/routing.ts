@@ -1,7 +1,7 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { AutoSharding, IRoutingInfo, NetworkConfig } from '@waku/interfaces'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { formatPubsubTopic } from 'waku-light/message'
+import { formatPubsubTopic, type Shard } from 'waku-light/message'
 
 /** The app's `networkConfig`, or what stands for the network of `setDefaultBootstrap`. */
 export interface Sharding {
@@ -16,6 +16,7 @@ export interface Sharding {
 export interface Route {
   contentTopic?: string | undefined
   shardId?: number | undefined
+  pubsubTopic?: string | undefined
 }
 
 /** Where the messages of a topic go. */
@@ -71,6 +72,19 @@ export function contentTopicToShardIndex(contentTopic: string, numShardsInCluste
   return Number(new DataView(digest.buffer).getBigUint64(24) % BigInt(numShardsInCluster))
 }
 
+/** @throws {@link InvalidArgumentError} */
+export function pubsubTopicToSingleShardInfo(pubsubTopic: string): Shard {
+  const match = /^[^/]*\/waku\/2\/rs\/([^/]*)\/([^/]*)$/.exec(pubsubTopic)
+  const [clusterId = Number.NaN, shard = Number.NaN] = (
+    match ?? refuse('pubsubTopic', 'Invalid pubsub topic')
+  )
+    .slice(1)
+    .map((part) => Number.parseInt(part, 10))
+  return Number.isNaN(clusterId + shard)
+    ? refuse('pubsubTopic', 'Invalid clusterId or shard')
+    : { clusterId, shard }
+}
+
 /**
  * Finds the shard of a topic. As in the SDK, automatic sharding ignores `shardId`.
  *
@@ -78,7 +92,7 @@ export function contentTopicToShardIndex(contentTopic: string, numShardsInCluste
  */
 export function toRoutingInfo(
   { networkConfig, shards, onlyShard }: Sharding,
-  { contentTopic, shardId = onlyShard }: Route
+  { contentTopic, shardId = onlyShard, pubsubTopic }: Route
 ): RoutingInfo {
   const clusterId = networkConfig.clusterId ?? 1
   const isAuto = isAutoSharding(networkConfig)
@@ -89,7 +103,18 @@ export function toRoutingInfo(
     )
     shardId = shards?.[index] ?? index
   }
-  shardId ??= refuse('shardId', 'StaticSharding requires shardId or pubsubTopic')
+  if (shardId === undefined || shardId === null) {
+    const named = pubsubTopicToSingleShardInfo(
+      pubsubTopic || refuse('shardId', 'StaticSharding requires shardId or pubsubTopic')
+    )
+    if (named.clusterId !== Number(clusterId)) {
+      refuse('pubsubTopic', "Pubsub topic does not match network config's cluster id")
+    }
+    return {
+      ...toRoutingInfo({ networkConfig }, { shardId: named.shard }),
+      pubsubTopic: String(pubsubTopic)
+    }
+  }
   return {
     networkConfig,
     clusterId,

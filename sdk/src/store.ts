@@ -18,7 +18,7 @@ import type { GetSession, Session } from './session.ts'
 import { warn } from './unsupported.ts'
 
 type Query = Partial<QueryRequestParams>
-/** Returns true to end the query after the page. As in `@waku/sdk`, only the call that finishes last counts. */
+/** Returns true to end the query. It still gets the rest of the page. */
 type Visitor<T> = (message: T) => Promise<void | boolean> | boolean | void
 
 const DEFAULT_PAGE = 20
@@ -48,24 +48,18 @@ export class Store implements IStore {
   ): AsyncGenerator<Promise<T | undefined>[]> {
     // A generator reads its arguments only when the first page is pulled.
     const fields = Object.entries(options ?? {}).map(([name, value]) => [name, copyValue(value)])
-    return this.#pages(copyValue(decoders), Object.fromEntries(fields) as Query)
+    return this.#pages([decoders].flat(), Object.fromEntries(fields) as Query)
   }
 
   async *#pages<T extends IDecodedMessage>(
     decoders: IDecoder<T>[],
     options: Query
   ): AsyncGenerator<Promise<T | undefined>[]> {
-    const { contentTopics, messageHashes, includeData, peerId } = options
+    const { contentTopics, messageHashes, peerId } = options
     const byTopic = new Map(decoders.map((decoder) => [decoder.contentTopic, decoder]))
     const pubsubTopic = decoders[0]?.pubsubTopic
     refuseIf(decoders.length === 0, 'No decoders provided')
-    if (messageHashes?.length) {
-      refuseIf(
-        contentTopics?.length || options.timeStart || options.timeEnd,
-        'Message hash lookup queries cannot include content filter criteria (contentTopics, timeStart, or timeEnd)',
-        'messageHashes'
-      )
-    } else {
+    if (!messageHashes?.length) {
       refuseIf(
         decoders.some((one) => one.pubsubTopic !== pubsubTopic),
         'API does not support querying multiple pubsub topics at once'
@@ -108,9 +102,7 @@ export class Store implements IStore {
     const takePage = (): Promise<T | undefined>[] =>
       (query.paginationForward ? page : page.reverse())
         .splice(0)
-        .map((message) =>
-          decode(includeData === false ? undefined : byTopic.get(message.contentTopic), message)
-        )
+        .map((message) => decode(byTopic.get(message.contentTopic), message))
     let hasBegun = false
     try {
       for await (const message of read(session.store, query)) {
@@ -135,15 +127,18 @@ export class Store implements IStore {
     }
   }
 
-  /** Calls back with the messages of a page in their order, and waits for all these calls before it reads the next page. */
+  /** Calls back with one message after the other, and waits for each call. */
   async queryWithOrderedCallback<T extends IDecodedMessage>(
     decoders: IDecoder<T>[],
     callback: Visitor<T>,
     options?: Query
   ): Promise<void> {
     for await (const page of this.queryGenerator(decoders, options)) {
-      const messages = (await Promise.all(page)).filter((message) => message !== undefined)
-      if (await visit(messages as T[], callback)) {
+      const results = []
+      for (const message of await Promise.all(page)) {
+        results.push(message && (await callback(message)))
+      }
+      if (results.some(Boolean)) {
         return
       }
     }
@@ -156,22 +151,11 @@ export class Store implements IStore {
     options?: Query
   ): Promise<void> {
     for await (const page of this.queryGenerator(decoders, options)) {
-      if (await visit(page, callback)) {
+      if ((await Promise.all(page.map(async (message) => callback(message)))).some(Boolean)) {
         return
       }
     }
   }
-}
-
-/** Starts all calls at once, and returns the result of the one that finishes last. */
-async function visit<T>(page: readonly T[], callback: Visitor<T>): Promise<unknown> {
-  let last: unknown
-  await Promise.all(
-    page.map(async (message) => {
-      last = await callback(message)
-    })
-  )
-  return last
 }
 
 function toStatusText(code: number, description: string): string {

@@ -6,7 +6,7 @@ import type {
   NetworkConfig,
   StaticSharding
 } from '@waku/interfaces'
-import { formatPubsubTopic as formatShard, type Shard } from 'waku-light/message'
+import { formatPubsubTopic as formatShard } from 'waku-light/message'
 import { MAX_WIRE_BYTES } from './proto.ts'
 import { isAutoSharding, type Route, type RoutingInfo, refuse, toRoutingInfo } from './routing.ts'
 import { unsupported } from './unsupported.ts'
@@ -15,23 +15,13 @@ export {
   contentTopicToShardIndex,
   ensureValidContentTopic,
   isAutoSharding,
+  pubsubTopicToSingleShardInfo,
   type RoutingInfo
 } from './routing.ts'
 
 /** Finds the shard: by `contentTopic` under automatic sharding, otherwise by `shardId` or `pubsubTopic`. */
-export function createRoutingInfo(
-  networkConfig: NetworkConfig,
-  route: Route & { pubsubTopic?: string | undefined }
-): RoutingInfo {
-  const { shardId, pubsubTopic } = route
-  if (isAutoSharding(networkConfig) || shardId !== undefined || !pubsubTopic) {
-    return toRoutingInfo({ networkConfig }, route)
-  }
-  const { clusterId, shard } = pubsubTopicToSingleShardInfo(pubsubTopic)
-  if (clusterId !== Number(networkConfig.clusterId)) {
-    refuse('pubsubTopic', "Pubsub topic does not match network config's cluster id")
-  }
-  return { ...toRoutingInfo({ networkConfig }, { shardId: shard }), pubsubTopic }
+export function createRoutingInfo(networkConfig: NetworkConfig, route: Route): RoutingInfo {
+  return toRoutingInfo({ networkConfig }, route)
 }
 
 export const AutoShardingRoutingInfo = {
@@ -60,19 +50,6 @@ export function isStaticShardingRoutingInfo(info: RoutingInfo): boolean {
 
 export function formatPubsubTopic(clusterId: number, shard: number): string {
   return formatShard({ clusterId, shard })
-}
-
-/** @throws {@link InvalidArgumentError} */
-export function pubsubTopicToSingleShardInfo(pubsubTopic: string): Shard {
-  const match = /^[^/]*\/waku\/2\/rs\/([^/]*)\/([^/]*)$/.exec(pubsubTopic)
-  const [clusterId = Number.NaN, shard = Number.NaN] = (
-    match ?? refuse('pubsubTopic', 'Invalid pubsub topic')
-  )
-    .slice(1)
-    .map((part) => Number.parseInt(part, 10))
-  return Number.isNaN(clusterId + shard)
-    ? refuse('pubsubTopic', 'Invalid clusterId or shard')
-    : { clusterId, shard }
 }
 
 export function contentTopicToPubsubTopic(

@@ -37,6 +37,8 @@ const SERVICES: Readonly<Record<string, Service>> = {
   store: 'store'
 }
 const STREAM_TIMEOUT_MS = 10_000
+/** How long `waitForPeers` waits at most if a node is connected, in milliseconds. */
+const CONNECTED_WAIT_MS = 10_000
 
 /**
  * Creates a light node with the API of `@waku/sdk`, and starts it unless `autoStart` is false.
@@ -123,6 +125,7 @@ export class WakuNode implements LightNode {
 
   /** Ends all connections. The node can be started again, and then resumes its subscriptions. */
   async stop(): Promise<void> {
+    this.filter.carryOver() // at once, because an app may subscribe anew without waiting
     await this.#change(async () => {
       await this.filter.stop()
       const session = this.#session
@@ -137,13 +140,13 @@ export class WakuNode implements LightNode {
   async dial(...[peer, protocols]: Parameters<IWaku['dial']>): ReturnType<IWaku['dial']> {
     const clients = { store: this.store, lightpush: this.lightPush, filter: this.filter }
     const codecs = Object.entries(clients).flatMap(([name, { multicodec }]) =>
-      protocols?.includes(name as Protocols) === false ? [] : multicodec
+      protocols?.length && !protocols.includes(name as Protocols) ? [] : multicodec
     )
     if (codecs.length === 0) {
-      unsupported('a dial for relay or for no protocol', RUN_A_NODE)()
+      unsupported('a dial for relay', RUN_A_NODE)()
     }
     const connection = await this.#view.dial(peer)
-    if (protocols) {
+    if (protocols?.length) {
       // A stream opens before the node has agreed to its protocol, so the node's own list has to tell.
       await this.waitForPeers([], STREAM_TIMEOUT_MS)
       const offered = (await this.#view.peerStore.get(connection.remotePeer)).protocols
@@ -159,12 +162,15 @@ export class WakuNode implements LightNode {
 
   /** Disconnects a node. As in `@waku/sdk`, it may be dialed again later, unless it is deleted from `libp2p.peerStore`. */
   async hangUp(...[peer]: Parameters<IWaku['hangUp']>): Promise<boolean> {
-    await this.#view.hangUp(peer)
-    return true
+    return await this.#view.hangUp(peer).then(
+      () => true,
+      () => false
+    )
   }
 
   /**
-   * Waits until each of the services is offered. As in `@waku/sdk`, a connection that exists at the call is enough, whatever its node offers.
+   * Waits until each of the services is offered. As in `@waku/sdk`, it always resolves if a node is connected at the call, whatever that
+   * offers. It then waits only for the services that are named, and for 10 s at most.
    *
    * @throws {@link NoUsablePeerError} at the timeout, with a reason for each node in `failures`
    */
@@ -176,14 +182,20 @@ export class WakuNode implements LightNode {
     if (names.includes('relay')) {
       throw new UnsupportedError(`Cannot wait for Relay peer: protocol not mounted; ${RUN_A_NODE}`)
     }
+    const services = names.flatMap((name) => SERVICES[name] ?? [])
     const { node } = session
     const endMs = performance.now() + (Number(timeoutMs) || Infinity)
     const leftMs = (): number => endMs - performance.now()
     if (node.connectedPeers.length > 0) {
       const isIdentified = (): boolean =>
         node.peers.every((one) => !one.isConnected || one.services)
-      await session.until(isIdentified, Math.min(leftMs(), STREAM_TIMEOUT_MS))
-      return
+      const limitMs = Math.min(leftMs(), CONNECTED_WAIT_MS)
+      const named = protocols?.length ? services : []
+      await Promise.allSettled([
+        session.until(isIdentified, limitMs),
+        ...named.map((service) => session.ready(service, limitMs))
+      ])
+      return session.signal.throwIfAborted()
     }
     const waitFor = async (service: Service): Promise<void> => {
       for (;;) {
@@ -200,7 +212,7 @@ export class WakuNode implements LightNode {
         }
       }
     }
-    await Promise.all(names.flatMap((name) => SERVICES[name] ?? []).map(waitFor))
+    await Promise.all(services.map(waitFor))
   }
 
   async getConnectedPeers(): ReturnType<IWaku['getConnectedPeers']> {

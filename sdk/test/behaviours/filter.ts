@@ -4,6 +4,7 @@ import {
   type Behaviour,
   bytes,
   numbers,
+  outcomeOf,
   type Rig,
   type Service,
   TOPIC,
@@ -83,33 +84,37 @@ export const FILTER: readonly Behaviour[] = [
     expected: [false, true, true, false, 'a', true, false, false]
   },
   {
-    name: 'refuses no decoders, and decoders of several shards, in one call of filter',
+    name: 'refuses a call of filter without decoders',
     async run(rig) {
-      const node = await rig.node()
-      const mixed = [TOPIC, '/b/1/b/c'].map((contentTopic, shardId) =>
-        rig.sdk.createDecoder(contentTopic, {
-          clusterId: 66,
-          shardId,
-          pubsubTopic: `/waku/2/rs/66/${shardId}`
-        })
-      )
-      return await Promise.all(
-        [[], mixed].flatMap((list) => [
-          textOrResultOf(() => node.filter.subscribe(list, () => {})),
-          textOrResultOf(() => node.filter.unsubscribe(list))
-        ])
-      )
+      const { filter } = await rig.node()
+      return [
+        await textOrResultOf(() => filter.subscribe([], () => {})),
+        await textOrResultOf(() => filter.unsubscribe([]))
+      ]
     },
-    expected: [
-      'Cannot subscribe with 0 decoders.',
-      'Cannot unsubscribe with 0 decoders.',
-      ...Array<string>(2).fill(
-        'Cannot subscribe to more than one pubsub topic at the same time, got pubsubTopics:/waku/2/rs/66/0,/waku/2/rs/66/1'
-      )
-    ]
+    expected: ['Cannot subscribe with 0 decoders.', 'Cannot unsubscribe with 0 decoders.']
   },
   {
-    name: 'calls back with undefined if a decoder returns that, and not if it throws',
+    name: 'takes decoders of several shards in one call of filter',
+    async run(rig) {
+      const { node } = await rig.user()
+      const topics = [{ contentTopic: TOPIC }, { contentTopic: '/b/1/b/c' }]
+      const decoders = topics.map((topic) => node.createDecoder(topic))
+      return await outcomeOf(async () => {
+        const shards: string[] = []
+        await node.filter.subscribe(decoders, ({ pubsubTopic }) => void shards.push(pubsubTopic))
+        for (const topic of topics) {
+          await node.lightPush.send(node.createEncoder(topic), { payload: bytes('a') })
+        }
+        await waitFor('both', () => shards.length === 2)
+        return [new Set(shards).size, await node.filter.unsubscribe(decoders)]
+      })
+    },
+    expected: [2, true],
+    difference: { original: 'throws', row: '`subscribe` with decoders of several shards' }
+  },
+  {
+    name: 'does not call back if a decoder returns undefined or throws',
     async run(rig) {
       const { decoder, listen, send } = await rig.user()
       const decode = decoder.fromProtoObj.bind(decoder)
@@ -126,7 +131,8 @@ export const FILTER: readonly Behaviour[] = [
       await waitFor('a', () => texts.includes('a'))
       return texts
     },
-    expected: [undefined, 'a']
+    expected: ['a'],
+    difference: { original: [undefined, 'a'], row: "a subscription's decoder returns `undefined`" }
   },
   {
     name: 'keeps its subscriptions through a restart',

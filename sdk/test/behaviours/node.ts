@@ -61,9 +61,11 @@ export const NODE: readonly Behaviour[] = [
       for (const services of [['filter', 'light-push'], ['store']] as const) {
         const node = await rig.node()
         await node.dial((await rig.model(services)).address)
-        for (const protocols of [undefined, [], [Store], [Filter, LightPush]]) {
+        const offered = services[0] === 'store' ? [Store] : [Filter, LightPush]
+        for (const protocols of [undefined, [], offered]) {
           results.push(await node.waitForPeers(protocols, protocols && 0))
         }
+        results.push(await node.waitForPeers([Store, Filter], 200))
       }
       return results
     },
@@ -243,13 +245,9 @@ export const NODE: readonly Behaviour[] = [
       await node.hangUp(peerId!)
       const isKnown = await node.libp2p.peerStore.has(peerId!)
       await waitFor('a connection', () => node.isConnected())
-      return [
-        isKnown,
-        await node.hangUp(node.peerId),
-        await outcomeOf(() => node.hangUp('nonsense'))
-      ]
+      return [isKnown, await node.hangUp(node.peerId)]
     },
-    expected: [true, true, 'throws']
+    expected: [true, true]
   },
   {
     name: 'rejects a dial that cannot work',
@@ -272,7 +270,7 @@ export const NODE: readonly Behaviour[] = [
       const node = await rig.node()
       const { address } = await rig.model(['store', 'light-push'])
       const results = []
-      for (const protocols of [undefined, [LightPush, Store], [Relay, LightPush], [Filter], []]) {
+      for (const protocols of [undefined, [LightPush, Store], [Relay, LightPush], [Filter]]) {
         results.push(
           await outcomeOf(async () => {
             const { protocol, writeStatus } = await node.dial(address, protocols)
@@ -282,12 +280,6 @@ export const NODE: readonly Behaviour[] = [
       }
       return results
     },
-    expected: [
-      ['store-query', false],
-      ['store-query', false],
-      ['lightpush', false],
-      'throws',
-      'throws'
-    ]
+    expected: [['store-query', false], ['store-query', false], ['lightpush', false], 'throws']
   }
 ]

@@ -41,13 +41,13 @@ const idle = (rig: Rig, networkConfig: object) =>
 
 export const SENDING: readonly Behaviour[] = [
   {
-    name: 'sends to as many nodes as numPeersToUse says, and ignores that of lightPush',
+    name: 'sends to as many nodes as numPeersToUse says, even if that of lightPush is lower',
     async run(rig) {
       const nodes = [await rig.service(), await rig.service(), await rig.service()]
       const counts = []
       for (const [expected, options] of [
         [2, { lightPush: { numPeersToUse: 1, maxAttempts: 1 }, filter: { numPeersToUse: 1 } }],
-        [2, { numPeersToUse: 0, lightPush: { numPeersToUse: 3, retryIntervalMs: 0 } }],
+        [2, { numPeersToUse: 0, lightPush: { retryIntervalMs: 0 } }],
         [1, { numPeersToUse: 1.5, lightPush: { numPeersToUse: 0, maxAttempts: 0 } }],
         [3, { numPeersToUse: Infinity, lightPush: { useLegacy: true, maxAttempts: -1 } }]
       ] as const) {
@@ -59,22 +59,34 @@ export const SENDING: readonly Behaviour[] = [
     expected: [[2], [2], [1], [3]]
   },
   {
-    name: 'lists a failure for each node that has not taken a message, also beside a success',
+    name: 'lists no failure beside a success',
     async run(rig) {
       const nodes = [await rig.service({ standalone: false }), await rig.service()]
       const { node, encoder, send } = await rig.user(nodes)
+      return [
+        await send('a'),
+        await node.lightPush.send(encoder, { payload: bytes('b') }, once)
+      ].map((result) => summarize(result, nodes))
+    },
+    expected: [[1], [1]],
+    difference: {
+      original: Array(2).fill([1, `${REJECTED} 0`]),
+      row: 'one node refuses a message, another takes it'
+    }
+  },
+  {
+    name: 'lists a failure for each node if none has taken a message',
+    async run(rig) {
+      const nodes = [await rig.service({ standalone: false }), await rig.service()]
+      const { node, encoder } = await rig.user(nodes)
       const { lightPush } = await rig.node()
       return [
-        await untilListed(2, () => send('a')),
-        await untilListed(2, () => node.lightPush.send(encoder, { payload: bytes('b') }, once)),
         await node.lightPush.send(encoder, { payload: bytes('') }, once),
         await node.lightPush.send(encoder, { payload: new Uint8Array(160_000) }, once),
         await lightPush.send(encoder, { payload: bytes('') }, once)
       ].map((result) => summarize(result, nodes))
     },
     expected: [
-      [1, `${REJECTED} 0`],
-      [1, `${REJECTED} 0`],
       [0, 'Payload is empty 0', 'Payload is empty 1'],
       [0, `${REJECTED} 0`, `${REJECTED} 1`],
       [0, 'No peer available -1']

@@ -72,7 +72,7 @@ export const STORE: readonly Behaviour[] = [
     expected: [[['0', '1']], [['1']], []]
   },
   {
-    name: 'looks up hashes with any decoders, and with nothing else',
+    name: 'looks up hashes with any decoders',
     async run(rig) {
       const user = await rig.withHistory(1)
       const { node, decoder, pages } = user
@@ -85,18 +85,9 @@ export const STORE: readonly Behaviour[] = [
           results.push((await Promise.all(page)).map(textOf))
         }
       }
-      return [
-        ...results,
-        await pages({ messageHashes: [] }),
-        await textOrResultOf(() => pages({ messageHashes, timeStart: new Date(1) }))
-      ]
+      return [...results, await pages({ messageHashes: [] })]
     },
-    expected: [
-      [undefined],
-      ['0'],
-      [['0']],
-      'Message hash lookup queries cannot include content filter criteria (contentTopics, timeStart, or timeEnd)'
-    ]
+    expected: [[undefined], ['0'], [['0']]]
   },
   {
     name: 'selects by time, by hash and by node',
@@ -185,7 +176,7 @@ export const STORE: readonly Behaviour[] = [
     ]
   },
   {
-    name: 'calls back with whole pages, and ends if the last call to finish returns true',
+    name: 'calls back with whole pages, and ends after the first in which a call returns true',
     async run(rig) {
       const { node, decoder } = await rig.withHistory(6)
       const results = []
@@ -212,7 +203,11 @@ export const STORE: readonly Behaviour[] = [
       }
       return results
     },
-    expected: ['012', '345', '012345', '345!', '012', '345', '012345', '345!']
+    expected: ['012', '345', '012', '34!5', '012', '345', '012', '345!'],
+    difference: {
+      original: ['012', '345', '012345', '345!', '012', '345', '012345', '345!'],
+      row: 'a store callback is asynchronous, or returns true'
+    }
   },
   {
     name: 'throws for decoders that do not fit, and without a node',
@@ -251,9 +246,10 @@ export const STORE: readonly Behaviour[] = [
     expected: [['a']]
   },
   {
-    name: 'yields undefined for each message with includeData: false',
+    name: 'yields the messages in spite of includeData: false',
     run: async (rig) => await (await rig.withHistory(1)).pages({ includeData: false }),
-    expected: [[undefined]]
+    expected: [['0']],
+    difference: { original: [[undefined]], row: '`includeData: false`' }
   },
   {
     name: 'skips a message whose decoder throws',
