@@ -1,3 +1,4 @@
+// The lint rules that need no types. .oxlintrc.jsonc has the others.
 import { defineConfig } from 'eslint/config'
 import jsdoc from 'eslint-plugin-jsdoc'
 import tseslint from 'typescript-eslint'
@@ -47,36 +48,12 @@ export default defineConfig(
   },
   {
     files: ['**/*.{ts,tsx}'],
-    extends: [tseslint.configs.recommendedTypeChecked],
-    languageOptions: {
-      parserOptions: {
-        project: ['tsconfig.json', 'examples/*/tsconfig.json'],
-        tsconfigRootDir: import.meta.dirname
-      }
-    },
+    extends: [tseslint.configs.recommended],
     linterOptions: { reportUnusedDisableDirectives: 'error' },
     rules: {
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/explicit-module-boundary-types': 'error',
       '@typescript-eslint/no-explicit-any': 'error',
-      '@typescript-eslint/no-floating-promises': ['error', { ignoreVoid: false }],
-      '@typescript-eslint/no-misused-promises': 'error',
-      '@typescript-eslint/only-throw-error': [
-        'error',
-        { allowThrowingAny: true, allowThrowingUnknown: true }
-      ],
-      '@typescript-eslint/prefer-promise-reject-errors': [
-        'error',
-        { allowThrowingAny: true, allowThrowingUnknown: true }
-      ],
-      '@typescript-eslint/require-await': 'off',
-      // methods of interfaces are taken out of plain objects everywhere
-      '@typescript-eslint/unbound-method': 'off',
-      '@typescript-eslint/return-await': ['error', 'error-handling-correctness-only'],
-      '@typescript-eslint/switch-exhaustiveness-check': [
-        'error',
-        { considerDefaultExhaustiveForUnions: true, requireDefaultForNonUnion: true }
-      ],
       '@typescript-eslint/no-unused-vars': ['error', UNUSED],
       eqeqeq: 'error',
       'no-console': 'off',
@@ -134,23 +111,13 @@ export default defineConfig(
     files: ['test/**/*.ts', '*/test/**/*.ts', 'bench/**/*.ts'],
     rules: {
       '@typescript-eslint/explicit-module-boundary-types': 'off', // tests need no annotations
-      // chai speaks in expressions, and scripted fakes return what a hostile peer would
-      '@typescript-eslint/no-unused-expressions': 'off',
-      '@typescript-eslint/no-unsafe-argument': 'off',
-      '@typescript-eslint/no-unsafe-assignment': 'off',
-      '@typescript-eslint/no-unsafe-call': 'off',
-      '@typescript-eslint/no-unsafe-member-access': 'off',
-      '@typescript-eslint/no-unsafe-return': 'off'
+      // chai speaks in expressions
+      '@typescript-eslint/no-unused-expressions': 'off'
     }
   },
   {
     files: ['examples/inbox/messaging.ts'],
     rules: { '@typescript-eslint/explicit-module-boundary-types': 'off' } // as in most React apps
-  },
-  {
-    // Its packages are installed only for test:interop, which checks its types.
-    files: ['test/interop/sdk-apps/*.ts'],
-    extends: [tseslint.configs.disableTypeChecked]
   },
   {
     files: tooling,

@@ -4,7 +4,7 @@ import { packages, TSC } from './lib/package.js'
 
 const sources = packages.map((folder) => `${folder}/src`).join(' ')
 const gates = {
-  lint: 'eslint --max-warnings=0 .',
+  lint: 'eslint --max-warnings=0 . && oxlint --deny-warnings',
   types: ['.', 'examples/chat', 'examples/inbox']
     .map((folder) => `${TSC} -p ${folder}`)
     .join(' && '),

@@ -36,7 +36,7 @@ export const TOPICS = ['/app/1/a/proto', '/app/1/b/proto', '/app/1/c/proto'] as 
 /** Like {@link history}, but the topics take turns. */
 export function mixedHistory(count: number): StoredMessage[] {
   return history(count).map(({ timestamp }, index) =>
-    stored(timestamp, `m${index}`, { contentTopic: TOPICS[index % 3] as string })
+    stored(timestamp, `m${index}`, { contentTopic: TOPICS[index % 3] })
   )
 }
 

@@ -73,7 +73,7 @@ export class PostgresDatabase implements Queryable {
       connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
       query_timeout: QUERY_TIMEOUT_MS,
       types: parsers,
-      // eslint-disable-next-line @typescript-eslint/no-misused-promises -- pg waits for it, although its types do not say so
+      // oxlint-disable-next-line typescript/no-misused-promises -- pg waits for it, although its types do not say so
       onConnect: (client) => this.#setUp(client.on('error', () => {}))
     })
     // A broken connection fails its queries, and the pool opens another one. Without the two listeners, the error would end the process.
