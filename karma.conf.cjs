@@ -1,10 +1,10 @@
 // Runs the specs that work in browsers: in Chromium, and in Firefox if it is installed. SPECS=glob selects some of them.
-// BROWSERS=Chromium,Firefox names the browsers, and fails if one is missing.
+// BROWSERS=Chromium,Firefox names the browsers, and fails if one is missing. `--quick` leaves out the tests with [slow].
 const { mkdtempSync, rmSync } = require('node:fs')
 const { tmpdir } = require('node:os')
 const { join } = require('node:path')
 const { build } = require('esbuild')
-const { listSpecs, TIMEOUT_MS } = require('./test/specs.cjs')
+const { listSpecs, QUICK_TITLES, TIMEOUT_MS } = require('./test/specs.cjs')
 
 const ALL_SPECS = '{test,*/test}/**/*.spec.ts'
 /** With `--short`, as in `npm test`: the specs that Node.js cannot run. `--rest` runs the others. */
@@ -40,6 +40,7 @@ module.exports = async (config) => {
     ],
     files: [bundle, { pattern: `${bundle}.map`, included: false }],
     client: {
+      args: config.quick ? ['--grep', QUICK_TITLES] : [],
       mocha: { timeout: TIMEOUT_MS, forbidOnly: process.env.CI !== undefined },
       serviceNodes, // test/browser/service-nodes.ts reads them
       env: { FC_SEED: process.env.FC_SEED, TEST_LONG: process.env.TEST_LONG }

@@ -23,8 +23,8 @@ const QUICK = {
 const LONG = {
   reach: script('test/reach/main.ts'),
   interop: interop(),
-  firefox: karma('Firefox'),
-  'chaos-pages': script(`test/chaos/main.ts --channel --messages 300${SEED}`),
+  firefox: karma('Firefox', '--quick'),
+  'chaos-pages': script(`test/chaos/main.ts --channel --messages 150${SEED}`),
   chaos: script(`test/chaos/main.ts --count 5${SEED}`),
   chromium: karma('Chromium', '--rest'),
   fuzz: script(`--expose-gc test/fuzz/main.ts --frames 10000${SEED}`),

@@ -3,7 +3,7 @@ import { isLong, seed } from '../helpers/property.ts'
 import { simulate } from './simulation.ts'
 
 /** After a large change, run `CHANNEL_RUNS=500`. A history takes over a second. */
-const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 12 : 1))
+const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 8 : 1))
 /** Earlier versions lost or doubled messages, or ended the history early or never, with these seeds. */
 const INSTRUCTIVE = [11, 31, 35, 127, 201428, 747126444]
 

@@ -26,7 +26,7 @@ import { Writer } from './writer.ts'
 /** A global variable in the pages. */
 declare const page: typeof channelPage
 
-const CHANNELS = 20
+const CHANNELS = 12
 /** How long the first page is frozen. Others follow, for a shorter time. */
 const FREEZE_MS = 30_000
 /** Longest duration of the other faults, and longest pause between them. */

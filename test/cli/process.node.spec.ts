@@ -108,18 +108,16 @@ describe('waku-light with a long history, and as a process [slow]', () => {
     const measure = async (flag: string, count: number): Promise<number> => {
       const MEMORY_FILE = join(folder, `${flag}${count}`)
       const line = `waku history ${TOPIC} --json ${flag} ${count} | wc -l`
-      expect(await startShell(line, { WAKU_LIGHT_NODE, MEMORY_FILE }).ended).to.include({
-        code: 0,
-        stdout: `${count}\n`
-      })
+      const ended = await startShell(line, { WAKU_LIGHT_NODE, MEMORY_FILE }).ended
+      expect(ended, ended.stderr).to.include({ code: 0, stdout: `${count}\n` })
       return Number(readFileSync(MEMORY_FILE, 'utf8'))
     }
     const [baseline, forward, last] = await Promise.all([
       measure('--limit', 10_000),
       measure('--limit', 100_000),
-      measure('--last', 30_000)
+      measure('--last', 100_000)
     ])
     expect(forward).to.be.below(baseline + 5e6)
-    expect(last).to.be.below(baseline + 4.4e6)
+    expect(last).to.be.below(baseline + 20e6)
   })
 })

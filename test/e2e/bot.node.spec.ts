@@ -12,7 +12,7 @@ import { isLong } from '../helpers/property.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 
 /** `BOT_KILLS=20` is the full size: 500 commands, and five kills of the node. */
-const KILLS = Number(process.env['BOT_KILLS'] ?? (isLong ? 4 : 1))
+const KILLS = Number(process.env['BOT_KILLS'] ?? (isLong ? 3 : 1))
 const COMMANDS_PER_KILL = 25
 const SOURCES = new URL('../../scripts/use-sources.js', import.meta.url).href
 

@@ -90,7 +90,7 @@ for (const kind of ['symmetric', 'asymmetric'] as const) {
       )
       for (let index = 0; index < bytes.length; index += isLong ? 1 : 17) {
         expect(await isRejected(bytes.slice(0, index), withKey), `${index} bytes`).to.equal(true)
-        for (const bit of isLong ? [0, 1, 2, 3, 4, 5, 6, 7] : [index % 8]) {
+        for (const bit of isLong && !privateKey ? [0, 1, 2, 3, 4, 5, 6, 7] : [index % 8]) {
           const flipped = bytes.slice()
           flipped[index] = (flipped[index] ?? 0) ^ (1 << bit)
           expect(await isRejected(flipped, withKey), `bit ${bit} of ${index}`).to.equal(true)

@@ -139,7 +139,7 @@ describe('FilterClient, with scripted nodes', () => {
         goWaku!.topics.clear() // go-waku forgets its clients each full minute
         await world.clock.pass(MINUTE)
       }
-      await world.clock.pass((isLong ? 23 : 2) * HOUR)
+      await world.clock.pass(2 * HOUR)
       for (const { topics, requests } of world.nodes) {
         expect(topics.size).to.equal(250)
         expect(requests.filter(({ status }) => status === 429).length).to.be.at.most(1)

@@ -73,10 +73,7 @@ const SELECTION: readonly Setup[] = [
   { name: 'Vue', command: FRAMEWORKS, page: 'out/frameworks/vue.js' },
   { name: 'Svelte', command: FRAMEWORKS, page: 'out/frameworks/svelte.js' },
   inEmptyProject('npm, from git', `npm install "${GIT_URL}"`),
-  inEmptyProject(
-    'pnpm, from git',
-    `${PNPM} add "--allow-build=waku-light@${GIT_URL}" "${GIT_URL}"`
-  ),
+  inEmptyProject('pnpm, from tarballs', `${PNPM} add ${TARBALL}`),
   withSdkAlias('Vite', 'npx vite build --logLevel error --config sdk/vite.config.js'),
   withSdkAlias('webpack', 'npx webpack --stats errors-only --config sdk/webpack.config.js'),
   afterSwitch('npm'),
@@ -87,9 +84,12 @@ const SELECTION: readonly Setup[] = [
 
 /** The full set has these, too. They need {@link OTHER_PACKAGES}. */
 const OTHERS: readonly Setup[] = [
-  // An installation from git ends with these two.
+  // The selection has each package manager and each source once.
   inEmptyProject('npm, from tarballs', `npm install ${TARBALL}`),
-  inEmptyProject('pnpm, from tarballs', `${PNPM} add ${TARBALL}`),
+  inEmptyProject(
+    'pnpm, from git',
+    `${PNPM} add "--allow-build=waku-light@${GIT_URL}" "${GIT_URL}"`
+  ),
   { name: 'Parcel', command: PARCEL, page: 'out/parcel/page.js' },
   { name: 'Metro', command: METRO, page: 'out/metro/page.js' },
   { name: 'React in strict mode', command: REACT, page: 'out/react/page.js' },

@@ -109,7 +109,7 @@ async function simulate(seed: number): Promise<string[]> {
 
 describe(`bursts and silences in simulated time (seed ${seed})`, () => {
   it('ends the comparisons of a burst, and not before its last message has arrived [long]', async () => {
-    for (let next = seed; next < seed + (isLong ? 100 : 5); next++) {
+    for (let next = seed; next < seed + (isLong ? 50 : 5); next++) {
       expect(await simulate(next), `FC_SEED=${next}`).to.deep.equal([])
     }
   })

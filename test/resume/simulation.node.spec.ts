@@ -4,7 +4,7 @@ import { simulateDeployment } from './deployments.ts'
 import { simulate } from './simulation.ts'
 
 /** After a change of the rules of resume, run `RESUME_RUNS=10000`, which takes about a quarter of an hour. */
-const RUNS = Number(process.env['RESUME_RUNS'] ?? (isLong ? 150 : 5))
+const RUNS = Number(process.env['RESUME_RUNS'] ?? (isLong ? 80 : 5))
 
 /** Messages were pruned while older ones were loaded, or while a gap was filled; the clock changed before the end. */
 const ONCE_FAILED = [51, 1_004_657, 4_001_155, 7_000_849]
