@@ -4,7 +4,6 @@ import { execSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { buildConnectionModules } from './lib/connection-modules.js'
 import { buildOriginalChannel } from './lib/original-channel.js'
 import { packages, root, TSC } from './lib/package.js'
 
@@ -19,7 +18,6 @@ execSync(`${TSC} -b ${projects}${process.argv.includes('--types') ? '' : ' --noC
   cwd: root,
   stdio: 'inherit'
 })
-await buildConnectionModules()
 await build({
   absWorkingDir: root,
   entryPoints: ['dist/bundle.js'],

@@ -1,8 +1,8 @@
+import { pureJsCrypto } from '@chainsafe/libp2p-noise'
 import { privateKeyFromProtobuf, publicKeyFromProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey, PublicKey } from '@libp2p/interface'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { fromString } from 'uint8arrays/from-string'
-import { pureJsCrypto } from './connection-modules.ts'
 
 /** The base point of X25519 (RFC 7748). */
 const BASE_POINT = /* @__PURE__ */ Uint8Array.from({ length: 32 }, (_, index) =>

@@ -1,3 +1,6 @@
+import { noise } from '@chainsafe/libp2p-noise'
+import { yamux } from '@chainsafe/libp2p-yamux'
+import { webSockets } from '@libp2p/websockets'
 import {
   ClosedError,
   hasErrorCode,
@@ -23,7 +26,6 @@ import type {
   StreamHost
 } from '../peers/service-peers.ts'
 import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
-import { noise, webSockets, yamux } from './connection-modules.ts'
 import {
   assertNativeBytes,
   generatePrivateKey,

@@ -264,9 +264,4 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
     }
     await expectAll(12)
   })
-
-  it("makes the guide's chat at least 14 % smaller", async () => {
-    const { stdout } = await run('bench/sizes.js', '--sdk')
-    expect(Number(/([\d.-]+) % smaller/.exec(stdout)?.[1]), stdout).to.be.at.least(14)
-  })
 })

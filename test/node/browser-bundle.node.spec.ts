@@ -30,12 +30,15 @@ for (const entry of ['waku-light/node', 'waku-light/node/mini']) {
       })
     })
 
-    it('holds one copy of the packages that noise and yamux share with libp2p', () => {
-      const shared = /.*node_modules\/(uint8arrays|uint8arraylist|protons-runtime|multiformats)\//
-      const copies = new Set(
-        Object.keys(built.metafile.inputs).flatMap((file) => shared.exec(file)?.[0] ?? [])
-      )
-      expect([...copies]).to.have.length(4)
+    it('holds the installed files of noise, yamux and the websocket transport', () => {
+      const files = Object.values(built.metafile.outputs)
+        .flatMap(({ inputs }) => Object.entries(inputs))
+        .flatMap(([file, { bytesInOutput }]) => (bytesInOutput > 0 ? [file] : []))
+      expect(files).to.include.members([
+        'node_modules/@chainsafe/libp2p-noise/dist/src/noise.js',
+        'node_modules/@chainsafe/libp2p-yamux/dist/src/muxer.js',
+        'node_modules/@libp2p/websockets/dist/src/websocket-to-conn.js'
+      ])
     })
 
     it('holds the package libp2p only if it is the default entry', () => {
