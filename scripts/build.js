@@ -6,11 +6,13 @@ import { join } from 'node:path'
 import { build } from 'esbuild'
 import { buildOriginalChannel } from './lib/original-channel.js'
 import { packages, root, TSC } from './lib/package.js'
+import { removeStaleOutput } from './lib/stale-output.js'
 
-if (process.argv.includes('--clean')) {
-  for (const folder of packages) {
+for (const folder of packages) {
+  if (process.argv.includes('--clean')) {
     rmSync(join(root, folder, 'dist'), { recursive: true, force: true })
   }
+  removeStaleOutput(join(root, folder))
 }
 await buildOriginalChannel() // first, because the sources of sdk/ import it
 const projects = packages.map((folder) => `${folder}/tsconfig.build.json`).join(' ')
