@@ -1,11 +1,11 @@
 // `npm run build`: compiles all packages, and bundles the library for pages without a bundler. It also runs when somebody installs
 // from git. --clean deletes earlier output first; --types checks the types, which takes longer.
 import { execSync } from 'node:child_process'
-import { rmSync } from 'node:fs'
+import { copyFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { build } from 'esbuild'
 import { buildOriginalChannel } from './lib/original-channel.js'
 import { packages, root, TSC } from './lib/package.js'
+import { buildSingleFile } from './lib/single-file.js'
 import { removeStaleOutput } from './lib/stale-output.js'
 
 for (const folder of packages) {
@@ -20,13 +20,10 @@ execSync(`${TSC} -b ${projects}${process.argv.includes('--types') ? '' : ' --noC
   cwd: root,
   stdio: 'inherit'
 })
-await build({
-  absWorkingDir: root,
-  entryPoints: ['dist/bundle.js'],
-  outfile: 'dist/waku-light.min.js',
-  bundle: true,
-  minify: true,
-  format: 'esm',
-  target: 'es2022',
-  legalComments: 'none'
-})
+await buildSingleFile()
+// npm packs only files inside a package's folder.
+for (const folder of packages.filter((one) => one !== '.')) {
+  for (const licence of ['LICENSE-APACHE', 'LICENSE-MIT']) {
+    copyFileSync(join(root, licence), join(root, folder, licence))
+  }
+}

@@ -1,9 +1,10 @@
 // Builds sdk/dist/original: the class ReliableChannel of @waku/sdk, with its types and licences. As a dependency, the SDK would
 // install a second libp2p in every app, and an override of its name could replace it with ours.
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, posix } from 'node:path'
 import { build } from 'esbuild'
+import { formatNotices, listBundledPackages } from './notices.js'
 import { root } from './package.js'
 
 const OUTPUT = join(root, 'sdk/dist/original')
@@ -42,11 +43,11 @@ export async function buildOriginalChannel() {
     tsconfigRaw: {},
     plugins: [{ name: 'leave-out-unused', setup: leaveOutUnused }]
   })
-  const packages = listPackages(Object.values(metafile.outputs)[0].inputs)
-  const notices = packages.map(({ title }) => ` * ${title}`)
-  const banner = ['/*! Contains code of these packages. See LICENSES.txt.', ...notices, ' */']
+  const packages = listBundledPackages(metafile)
+  const titles = new Set(packages.map(({ title }) => ` * ${title}`))
+  const banner = ['/*! Contains code of these packages. See LICENSES.txt.', ...titles, ' */']
   write('index.js', [...banner, outputFiles[0].text].join('\n'))
-  write('LICENSES.txt', packages.map((one) => `# ${one.title}\n\n${readLicence(one)}`).join('\n\n'))
+  write('LICENSES.txt', formatNotices(packages))
   write('index.d.ts', `export * from './${ENTRY.replace(ORIGINAL, 'sdk')}'\n`)
   copyTypes(ENTRY, new Set())
 }
@@ -88,33 +89,6 @@ function copyTypes(module, copied) {
     }
   )
   write(file.replace(ORIGINAL, 'sdk'), text)
-}
-
-/** Returns the packages that have code in the bundle. */
-function listPackages(inputs) {
-  const folders = Object.keys(inputs)
-    .filter((file) => inputs[file].bytesInOutput > 0)
-    .flatMap((file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? [])
-  const packages = folders.map((folder) => {
-    const manifest = readFileSync(join(root, folder, 'package.json'), 'utf8')
-    const { name, version, license } = JSON.parse(manifest)
-    return { folder: join(root, folder), license, title: `${name} ${version}, ${license}` }
-  })
-  return [...new Map(packages.map((one) => [one.title, one])).values()]
-}
-
-/** Many packages have no licence file. Of those that offer the Apache licence, we take that one. */
-function readLicence({ folder, license, title }) {
-  const files = readdirSync(folder).filter((name) => /^(licen[cs]e|notice)/i.test(name))
-  const texts = files.map((name) => readFileSync(join(folder, name), 'utf8'))
-  if (license.includes('Apache-2.0')) {
-    write('LICENSE-APACHE', readFileSync(join(root, 'LICENSE-APACHE'), 'utf8'))
-    texts.push('Used under the Apache License 2.0: see LICENSE-APACHE.\n')
-  }
-  if (texts.length === 0) {
-    throw new Error(`${title} has no licence file`)
-  }
-  return texts.join('\n')
 }
 
 /** Finds a file of an installed package, even if the package does not export it. */

@@ -1,0 +1,83 @@
+// Reads the built files, and uses nothing of the script that writes their notices.
+import { globSync, readFileSync } from 'node:fs'
+import { expect } from 'chai'
+import { build, transform } from 'esbuild'
+
+const read = (file: string): string => readFileSync(file, 'utf8')
+const words = (text: string): string => text.trim().replace(/\s+/g, ' ')
+
+/** Returns what the notices lack for a bundle that is not minified. In it, esbuild names each file in a comment. */
+function findMissing(notices: string, code: string): string[] {
+  const files = new Set(code.match(/(?<=^\/\/ )\S*node_modules\/\S+$/gm))
+  const folders = new Set(
+    [...files].map((file) => file.replace(/(.*node_modules\/(@[^/]+\/)?[^/]+).*/, '$1'))
+  )
+  expect(folders.size).to.be.above(5)
+  const sections = notices.split(/^={80}$/m).map(words)
+  const missing = [...folders].flatMap((folder) => {
+    const { name, version } = JSON.parse(read(`${folder}/package.json`)) as Record<string, string>
+    const own = globSync(`${folder}/{LICEN,licen,NOTICE}*`)
+    const texts = own.some((file) => read(file).length > 500) ? own : [...own, 'LICENSE-APACHE']
+    const its = sections.filter((section) => ` ${section}`.includes(` ${name} ${version},`))
+    return texts
+      .filter((file) => !its.some((section) => section.includes(words(read(file)))))
+      .map((file) => `${file} for ${name}`)
+  })
+  const holders = [...files].flatMap((file) => read(file).match(/Copyright .*/g) ?? [])
+  return [...missing, ...holders.filter((line) => !notices.includes(line))]
+}
+
+describe('dist/waku-light.min.js', () => {
+  let comment: string
+
+  before(() => {
+    comment = /^\/\*[^]*?\*\//.exec(read('dist/waku-light.min.js'))?.[0] ?? ''
+  })
+
+  it('starts with the licence of every package that has code in it', async () => {
+    const { outputFiles } = await build({
+      entryPoints: ['dist/bundle.js'],
+      bundle: true,
+      format: 'esm',
+      write: false
+    })
+    expect(findMissing(comment, outputFiles[0]!.text)).to.deep.equal([])
+  })
+
+  it('has our own licences, each once', () => {
+    for (const file of ['LICENSE-MIT', 'LICENSE-APACHE']) {
+      expect(words(comment).split(words(read(file))).length - 1, file).to.equal(1)
+    }
+  })
+
+  it('keeps its notices when it is minified again', async () => {
+    const { code } = await transform(`${comment}run()`, { minify: true })
+    expect(code).to.include('Permission is hereby granted').and.include(comment)
+  })
+})
+
+describe('the bundled ReliableChannel', () => {
+  it('comes with the licence of every package that has code in it', () => {
+    const [notices, code] = ['LICENSES.txt', 'index.js'].map((file) =>
+      read(`sdk/dist/original/${file}`)
+    )
+    expect(findMissing(notices!, code!)).to.deep.equal([])
+  })
+})
+
+for (const folder of ['.', 'sdk', 'rln', 'service-node']) {
+  const { name, files } = JSON.parse(read(`${folder}/package.json`)) as {
+    name: string
+    files: string[]
+  }
+
+  describe(`the package ${name}`, () => {
+    it('has our licences among its files', () => {
+      const packed = globSync(files, { cwd: folder })
+      for (const file of ['LICENSE-MIT', 'LICENSE-APACHE']) {
+        expect(packed).to.include(file)
+        expect(read(`${folder}/${file}`)).to.equal(read(file))
+      }
+    })
+  })
+}
