@@ -1,5 +1,5 @@
 // Reads the built files, and uses nothing of the script that writes their notices.
-import { globSync, readFileSync } from 'node:fs'
+import { globSync, readdirSync, readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { build, transform } from 'esbuild'
 
@@ -14,14 +14,17 @@ function findMissing(notices: string, code: string): string[] {
   )
   expect(folders.size).to.be.above(5)
   const sections = notices.split(/^={80}$/m).map(words)
+  const apache = words(read('LICENSE-APACHE'))
   const missing = [...folders].flatMap((folder) => {
     const { name, version } = JSON.parse(read(`${folder}/package.json`)) as Record<string, string>
-    const own = globSync(`${folder}/{LICEN,licen,NOTICE}*`)
-    const texts = own.some((file) => read(file).length > 500) ? own : [...own, 'LICENSE-APACHE']
+    const own = readdirSync(folder)
+      .filter((file) => /licen|notice/i.test(file))
+      .map((file) => words(read(`${folder}/${file}`)))
+    const texts = own.some((text) => text.length > 500) ? own : [...own, apache] // a short file only has links
     const its = sections.filter((section) => ` ${section}`.includes(` ${name} ${version},`))
     return texts
-      .filter((file) => !its.some((section) => section.includes(words(read(file)))))
-      .map((file) => `${file} for ${name}`)
+      .filter((text) => !its.some((section) => section.includes(text)))
+      .map((text) => `${name}: ${text.slice(0, 40)}`)
   })
   const holders = [...files].flatMap((file) => read(file).match(/Copyright .*/g) ?? [])
   return [...missing, ...holders.filter((line) => !notices.includes(line))]
