@@ -78,6 +78,8 @@ export class FilterNode {
   isDeaf = false
   /** When the node last connected, in milliseconds since the Unix epoch. It cannot have pushed earlier messages. */
   connectedAtMs = -Infinity
+  /** True if the node last got topics only because the connection to another one had ended. */
+  isStandIn = false
   /** Invalid pushes in a row. */
   invalidPushes = 0
   readonly #init: FilterNodeInit
@@ -112,11 +114,6 @@ export class FilterNode {
   /** True if the node has no topics assigned, and none left to unsubscribe from. */
   get isIdle(): boolean {
     return this.#isIdle
-  }
-
-  /** True if the node should push a topic. */
-  get isWanted(): boolean {
-    return this.#wanted.size > 0
   }
 
   /** True if a request is due or running whose answer tells whether the node pushes a topic. */

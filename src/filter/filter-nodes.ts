@@ -252,15 +252,19 @@ export class FilterNodes implements PushReceiver {
     }
   }
 
-  /** Gives each topic to the best nodes that accept it. A node that refused it is asked again if there are no others. */
+  /**
+   * Gives each topic to the best nodes that accept it. A node that refused it is asked again if there are no others. A node whose
+   * connection has ended keeps its topics, because it may hold messages for us. A connected one stands in until it is back or has failed.
+   */
   #assign(): void {
     if (this.#running === undefined) {
       return
     }
     this.#updateNodes(this.#running.signal)
-    const { connectedPeers } = this.#components
+    const { connectedPeers = [] } = this.#components
+    const isConnected = ({ peerId }: FilterNode): boolean => connectedPeers.includes(peerId)
     const ranked = this.#nodes.toSorted(
-      (a, b) => rankOf(a, connectedPeers) - rankOf(b, connectedPeers) || a.failedAtMs - b.failedAtMs
+      (a, b) => rankOf(a, isConnected(a)) - rankOf(b, isConnected(b)) || a.failedAtMs - b.failedAtMs
     )
     const wanted = new Map(ranked.map((node) => [node, new Map<string, Topic>()]))
     for (const { topics, redundancy } of this.#subscribers) {
@@ -269,8 +273,13 @@ export class FilterNodes implements PushReceiver {
         const willing = ranked.filter((node) => !refusals.includes(node))
         const serving = willing.filter((node) => node.mayServe(topic))
         const chosen = serving.every(hasFailedForGood) ? willing : serving
-        for (const node of [...chosen, ...refusals].slice(0, redundancy)) {
-          wanted.get(node)?.set(key, topic)
+        const best = [...chosen, ...refusals].slice(0, redundancy)
+        const cutOff = best.filter((node) => node.held.has(key) && !isConnected(node))
+        const standIns = chosen.slice(redundancy).filter(isConnected).slice(0, cutOff.length)
+        for (const node of [...best, ...standIns]) {
+          const assigned = wanted.get(node)
+          node.isStandIn = !best.includes(node) && (node.isStandIn || assigned?.size === 0)
+          assigned?.set(key, topic)
         }
       }
     }
@@ -415,11 +424,10 @@ function hasFailedForGood({ failure }: FilterNode): boolean {
   )
 }
 
-/** Topics stay where they are, unless that connection has ended and another node is connected. Failed nodes come last. */
-function rankOf(node: FilterNode, connectedPeers: readonly string[] | undefined): number {
-  const isConnected = connectedPeers?.includes(node.peerId)
-  const isCutOff = isConnected === false && node.held.size > 0
-  return node.failure !== undefined
-    ? 4
-    : [node.isWanted && !isCutOff, isConnected, !node.isIdle, true].indexOf(true)
+/** Nodes in use come first, so that topics stay where they are. Failed nodes come last. */
+function rankOf({ failure, isIdle, isStandIn }: FilterNode, isConnected: boolean): number {
+  if (failure !== undefined) {
+    return 4
+  }
+  return isIdle ? (isConnected ? 2 : 3) : Number(isStandIn)
 }

@@ -11,7 +11,7 @@ export const FILTER_DEFAULTS = {
 /** The dependencies of a {@link FilterClient}. A light node provides all of them. */
 export interface FilterComponents extends ClientComponents {
   readonly filterHost: FilterHost
-  /** The peer ids of the connected nodes. They take over at once from a node whose connection has ended. */
+  /** The peer ids of the connected nodes. One of them stands in at once for a node whose connection has ended. */
   readonly connectedPeers?: readonly string[] | undefined
   /** Reports when a service node disconnects, so that its subscription can be renewed at once. */
   onConnectionChange?(

@@ -36,27 +36,38 @@ describe('a filter subscription', () => {
   })
 
   for (const order of ['before', 'after'] as const) {
-    it(`moves at once to a node that connects ${order} its own has gone, and stays there`, async () => {
-      const world = new FilterWorld('old', 'unused', 'new')
-      const connectedPeers = ['old']
-      Object.assign(world.components, { connectedPeers })
-      const connect = (peerId: string) => {
-        connectedPeers.push(peerId)
-        world.connectionListeners.forEach((listener) => listener({ peerId, connected: true }))
-      }
-      const steps = [() => connect('new'), () => world.disconnect(connectedPeers.shift()!)]
-      const subscription = await world.createClient().subscribe(criteria, ignore, { redundancy: 1 })
-      for (const step of order === 'before' ? steps : steps.toReversed()) {
-        step()
-        await world.clock.pass(0)
-      }
-      expect(world.nodes.map(({ topics }) => topics.size)).to.deep.equal([1, 0, 1])
-      connect('old')
-      await world.clock.pass(2_000)
-      expect(world.nodes.map(({ topics }) => topics.size)).to.deep.equal([0, 0, 1])
-      expect(subscription.state.peerIds).to.deep.equal(['new'])
-      await subscription.close()
-    })
+    for (const isBack of [true, false]) {
+      it(`is also made at once at a node that connects ${order} its own has gone, until that one ${isBack ? 'is back' : 'fails'}`, async () => {
+        const world = new FilterWorld('new', 'unused', 'old')
+        const connectedPeers = ['old']
+        Object.assign(world.components, { connectedPeers })
+        const connect = (peerId: string) => {
+          connectedPeers.push(peerId)
+          world.connectionListeners.forEach((listener) => listener({ peerId, connected: true }))
+        }
+        const steps = [() => connect('new'), () => world.disconnect(connectedPeers.shift()!)]
+        const client = world.createClient()
+        const subscription = await client.subscribe(criteria, ignore, { redundancy: 1 })
+        for (const step of order === 'before' ? steps : steps.toReversed()) {
+          step()
+          await world.clock.pass(0)
+        }
+        expect(subscription.state.peerIds).to.deep.equal(['new', 'old'])
+        if (isBack) {
+          connect('old')
+        } else {
+          world.nodes[2]!.refuse = () => Promise.reject(new ConnectionError('down'))
+        }
+        await world.clock.pass(5_000)
+        expect(subscription.state.peerIds).to.deep.equal([isBack ? 'old' : 'new'])
+        expect(world.nodes.map(({ types }) => types)).to.deep.equal([
+          isBack ? ['subscribe', 'unsubscribe-all'] : ['subscribe'],
+          [],
+          isBack ? ['subscribe', 'ping'] : ['subscribe']
+        ])
+        await subscription.close()
+      })
+    }
   }
 
   it('is not confirmed by a node whose connection has ended, but by the one that takes over', async () => {
