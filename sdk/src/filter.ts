@@ -5,6 +5,7 @@ import type { ReceiverSubscription } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
 import { FILTER_SUBSCRIBE_PROTOCOL } from 'waku-light/wire'
 import { decode, toDecoders } from './messages.ts'
+import { isSameCode, isSameDecoder } from './repeats.ts'
 import { refuseIf } from './reword.ts'
 import type { Session } from './session.ts'
 
@@ -17,7 +18,7 @@ interface Entry {
   callback: Callback<never>
   /** True if the node was stopped since the app last subscribed. */
   isCarriedOver: boolean
-  /** The hashes of the last messages. After a restart, a node may push those again that it has not seen arrive. */
+  /** The hashes of the last delivered messages. After a restart, a node may push those again that it has not seen arrive. */
   readonly seen: Set<string>
   subscription?: ReceiverSubscription | undefined
 }
@@ -43,6 +44,11 @@ export class Filter implements IFilter {
   /** Suspends all subscriptions until the next start. */
   async stop(): Promise<void> {
     this.carryOver()
+    this.suspend()
+  }
+
+  /** @internal */
+  suspend(): void {
     for (const entry of this.#entries.values()) {
       entry.subscription?.close()
       entry.subscription = undefined
@@ -55,8 +61,8 @@ export class Filter implements IFilter {
   }
 
   /**
-   * Subscribes. A decoder that is subscribed already gets the new callback. After a restart, a call with an equal decoder and a
-   * callback of the same code replaces the earlier subscription: some apps count on keeping theirs, and others subscribe anew.
+   * Subscribes. A decoder that is subscribed already gets the new callback. After a restart, a call that repeats an earlier one
+   * replaces its subscription: some apps count on keeping theirs, and others subscribe anew.
    *
    * @returns false if no node pushes the messages yet. The subscription stays, and keeps trying
    */
@@ -69,9 +75,9 @@ export class Filter implements IFilter {
       throw new InvalidArgumentError('callback', 'must be a function')
     }
     for (const decoder of list) {
-      const entry = this.#entries.get(decoder) ?? this.#takeRepeated(decoder, callback)
+      const entry = this.#entries.get(decoder) ?? this.#toEntry(decoder, callback)
       const fields = { decoder, callback, isCarriedOver: false }
-      this.#entries.set(decoder, Object.assign(entry ?? { seen: new Set<string>() }, fields))
+      this.#entries.set(decoder, Object.assign(entry, fields))
     }
     await this.#open(list)
     return await this.areLive(list)
@@ -107,21 +113,23 @@ export class Filter implements IFilter {
     return (await Promise.all(states)).every(Boolean)
   }
 
-  /** Finds the subscription from before a restart that a new one repeats, and takes it away from its decoder. */
-  #takeRepeated(decoder: IDecoder<IDecodedMessage>, callback: Callback<never>): Entry | undefined {
-    const entries = [...this.#entries.values()].filter(
+  /** Makes the entry for a new decoder, or takes over the one from before a restart that the app repeats. */
+  #toEntry(decoder: IDecoder<IDecodedMessage>, callback: Callback<never>): Pick<Entry, 'seen'> {
+    const earlier = [...this.#entries.values()].filter(
       (entry) =>
         entry.isCarriedOver &&
         entry.decoder.contentTopic === decoder.contentTopic &&
-        entry.decoder.pubsubTopic === decoder.pubsubTopic &&
-        String(entry.callback) === String(callback) &&
-        isAlike(entry.decoder, decoder)
+        entry.decoder.pubsubTopic === decoder.pubsubTopic
     )
-    const entry = entries.find((one) => one.callback === callback) ?? entries[0]
-    if (entry !== undefined) {
-      this.#entries.delete(entry.decoder)
+    const ofCallback = earlier.filter((entry) => entry.callback === callback)
+    const repeated = [...ofCallback, ...earlier].find(
+      (entry) => isSameCode(entry.callback, callback) && isSameDecoder(entry.decoder, decoder)
+    )
+    if (repeated !== undefined) {
+      this.#entries.delete(repeated.decoder)
     }
-    return entry
+    // Another decoder may read other messages, so both stay. If they share the callback, only one of them calls it.
+    return repeated ?? { seen: ofCallback[0]?.seen ?? new Set() }
   }
 
   async #open(decoders: readonly IDecoder<IDecodedMessage>[]): Promise<void> {
@@ -138,7 +146,8 @@ export class Filter implements IFilter {
 
   #receive(entry: Entry, message: StoredMessage): void {
     const { seen } = entry
-    if (seen.size === seen.add(toHex(message.messageHash)).size) {
+    const hash = toHex(message.messageHash)
+    if (seen.has(hash)) {
       return
     }
     if (seen.size > MAX_SEEN) {
@@ -146,7 +155,8 @@ export class Filter implements IFilter {
     }
     const delivering = Promise.all([decode(entry.decoder, message), this.#decoding]).then(
       ([decoded]) => {
-        if (decoded && entry.subscription && this.#entries.get(entry.decoder) === entry) {
+        const isOpen = entry.subscription && this.#entries.get(entry.decoder) === entry
+        if (decoded && isOpen && seen.size < seen.add(hash).size) {
           // eslint-disable-next-line no-console -- the app's own error
           new Promise((resolve) => resolve(entry.callback(decoded as never))).catch(console.error)
         }
@@ -166,13 +176,4 @@ function toList<T extends IDecodedMessage>(
 ): IDecoder<T>[] {
   refuseIf([decoders].flat().length === 0, `Cannot ${verb} with 0 decoders.`)
   return toDecoders(decoders)
-}
-
-/** True if two decoders have the same class and fields, such as keys. */
-function isAlike(one: object, other: object): boolean {
-  try {
-    return one.constructor === other.constructor && JSON.stringify(one) === JSON.stringify(other)
-  } catch {
-    return false // They refer to objects that cannot be compared.
-  }
 }

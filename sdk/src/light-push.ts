@@ -65,19 +65,21 @@ export class LightPush implements ILightPush {
       // The SDK encodes for each node, so each has the failure.
       const error = toSdkError(reason)
       const session = await this.#getSession().catch(() => undefined)
-      const peerIds = error === LightPushError.NO_PEER_AVAILABLE ? [] : this.#findPeers(session)
+      const peerIds =
+        error === LightPushError.NO_PEER_AVAILABLE ? [] : this.#findPeers(session, options)
       const failures = peerIds.map((id) => ({ error, peerId: peerIdFromString(id) }))
       return fail(failures, reason, error)
     }
   }
 
   /** The connected nodes that a message goes to, if all is well. */
-  #findPeers(session: Session | undefined): string[] {
+  #findPeers(session: Session | undefined, options: ISendOptions | undefined): string[] {
+    const count = toCount((options as Settings['lightPush'] | undefined)?.numPeersToUse) ?? 0
     return (session?.node.peers ?? [])
       .filter(
         ({ isConnected, services }) => isConnected && services?.includes('light-push') !== false
       )
-      .slice(0, this.#settings.pushCount)
+      .slice(0, Math.max(count, this.#settings.pushCount))
       .map(({ peerId }) => peerId)
   }
 
@@ -127,7 +129,7 @@ export class LightPush implements ILightPush {
       // A prover may take long, so the client sets the timestamp, unless `meta` may depend on it.
       const isStampedLate = proof && mayRestamp && !outgoing.meta
       const uploadMs = Math.min(outgoing.payload.length / MIN_BYTES_PER_MS, MAX_UPLOAD_MS)
-      const redundancy = this.#findPeers(session).length || 1
+      const redundancy = this.#findPeers(session, options).length || 1
       const late = new AbortController()
       let timer: ReturnType<typeof setTimeout> | undefined
       const pushing = client.push(

@@ -2,6 +2,7 @@
 // app imports the class.
 import type { IDecodedMessage } from '@waku/interfaces'
 import { ReliableChannel } from '../dist/original/index.js'
+import { channelIds } from './repeats.ts'
 import { warnUnsupported } from './unsupported.ts'
 
 type Listen = (
@@ -48,6 +49,12 @@ prototype.restartSync = function (multiplier) {
   if (this._started) {
     restartSync.call(this, multiplier)
   }
+}
+
+const create = ReliableChannel.create.bind(ReliableChannel)
+ReliableChannel.create = async (node, channelId, senderId, encoder, decoder, options) => {
+  channelIds.set(decoder, channelId)
+  return await create(node, channelId, senderId, encoder, decoder, options)
 }
 
 /** A constant, because a bundler may skip a file that only passes on an export. */

@@ -127,7 +127,7 @@ export class WakuNode implements LightNode {
   async stop(): Promise<void> {
     this.filter.carryOver() // at once, because an app may subscribe anew without waiting
     await this.#change(async () => {
-      await this.filter.stop()
+      this.filter.suspend()
       const session = this.#session
       this.#session = undefined
       const own = session?.node.peers.filter(({ source }) => source === 'app')

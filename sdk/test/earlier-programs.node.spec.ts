@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'chai'
 import * as sdk from 'waku-light-sdk'
 import { waitFor } from '../../test/helpers/wait-for.ts'
-import { numbers, outcomeOf, Rig, TOPIC, textOf } from './rig.ts'
+import { bytes, numbers, outcomeOf, Rig, TOPIC, textOf } from './rig.ts'
 import { collectWarnings } from './warnings.ts'
 
 const { Store, Filter, LightPush } = sdk.Protocols
@@ -84,7 +84,10 @@ describe('a program for 0.1.0 of waku-light-sdk', () => {
     const { node, send } = await rig.user([], { bootstrapPeers, lightPush: { numPeersToUse: 3 } })
     await waitFor('three connections', () => node.libp2p.getPeers().length === 3)
     await send('a')
-    await waitFor('all archives', () => nodes.every((one) => one.messageCount() === 2))
+    const plain = await rig.user(nodes)
+    const options = { numPeersToUse: 3 } as sdk.ISendOptions
+    await plain.node.lightPush.send(plain.encoder, { payload: bytes('b') }, options)
+    await waitFor('all archives', () => nodes.every((one) => one.messageCount() === 3))
   })
 
   it('dials with an empty list of protocols, and hangs up on what is no node', async () => {
@@ -135,6 +138,64 @@ describe('a program for 0.1.0 of waku-light-sdk', () => {
         await restart()
       }
       expect([same, fresh]).to.deep.equal([numbers(3), numbers(3)])
+    })
+
+    it('keeps bound methods and keys in closures apart, and calls one callback once', async () => {
+      const { node, create, restart, deliver } = await start()
+      const log: string[] = []
+      const app = { chat: () => void log.push('chat'), badge: () => void log.push('badge') }
+      const show = (message: sdk.IDecodedMessage) => void log.push(`show ${textOf(message)}`)
+      const only = (text: string) =>
+        Object.assign(create(), {
+          fromProtoObj: async (topic: string, proto: sdk.IProtoMessage) =>
+            text.includes(String(textOf(proto))) ? create().fromProtoObj(topic, proto) : undefined
+        })
+      await node.filter.subscribe(create(), app.chat.bind(app))
+      await node.filter.subscribe(only('ab'), show)
+      await restart()
+      await node.filter.subscribe(create(), app.badge.bind(app))
+      await node.filter.subscribe(only('bc'), show)
+      for (const text of 'abc') {
+        await deliver(text)
+        expect(log.splice(0)).to.have.members(['chat', 'badge', `show ${text}`])
+      }
+    })
+
+    it('keeps all that are made while the node restarts', async () => {
+      const { node, create, restart, deliver } = await start()
+      const restarting = restart()
+      const log: number[] = []
+      for (const index of [0, 1]) {
+        await node.filter.subscribe(create(), () => void log.push(index))
+      }
+      await restarting
+      await deliver('a')
+      expect(log).to.deep.equal([0, 1])
+    })
+
+    it('keeps the ReliableChannel of another room', async () => {
+      const { node, create, restart } = await start()
+      const encoder = node.createEncoder({ contentTopic: TOPIC })
+      const options = { queryOnConnect: false, retryIntervalMs: 0, syncMinIntervalMs: 0 }
+      const join = async (room: string) => {
+        const channel = await sdk.ReliableChannel.create(
+          node,
+          room,
+          'me',
+          encoder,
+          create(),
+          options
+        )
+        rig.add({ close: async () => channel.stop() })
+        return channel
+      }
+      const first = await join('first')
+      await restart()
+      await join('second')
+      const texts: unknown[] = []
+      first.addEventListener('message-received', ({ detail }) => texts.push(textOf(detail)))
+      first.send(bytes('a'))
+      expect(await waitFor('the message', () => texts[0])).to.equal('a')
     })
 
     it('replaces only the subscription that it repeats, and can end it', async () => {
