@@ -18,6 +18,7 @@ import {
 } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { type App, LOCK_FILES, PNPM_SETTINGS } from './find-app.ts'
+import { listInstallFolders } from './links.ts'
 import { VENDOR } from './pack.ts'
 
 export interface Backup {
@@ -29,13 +30,15 @@ export interface Backup {
 const CHANGED_IN_PLACE = /node_modules\/(\.[^/]+|\.bin\/[^/]+|\.pnpm\/lock\.yaml)$/
 
 /** The backup lies in the app, because hard links cannot leave a file system. */
-export function backUp({ root, projects }: App): Backup {
+export function backUp(app: App): Backup {
+  const { root } = app
   const folder = join(root, '.waku-light-backup')
   if (existsSync(folder)) {
     throw new Error(
-      `Another switch is running, or was killed. ${folder} has the files from before it. Copy them back, except node_modules, then delete that folder and install the app.`
+      `Another switch is running, or was killed. ${folder} has the files from before it. Copy them back, except node_modules, then delete that folder and install the app. Do the same in each linked library that has such a folder.`
     )
   }
+  const projects = listInstallFolders(app)
   const inProjects = (names: readonly string[]): string[] =>
     projects.flatMap((project) => names.map((name) => join(project, name)))
   const files = inProjects(['package.json', PNPM_SETTINGS, ...Object.keys(LOCK_FILES)])

@@ -2,7 +2,13 @@
 import { join, relative } from 'node:path'
 import { type App } from './find-app.ts'
 import type { UndeclaredImport } from './imports.ts'
-import { findVersion, type Installed, needsSdkAsPeer } from './installed.ts'
+import {
+  findVersion,
+  type Installed,
+  isForProduction,
+  isSdkForDevelopment,
+  needsSdkAsPeer
+} from './installed.ts'
 import { declares, editJson, type Manifest, OUR_SDK, readJson, SDK, SECTIONS } from './json-file.ts'
 
 /** Lets the root depend on the tarball, so that all of the app's code can import it, and npm finds it there for each library. */
@@ -21,7 +27,7 @@ export function dependOnTarball(app: App, tarball: string, installed: Installed)
       // A peer that a project does not declare would be the original, or be looked for in the wrong folder.
       const isPeer = manifest.peerDependencies?.[SDK] !== undefined
       if ((isRoot || needsSdkAsPeer(project, installed)) && !declares(manifest, SDK)) {
-        add(manifest, SDK, spec, isPeer)
+        add(manifest, SDK, spec, isPeer || isSdkForDevelopment(installed))
       }
     })
   )
@@ -40,21 +46,27 @@ export function removeLibrary(app: App): string[] {
 
 /** Declares packages at the version that their importer gets now. The root declares them for libraries. */
 export function declareImports(app: App, imports: readonly UndeclaredImport[]): string[] {
-  const atRisk = imports.filter(({ importer, isSafe }) => importer.isProject || !isSafe)
-  return atRisk.flatMap(({ importer, name, version }) => {
+  const root = readJson(join(app.root, 'package.json'))
+  // Production comes first, so that it decides the section of a package that tests import too.
+  const atRisk = imports
+    .filter(({ importer, isSafe }) => importer.isProject || !isSafe)
+    .toSorted((a, b) => Number(a.isForDevelopment) - Number(b.isForDevelopment))
+  return atRisk.flatMap(({ importer, name, version, isForDevelopment }) => {
     const project = importer.isProject ? importer.folder : app.root
-    const root = readJson(join(app.root, 'package.json'))
-    if (declares(root, name) || (findVersion(project, name, app.root) ?? version) !== version) {
+    const has = (manifest: Manifest): boolean =>
+      declares(manifest, name) && (isForDevelopment || isForProduction(manifest, name))
+    const own = readJson(join(project, 'package.json'))
+    if (has(root) || has(own) || (findVersion(project, name, app.root) ?? version) !== version) {
       return []
     }
-    const isForTypes = atRisk.every((other) => other.name !== name || other.isForTypes)
     // npm refuses a dependency that differs from its override.
     const override = root.overrides?.[name]
-    const spec = typeof override === 'string' ? override : version
+    const spec = own.devDependencies?.[name] ?? (typeof override === 'string' ? override : version)
     const by = importer.isProject ? 'your code' : importer.id
-    return editManifest(app, project, (manifest) => add(manifest, name, spec, isForTypes)).map(
-      (line) => `${line} (came with the SDK; ${by} imports it)`
-    )
+    return editManifest(app, project, (manifest) => {
+      delete manifest.devDependencies?.[name]
+      add(manifest, name, spec, isForDevelopment)
+    }).map((line) => `${line} (came with the SDK; ${by} imports it)`)
   })
 }
 

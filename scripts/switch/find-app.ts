@@ -38,24 +38,47 @@ export async function findApp(path: string): Promise<App> {
   }
   const folder = realpathSync(path)
   readJson(join(folder, 'package.json'))
-  const root = findRoot(folder)
-  if (root === CLONE) {
-    throw new Error(`${path} belongs to waku-light itself. Give the folder of your app.`)
+  const app = await readApp(findRoot(folder), 'npm')
+  if (!app.projects.includes(folder)) {
+    throw new Error(
+      `${folder} is inside the workspace ${app.root}, but not a member. Add it there.`
+    )
   }
-  const manager = findManager(root)
+  return app
+}
+
+/** Returns the workspace that a linked library is a member of, or the library alone. In doubt it has the package manager of its user. */
+export async function findLibrary(folder: string, user: App): Promise<App> {
+  const root = findRoot(folder)
+  const app = await readApp(root === user.root ? folder : root, user.manager)
+  return app.projects.includes(folder) ? app : await readApp(folder, user.manager)
+}
+
+/** Describes a folder as an app without workspaces. */
+export function toLoneApp(root: string, manager: App['manager']): App {
+  const npmLock = existsSync(join(root, 'npm-shrinkwrap.json')) ? 'npm-shrinkwrap' : 'package-lock'
+  const lockFile = join(root, manager === 'npm' ? `${npmLock}.json` : 'pnpm-lock.yaml')
+  return { root, projects: [root], manager, lockFile }
+}
+
+export function listLockFiles(folder: string): string[] {
+  return Object.keys(LOCK_FILES)
+    .map((name) => join(folder, name))
+    .filter((file) => existsSync(file))
+}
+
+async function readApp(root: string, defaultManager: string): Promise<App> {
+  if (root === CLONE) {
+    throw new Error(`${root} belongs to waku-light itself. Give the folder of your app.`)
+  }
+  const manager = findManager(root) ?? defaultManager
   if (manager !== 'npm' && manager !== 'pnpm') {
     throw new Error(
       `${root} uses ${manager}, and this command supports only npm and pnpm. Use a bundler alias instead: see docs/from-waku-sdk.md.`
     )
   }
   const members = manager === 'npm' ? listNpmWorkspaces(root) : await listPnpmWorkspaces(root)
-  const projects = [...new Set([root, ...members])]
-  if (!projects.includes(folder)) {
-    throw new Error(`${folder} is inside the workspace ${root}, but not a member. Add it there.`)
-  }
-  const npmLock = existsSync(join(root, 'npm-shrinkwrap.json')) ? 'npm-shrinkwrap' : 'package-lock'
-  const lockFile = join(root, manager === 'npm' ? `${npmLock}.json` : 'pnpm-lock.yaml')
-  return { root, projects, manager, lockFile }
+  return { ...toLoneApp(root, manager), projects: [...new Set([root, ...members])] }
 }
 
 function findRoot(folder: string): string {
@@ -69,7 +92,7 @@ function findRoot(folder: string): string {
   return folder
 }
 
-function findManager(root: string): string {
+function findManager(root: string): string | undefined {
   const file = join(root, 'package.json')
   if (!existsSync(file)) {
     throw new Error(`The workspace ${root} has no package.json. Create one with \`pnpm init\`.`)
@@ -88,7 +111,7 @@ function findManager(root: string): string {
       `${root} has lock files of ${locked.join(' and ')}. Delete the one that you do not use, or set "packageManager" in package.json.`
     )
   }
-  return locked[0] ?? find(INSTALLED_BY)[0] ?? find(CONFIGURED_FOR)[0] ?? (pnpm ? 'pnpm' : 'npm')
+  return locked[0] ?? find(INSTALLED_BY)[0] ?? find(CONFIGURED_FOR)[0] ?? (pnpm && 'pnpm')
 }
 
 function listNpmWorkspaces(root: string): string[] {

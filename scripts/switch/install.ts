@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { empty } from './backup.ts'
-import type { App } from './find-app.ts'
+import { type App, PNPM_SETTINGS } from './find-app.ts'
 import type { Installed, Package } from './installed.ts'
 import { editJson } from './json-file.ts'
 import { assertNotInterrupted, run } from './run.ts'
@@ -19,7 +19,13 @@ const FLAGS = {
 
 /** Installs what package.json asks for. Runs no scripts. */
 async function install(app: App, flags: readonly string[] = []): Promise<void> {
-  await run(app.manager, ['install', '--ignore-scripts', ...FLAGS[app.manager], ...flags], app.root)
+  await runManager(app, ['install', '--ignore-scripts', ...FLAGS[app.manager], ...flags])
+}
+
+/** A linked library may lie in a pnpm workspace without being a member. pnpm would then install that workspace. */
+async function runManager({ manager, root }: App, args: readonly string[]): Promise<void> {
+  const isAlone = manager === 'pnpm' && !existsSync(join(root, PNPM_SETTINGS))
+  await run(manager, [...args, ...(isAlone ? ['--ignore-workspace'] : [])], root)
 }
 
 /** Installs the app as it is. Returns false if that fails because of what the switch replaces. */
@@ -34,7 +40,7 @@ export async function installOriginal(app: App): Promise<boolean> {
       return false
     }
     const hint = 'If it needs a flag, put that in its .npmrc, as in `legacy-peer-deps=true`.'
-    throw new Error(`The app cannot be installed as it is. ${hint} ${message}`, { cause })
+    throw new Error(`${app.root} cannot be installed as it is. ${hint} ${message}`, { cause })
   }
 }
 
@@ -65,24 +71,34 @@ export async function installSwitched(app: App, tarball: string): Promise<void> 
 }
 
 /** Installs an app for the first time, with its scripts. */
-export async function installWithScripts(app: App): Promise<void> {
-  for (const folder of app.projects.map((project) => join(project, 'node_modules'))) {
+export async function installWithScripts(app: App, { ofApp }: Installed): Promise<void> {
+  uninstall(ofApp.filter(({ isProject }) => isProject).map(({ folder }) => folder))
+  await runManager(app, ['install', ...FLAGS[app.manager]])
+}
+
+export function uninstall(projects: readonly string[]): void {
+  for (const folder of projects.map((project) => join(project, 'node_modules'))) {
     if (existsSync(folder)) {
       empty(folder)
     }
   }
-  await run(app.manager, ['install', ...FLAGS[app.manager]], app.root)
 }
 
 /** Runs the install scripts of the app's packages that have been unpacked again. All others still have what they built. */
-export async function rebuild(app: App, before: Installed, after: Installed): Promise<void> {
+export async function rebuild(
+  app: App,
+  before: Installed,
+  after: Installed,
+  onStart: () => void
+): Promise<void> {
   const built = new Set([...before.ofApp, ...before.ofSdk].map(({ stamp }) => stamp))
   const unbuilt = after.ofApp.filter((found) => !built.has(found.stamp) && hasInstallScript(found))
   const names = [...new Set(unbuilt.map(({ manifest }) => String(manifest.name)))]
   if (names.length > 0) {
     console.log(`Running the install scripts of ${names.join(', ')}`)
+    onStart()
     const flags = app.manager === 'pnpm' && app.projects.length > 1 ? ['--recursive'] : []
-    await run(app.manager, ['rebuild', ...flags, ...names], app.root)
+    await runManager(app, ['rebuild', ...flags, ...names])
   }
 }
 

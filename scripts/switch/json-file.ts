@@ -21,6 +21,9 @@ export interface Manifest {
   private?: boolean
   publishConfig?: object
   files?: string[]
+  main?: string
+  bin?: unknown
+  exports?: unknown
   scripts?: Specs
   packageManager?: string
   workspaces?: string[] | { packages?: string[] }

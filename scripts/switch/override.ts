@@ -38,14 +38,17 @@ async function readsOverridesFromSettings({ root }: App): Promise<boolean> {
 
 /** Edits the text where it can, because `pnpm config set` drops the comments among the overrides. */
 async function overrideInSettings({ root }: App, spec: string): Promise<string[]> {
-  const printed = await run('pnpm', ['config', 'get', '--json', 'overrides'], root)
+  const file = join(root, PNPM_SETTINGS)
+  // Without the file, pnpm would print the overrides of a workspace further up.
+  const printed = existsSync(file)
+    ? await run('pnpm', ['config', 'get', '--json', 'overrides'], root)
+    : ''
   const before = printed.trim().startsWith('{') ? (JSON.parse(printed) as Overrides) : {}
   const after = withSdk(spec, before)
   const changes = describe(PNPM_SETTINGS, { overrides: before }, { overrides: after })
   if (changes.length === 0) {
     return []
   }
-  const file = join(root, PNPM_SETTINGS)
   const text = existsSync(file) ? readFileSync(file, 'utf8') : ''
   const lineEnd = text.includes('\r\n') ? '\r\n' : '\n'
   const entry = `'${SDK}': ${spec}${lineEnd}`

@@ -25,8 +25,7 @@ const BUILD_INPUTS = [
 ]
 
 /** Returns the path of the tarball. Its name changes with its content, because package managers cache by name. */
-export async function packInto(root: string): Promise<string> {
-  const content = await pack()
+export async function writeTarball(root: string, content: Buffer): Promise<string> {
   const hash = createHash('sha256').update(content).digest('hex').slice(0, 8)
   const { version } = readJson(join(CLONE, 'sdk/package.json'))
   const tarball = join(root, VENDOR, `${OUR_SDK}-${version}-${hash}.tgz`)
@@ -61,7 +60,7 @@ export async function buildIfStale(): Promise<void> {
  * One package without peers has one instance in the app, whichever library asks for it, and cannot conflict with the app's React.
  * It declares the dependencies of waku-light, too: package managers install none for a bundled package.
  */
-async function pack(): Promise<Buffer> {
+export async function pack(): Promise<Buffer> {
   const stage = mkdtempSync(join(tmpdir(), 'waku-light-'))
   try {
     const library = readJson(join(CLONE, 'package.json'))

@@ -1,18 +1,18 @@
 // Checks the result of a switch.
-import { existsSync, readFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import type { App } from './find-app.ts'
 import type { UndeclaredImport } from './imports.ts'
 import { findPackage, findVersion, type Installed, usesSdk } from './installed.ts'
 import { OUR_SDK, readJson, SDK } from './json-file.ts'
+import { readLocked } from './locked.ts'
+import type { Original } from './plan.ts'
 
-/** Prints what each project and library gets for the SDK. Throws unless all share our copy, which `setDefaultBootstrap` relies on. */
+/** Prints what each project and library gets for the SDK. Throws unless that is our package. */
 export function assertSwitched({ root }: App, { ofApp }: Installed): void {
-  const shared = findPackage(root, SDK, root)
   const users = ofApp.filter(usesSdk).map(({ id, folder }) => {
     const sdk = findPackage(folder, SDK, root)
     const { name, version } = sdk === undefined ? {} : readJson(join(sdk, 'package.json'))
-    const isSwitched = name === OUR_SDK && sdk === shared
+    const isSwitched = name === OUR_SDK
     const target = sdk === undefined ? 'nothing' : `${name}@${version}`
     return { id, isSwitched, line: `${id} -> ${target}${isSwitched ? '' : ' (NOT SWITCHED)'}` }
   })
@@ -27,6 +27,52 @@ export function assertSwitched({ root }: App, { ofApp }: Installed): void {
     throw new Error(
       `Not switched: ${failed.join(', ')}. A library that bundles or shrinkwraps its own SDK cannot be overridden. Use a bundler alias instead: see docs/from-waku-sdk.md.`
     )
+  }
+}
+
+/** Prints what has changed in the lock file. Throws if the switch has changed a version that the app needs. */
+export function assertVersionsKept(app: App, original: Original, installed: Installed): void {
+  const lockName = basename(app.lockFile)
+  const locked = readLocked(app)
+  const removed = [...original.locked].filter((id) => !locked.has(id))
+  const ofSdk = new Set(original.installed.ofSdk.map(({ id }) => id))
+  const moves = findMoves(original.installed, installed)
+  const lost = removed.filter((id) => !ofSdk.has(id))
+  const { true: ofProjects = [], false: ofLibraries = [] } = Object.groupBy(
+    original.imports,
+    ({ importer }) => `${importer.isProject}` as const
+  )
+  const moved = [
+    ...moves.filter(({ isOfApp }) => isOfApp).map(({ text }) => text),
+    ...findMovedImports(app, ofProjects, installed),
+    ...(original.isComplete ? lost.map((id) => `${id} is no longer in ${lockName}`) : [])
+  ]
+  if (moved.length > 0) {
+    throw new Error(
+      `${toList('The switch would change other versions:', moved).trimStart()}\nAdd these packages to ${join(app.root, 'package.json')}, at the versions that you want, and try again.`
+    )
+  }
+  const added = [...locked].filter((id) => !original.locked.has(id))
+  if (!original.hadLockFile) {
+    console.log(`\nCreated ${lockName}.`)
+  } else {
+    console.log(`\n${lockName}: ${added.length} packages added, ${removed.length} removed.`)
+  }
+  if (original.outdated.length > 0) {
+    const title = `Warning: ${lockName} did not agree with a package.json, so these were replaced or removed:`
+    console.log(toList(title, original.outdated))
+  }
+  console.log(
+    original.isComplete || lost.length === 0
+      ? 'The other locked versions are unchanged.'
+      : toList('Warning: it could not be installed before. Check that it does not need:', lost)
+  )
+  const movedWithSdk = [
+    ...moves.map(({ text }) => text),
+    ...findMovedImports(app, ofLibraries, installed)
+  ]
+  if (movedWithSdk.length > 0) {
+    console.log(toList('These came with the SDK, and have changed:', movedWithSdk))
   }
 }
 
@@ -58,7 +104,7 @@ export function findMoves(before: Installed, after: Installed): Move[] {
 }
 
 /** Lists the undeclared imports that now get another version, or none. */
-export function findMovedImports(
+function findMovedImports(
   { root }: App,
   imports: readonly UndeclaredImport[],
   { ofApp, ofSdk }: Installed
@@ -69,26 +115,6 @@ export function findMovedImports(
       .map(({ folder }) => findVersion(folder, name, root) ?? 'none')
       .filter((current) => current !== version)
       .map((current) => `${name} of ${importer.id}: ${version} -> ${current}`)
-  )
-}
-
-/** Returns `name@version` of all packages in the lock file, also those for other platforms. */
-export function readLocked({ lockFile, manager }: App): Set<string> {
-  if (!existsSync(lockFile)) {
-    return new Set()
-  }
-  if (manager === 'pnpm') {
-    const keys = readFileSync(lockFile, 'utf8').matchAll(/^ {2}['"]?\/?(@?[^@\s]+@\d[^:('"\s]*)/gm)
-    return new Set([...keys].map(([, id]) => String(id)))
-  }
-  type Lock = { packages?: Record<string, { name?: string; version?: string }> }
-  const entries = Object.entries(readJson<Lock>(lockFile).packages ?? {})
-  return new Set(
-    entries
-      .filter(([path, { version }]) => path.includes('node_modules/') && version !== undefined)
-      .map(
-        ([path, { name, version }]) => `${name ?? path.split('node_modules/').at(-1)}@${version}`
-      )
   )
 }
 

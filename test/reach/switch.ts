@@ -11,13 +11,12 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
-  readlinkSync,
-  rmSync,
-  writeFileSync
+  rmSync
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { createSandbox, snapshot, writeFiles } from '../helpers/switch-sandbox.ts'
 
 const manager = String(process.argv[2])
 const isNpm = manager === 'npm'
@@ -34,25 +33,62 @@ const env = {
 }
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }))
 
+await checkLinks()
 createApp()
-await checkFailure()
+await checkInterruption()
 await checkSwitch()
 checkClone()
 await checkUpdate()
 console.log(exec(clone, process.execPath, 'main.js').trim())
+
+/** Has tiny packages. A library that bundles the SDK makes the command refuse, after it has switched two linked libraries. */
+async function checkLinks(): Promise<void> {
+  const sandbox = await createSandbox([{ name: '@waku/sdk', version: '0.0.34' }], env.PATH)
+  const work = join(sandbox.root, 'work')
+  const withSdk = { dependencies: { '@waku/sdk': '0.0.34' } }
+  const link = isNpm ? 'file' : 'link'
+  const dependencies = { inner: `${link}:inner`, outer: `${link}:../outer` }
+  const libraries = ['outer', 'app/inner']
+  try {
+    writeFiles(work, {
+      'app/package.json': { dependencies: { ...dependencies, bundling: 'file:../bundling.tgz' } },
+      'app/inner/package.json': toManifest('inner', withSdk),
+      'outer/package.json': toManifest('outer', withSdk),
+      'package/package.json': toManifest('bundling', {
+        ...withSdk,
+        bundleDependencies: ['@waku/sdk']
+      }),
+      'package/node_modules/@waku/sdk/package.json': toManifest('@waku/sdk', { version: '0.0.34' })
+    })
+    exec(work, 'tar', '-czf', 'bundling.tgz', 'package')
+    for (const folder of ['app', ...libraries]) {
+      await sandbox.exec(`work/${folder}`, `${manager} install`)
+    }
+    const before = snapshot(work)
+    const failed = await sandbox.runSwitch('work/app')
+    equal(failed.code, 1, failed.output)
+    match(failed.output, /bundling@1\.0\.0 -> @waku\/sdk@0\.0\.34 \(NOT SWITCHED\)/)
+    deepEqual(snapshot(work), before)
+    if (isNpm) {
+      return // test/switch-links.node.spec.ts has the success
+    }
+    writeFiles(work, { 'app/package.json': { dependencies } })
+    const { code, output } = await sandbox.runSwitch('work/app')
+    equal(code, 0, output)
+    for (const folder of libraries) {
+      await sandbox.exec(`work/${folder}`, 'pnpm install --frozen-lockfile')
+      match(read(work, `${folder}/node_modules/@waku/sdk/package.json`), /waku-light-sdk/)
+    }
+  } finally {
+    sandbox.close()
+  }
+}
 
 /** The app has the SDK, an old @libp2p/crypto that its range would let rise, and a library that pins another SDK. */
 function createApp(): void {
   packLibrary('pinning', {
     'package.json': toManifest('pinning', { dependencies: { '@waku/sdk': '0.0.34' } }),
     'index.js': "export * from '@waku/sdk'"
-  })
-  packLibrary('bundling', {
-    'package.json': toManifest('bundling', {
-      dependencies: { '@waku/sdk': '0.0.34' },
-      bundleDependencies: ['@waku/sdk']
-    }),
-    'node_modules/@waku/sdk/package.json': toManifest('@waku/sdk', { version: '0.0.34' })
   })
   const manifest = {
     name: 'app',
@@ -67,7 +103,7 @@ function createApp(): void {
   }
   const settings =
     '# ours\nstrictDepBuilds: false\nshamefullyHoist: true\noverrides:\n  left-pad: 1.3.0\n'
-  write(app, {
+  writeFiles(app, {
     'package.json': `\uFEFF${JSON.stringify(manifest, null, '\t')}\n`.replaceAll('\n', '\r\n'),
     '.gitignore': 'node_modules\n*.tgz\nvendor\n',
     'main.js': read(project, 'main.js'),
@@ -81,19 +117,11 @@ function createApp(): void {
   exec(app, 'git', 'init')
 }
 
-async function checkFailure(): Promise<void> {
-  const manifest = read(app, 'package.json')
-  replace(app, 'package.json', '"pinning":', '"bundling": "file:bundling.tar.gz", "pinning":')
+async function checkInterruption(): Promise<void> {
   const before = snapshot(app)
-  const failed = await runSwitch()
-  equal(failed.code, 1, failed.output)
-  match(failed.output, /bundling@1\.0\.0 -> @waku\/sdk@0\.0\.34 \(NOT SWITCHED\)/)
+  const { output } = await runSwitch({ interruptAt: 'Changes:' })
+  match(output, /Interrupted/)
   deepEqual(snapshot(app), before)
-
-  const interrupted = await runSwitch({ interruptAt: 'Changes:' })
-  match(interrupted.output, /Interrupted/)
-  deepEqual(snapshot(app), before)
-  write(app, { 'package.json': manifest })
 }
 
 async function checkSwitch(): Promise<void> {
@@ -188,20 +216,8 @@ function readLocked(): string[] {
   })
 }
 
-/** Describes every file and link, those of node_modules too. */
-function snapshot(folder: string): string[] {
-  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const path = join(folder, entry.name)
-    if (entry.isDirectory()) {
-      return [path, ...snapshot(path)]
-    }
-    const content = entry.isSymbolicLink() ? readlinkSync(path) : readFileSync(path)
-    return `${path} ${createHash('sha1').update(content).digest('hex')}`
-  })
-}
-
 function packLibrary(name: string, files: Record<string, string>): void {
-  write(join(scratch, name, 'package'), files)
+  writeFiles(join(scratch, name, 'package'), files)
   mkdirSync(app, { recursive: true })
   exec(join(scratch, name), 'tar', '-czf', join(app, `${name}.tar.gz`), 'package')
 }
@@ -222,15 +238,8 @@ function read(folder: string, file: string): string {
   return readFileSync(join(folder, file), 'utf8')
 }
 
-function write(folder: string, files: Record<string, string>): void {
-  for (const [file, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, file)), { recursive: true })
-    writeFileSync(join(folder, file), text)
-  }
-}
-
 function replace(folder: string, file: string, text: string, by: string): void {
-  write(folder, { [file]: read(folder, file).replaceAll(text, by) })
+  writeFiles(folder, { [file]: read(folder, file).replaceAll(text, by) })
 }
 
 function exec(cwd: string, program: string, ...args: string[]): string {
