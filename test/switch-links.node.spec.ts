@@ -21,7 +21,7 @@ const WITH_SDK = { dependencies: { [SDK]: '0.0.36' } }
 
 describe('npm run switch, with linked libraries', () => {
   describe('and npm [slow]', () => {
-    const inner = { name: 'inner', dependencies: { [SDK]: '0.0.36', x: '1.0.0', y: '1.0.0' } }
+    const inner = { name: 'inner', dependencies: { [SDK]: '0.0.36', x: '1.0.0' } }
     const dependencies = { inner: 'file:inner', outer: 'file:../outer' }
     let sandbox: Sandbox
     let work: string
@@ -34,7 +34,7 @@ describe('npm run switch, with linked libraries', () => {
         { name: '@waku/utils', version: '1.0.0' },
         { name: 'user', version: '1.0.0', ...WITH_SDK },
         { name: 'x', version: '1.0.0' },
-        { name: 'y', version: '1.0.0' }
+        { name: 'x', version: '2.0.0' }
       ])
       work = join(sandbox.root, 'work')
       writeFiles(work, {
@@ -43,31 +43,28 @@ describe('npm run switch, with linked libraries', () => {
         'outer/package.json': { name: 'outer', dependencies: { user: '1.0.0' } },
         'outer/index.js': "import '@waku/utils'"
       })
-      for (const folder of ['outer', 'app', 'app/inner']) {
+      for (const folder of ['outer', 'app/inner']) {
         await sandbox.exec(`work/${folder}`, 'npm install')
       }
-      // Both lock files still have y, and npm does not remove it from the app's.
+      // The library's lock file and node_modules now disagree with its package.json.
       writeFiles(work, {
-        'app/inner/package.json': { ...inner, dependencies: { [SDK]: '0.0.36', x: '1.0.0' } }
+        'app/inner/package.json': { ...inner, dependencies: { [SDK]: '0.0.36', x: '2.0.0' } }
       })
     })
     after(() => sandbox.close())
 
     it('restores the libraries when it is interrupted', async () => {
       const before = snapshot(work)
-      const { code, output } = await sandbox.runSwitch(
-        'work/app',
-        /resolves to|Installing \S+app\n/
-      )
+      const { code, output } = await sandbox.runSwitch('work/app', /resolves to/)
+      expect(snapshot(work)).to.eql(before)
       expect(output).to.match(/Interrupted[^]*as it was/)
       expect(code).to.equal(1)
-      expect(snapshot(work)).to.eql(before)
     })
 
     it('switches them, also for an install in their own folders', async () => {
       const { code, output } = await sandbox.runSwitch('work/app')
       expect(code, output).to.equal(0)
-      expect(output).to.match(/did not agree.*\n {2}y@1\.0\.0/)
+      expect(output).to.match(/did not agree.*\n {2}x@1\.0\.0/)
       expect(['app', 'app/inner', 'outer'].map(readSdkName)).to.eql(Array(3).fill('waku-light-sdk'))
       expect(existsSync(join(work, 'app/inner/node_modules', SDK))).to.equal(false)
       expect(existsSync(join(work, 'outer/.waku-light'))).to.equal(true)

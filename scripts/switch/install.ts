@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { empty } from './backup.ts'
 import { type App, PNPM_SETTINGS } from './find-app.ts'
-import type { Installed, Package } from './installed.ts'
+import { hasModules, type Installed, type Package, readInstalled } from './installed.ts'
 import { editJson } from './json-file.ts'
 import { assertNotInterrupted, run } from './run.ts'
 
@@ -32,6 +32,7 @@ async function runManager({ manager, root }: App, args: readonly string[]): Prom
 export async function installOriginal(app: App): Promise<boolean> {
   try {
     await install(app)
+    await removeLeftovers(app)
     return true
   } catch (cause) {
     await assertNotInterrupted()
@@ -41,6 +42,17 @@ export async function installOriginal(app: App): Promise<boolean> {
     }
     const hint = 'If it needs a flag, put that in its .npmrc, as in `legacy-peer-deps=true`.'
     throw new Error(`${app.root} cannot be installed as it is. ${hint} ${message}`, { cause })
+  }
+}
+
+/** When npm links a library, it leaves what the library installed for itself. That hides the app's versions, until a later install prunes it. */
+async function removeLeftovers(app: App): Promise<void> {
+  const folders = readInstalled(app)
+    .linked.filter(({ isProject, folder }) => isProject && hasModules(folder))
+    .map(({ folder }) => folder)
+  if (folders.length > 0) {
+    uninstall(folders)
+    await install(app)
   }
 }
 

@@ -67,10 +67,7 @@ Switched. Commit the changed files together with ${VENDOR}/. To update, run this
 To undo it, revert these files, delete ${VENDOR}/ and node_modules, and run \`${app.manager} install\`.`)
   const libraries = parts.filter((part) => part.app !== app).map((part) => part.app.root)
   if (libraries.length > 0) {
-    console.log(
-      toList('Commit or undo the changes in these linked libraries too:', libraries),
-      '\n'
-    )
+    console.log(`${toList('Do the same in these linked libraries:', libraries)}\n`)
   }
   console.log(
     `Next, choose your nodes with setDefaultBootstrap from '${SDK}': see docs/from-waku-sdk.md.`

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { type Backup, backUp } from './backup.ts'
 import { type App, findLibrary, listLockFiles, toLoneApp } from './find-app.ts'
 import { findUndeclaredImports, type UndeclaredImport } from './imports.ts'
-import { installOriginal } from './install.ts'
+import { installOriginal, uninstall } from './install.ts'
 import { type Installed, isInstalled, readInstalled } from './installed.ts'
 import { type Library, listLibraries } from './libraries.ts'
 import { isInside } from './links.ts'
@@ -62,7 +62,7 @@ export async function plan(app: App, backups: Backup[]): Promise<Part[]> {
       if (!isServedByApp) {
         throw new Error(`Cannot switch the linked library ${folder}. ${cause.message}`, { cause })
       }
-      problem = cause.message
+      problem = cause.message.split('. ')[0] // without the advice, which is for an app
     }
     const found = await findLibrary(folder, user.app).catch(tolerate)
     const library = found ?? toLoneApp(folder, user.app.manager)
@@ -78,6 +78,8 @@ export async function plan(app: App, backups: Backup[]): Promise<Part[]> {
     const needsInstall = found && (!isServed || listLockFiles(library.root).length > 0)
     if (needsInstall) {
       console.log(`Switching the linked library ${library.root} with ${library.manager}`)
+      // The app's install has pruned that folder, and pnpm would not notice.
+      uninstall(isServed ? [library.root] : [])
     }
     const original = needsInstall ? await readOriginal(library).catch(tolerate) : undefined
     return await withLibraries({

@@ -71,7 +71,9 @@ export async function runScripts(parts: readonly Part[], onStart: () => void): P
 export function warn(parts: readonly Part[]): void {
   for (const { app, problem } of parts) {
     if (problem !== undefined) {
-      console.log(`\nWarning: no lock file in ${app.root} has been switched. ${problem}`)
+      console.log(
+        `\nWarning: ${problem}. The app is switched, but an install in that folder may still get the original.`
+      )
     }
     if (hasLibrary(app)) {
       console.log(`\n${app.root} also uses waku-light directly. That copy has not been updated.`)
