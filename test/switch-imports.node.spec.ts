@@ -104,6 +104,16 @@ describe('npm run switch, with undeclared imports', () => {
     expect([sectionOf('utils'), sectionOf(SDK)]).to.eql(['devDependencies', 'devDependencies'])
   })
 
+  it("follows the imports of Waku's packages that it declares", async () => {
+    await edit({
+      'node_modules/@waku/sdk/package.json': { dependencies: { '@waku/core': '1', utils: '1' } },
+      'node_modules/@waku/core/package.json': { name: '@waku/core', version: '1.0.0' },
+      'node_modules/@waku/core/index.js': IMPORT,
+      'src/main.ts': "import '@waku/core'"
+    })
+    expect(sectionOf('utils')).to.equal('dependencies')
+  })
+
   it('decides for each workspace', async () => {
     await edit({
       'package.json': { ...WITH_SDK, workspaces: ['web'] },

@@ -11,6 +11,7 @@ import {
   isSdkForDevelopment,
   listRequired,
   type Package,
+  reach,
   usesSdk
 } from './installed.ts'
 import { OUR_SDK, SDK } from './json-file.ts'
@@ -63,12 +64,11 @@ export function findUndeclaredImports(app: App, installed: Installed): Undeclare
     listCode(project, foreign).some((file) => /\.[cm]?tsx?$/.test(file))
   )
   const isSdkInProduction = !isSdkForDevelopment(installed)
-  return [...projects, ...libraries].flatMap((importer) => {
+  const scan = (importer: Package, runsInProduction: boolean): UndeclaredImport[] => {
     const { folder, manifest, isProject } = importer
     const known = [SDK, OUR_SDK, manifest.name, ...listRequired(manifest, isProject)]
     const files = listCode(importer, foreign).filter((file) => hasTypes || !DECLARATIONS.test(file))
     const imports = readImports(importer, files)
-    const runsInProduction = isProject || inProduction.has(importer) || !ofApp.includes(importer)
     // A devDependency is in production too, as long as the SDK brings it there.
     const leavesProduction = (name: string): boolean => {
       const copy = importer.dependencies.get(name)
@@ -92,7 +92,23 @@ export function findUndeclaredImports(app: App, installed: Installed): Undeclare
           ? [{ importer, name, version, isSafe, isForDevelopment }]
           : []
       })
-  })
+  }
+  const found = [...projects, ...libraries].flatMap((importer) =>
+    scan(importer, importer.isProject || inProduction.has(importer))
+  )
+  // Waku's packages that stay have undeclared imports of their own. The loop also visits what it adds.
+  const scanned = new Set<string>()
+  for (const { importer, name, isForDevelopment } of found) {
+    const copy = findPackage(importer.folder, name, app.root)
+    for (const kept of reach(ofSdk.filter(({ folder }) => folder === copy))) {
+      const key = `${kept.folder} ${isForDevelopment}`
+      if (kept.id.startsWith('@waku/') && !scanned.has(key)) {
+        scanned.add(key)
+        found.push(...scan(kept, !isForDevelopment))
+      }
+    }
+  }
+  return found
 }
 
 /** Tells whether a linked library imports the SDK in production. */
