@@ -73,8 +73,8 @@ export class LightPush implements ILightPush {
   }
 
   /** The connected nodes that a message goes to, if all is well. */
-  #findPeers(session: Session | undefined, options: ISendOptions | undefined): string[] {
-    const count = toCount((options as Settings['lightPush'] | undefined)?.numPeersToUse) ?? 0
+  #findPeers(session: Session | undefined, options: Settings['lightPush'] | undefined): string[] {
+    const count = toCount(options?.numPeersToUse) ?? 0
     return (session?.node.peers ?? [])
       .filter(
         ({ isConnected, services }) => isConnected && services?.includes('light-push') !== false
