@@ -68,6 +68,10 @@ export class Rig extends Resources {
     this.sdk = sdk
   }
 
+  get isOriginal(): boolean {
+    return !('setDefaultBootstrap' in this.sdk)
+  }
+
   async service(options: ServiceNodeOptions = {}): Promise<Service> {
     // Node has Ed25519 built in. The default, secp256k1, makes each handshake much slower.
     const privateKey = await generateKeyPair('Ed25519')
@@ -123,7 +127,7 @@ export class Rig extends Resources {
     nodes?: readonly { address: string }[],
     options?: Ours.CreateNodeOptions
   ): Promise<User> {
-    const node = await this.node(options)
+    const node = await this.node(this.isOriginal ? keepToLinks(nodes, options) : options)
     for (const { address } of nodes ?? [await this.service()]) {
       await node.dial(address)
     }
@@ -171,6 +175,16 @@ export class Rig extends Resources {
     await waitFor('the archive', () => service.messageCount() === count)
     return { ...user, startMs }
   }
+}
+
+/** The original learns a node's own address from identify, and would go around a link that is cut. */
+function keepToLinks(nodes: readonly object[] = [], options: Ours.CreateNodeOptions = {}) {
+  const ports = nodes.filter((node) => node instanceof ChaosProxy).map(({ port }) => port)
+  const denyDialMultiaddr = (address: object) =>
+    !ports.some((port) => String(address).includes(`/tcp/${port}/`))
+  return ports.length === 0
+    ? options
+    : { ...options, libp2p: { ...options.libp2p, connectionGater: { denyDialMultiaddr } } }
 }
 
 /** Something that an app can observe. `npm test` checks it with our package, `npm run test:interop` with the original. */

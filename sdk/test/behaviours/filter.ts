@@ -31,7 +31,7 @@ export async function replaceNodes(rig: Rig, way: 'hangUp, dial' | 'dial, hangUp
     const [services, change] = steps[step]!
     await Promise.all(services.map(change))
   }
-  if (!('setDefaultBootstrap' in rig.sdk)) {
+  if (rig.isOriginal) {
     await sleep(1_000) // The original loses messages if it has not noticed the change yet.
   }
   const results = [TOPIC, '/app/1/new/plain'].map(async (contentTopic) => {

@@ -131,9 +131,7 @@ export const LIVE: readonly Behaviour[] = [
       await waitFor('the archive', () => service.messageCount() === 2)
       link.stopFaults()
       await waitFor('a connection', () => reader.node.dial(link.address).catch(() => undefined))
-      await ('setDefaultBootstrap' in rig.sdk
-        ? waitFor('both', () => texts.length > 1)
-        : sleep(3_000))
+      await (rig.isOriginal ? sleep(3_000) : waitFor('both', () => texts.length > 1))
       return texts.filter((text) => text === 'missed')
     },
     expected: ['missed'],
