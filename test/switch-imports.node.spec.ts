@@ -114,6 +114,17 @@ describe('npm run switch, with undeclared imports', () => {
     expect(sectionOf('utils')).to.equal('dependencies')
   })
 
+  it('declares it in a workspace that gets another version than the root declares', async () => {
+    await edit({
+      'package.json': { dependencies: { utils: '1' }, workspaces: ['web'] },
+      'web/package.json': WITH_SDK,
+      'web/main.js': IMPORT,
+      'web/node_modules/@waku/sdk/package.json': { name: SDK, dependencies: { utils: '2' } },
+      'web/node_modules/utils/package.json': { name: 'utils', version: '2.0.0' }
+    })
+    expect(readJson(join(root(), 'web/package.json')).dependencies?.utils).to.equal('2.0.0')
+  })
+
   it('decides for each workspace', async () => {
     await edit({
       'package.json': { ...WITH_SDK, workspaces: ['web'] },

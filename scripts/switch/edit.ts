@@ -56,7 +56,9 @@ export function declareImports(app: App, imports: readonly UndeclaredImport[]): 
     const has = (manifest: Manifest): boolean =>
       declares(manifest, name) && (isForDevelopment || isForProduction(manifest, name))
     const own = readJson(join(project, 'package.json'))
-    if (has(root) || has(own) || (findVersion(project, name, app.root) ?? version) !== version) {
+    const gets = (folder: string): boolean =>
+      (findVersion(folder, name, app.root) ?? version) === version
+    if ((has(root) && gets(app.root)) || has(own) || !gets(project)) {
       return []
     }
     // npm refuses a dependency that differs from its override.
