@@ -30,7 +30,13 @@ describe('npm run switch, with linked libraries', () => {
 
     before(async () => {
       sandbox = await createSandbox([
-        { name: SDK, version: '0.0.36', dependencies: { '@waku/utils': '1.0.0' } },
+        {
+          name: SDK,
+          version: '0.0.36',
+          dependencies: { '@waku/utils': '1.0.0' },
+          optionalDependencies: { 'for-aix': '1.0.0' } // is locked, but not installed
+        },
+        { name: 'for-aix', version: '1.0.0', os: ['aix'] },
         { name: '@waku/utils', version: '1.0.0' },
         { name: 'user', version: '1.0.0', ...WITH_SDK },
         { name: 'x', version: '1.0.0' },

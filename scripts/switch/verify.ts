@@ -35,9 +35,8 @@ export function assertVersionsKept(app: App, original: Original, installed: Inst
   const lockName = basename(app.lockFile)
   const locked = readLocked(app)
   const removed = [...original.locked].filter((id) => !locked.has(id))
-  const ofSdk = new Set(original.installed.ofSdk.map(({ id }) => id))
   const moves = findMoves(original.installed, installed)
-  const lost = removed.filter((id) => !ofSdk.has(id))
+  const lost = removed.filter((id) => !cameWithSdk(id, original.installed))
   const { true: ofProjects = [], false: ofLibraries = [] } = Object.groupBy(
     original.imports,
     ({ importer }) => `${importer.isProject}` as const
@@ -74,6 +73,16 @@ export function assertVersionsKept(app: App, original: Original, installed: Inst
   if (movedWithSdk.length > 0) {
     console.log(toList('These came with the SDK, and have changed:', movedWithSdk))
   }
+}
+
+/** A lock file also has the optional packages for other platforms, which are not on the disk. */
+function cameWithSdk(locked: string, { ofSdk }: Installed): boolean {
+  const name = locked.slice(0, locked.lastIndexOf('@'))
+  return ofSdk.some(
+    ({ id, manifest, dependencies }) =>
+      id === locked ||
+      (manifest.optionalDependencies?.[name] !== undefined && !dependencies.has(name))
+  )
 }
 
 /** A package gets another version of a dependency. */

@@ -48,7 +48,7 @@ const CLONE: Files = {
  * @param path - where to look for the package managers
  */
 export async function createSandbox(
-  published: readonly Manifest[],
+  published: readonly (Manifest & { os?: string[] })[],
   path: string | undefined = process.env.PATH
 ): Promise<Sandbox> {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'switch-')))
