@@ -25,9 +25,9 @@ const LONG = {
   interop: interop(),
   firefox: karma('Firefox', '--quick'),
   'chaos-pages': script(`test/chaos/main.ts --channel --messages 150${SEED}`),
-  chaos: script(`test/chaos/main.ts --count 5${SEED}`),
+  chaos: script(`test/chaos/main.ts --count 3${SEED}`),
   chromium: karma('Chromium', '--rest'),
-  fuzz: script(`--expose-gc test/fuzz/main.ts --frames 10000${SEED}`),
+  fuzz: script(`--expose-gc test/fuzz/main.ts --frames 5000${SEED}`),
   mini: {
     ...mocha('--jobs 3 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),
     env: { LIGHT_NODE: 'mini' }

@@ -61,7 +61,7 @@ describe('createProver in Node', () => {
     expect(chain.calls).to.eql([])
   })
 
-  it('starts offline with lazy, and refuses missing and changed files', async () => {
+  it('starts offline with lazy, and refuses missing and changed files [slow]', async () => {
     const proof = await createProver({ ...options, lazy: true })
     expect(chain.calls).to.eql([])
     expect((await expectCode(proof.prepare(), 'ERR_RLN_FILES')).message).to.include('ENOENT')

@@ -71,7 +71,7 @@ describe('a program for 0.1.0 of waku-light-sdk', () => {
     expect(await waiting).to.equal('throws')
   })
 
-  it('sends to as many nodes as lightPush.numPeersToUse says, and subscribes at as many as numPeersToUse says', async () => {
+  it('sends to as many nodes as lightPush.numPeersToUse says, and subscribes at as many as numPeersToUse says [slow]', async () => {
     const nodes = [await rig.service(), await rig.service(), await rig.service()]
     const bootstrapPeers = nodes.map(({ address }) => address)
     const reader = await rig.user(nodes, { numPeersToUse: 3 })

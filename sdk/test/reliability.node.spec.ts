@@ -95,7 +95,7 @@ describe('waku-light-sdk under strain', () => {
     await waitFor('a message from each node', () => texts.length === 2)
   })
 
-  it('delivers no message again after a restart', async () => {
+  it('delivers no message again after a restart [slow]', async () => {
     const service = await rig.service()
     const [{ node, listen }, { send }] = [await rig.user([service]), await rig.user([service])]
     const texts = await listen()

@@ -359,7 +359,7 @@ describe('SqliteArchive', () => {
   })
 })
 
-describe('PostgresArchive', function () {
+describe('PostgresArchive [slow]', function () {
   const installation = findPostgres()
   let postgres: Postgres
 

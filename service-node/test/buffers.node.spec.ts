@@ -88,7 +88,7 @@ describe('the buffers of a node', () => {
     expect(await evictions(node)).to.be.at.most(4)
   })
 
-  it('do not count what has been handled', async () => {
+  it('do not count what has been handled [slow]', async () => {
     const node = await start({ maxIncomingBytes: MAX_BYTES })
     const peer = await start({ standalone: false, peers: [addressOf(node)] })
     await waitFor('the relay', () => peer.relayPeerCount(TOPIC) === 1)
@@ -243,7 +243,7 @@ describe('the buffers of a node', () => {
     expect(await answered()).to.equal(12 + 2)
   })
 
-  it('hold more pages for an address that may have more clients', async () => {
+  it('hold more pages for an address that may have more clients [slow]', async () => {
     const { answered, askWithoutReading } = await startWithFullPage({
       maxConnectionsPerAddress: 200
     })

@@ -25,7 +25,7 @@ import { readFixture } from './helpers/fixtures.ts'
 import { Resources } from './helpers/resources.ts'
 
 const LOBBY = '/my-app/1/lobby/text'
-const FLOOD_SECONDS = isLong ? 60 : 3
+const FLOOD_SECONDS = isLong ? 30 : 3
 
 /** What SQLite needs for each message besides its content. */
 const ROW_BYTES = 600

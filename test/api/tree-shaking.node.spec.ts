@@ -8,7 +8,7 @@ const manifest = JSON.parse(readFileSync(new URL('package.json', root), 'utf8'))
   exports: Record<string, string | { default: string }>
 }
 
-describe('the built package', () => {
+describe('the built package [slow]', () => {
   for (const [subpath, target] of Object.entries(manifest.exports)) {
     if (typeof target === 'string' || subpath === './bundle') continue // for pages without a bundler
     it(`adds no code to a bundle that imports nothing from ${subpath}`, async () => {

@@ -44,7 +44,7 @@ inBothRoles('a consumer with a backlog', (it) => {
     ['days', MINUTE],
     ['seconds', 0]
   ] as const) {
-    it(`gets all of it oldest first after ${absence}, past the limit of the storage${spacingMs ? '' : ' [slow]'}`, async (world, open) => {
+    it(`gets all of it oldest first after ${absence}, past the limit of the storage [slow]`, async (world, open) => {
       await visit(world, open)
       const missed = numbered('missed', 600)
       for (const data of missed) {

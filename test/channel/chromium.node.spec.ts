@@ -16,7 +16,7 @@ declare const page: typeof TabPage
 
 type Look = TabPage.Look
 
-describe('channels in the tabs of a Chromium that misbehaves', () => {
+describe('channels in the tabs of a Chromium that misbehaves [slow]', () => {
   let nodes: ServiceNodes
   let served: TestPage
   let browser: FreezableChromium
@@ -94,7 +94,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     await waitFor('the message is sent', () => friend.messages.some(({ data }) => data === 'out'))
   }
 
-  it('go on after the data of the site was cleared [slow]', async () => {
+  it('go on after the data of the site was cleared', async () => {
     const tabs = await openTabs()
     const [first, second] = tabs
     await send(second, 'own')
@@ -113,7 +113,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     deleteStorage: () => page.deleteStorage('chat'),
     'a script': () => ['chat', 'chat/outbox'].forEach((name) => indexedDB.deleteDatabase(name))
   })) {
-    it(`end in all tabs when ${way} deletes the databases, and nothing comes back${way === 'a script' ? ' [slow]' : ''}`, async () => {
+    it(`end in all tabs when ${way} deletes the databases, and nothing comes back${way === 'a script' ? '' : ''}`, async () => {
       const tabs = await openTabs()
       const [first, second] = tabs
       await send(second, 'on its way')
@@ -149,7 +149,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
       return chat.remove(chat.messages.find(({ data }) => data === one)!.id)
     }, data)
 
-  it('remove messages from IndexedDB and all lists, also when the quota is full [slow]', async () => {
+  it('remove messages from IndexedDB and all lists, also when the quota is full', async () => {
     // Chromium remembers the free space, so the quota is set before the first write.
     const tools = await context.newCDPSession(await newTab())
     await tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 1_000_000 })
@@ -186,7 +186,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     expect(await dump(first)).not.to.include('secret ')
   })
 
-  it('remove a message from a large record, and forget a topic, when the quota is full [slow]', async () => {
+  it('remove a message from a large record, and forget a topic, when the quota is full', async () => {
     const tools = await context.newCDPSession(await newTab())
     await tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 1_500_000 })
     const neighbours = Array.from({ length: 19 }, () => randomBytes(1_400).toString('hex'))
@@ -204,7 +204,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     expect(await dump(tab)).not.to.include(topic)
   })
 
-  it('end when a tab without channels forgets their topic, and leave the other topics alone [slow]', async () => {
+  it('end when a tab without channels forgets their topic, and leave the other topics alone', async () => {
     const tabs = await openTabs()
     const [first, second] = tabs
     const outsider = await newTab()
@@ -242,7 +242,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     expect(await outsider.evaluate(() => indexedDB.databases())).to.have.length(2)
   })
 
-  it('forget a topic without Web Locks only once a slow leading tab has let go of it [slow]', async () => {
+  it('forget a topic without Web Locks only once a slow leading tab has let go of it', async () => {
     const [leader, outsider] = [await newTab(), await newTab()]
     for (const tab of [leader, outsider]) {
       await tab.evaluate(() => Reflect.deleteProperty(Navigator.prototype, 'locks'))
@@ -258,7 +258,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     expect(await dump(outsider)).not.to.include(topic)
   })
 
-  it('answer a tab of an earlier release, which would otherwise take the lead [slow]', async () => {
+  it('answer a tab of an earlier release, which would otherwise take the lead', async () => {
     const tab = await newTab()
     await open(tab)
     const answer = await tab.evaluate(async () => {
@@ -275,7 +275,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     ])
   })
 
-  it('share the work without Web Locks [slow]', async () => {
+  it('share the work without Web Locks', async () => {
     const tabs = [await newTab(), await newTab()] as const
     const [first, second] = tabs
     for (const tab of tabs) {
@@ -302,7 +302,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     }
   })
 
-  it('take over from a frozen tab, which catches up when it wakes [slow]', async () => {
+  it('take over from a frozen tab, which catches up when it wakes', async () => {
     const [first, second] = await openTabs()
     const tools = await context.newCDPSession(first)
     await first.evaluate(() => {
@@ -315,7 +315,7 @@ describe('channels in the tabs of a Chromium that misbehaves', () => {
     await until([first], ({ texts, connection }) => texts.length === 3 && connection === 'live')
   })
 
-  it('show every message and an error while the quota is full [slow]', async () => {
+  it('show every message and an error while the quota is full', async () => {
     // Chromium remembers the free space, so the quota is set before the first write.
     const tools = await context.newCDPSession(await newTab())
     await tools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 500_000 })

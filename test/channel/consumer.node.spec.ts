@@ -15,7 +15,7 @@ function collect(channel: Channel<string>, options?: ConsumeOptions): string[] {
 }
 
 inBothRoles('a consumer', (it) => {
-  it('gets everything that it missed, late messages too, beyond the limit of the storage', async (world, open) => {
+  it('gets everything that it missed, late messages too, beyond the limit of the storage [slow]', async (world, open) => {
     const before = collect(await open({ maxMessages: 10 }))
     await world.publish('one')
     await world.pass(2 * MINUTE)

@@ -50,7 +50,7 @@ function watch(world: World, protocol: string, listener: (bytes: Uint8Array) => 
 }
 
 inBothRoles('remove', (it) => {
-  it('deletes a message in all tabs, and no comparison downloads it again', async (world, open) => {
+  it('deletes a message in all tabs, and no comparison downloads it again [slow]', async (world, open) => {
     const [chat, other] = [await open(), await open()]
     for (const data of ['a', 'secret', 'b']) {
       await world.publish(data)

@@ -197,7 +197,7 @@ describe('waku-light pub, sub and history', () => {
     expect(await command(['history', TOPIC, ...args])).to.include({ code: 0, stdout: 'hi\n' })
   })
 
-  it('merges the history of all nodes, and names one that it could not read', async () => {
+  it('merges the history of all nodes, and names one that it could not read [slow]', async () => {
     const [first, second] = [await startNode(), await startNode()]
     const nodes = ['-n', first.url, '-n', second.url]
     const pushers = [await openPusher(first.url), await openPusher(second.url)] as const
@@ -349,7 +349,7 @@ describe('waku-light pub, sub and history', () => {
     await listening.says('cannot poll')
   })
 
-  it('misses nothing while the node restarts', async () => {
+  it('misses nothing while the node restarts [slow]', async () => {
     const folder = createFolder()
     const files = { database: join(folder, 'node.sqlite'), keyFile: join(folder, 'node.key') }
     const { service, url, port } = await startNode(files)

@@ -11,25 +11,24 @@ import { encodeWakuMessage } from 'waku-light/wire'
 import { createServiceNode } from 'waku-light-service-node'
 import { toArchivedMessage } from '../../service-node/src/archive/archived-message.ts'
 import { SqliteArchive } from '../../service-node/src/archive/sqlite-archive.ts'
-import { isLong } from '../helpers/property.ts'
 
-const COUNT = isLong ? 6_000 : 1_000
+const COUNT = 6_000
 const TEXTS = Array.from({ length: COUNT }, (_, index) => `message ${index}`)
 const TOPIC = '/bot/1/backlog/text'
 const UNLIMITED = { perService: { count: 1_000_000, periodMs: 1_000 } }
 
-describe('a bot on SQLite [long]', () => {
+describe('a bot on SQLite [slow]', () => {
   it(`works off ${COUNT} messages of a service node in order, each one once, although its storage keeps fewer`, async () => {
-    const { handled, bytes } = await workOff({ maxMessages: isLong ? 2_300 : 80 })
+    const { handled, bytes } = await workOff({ maxMessages: 2_300 })
     expect(handled).to.deep.equal(TEXTS)
     // Retention runs on a timer. On a slow machine, it has deleted all that it may by now.
-    expect(bytes / COUNT).to.be.below(isLong ? 9_700 : 7_500)
+    expect(bytes / COUNT).to.be.below(9_700)
   })
 
-  it(`writes a few kB to store and handle each of ${COUNT} messages, if it deletes none [slow]`, async () => {
+  it(`writes a few kB to store and handle each of ${COUNT} messages, if it deletes none`, async () => {
     const { handled, bytes } = await workOff({ maxMessages: COUNT })
     expect(handled).to.deep.equal(TEXTS)
-    expect(bytes / COUNT).to.be.below(isLong ? 6_900 : 6_000)
+    expect(bytes / COUNT).to.be.below(6_900)
   })
 })
 

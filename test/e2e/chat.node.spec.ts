@@ -14,7 +14,7 @@ const ROOM = 'tea room'
 const NETWORK = { clusterId: 66, shardCount: 8 }
 const TIMEOUT_MS = 150_000
 
-describe('the example page', () => {
+describe('the example page [slow]', () => {
   let server: PreviewServer
   let browser: Browser
   let pageUrl: string
@@ -70,7 +70,7 @@ describe('the example page', () => {
     await node.close()
   }
 
-  it('asks for a name when an invitation is opened [slow]', async () => {
+  it('asks for a name when an invitation is opened', async () => {
     const page = await open({ room: ROOM, node: addressOf(first!) })
     await page.getByRole('heading', { name: `Join #${ROOM}` }).waitFor()
     await page.getByLabel('Your name').fill('Ada')
@@ -91,7 +91,7 @@ describe('the example page', () => {
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 
-  it('shows a private room only to people with its link, and marks a name whose key has changed [slow]', async () => {
+  it('shows a private room only to people with its link, and marks a name whose key has changed', async () => {
     const ada = await open({ node: addressOf(first!) })
     await ada.getByLabel('Your name').fill('Ada')
     await ada.getByLabel('Room').fill(ROOM)
@@ -131,7 +131,7 @@ describe('the example page', () => {
     await Promise.all([ada, grace, other, stranger, inPublic].map((page) => page.context().close()))
   })
 
-  it('keeps the brackets of a link, but not those of the sentence around it [slow]', async () => {
+  it('keeps the brackets of a link, but not those of the sentence around it', async () => {
     const links = {
       'https://wiki.example/Rust_(language)': 'https://wiki.example/Rust_(language)',
       '(see https://wiki.example/Go_(game)).': 'https://wiki.example/Go_(game)',
@@ -151,7 +151,7 @@ describe('the example page', () => {
     await ada.context().close()
   })
 
-  it('opens one room however its name is spelled in the link [slow]', async () => {
+  it('opens one room however its name is spelled in the link', async () => {
     await publish('th\u00e9', ['Bonjour'])
     for (const room of ['the\u0301', '# th\u00e9\u200b']) {
       const ada = await join('Ada', first!, room)
@@ -161,7 +161,7 @@ describe('the example page', () => {
     }
   })
 
-  it('shows markup as text, and links only where they show their host [slow]', async () => {
+  it('shows markup as text, and links only where they show their host', async () => {
     const ada = await join('<b>Ada</b>', first!)
     await say(
       ada,
@@ -176,7 +176,7 @@ describe('the example page', () => {
     await ada.context().close()
   })
 
-  it('keeps what was written without a connection, also after a reload, and sends it later [slow]', async () => {
+  it('keeps what was written without a connection, also after a reload, and sends it later', async () => {
     const grace = await join('Grace', first!)
     const ada = await join('Ada', second!)
     await second!.stop()
@@ -192,7 +192,7 @@ describe('the example page', () => {
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 
-  it('stays in place while older messages are loaded and new ones arrive [slow]', async () => {
+  it('stays in place while older messages are loaded and new ones arrive', async () => {
     const texts = Array.from({ length: 60 }, (_, index) => `number ${index + 1}.`)
     const typedCount = isLong ? texts.length : 5 // the others are published without a page, which is faster
     await publish('long room', texts.slice(0, -typedCount))
@@ -227,7 +227,7 @@ describe('the example page', () => {
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 
-  it('shows who is online and typing, and counts what arrives in other rooms [slow]', async () => {
+  it('shows who is online and typing, and counts what arrives in other rooms', async () => {
     const [ada, grace] = [
       await join('Ada', first!, 'caf\u00e9'),
       await join('Grace', first!, 'hall')
@@ -255,7 +255,7 @@ describe('the example page', () => {
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 
-  it('goes offline by its switch, in all tabs and after a reload, and catches up afterwards [slow]', async () => {
+  it('goes offline by its switch, in all tabs and after a reload, and catches up afterwards', async () => {
     const grace = await open({
       nick: 'Grace',
       room: 'tunnel',
@@ -280,7 +280,7 @@ describe('the example page', () => {
     await Promise.all([ada, grace].map((page) => page.context().close()))
   })
 
-  it('causes no uncaught errors, and loads nothing from elsewhere [long]', () => {
+  it('causes no uncaught errors, and loads nothing from elsewhere', () => {
     expect(errors).to.deep.equal([])
     expect(
       requests.filter((url) => !url.startsWith(pageUrl) && !url.startsWith('data:'))

@@ -15,7 +15,7 @@ declare const page: typeof networks & typeof nodes & typeof pushes
 
 const CLUSTER = { clusterId: 66, shards: [0] }
 
-describe('discovery in Chromium', () => {
+describe('discovery in Chromium [slow]', () => {
   let browser: Browser
   let testPage: TestPage
   let node: ServiceNode

@@ -99,7 +99,7 @@ describe('LightNode.close', () => {
     }
   })
 
-  it('lets the process exit while requests and dials are pending [RE-15]', async () => {
+  it('lets the process exit while requests and dials are pending [RE-15] [slow]', async () => {
     const service = await startScriptedNode({ echo: () => undefined })
     const proxy = await startProxy(service.port)
     const hole = await startBlackHole('websocket')

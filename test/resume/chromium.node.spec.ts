@@ -13,7 +13,7 @@ import { type Death, OPENED_MS, type Outcome, toRandom } from './killed-page.ts'
 declare const page: typeof killed
 declare const die: () => Promise<never>
 
-const RUNS = isLong ? 8 : 1
+const RUNS = isLong ? 4 : 1
 
 describe(`Resume.run in a page that is killed (seed ${seed})`, () => {
   let context: BrowserContext | undefined

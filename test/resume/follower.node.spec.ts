@@ -125,7 +125,7 @@ describe('the follower', () => {
     expect(await world.texts()).to.include.members(['1:1', '1:5'])
   })
 
-  it('leaves a gap for what could not be kept, also after a reload, until somebody wants it', async () => {
+  it('leaves a gap for what could not be kept, also after a reload, until somebody wants it [slow]', async () => {
     world = new World(1, 10)
     sendMany(0, 3, 48 * HOUR_MS)
     start()

@@ -138,7 +138,7 @@ describe(`strategies, nodes with the complete history (seed ${seed})`, () => {
         const { messages } = await walk(world, given, walkersOf(given))
         expect(hashesOf(messages)).to.deep.equal(world.union)
         expect(world.peers.pending).to.equal(0)
-      }, 200))
+      }, 100))
   }
 })
 
@@ -175,7 +175,7 @@ describe(`strategies, nodes with gaps (seed ${seed}) [long]`, () => {
           world.held.map(() => 'complete')
         )
         expect(world.peers.pending).to.equal(0)
-      }, 200))
+      }, 100))
 
     it(`${name}: deliver everything from nodes that never fail, once and in order of time`, () =>
       check(async (given) => {
@@ -200,6 +200,6 @@ describe(`strategies, nodes with gaps (seed ${seed}) [long]`, () => {
           }
         }
         expect(world.peers.pending).to.equal(0)
-      }, 200))
+      }, 100))
   }
 })

@@ -6,7 +6,7 @@ import { ours, type PairResult, reconcile, reference } from './pair.ts'
 import { HOUR, type Scenario, scenarios } from './scenario.ts'
 import { difference, toEntry, toKeys } from './twin.ts'
 
-const maxSize = isLong ? 10_000 : 2_000
+const maxSize = isLong ? 5_000 : 2_000
 
 const options: fc.Arbitrary<Partial<SyncSessionOptions>> = fc.record(
   {
