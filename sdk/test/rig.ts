@@ -180,7 +180,7 @@ export class Rig extends Resources {
 /** The original learns a node's own address from identify, and would go around a link that is cut. */
 function keepToLinks(nodes: readonly object[] = [], options: Ours.CreateNodeOptions = {}) {
   const ports = nodes.filter((node) => node instanceof ChaosProxy).map(({ port }) => port)
-  const denyDialMultiaddr = (address: object) =>
+  const denyDialMultiaddr = (address: unknown) =>
     !ports.some((port) => String(address).includes(`/tcp/${port}/`))
   return ports.length === 0
     ? options
