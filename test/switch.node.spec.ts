@@ -59,7 +59,7 @@ describe('npm run switch', () => {
   afterEach(() => rmSync(root, { recursive: true }))
 
   for (const [name, files, message] of REFUSALS) {
-    it(`refuses ${name}, and changes nothing`, () => {
+    it(`refuses ${name}, and changes nothing [slow]`, () => {
       write(files)
       const env = { ...process.env, INIT_CWD: root }
       const { status, stderr } = spawnSync(process.execPath, [MAIN, '.'], { env, encoding: 'utf8' })

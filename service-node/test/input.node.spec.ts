@@ -141,7 +141,7 @@ describe('input as people type it', () => {
     expect(() => parseCommand(['--peer', `${A}/p2p/16Uiu2HA…`])).to.throw('cut off')
   })
 
-  it('prints no password that is in the wrong place', async () => {
+  it('prints no password that is in the wrong place [slow]', async () => {
     for (const args of [[DATABASE], ['--shard', DATABASE]]) {
       const { code, stderr } = await runCli(args)
       expect(code).to.equal(2)

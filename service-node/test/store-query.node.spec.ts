@@ -181,7 +181,7 @@ describe('store-query 3.0.0', () => {
     expect(refusal).to.deep.equal(decodeStoreQueryResponse(frame, 1))
   })
 
-  it('sends pages of several megabytes [long]', async () => {
+  it('sends pages of several megabytes [slow]', async () => {
     const [maxPageBytes, pageLength] = isLong ? [12_000_000, 79] : [4_500_000, 29]
     const big = await resources.node({ standalone: true, now: () => NOW, maxPageBytes })
     const sizes = Array.from({ length: pageLength + 6 }, (_, index) => NOW + BigInt(index))

@@ -158,7 +158,7 @@ describe('sync', () => {
     expect(await running.syncNow()).to.deep.include({ outcome: 'partial', missing: 1 })
   })
 
-  it('exchanges the differences between two service nodes after they reconnect', async () => {
+  it('exchanges the differences between two service nodes after they reconnect [slow]', async () => {
     const [shared, first, second] = [makeStored(10), makeStored(20, 9n), makeStored(30, 8n)]
     const a = await nodeWith([...shared, ...first], { admin: { port: 0 } })
     const b = await nodeWith([...shared, ...second])
@@ -239,7 +239,7 @@ describe('sync', () => {
     })
   })
 
-  it('exchanges the differences between two restarted nodes', async () => {
+  it('exchanges the differences between two restarted nodes [slow]', async () => {
     const directory = resources.directory()
     const files = [`${directory}/a.db`, `${directory}/b.db`]
     for (const [index, database] of files.entries()) {

@@ -122,7 +122,7 @@ inBothRoles('a consumer with a backlog', (it) => {
     }
   })
 
-  it('keeps the order after an outage that its subscription has survived', async (world, open) => {
+  it('keeps the order after an outage that its subscription has survived [slow]', async (world, open) => {
     const texts = collect(await open(SMALL))
     await world.pass(MINUTE)
     world.browser.isOffline = true
@@ -340,7 +340,7 @@ inBothRoles('a consumer that answers', (it) => {
   })
 
   for (const awaits of [true, false]) {
-    it(`is slowed down by a full outbox if it ${awaits ? 'awaits' : 'does not await'} its sends`, async (world, open) => {
+    it(`is slowed down by a full outbox if it ${awaits ? 'awaits' : 'does not await'} its sends [slow]`, async (world, open) => {
       world.store(numbered('question', 11), HOUR)
       const inbox = await open()
       await world.finish(inbox.synced())

@@ -39,7 +39,7 @@ describe('the first visit to a busy channel', () => {
     describe(`with all messages in the last ${span}`, () => {
       beforeEach(() => store(TEXTS, stepMs))
 
-      it('fetches only the newest, also later and at the second visit, until somebody scrolls', async () => {
+      it('fetches only the newest, also later and at the second visit, until somebody scrolls [slow]', async () => {
         const first = await world.open()
         await world.finish(first.synced())
         expect(textsOf(first)).to.deep.equal(TEXTS.slice(-50))

@@ -78,7 +78,7 @@ inBothRoles('a topic with messages for others', (test) => {
     [700, HOUR],
     [700, 30 * HOUR]
   ] as const) {
-    test(`shows a message of ${ageMs / HOUR} h ago behind ${count} of them`, async (world, open) => {
+    test(`shows a message of ${ageMs / HOUR} h ago behind ${count} of them [slow]`, async (world, open) => {
       world.store(['you'], ageMs)
       world.store(numbered('junk', count), MINUTE)
       const channel = await open({ codec })

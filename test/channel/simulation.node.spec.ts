@@ -23,7 +23,7 @@ describe('openChannel in simulated time', () => {
   }
 
   for (let next = seed; next <= seed + RUNS / 4 + 1; next++) {
-    it(`never shows a removed message again, and never sends a cancelled one (seed ${next}) [long]`, () =>
+    it(`never shows a removed message again, and never sends a cancelled one (seed ${next}) [slow]`, () =>
       expectNoProblems(next, true))
   }
 

@@ -152,7 +152,7 @@ describe('waku-light pub, sub and history', () => {
     }
   })
 
-  it('takes the shard from flags, and refuses another cluster', async () => {
+  it('takes the shard from flags, and refuses another cluster [slow]', async () => {
     const { url } = await startNode({ shardCount: undefined, shards: [3, 5] })
     const unchosen = await command(['pub', TOPIC, 'hi', '-n', url])
     expect(unchosen.code).to.equal(2)

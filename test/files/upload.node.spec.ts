@@ -110,7 +110,7 @@ describe('uploadFile', () => {
     expect(pauses[0]?.detail.error).to.include({ code: 'ERR_CONNECTION' })
   })
 
-  it('gives up after two minutes without progress, unless it is told to wait', async () => {
+  it('gives up after two minutes without progress, unless it is told to wait [slow]', async () => {
     node.isDown = true
     const startMs = Date.now()
     const error = await failureOf(upload())

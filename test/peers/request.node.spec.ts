@@ -47,7 +47,7 @@ describe('PeerRequest.onDelivery', () => {
     }
   })
 
-  it('lets an aborted push report whether anything was sent', async () => {
+  it('lets an aborted push report whether anything was sent [slow]', async () => {
     const service = await startScriptedNode()
     await service.libp2p.handle(PUSH, () => undefined)
     for (let turns = 8; turns < 24; turns++) {
