@@ -4,7 +4,7 @@ import { BEHAVIOURS } from './behaviours/index.ts'
 import { observe } from './rig.ts'
 import { collectWarnings } from './warnings.ts'
 
-describe('waku-light-sdk', () => {
+describe('waku-light-sdk [slow]', () => {
   collectWarnings()
   for (const behaviour of BEHAVIOURS) {
     it(behaviour.name, async () => {

@@ -187,7 +187,7 @@ function keepToLinks(nodes: readonly object[] = [], options: Ours.CreateNodeOpti
     : { ...options, libp2p: { ...options.libp2p, connectionGater: { denyDialMultiaddr } } }
 }
 
-/** Something that an app can observe. `npm test` checks it with our package, `npm run test:interop` with the original. */
+/** Something that an app can observe. behaviours.node.spec.ts checks it with our package, and test/interop with the original. */
 export interface Behaviour {
   readonly name: string
   run(rig: Rig): Promise<unknown>

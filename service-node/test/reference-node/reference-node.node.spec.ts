@@ -35,7 +35,7 @@ const HOUR_NS = 3_600_000_000_000n
 
 const minutesAgo = (minutes: number): bigint => BigInt(Date.now() - minutes * 60_000) * 1_000_000n
 
-describe('the scripted reference node', () => {
+describe('the scripted reference node [slow]', () => {
   const resources = new Resources()
   afterEach(() => resources.release())
 
@@ -137,7 +137,7 @@ describe('the scripted reference node', () => {
     })
   }
 
-  it('keeps answering after more refusals than it allows open streams [slow]', async () => {
+  it('keeps answering after more refusals than it allows open streams', async () => {
     const node = await start({ now: () => 0 })
     const client = await resources.client()
     for (let index = 0; index < 300; index++) {
