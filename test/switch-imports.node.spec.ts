@@ -27,6 +27,7 @@ const FOR_DEVELOPMENT = [
   'src/setupTests.ts',
   'vite.config.ts',
   'config/webpack.prod.js',
+  'examples/demo/main.js',
   'src/types.d.ts'
 ]
 const FOR_PRODUCTION = [
@@ -34,6 +35,7 @@ const FOR_PRODUCTION = [
   'src/waku.config.ts',
   'src/__generated__/api.ts',
   'app/stories/page.tsx',
+  'src/examples/list.ts',
   'next.config.js'
 ]
 

@@ -1,4 +1,4 @@
-// Tells the files that run in production from tests, stories and the configuration of tools.
+// Tells the files that run in production from tests, stories, examples and the configuration of tools.
 import { dirname, join } from 'node:path'
 import type { Manifest } from './json-file.ts'
 
@@ -6,6 +6,7 @@ const TOOLS =
   'astro|babel|commitlint|craco|cypress|esbuild|eslint|jest|karma|metro|nuxt|playwright|postcss|prettier|rollup|rsbuild|rspack|stylelint|svelte|tailwind|tsdown|tsup|vite|vitest|vue|wdio|web-test-runner|webpack'
 
 const NAMES = [
+  /^examples\//,
   /(^|\/)(__(tests?|mocks?|fixtures?|stories)__\/|\.)/,
   /\.(tests?|test-d|spec|e2e|e2e-spec|cy|bench|stories|story)\.[^/]+$/,
   /(^|\/)(setup[.-]?tests?|tests?[.-]?(setup|utils?|helpers?)|gulpfile|gruntfile)\.[^/]+$/i,
