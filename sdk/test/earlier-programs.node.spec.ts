@@ -140,6 +140,18 @@ describe('a program for 0.1.0 of waku-light-sdk', () => {
       expect([same, fresh]).to.deep.equal([numbers(3), numbers(3)])
     })
 
+    it('gets each message once if only its filter was restarted', async () => {
+      const { node, create, deliver } = await start()
+      const texts: unknown[] = []
+      for (const text of numbers(2)) {
+        await node.filter.subscribe(create(), (message) => void texts.push(textOf(message)))
+        await deliver(text)
+        await node.filter.stop()
+        await node.filter.start()
+      }
+      expect(texts).to.deep.equal(numbers(2))
+    })
+
     it('keeps bound methods and keys in closures apart, and calls one callback once', async () => {
       const { node, create, restart, deliver } = await start()
       const log: string[] = []
