@@ -113,7 +113,7 @@ describe('channels in the tabs of a Chromium that misbehaves [slow]', () => {
     deleteStorage: () => page.deleteStorage('chat'),
     'a script': () => ['chat', 'chat/outbox'].forEach((name) => indexedDB.deleteDatabase(name))
   })) {
-    it(`end in all tabs when ${way} deletes the databases, and nothing comes back${way === 'a script' ? '' : ''}`, async () => {
+    it(`end in all tabs when ${way} deletes the databases, and nothing comes back`, async () => {
       const tabs = await openTabs()
       const [first, second] = tabs
       await send(second, 'on its way')

@@ -88,7 +88,7 @@ describe('a receiver', () => {
   afterEach(() => receiver.close())
 
   for (const skewMs of [0, 5 * MINUTE_MS, HOUR_MS, -5 * MINUTE_MS, -24 * HOUR_MS]) {
-    it(`delivers what it missed, and no history, with a clock ${skewMs / MINUTE_MS} minutes ahead${Math.abs(skewMs) === 5 * MINUTE_MS ? '' : ''} [slow]`, async () => {
+    it(`delivers what it missed, and no history, with a clock ${skewMs / MINUTE_MS} minutes ahead [slow]`, async () => {
       start(skewMs)
       for (const agoMs of [30 * HOUR_MS, 2 * MINUTE_MS, 1_000]) {
         publish('history', -agoMs)
