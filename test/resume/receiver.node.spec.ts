@@ -222,7 +222,7 @@ describe('a receiver', () => {
   })
 
   for (let seed = 1; seed <= 6; seed++) {
-    it(`delivers each message once through random outages (seed ${seed})${seed === 1 ? '' : ''} [slow]`, async () => {
+    it(`delivers each message once through random outages (seed ${seed}) [slow]`, async () => {
       const random = new Random(seed)
       start(random.pick([0, 0, 50 * MINUTE_MS, -3 * HOUR_MS]))
       const topics = [TOPIC, '/app/22/b/proto']
