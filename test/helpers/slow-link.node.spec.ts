@@ -95,6 +95,17 @@ describe('a slow link', () => {
     expect(String(node.received())).to.equal('hello')
   })
 
+  it('has died only when the receiver has read what was on its way', async () => {
+    const link = open({ kbitPerSecond: Infinity, roundTripMs: 6_000 })
+    const { client, node } = await connect(link)
+    await write(node, 100)
+    await link.die()
+    expect(client.received()).to.have.length(100)
+    await write(node, 100)
+    await sleep(4_000)
+    expect(link.bytes.down).to.equal(100)
+  })
+
   it('shares the bandwidth evenly between connections to several nodes', async () => {
     const link = open({ kbitPerSecond: 0 })
     const [first, second] = [await connect(link), await connect(link)]

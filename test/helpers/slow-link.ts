@@ -6,6 +6,7 @@ import {
   type Server,
   type Socket
 } from 'node:net'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 
 /** The payload of a TCP segment on Ethernet. */
 const SEGMENT_BYTES = 1_460
@@ -70,6 +71,17 @@ export class SlowLink {
     this.#servers.push(server)
     await once(server.listen(0, '127.0.0.1'), 'listening')
     return `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}${rest}`
+  }
+
+  /** Lets nothing more pass. Resolves when the receivers in this process have read what was still on its way. */
+  async die(): Promise<void> {
+    this.kbitPerSecond = 0
+    while (this.#up.isDelivering || this.#down.isDelivering) {
+      await sleep(10)
+    }
+    // After a stall, timers run before sockets are read. The second turn is certain to come after a look at the sockets.
+    await nextTurn()
+    await nextTurn()
   }
 
   /** Cuts all connections and stops listening. */
@@ -181,6 +193,10 @@ class Direction {
 
   constructor(delayMs: number) {
     this.#delayMs = delayMs
+  }
+
+  get isDelivering(): boolean {
+    return !this.#isStopped && this.#inFlight.length > 0
   }
 
   setRate(bytesPerMs: number): void {

@@ -225,7 +225,7 @@ describe('a slow link [slow]', () => {
     const other = await ReferenceNode.start({ ...network, archive: servers[0]?.archive })
     resources.add(() => other.stop())
     node.addServiceNode(other.address)
-    link.kbitPerSecond = 0
+    await link.die()
     expect(await collect(store.query(criteria, { timeoutMs: 30_000 }))).to.have.length(1)
   })
 
