@@ -12,6 +12,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
+import { buildExamplePage } from './lib/example-page.ts'
 import { checkOrder, MAIN_NAMES } from './lib/reference-order.js'
 
 const PAGES = '.cache/pages'
@@ -20,7 +21,7 @@ const IS_CHECK = process.argv.includes('--check')
 const SITE = IS_CHECK ? '.cache/site-check' : '.cache/site'
 
 rmSync(PAGES, { recursive: true, force: true })
-run(`vite build examples/chat --base ./ --emptyOutDir --outDir ../../${PAGES}/public/chat`)
+await buildExamplePage(`${PAGES}/public/chat`)
 cpSync('docs/chat.webp', `${PAGES}/public/chat.webp`)
 for (const file of globSync('docs/*.svg')) cpSync(file, join(PAGES, file))
 cpSync('.cache/reference', `${PAGES}/api`, { recursive: true })

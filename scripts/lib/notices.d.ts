@@ -1,4 +1,7 @@
-import type { Metafile } from 'esbuild'
+/** What is read of esbuild's report on a bundle. */
+interface Metafile {
+  readonly outputs: Record<string, { readonly inputs: Record<string, { bytesInOutput: number }> }>
+}
 
 interface BundledPackage {
   readonly title: string

@@ -1,5 +1,7 @@
 // Reads the built files, and uses nothing of the script that writes their notices.
-import { globSync, readdirSync, readFileSync } from 'node:fs'
+import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect } from 'chai'
 import { build, transform } from 'esbuild'
 
@@ -65,6 +67,26 @@ describe('the bundled ReliableChannel', () => {
       read(`sdk/dist/original/${file}`)
     )
     expect(findMissing(notices!, code!)).to.deep.equal([])
+  })
+})
+
+describe("the website's example page [slow]", () => {
+  it('comes with the licence of every package that has code in it', async () => {
+    const { buildExamplePage } = await import('../../scripts/lib/example-page.ts')
+    const folder = mkdtempSync(join(tmpdir(), 'waku-light-page-'))
+    try {
+      await buildExamplePage(folder)
+      const { outputFiles } = await build({
+        entryPoints: ['examples/chat/main.ts'],
+        bundle: true,
+        format: 'esm',
+        write: false
+      })
+      const notices = read(join(folder, 'LICENSES.txt'))
+      expect(findMissing(notices, outputFiles[0]!.text)).to.deep.equal([])
+    } finally {
+      rmSync(folder, { recursive: true })
+    }
   })
 })
 
