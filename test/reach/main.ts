@@ -151,8 +151,6 @@ Object.assign(process.env, {
   npm_config_update_notifier: 'false'
 })
 install()
-// That has refreshed what the cache knows about our dependencies.
-process.env.npm_config_prefer_offline = 'true'
 const nodes = await startServiceNodes()
 const browser = await chromium.launch(chromiumOptions())
 const results: string[] = []
