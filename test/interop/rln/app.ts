@@ -28,7 +28,7 @@ export async function installApp(): Promise<App> {
   await cp(join(import.meta.dirname, 'app'), folder, { recursive: true })
   await writeFile(join(folder, 'package.json'), '{ "type": "module" }')
   const tarball = await run('npm', 'pack', '--silent', '--ignore-scripts', join(ROOT, 'rln'))
-  await run('npm', 'install', '--prefer-offline', '--no-audit', '--ignore-scripts', `./${tarball}`)
+  await run('npm', 'install', '--no-audit', '--ignore-scripts', `./${tarball}`)
   await symlink(ROOT, join(folder, 'node_modules/waku-light'))
   await run('node_modules/.bin/waku-light-rln', 'public/rln')
 
