@@ -258,6 +258,7 @@ function frameLimits(
 ): Parameters<typeof lpStream>[1] {
   return {
     maxDataLength: maxBytes,
+    maxLengthLength: Infinity, // readLength has its own limit, and the right error
     maxBufferSize: maxBytes + BUFFER_MARGIN_BYTES,
     lengthDecoder: (bytes) => {
       const read = readLength(bytes.subarray(), maxBytes)
