@@ -1,3 +1,4 @@
+import { wallNow } from '../lib/clock.ts'
 import { compareMessages } from '../message/order.ts'
 import type { ArchivedMessage, PruneLimits } from './archive.ts'
 import type { ChannelArchive, ChannelArchiveInit, Receipt } from './channel-archive.ts'
@@ -16,7 +17,7 @@ export function toReceipts(
   lastSeq: number,
   identify: ChannelArchiveInit['identify']
 ): Receipt[] {
-  const arrivedAtMs = Date.now()
+  const arrivedAtMs = wallNow()
   return messages.toSorted(compareMessages).map((message, index) => ({
     seq: lastSeq + index + 1,
     id: identify(message),
@@ -51,7 +52,7 @@ export async function pruneByReceipts(
     old,
     (receipt) => {
       removed += Number(isKept(receipt))
-      return { prunedAtMs: Date.now(), ...receipt }
+      return { prunedAtMs: wallNow(), ...receipt }
     },
     (coverage) => cutCoverage(coverage, start)
   )

@@ -1,3 +1,4 @@
+import { wallNow } from '../lib/clock.ts'
 import { identify } from '../message/identity.ts'
 import type { ArchivedMessage } from './archive.ts'
 import type { ChannelArchive, MarkUpdates, Receipt } from './channel-archive.ts'
@@ -27,7 +28,7 @@ export function toRemovalKeys(message: ArchivedMessage, receiptId: string): stri
 
 /** Turns a receipt into that of a message that the user has removed. */
 export function toRemoved(receipt: Receipt): Receipt {
-  return { prunedAtMs: Date.now(), ...receipt, isDecoded: true, isDropped: true, isRemoved: true }
+  return { prunedAtMs: wallNow(), ...receipt, isDecoded: true, isDropped: true, isRemoved: true }
 }
 
 /**

@@ -1,4 +1,5 @@
 import { toHex } from '../lib/bytes.ts'
+import { wallNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { subtractRanges } from '../lib/ranges.ts'
 import { compareMessages } from '../message/order.ts'
@@ -84,7 +85,7 @@ export async function applyRetention(
 }> {
   const needs = await options.needs() // First: a consumer marks what it could not decode before it moves on.
   const receipts = await archive.receipts()
-  const prunedAtMs = Date.now()
+  const prunedAtMs = wallNow()
   const plan = planRetention(receipts, options, needs, options.now(), prunedAtMs)
   for (const topic of plan.overflowed) {
     options.onOverflow(topic)

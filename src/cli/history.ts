@@ -1,3 +1,4 @@
+import { wallNow } from '../lib/clock.ts'
 import { toHex } from '../message/index.ts'
 import {
   type MessagePage,
@@ -70,7 +71,7 @@ export async function history(context: Context): Promise<number> {
 }
 
 function readRange({ flags: { since, until } }: CommandLine): StoreCriteria {
-  const nowMs = Date.now()
+  const nowMs = wallNow()
   const timeStart = since === undefined ? undefined : parseTime('--since', since, nowMs)
   const timeEnd = until === undefined ? undefined : parseTime('--until', until, nowMs)
   if (timeEnd !== undefined && timeEnd <= (timeStart ?? 0n)) {

@@ -1,4 +1,5 @@
 import { FilterClient, type FilterProgress } from '../filter/index.ts'
+import { wallNow } from '../lib/clock.ts'
 import type { LightNode } from '../node/index.ts'
 import { createReceiver, type ReceiverComponents } from '../resume/index.ts'
 import { StoreClient, type StoredMessage } from '../store/index.ts'
@@ -161,7 +162,7 @@ class TopicWatch {
 
   async #probeStore(): Promise<void> {
     const { contentTopic, pubsubTopic } = this.#topic
-    const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart: new Date() }
+    const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart: new Date(wallNow()) }
     await this.#store.last(criteria, 1, { signal: this.#init.signal })
   }
 }

@@ -1,7 +1,9 @@
 /// <reference types="node" />
+
 import { fstatSync } from 'node:fs'
 import { constants } from 'node:os'
-import { setTimeout as delay } from 'node:timers/promises'
+import { after } from '../lib/clock.ts'
+import { delay } from '../lib/deadline.ts'
 import { Interrupt, UsageError } from './failures.ts'
 import { run } from './run.ts'
 
@@ -25,7 +27,7 @@ export async function main(args: readonly string[]): Promise<never> {
       const interrupt = new Interrupt(128 + constants.signals[name])
       received ??= name
       interrupted.abort(interrupt)
-      setTimeout(exit, GRACE_MS, interrupt.exitCode)
+      after(GRACE_MS, () => exit(interrupt.exitCode))
     })
   }
   const { stdout, stderr, env } = process

@@ -1,4 +1,5 @@
 import { hasErrorCode } from '../errors.ts'
+import { wallNow } from '../lib/clock.ts'
 import { LightPushClient, type OutgoingMessage, type PushResult } from '../light-push/index.ts'
 import {
   assertMessage,
@@ -30,7 +31,7 @@ export async function pub(context: Context): Promise<number> {
   let result: PushResult
   try {
     const payload = await readPayload(context, argument, maxBytes)
-    const writtenAt = fromMilliseconds(Date.now())
+    const writtenAt = fromMilliseconds(wallNow())
     const message: OutgoingMessage = {
       contentTopic,
       ...((await cipher?.(contentTopic).encode(payload, { contentTopic, writtenAt })) ?? {

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { hasErrorCode } from '../errors.ts'
+import { after } from '../lib/clock.ts'
 import type { Command } from './context.ts'
 import { describeError, EXIT, Interrupt, OutputClosed, UsageError } from './failures.ts'
 import { type CommandLine, type CommandName, parseCommandLine } from './flags.ts'
@@ -53,18 +54,14 @@ async function dispatch(
   const timeoutMs = readTimeout(line)
   const start = await LOADERS[command]()
   const deadline = new AbortController()
-  const timer =
-    timeoutMs === undefined
-      ? undefined
-      : setTimeout(
-          () => deadline.abort(new Error(`--timeout ${flags.timeout} has passed`)),
-          timeoutMs
-        )
+  const cancel = after(timeoutMs ?? Infinity, () =>
+    deadline.abort(new Error(`--timeout ${flags.timeout} has passed`))
+  )
   try {
     const signal = AbortSignal.any([environment.signal, deadline.signal])
     return await start({ line, environment, terminal, signal })
   } finally {
-    clearTimeout(timer)
+    cancel()
   }
 }
 

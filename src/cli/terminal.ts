@@ -1,4 +1,5 @@
 import type { Readable, Writable } from 'node:stream'
+import { after, type Cancel } from '../lib/clock.ts'
 import { OutputClosed } from './failures.ts'
 
 /** What the command uses of its process. */
@@ -43,7 +44,7 @@ export class Terminal {
   /** Leaves out notes and progress, but not warnings. */
   isQuiet = false
   readonly #environment: Environment
-  #progressTimer: NodeJS.Timeout | undefined
+  #cancelProgress: Cancel | undefined
 
   constructor(environment: Environment) {
     this.#environment = environment
@@ -105,12 +106,12 @@ export class Terminal {
 
   /** Notes progress with growing pauses, until the next call. Without an argument, it only ends that. */
   showProgress(describe?: () => string, pauseMs = this.#environment.progressMs ?? 2_000): void {
-    clearTimeout(this.#progressTimer)
+    this.#cancelProgress?.()
     if (describe !== undefined) {
-      this.#progressTimer = setTimeout(() => {
+      this.#cancelProgress = after(pauseMs, () => {
         this.note(describe())
         this.showProgress(describe, Math.min(2 * pauseMs, MAX_PROGRESS_MS))
-      }, pauseMs)
+      })
     }
   }
 }

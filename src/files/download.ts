@@ -4,7 +4,8 @@ import { assertWebCrypto } from '../encryption/keys.ts'
 import { DecryptionError, FileExpiredError } from '../errors.ts'
 import { encodeText, isSame } from '../lib/bytes.ts'
 import { assertKnownKeys, assertMethod, assertObject } from '../lib/checks.ts'
-import { fromMilliseconds } from '../lib/time.ts'
+import { wallNow } from '../lib/clock.ts'
+import { fromMilliseconds, MAX_ARRIVAL_MS } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { type Ask, Finder } from './finder.ts'
@@ -21,7 +22,7 @@ export interface DownloadClients {
 const SAFE_TYPE = /^(image\/(avif|bmp|gif|jpeg|png|webp)|(audio|video)\/[\w.-]+|text\/plain)(?=;|$)/
 
 /** A reference can reach a reader before the parts reach the reader's store. Parts this young are asked for again, over about six seconds. */
-const NEW_PART_MS = 20_000
+const NEW_PART_MS = MAX_ARRIVAL_MS
 const NEW_PART_RETRIES = 5
 
 /**
@@ -132,7 +133,7 @@ class Download {
 }
 
 function isNew({ timestamp }: Part): boolean {
-  return timestamp > fromMilliseconds(Date.now() - NEW_PART_MS)
+  return timestamp > fromMilliseconds(wallNow() - NEW_PART_MS)
 }
 
 /** Groups parts by time. A node that cannot look up hashes sends all messages between the first and the last part of a batch. */

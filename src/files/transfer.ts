@@ -1,8 +1,7 @@
 import { hasErrorCode } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
-import { delay, withDeadline } from '../lib/deadline.ts'
+import { Deadline, delay } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
-import { markProgress } from '../lib/progress.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
 
 /** `files:progress` comes at the start and with each part, `files:pause` before a wait. */
@@ -37,9 +36,9 @@ const FIRST_PARTS_AT_ONCE = 2
 
 /** What uploads and downloads share: progress, pauses, and the end of all their work. */
 export class Transfer {
-  /** Aborted when the transfer ends. Progress of requests stops here, because failing ones make progress too. */
+  /** Aborted when the transfer ends. */
   readonly signal: AbortSignal
-  readonly #deadline: AbortSignal
+  readonly #deadline: Deadline
   readonly #totalBytes: number
   readonly #onProgress: TransferOptions['onProgress']
   #bytes = 0
@@ -47,13 +46,8 @@ export class Transfer {
   /** Why the last attempt failed, unless a part has been transferred since. */
   error: unknown
 
-  constructor(
-    signal: AbortSignal,
-    deadline: AbortSignal,
-    totalBytes: number,
-    onProgress: TransferOptions['onProgress']
-  ) {
-    this.signal = signal
+  constructor(deadline: Deadline, totalBytes: number, onProgress: TransferOptions['onProgress']) {
+    this.signal = deadline.signal
     this.#deadline = deadline
     this.#totalBytes = totalBytes
     this.#onProgress = onProgress
@@ -64,7 +58,7 @@ export class Transfer {
     this.#bytes += bytes
     this.#shownBytes = Math.max(this.#shownBytes, this.#bytes)
     this.error = undefined
-    markProgress(this.#deadline)
+    this.#deadline.renew()
     this.#report('files:progress')
   }
 
@@ -88,7 +82,7 @@ export class Transfer {
     this.error = error
     this.#report('files:pause', { error, waitingUntilMs })
     do {
-      markProgress(this.#deadline)
+      this.#deadline.renew()
       await delay(Math.min(TIMEOUT_MS / 4, Math.max(250, waitingUntilMs - now())), this.signal)
     } while (now() < waitingUntilMs)
   }
@@ -138,12 +132,11 @@ export async function runTransfer<T>(
   options: TransferOptions,
   run: (transfer: Transfer) => Promise<T>
 ): Promise<T> {
-  const ended = new AbortController()
+  const deadline = Deadline.start(operation, options, TIMEOUT_MS)
   let transfer: Transfer | undefined
   try {
-    return await withDeadline(operation, options, TIMEOUT_MS, async (deadline) => {
-      deadline.addEventListener('abort', () => ended.abort(deadline.reason))
-      transfer = new Transfer(ended.signal, deadline, totalBytes, options.onProgress)
+    return await deadline.run(async () => {
+      transfer = new Transfer(deadline, totalBytes, options.onProgress)
       transfer.advance(0)
       return await run(transfer)
     })
@@ -154,6 +147,6 @@ export async function runTransfer<T>(
     }
     throw error
   } finally {
-    ended.abort()
+    deadline.abort()
   }
 }

@@ -2,6 +2,7 @@ import { assertWebCrypto } from '../encryption/keys.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { encodeText } from '../lib/bytes.ts'
 import { assertKnownKeys, assertMethod, assertObject, assertText } from '../lib/checks.ts'
+import { wallNow } from '../lib/clock.ts'
 import type { LightPushClient } from '../light-push/light-push-client.ts'
 import { assertProver, type RateLimitProver } from '../light-push/proof.ts'
 import { parseContentTopic } from '../message/topics.ts'
@@ -65,7 +66,7 @@ export async function uploadFile(
   assertFileSize(file.size)
   assertObject('options', options)
   assertKnownKeys(options, [...TRANSFER_OPTIONS, 'contentTopic', 'pubsubTopic', 'proof', 'clock'])
-  const { contentTopic, pubsubTopic, proof, clock = Date.now } = options
+  const { contentTopic, pubsubTopic, proof, clock = wallNow } = options
   parseContentTopic(contentTopic)
   const prefix = contentTopic.split('/').slice(0, -2).join('/')
   assertShort('contentTopic', prefix)

@@ -6,11 +6,10 @@ import {
   NotStoredError
 } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
-import { distinctTimes } from '../lib/time.ts'
+import { distinctTimes, MAX_ARRIVAL_MS } from '../lib/time.ts'
 import { toCause } from '../light-push/attempt.ts'
 import type { LightPushClient } from '../light-push/light-push-client.ts'
 import type { PushProgress } from '../light-push/options.ts'
-import { MAX_ARRIVAL_MS } from '../light-push/prepare.ts'
 import type { RateLimitProver } from '../light-push/proof.ts'
 import type { PushAttempt, PushResult } from '../light-push/result.ts'
 import { messageSizeBytes } from '../message/message.ts'
@@ -185,7 +184,7 @@ export class Uploader {
     const { pubsubTopic, key } = place
     const plain = await read(blob)
     const payload = await encryptSymmetric(() => plain, key)
-    const outbox = { now: clock, createTimestamp: this.#createTimestamp }
+    const sender = { now: clock, createTimestamp: this.#createTimestamp }
     const onProgress = (event: PushProgress): void => {
       if (event.type === 'light-push:prepared') {
         piece.part = { ...event.detail, sizeBytes: blob.size }
@@ -199,7 +198,7 @@ export class Uploader {
       const maxAttempts: 1 | undefined = this.#isQuick || wasRefused ? undefined : 1
       const result = await lightPush.push(
         { contentTopic: this.#contentTopic, payload },
-        { signal: transfer.signal, pubsubTopic, proof, outbox, maxAttempts, onProgress }
+        { signal: transfer.signal, pubsubTopic, proof, sender, maxAttempts, onProgress }
       )
       transfer.signal.throwIfAborted()
       const { status, error, attempts, waitingUntilMs } = result

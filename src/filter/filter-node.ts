@@ -1,7 +1,7 @@
 import { RemoteStatusError } from '../errors.ts'
 import { type PauseSettings, Pauses } from '../lib/backoff.ts'
 import { createRequestId } from '../lib/bytes.ts'
-import { withDeadline } from '../lib/deadline.ts'
+import { Deadline } from '../lib/deadline.ts'
 import { parsePubsubTopic } from '../message/topics.ts'
 import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import type { Pace, PaceOf, Turn } from '../peers/pace.ts'
@@ -39,7 +39,7 @@ export interface Topic {
 
 /** A topic that a node has accepted. */
 export interface HeldTopic extends Topic {
-  /** When the node accepted it, in milliseconds since the Unix epoch. */
+  /** When the node accepted it. */
   readonly sinceMs: number
 }
 
@@ -50,8 +50,10 @@ export function keyOf({ pubsubTopic, contentTopic }: Topic): string {
 
 /** Backoff settings, and the clock and timers, which tests replace. */
 export interface FilterPlatform extends PauseSettings {
-  /** Milliseconds since the Unix epoch. */
+  /** The clock of all times in a {@link FilterNode}, in milliseconds. It never goes back. */
   readonly now: () => number
+  /** Milliseconds since the Unix epoch. */
+  readonly wallNow: () => number
 }
 
 export interface FilterNodeInit extends FilterPlatform {
@@ -70,13 +72,13 @@ export class FilterNode {
   readonly held = new Map<string, HeldTopic>()
   /** Why the node pushes nothing. Undefined as long as it answers. */
   failure: Error | undefined
-  /** When the node last failed, in milliseconds since the Unix epoch. */
+  /** When the node last failed. */
   failedAtMs = 0
   /** Hashes of consecutive messages that other nodes have, but this node did not push. */
   readonly missed = new Set<string>()
   /** True if the node answers but does not push. It has to push a message, or connect again, to be believed. */
   isDeaf = false
-  /** When the node last connected, in milliseconds since the Unix epoch. It cannot have pushed earlier messages. */
+  /** When the node last connected. It cannot have pushed earlier messages. */
   connectedAtMs = -Infinity
   /** True if the node last got topics only because the connection to another one had ended. */
   isStandIn = false
@@ -126,7 +128,7 @@ export class FilterNode {
     )
   }
 
-  /** Pings at once, unless the node has answered since this time, in milliseconds since the Unix epoch. */
+  /** Pings at once, unless the node has answered since this time. */
   confirmSince(timeMs: number): void {
     if (this.held.size > 0 && this.#answeredAtMs < timeMs) {
       this.check()
@@ -364,10 +366,8 @@ export class FilterNode {
       contentTopics: topics.map(({ contentTopic }) => contentTopic)
     }
     this.#sentAtMs = now()
-    const { bytes, peerId } = await withDeadline(
-      'filter',
-      { signal },
-      REQUEST_TIMEOUT_MS,
+    const { bytes, peerId } = await turn.run(
+      Deadline.start('filter', { signal }, REQUEST_TIMEOUT_MS),
       (inner) =>
         servicePeers.request(
           this.#peer,

@@ -6,9 +6,9 @@ import {
   ProtocolViolationError
 } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
-import { until, withDeadline } from '../lib/deadline.ts'
+import { wallNow } from '../lib/clock.ts'
+import { Deadline, until, type Work, withDeadline } from '../lib/deadline.ts'
 import { Listeners, onOnline } from '../lib/listeners.ts'
-import { watchProgress } from '../lib/progress.ts'
 import { messageHash, type StoredMessage } from '../message/message.ts'
 import { createPaces, type PaceOf } from '../peers/pace.ts'
 import { hasId, type PushReceiver } from '../peers/service-peers.ts'
@@ -49,12 +49,10 @@ export interface Subscriber {
  * Decides which nodes push which topics, and receives what they push. All filter clients of a light node share one instance,
  * because service nodes keep one set of topics for each peer id: closing one subscription must not end another.
  */
-export class FilterNodes implements PushReceiver {
+export class FilterNodes implements PushReceiver, Work {
   readonly #components: FilterComponents
   readonly #platform: FilterPlatform
   readonly #paceOf: PaceOf
-  /** Called while a request waits for a busy link. */
-  readonly moves = new Listeners<void>()
   readonly #changes = new Listeners<void>()
   readonly #subscribers = new Set<Subscriber>()
   #nodes: FilterNode[] = []
@@ -66,7 +64,7 @@ export class FilterNodes implements PushReceiver {
   #sampledAtMs = 0
   readonly #streams = new WeakMap<Connection, PushStreams>()
   /** Aborted when the last subscriber is removed or the light node is closed. Undefined while there are no subscribers. */
-  #running: AbortController | undefined
+  #running: Deadline | undefined
   #isAssignDue = false
   #replacedAtMs = -Infinity
 
@@ -155,6 +153,11 @@ export class FilterNodes implements PushReceiver {
     return this.#nodes.every(isFinal)
   }
 
+  /** See {@link Work.movedAtMs}. */
+  movedAtMs(cutoffMs: number): number {
+    return this.#running?.movedAtMs(cutoffMs) ?? -Infinity
+  }
+
   /** Reads a stream on which a node pushes messages. Without a subscription, the stream is reset. */
   receive(stream: Stream, connection: Connection): void {
     const peerId = connection.remotePeer.toString()
@@ -183,7 +186,8 @@ export class FilterNodes implements PushReceiver {
   }
 
   #countMisses(message: MessageKey, pushedBy: readonly FilterNode[]): void {
-    const sentMs = Number(message.timestamp ?? 0n) / 1e6
+    const { now, wallNow } = this.#platform
+    const sentMs = Number(message.timestamp ?? 0n) / 1e6 - wallNow() + now()
     for (const node of this.#nodes) {
       if (pushedBy.includes(node)) {
         node.missed.clear()
@@ -211,10 +215,9 @@ export class FilterNodes implements PushReceiver {
   }
 
   #start(): void {
-    this.#running = new AbortController()
+    this.#running = new Deadline()
     this.#nodes = []
     const { signal } = this.#running
-    watchProgress(signal, () => this.moves.emit())
     onOnline(() => this.#nodes.forEach((node) => node.check()), signal)
     const { servicePeers } = this.#components
     const removePeerListener = servicePeers.onChange?.(() => {

@@ -1,6 +1,6 @@
 import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
+import { monotonicNowWithSleep, wallNow } from '../lib/clock.ts'
 import { delay, until, withDeadline } from '../lib/deadline.ts'
-import { markProgress } from '../lib/progress.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toPubsubTopic } from '../message/topics.ts'
 import { FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
@@ -30,7 +30,8 @@ export function createSubscribe(
   components.filterHost.receiver ??= new FilterNodes(components, {
     minBackoffMs: 1_000,
     maxBackoffMs: 60_000,
-    now: Date.now,
+    now: monotonicNowWithSleep,
+    wallNow: platform?.now ?? wallNow,
     random: Math.random,
     sleep: delay,
     ...platform
@@ -42,10 +43,9 @@ export function createSubscribe(
     const { redundancy = FILTER_DEFAULTS.redundancy, onProgress } = options
     const subscription = new Subscription(nodes, onMessage, { redundancy, onProgress })
     let failure: Error | undefined
-    let removeListener: (() => void) | undefined
     try {
-      await withDeadline('subscribe', options, FILTER_DEFAULTS.timeoutMs, async (signal) => {
-        removeListener = nodes.moves.add(() => markProgress(signal))
+      await withDeadline('subscribe', options, FILTER_DEFAULTS.timeoutMs, async (deadline) => {
+        const { signal } = deadline.follow(nodes)
         const network = pubsubTopic === undefined ? await servicePeers.network(signal) : undefined
         if (servicePeers.candidates().length === 0) {
           await servicePeers.waitForConnection?.(signal)
@@ -72,7 +72,6 @@ export function createSubscribe(
     } catch (error) {
       failure = error as Error
     }
-    removeListener?.()
     const isTimeout = hasErrorCode(failure, 'ERR_TIMEOUT')
     if ((failure === undefined || isTimeout) && subscription.isAccepted) {
       return subscription

@@ -1,4 +1,5 @@
 import { createRequestId } from './bytes.ts'
+import { wallNow } from './clock.ts'
 import { delay, withSignals } from './deadline.ts'
 import { LOCK_LOST, type TabLocks } from './locks.ts'
 
@@ -52,7 +53,7 @@ export async function requestBroadcastLock<T>(
   try {
     for (;;) {
       // A tab that takes over outranks the holder. Any other ranks below all earlier claims.
-      claim = [steal || missed === MAX_MISSED ? Math.max(Date.now(), highest + 1) : -Date.now(), id]
+      claim = [steal || missed === MAX_MISSED ? Math.max(wallNow(), highest + 1) : -wallNow(), id]
       changed = new AbortController()
       tabs.postMessage(claim)
       await pause(ANSWER_MS)

@@ -1,12 +1,15 @@
 import { ConnectionError, LimitExceededError } from '../errors.ts'
-import { withSignals } from './deadline.ts'
+import { after, type Cancel, monotonicNow } from './clock.ts'
+import { type Caller, Deadline, type Work, withSignals } from './deadline.ts'
 
-/** Limits how many tasks run at a time. Others wait in a queue, first come, first served. */
-export class Semaphore {
+/** Limits how many tasks run at a time. Others wait in a queue, first come, first served. The work of running tasks counts for them too. */
+export class Semaphore implements Work {
   readonly #limit: number
   readonly #maxWaiting: number
-  readonly #waiting = new Set<() => void>()
-  #running = 0
+  readonly #waiting = new Map<Deadline, () => void>()
+  readonly #running = new Set<Deadline>()
+  /** The last useful work of the tasks that have ended. */
+  #movedAtMs = -Infinity
 
   /** Lets `limit` tasks run and `maxWaiting` tasks wait. */
   constructor(limit: number, maxWaiting: number) {
@@ -16,7 +19,7 @@ export class Semaphore {
 
   /** How many tasks are running. */
   get running(): number {
-    return this.#running
+    return this.#running.size
   }
 
   /** How many tasks are waiting. */
@@ -24,52 +27,70 @@ export class Semaphore {
     return this.#waiting.size
   }
 
+  get isFull(): boolean {
+    return this.#running.size >= this.#limit
+  }
+
+  /** True while a task may run. */
+  has(task: Deadline): boolean {
+    return this.#running.has(task)
+  }
+
+  /** Records work that is useful for the waiting tasks. */
+  renew(): void {
+    this.#movedAtMs = monotonicNow()
+  }
+
+  movedAtMs(cutoffMs: number): number {
+    return Math.max(this.#movedAtMs, ...Array.from(this.#running, (one) => one.movedAtMs(cutoffMs)))
+  }
+
   /**
    * Runs a task as soon as the limit allows it.
    *
-   * @throws the signal's reason if it is aborted while the task waits, {@link LimitExceededError} if the queue is full, or what
-   * the task throws
+   * @throws as {@link Semaphore.enter}, or what the task throws
    */
-  async run<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    await this.#enter(signal)
+  async run<T>(task: (deadline: Deadline) => Promise<T>, caller: Caller): Promise<T> {
+    const deadline = new Deadline([caller])
     try {
-      return await task()
+      await this.enter(deadline)
+      return await task(deadline)
     } finally {
-      this.#leave()
+      this.leave(deadline)
+      deadline.close()
     }
   }
 
-  async #enter(signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted()
-    if (this.#running < this.#limit) {
-      this.#running++
-      return
-    }
-    if (this.#waiting.size >= this.#maxWaiting) {
+  /**
+   * Waits until a task may run. {@link Semaphore.leave} must follow, even if this rejects.
+   *
+   * @throws the deadline's reason, or {@link LimitExceededError} if the queue is full
+   */
+  async enter(task: Deadline): Promise<void> {
+    task.throwIfAborted()
+    if (!this.isFull) {
+      this.#running.add(task)
+    } else if (this.#waiting.size < this.#maxWaiting) {
+      await new Deadline([task])
+        .follow(this)
+        .run(() => new Promise<void>((resolve) => this.#waiting.set(task, resolve)))
+    } else {
       throw new LimitExceededError('too many tasks are waiting', this.#maxWaiting)
     }
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#waiting.add(resolve)
-    try {
-      await withSignals([signal], () => promise)
-    } catch (error) {
-      // started and aborted in the same turn: pass the slot on
-      if (!this.#waiting.delete(resolve)) {
-        this.#leave()
-      }
-      throw error
-    }
   }
 
-  /** Passes the slot to the first waiting task, so that a new task cannot overtake it. */
-  #leave(): void {
-    const [next] = this.#waiting
-    if (next === undefined) {
-      this.#running--
-      return
+  /** Passes the slot to the first waiting task, so that a new task cannot overtake it. Safe to call again. */
+  leave(task: Deadline): void {
+    this.#waiting.delete(task)
+    if (this.#running.delete(task)) {
+      this.#movedAtMs = Math.max(this.#movedAtMs, task.movedAtMs(-Infinity))
+      for (const [next, start] of this.#waiting) {
+        this.#waiting.delete(next)
+        this.#running.add(next)
+        start()
+        break
+      }
     }
-    this.#waiting.delete(next)
-    next()
   }
 }
 
@@ -158,18 +179,18 @@ export async function race<T>(
   const ended = new AbortController()
   const { promise, resolve, reject } = Promise.withResolvers<T>()
   const errors: unknown[] = []
-  let timer: ReturnType<typeof setTimeout> | undefined
+  let cancel: Cancel | undefined
   let started = 0
   let failed = 0
   let isOver = false
   const startNext = (): void => {
-    clearTimeout(timer)
+    cancel?.()
     const index = started
     const attempt = ended.signal.aborted ? undefined : attempts[started++]
     if (attempt === undefined) {
       return
     }
-    timer = setTimeout(startNext, headStartMs)
+    cancel = after(headStartMs, startNext)
     attempt(ended.signal).then(
       (result) => {
         if (isOver) {
@@ -194,7 +215,7 @@ export async function race<T>(
       return await (attempts.length === 0 ? Promise.reject(new AggregateError([])) : promise)
     })
   } finally {
-    clearTimeout(timer)
+    cancel?.()
     isOver = true
     ended.abort(signal.aborted ? signal.reason : new ConnectionError('another attempt was faster'))
   }

@@ -1,5 +1,6 @@
 import { hasErrorCode, StorageError, TimeoutError } from '../errors.ts'
-import { delay, MAX_TIMER_MS } from './deadline.ts'
+import { after } from './clock.ts'
+import { delay } from './deadline.ts'
 import { FreezeGuard } from './freeze-guard.ts'
 import { abort, resultOf, toStorageError } from './indexed-db.ts'
 
@@ -186,10 +187,10 @@ async function waitFor(start: () => IDBOpenDBRequest, timeoutMs: number): Promis
         cause: new TimeoutError('open', timeoutMs)
       })
     )
-  const timer = setTimeout(expire, Math.min(timeoutMs, MAX_TIMER_MS))
+  const cancel = after(timeoutMs, expire)
   try {
     const request = start()
-    request.addEventListener('upgradeneeded', () => clearTimeout(timer))
+    request.addEventListener('upgradeneeded', cancel)
     return await Promise.race([resultOf<IDBDatabase>(request), expired])
   } catch (error) {
     // private windows and sandboxed iframes
@@ -197,6 +198,6 @@ async function waitFor(start: () => IDBOpenDBRequest, timeoutMs: number): Promis
       ? new StorageError('unavailable', 'IndexedDB is not allowed here', { cause: error })
       : error
   } finally {
-    clearTimeout(timer)
+    cancel()
   }
 }

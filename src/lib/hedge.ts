@@ -1,6 +1,6 @@
 import { ConnectionError } from '../errors.ts'
-import { delay, withSignals } from './deadline.ts'
-import { watchProgress } from './progress.ts'
+import { after, type Cancel } from './clock.ts'
+import { Deadline } from './deadline.ts'
 
 /**
  * Asks one node, and resolves with undefined if that fails.
@@ -17,7 +17,6 @@ export interface HedgeOptions<T> {
   readonly signal: AbortSignal
   /** True if a result should wait up to a second for a better one from the other attempt. */
   readonly isWeak?: (result: T) => boolean
-  readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
 }
 
 /**
@@ -31,36 +30,36 @@ export interface HedgeOptions<T> {
 export async function hedge<T>(
   ask: HedgedAttempt<T>,
   askSecond: HedgedAttempt<T> | undefined,
-  { signal, isWeak = () => false, sleep = delay }: HedgeOptions<T>
+  { signal, isWeak = () => false }: HedgeOptions<T>
 ): Promise<T | undefined> {
   if (askSecond === undefined) {
     return await ask(signal, () => {})
   }
-  const firstEnded = new AbortController()
-  const ended = new AbortController()
-  const pause = (): Promise<unknown> => sleep(MAX_SILENCE_MS, ended.signal).catch(() => undefined)
+  const first = new Deadline([signal])
+  const second = new Deadline([signal])
+  const pauses: Cancel[] = []
+  const pause = (): Promise<void> => new Promise((done) => pauses.push(after(MAX_SILENCE_MS, done)))
   const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
   let pending = 0
   let isClaimed = false
   let weak: T | undefined
-  const secondEnded = new AbortController()
-  const endFirst = (): void => firstEnded.abort(new ConnectionError('another node was faster'))
+  const endFirst = (): void => first.abort(new ConnectionError('another node was faster'))
   // a plain abort, so that it does not count against the second node
-  const endSecond = (): void => secondEnded.abort()
-  const start = async (attempt: HedgedAttempt<T>, end: AbortSignal, claim: () => void) => {
+  const endSecond = (): void => second.abort()
+  const start = async (attempt: HedgedAttempt<T>, own: Deadline, claim: () => void) => {
     pending++
     const onClaim = (): void => {
       isClaimed = true
       claim()
     }
-    const result = await withSignals([signal, end], (inner) => attempt(inner, onClaim)).catch(
-      (error: unknown) => {
-        if (signal.aborted || !end.aborted) {
+    const result = await own
+      .run(() => attempt(own.signal, onClaim))
+      .catch((error: unknown) => {
+        if (signal.aborted || !own.aborted) {
           throw error
         }
         return undefined
-      }
-    )
+      })
     pending--
     const isGood = result !== undefined && !isWeak(result)
     weak ??= result
@@ -74,18 +73,17 @@ export async function hedge<T>(
     }
     resolve(isGood ? result : weak)
   }
-  let hasMoved = true
-  watchProgress(firstEnded.signal, () => {
-    hasMoved = true
-  })
   try {
-    start(ask, firstEnded.signal, endSecond).catch(reject)
-    while (hasMoved && pending > 0) {
-      hasMoved = false
+    start(ask, first, endSecond).catch(reject)
+    for (
+      let seenAtMs: number | undefined;
+      pending > 0 && first.movedAtMs(Infinity) !== seenAtMs;
+    ) {
+      seenAtMs = first.movedAtMs(Infinity)
       await Promise.race([promise, pause()])
     }
     if (pending > 0) {
-      start(askSecond, secondEnded.signal, endFirst).catch(reject)
+      start(askSecond, second, endFirst).catch(reject)
     }
     return await promise
   } finally {
@@ -94,6 +92,7 @@ export async function hedge<T>(
       endFirst()
       endSecond()
     }
-    ended.abort(null)
+    second.close()
+    pauses.forEach((cancel) => cancel())
   }
 }

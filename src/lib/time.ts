@@ -5,6 +5,12 @@ import { warnOnce } from './input.ts'
 /** Nanoseconds in a millisecond. */
 export const NANOSECONDS_PER_MS = 1_000_000n
 
+/** Store nodes drop a message whose timestamp is more than this off their own clock when it arrives, in milliseconds. */
+export const MAX_ARRIVAL_MS = 20_000
+
+/** The same in nanoseconds. */
+export const MAX_ARRIVAL = /* @__PURE__ */ fromMilliseconds(MAX_ARRIVAL_MS)
+
 /** Dates from 2001 to 2286 have this many digits in other units. As nanoseconds, they are all in 1970. */
 const UNIT_BY_DIGITS: Readonly<Record<number, string>> = {
   10: 'seconds',
@@ -56,19 +62,22 @@ export function fromMilliseconds(milliseconds: number): bigint {
 /** How far timestamps may run ahead of the clock, in nanoseconds. A lead this large means that the clock was set back. */
 const MAX_LEAD = 1_000_000_000n
 
+/** The last time that was given out, for each clock. */
+const LAST_TIMES = /* @__PURE__ */ new WeakMap<() => number, bigint>()
+
 /**
  * Creates a clock that returns a different time on each call, in nanoseconds. Two messages with the same content and time would
  * have the same hash.
  *
- * @param now - the current time in milliseconds
+ * @param now - the current time in milliseconds. All who pass the same function get different times
  */
 export function distinctTimes(now: () => number): () => bigint {
-  let last = 0n
   return () => {
     const time = fromMilliseconds(now())
-    const lead = last - time
-    last = lead >= 0n && lead < MAX_LEAD ? last + 1n : time
-    return last
+    const lead = (LAST_TIMES.get(now) ?? 0n) - time
+    const next = lead >= 0n && lead < MAX_LEAD ? time + lead + 1n : time
+    LAST_TIMES.set(now, next)
+    return next
   }
 }
 

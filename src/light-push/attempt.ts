@@ -1,6 +1,6 @@
 import { hasErrorCode, type PeerFailure, RemoteStatusError } from '../errors.ts'
 import { createRequestId } from '../lib/bytes.ts'
-import { withDeadline } from '../lib/deadline.ts'
+import { Deadline } from '../lib/deadline.ts'
 import type { Turn } from '../peers/pace.ts'
 import type {
   PeerRequest,
@@ -42,11 +42,12 @@ export async function askNode(
   { bytes, info, checkAge }: EncodedMessage,
   { servicePeers, settings, signal, mayBeKnown }: AttemptContext
 ): Promise<PushAttempt> {
-  const { now, attemptTimeoutMs } = settings
+  const { now, clock, attemptTimeoutMs } = settings
   const protocols = settings.protocols.map(({ protocol }) => protocol)
   const versionOf = (protocol: string): LightPushProtocol =>
     settings.protocols.find((version) => version.protocol === protocol) as LightPushProtocol
   const startedAtMs = now()
+  const sinceMs = clock.now()
   const requestId = createRequestId()
   let isSent = false
   let protocol: string | undefined
@@ -73,15 +74,15 @@ export async function askNode(
   }
   try {
     const limit = { signal, timeoutMs: settings.given.attemptTimeoutMs }
-    response = await withDeadline('push', limit, attemptTimeoutMs, (inner) =>
+    response = await turn.run(Deadline.start('push', limit, attemptTimeoutMs), (inner) =>
       servicePeers.request(peer, request, inner)
     )
     const { isRepeated = false, peerId } = response
     const answer = versionOf(response.protocol).decode(response.bytes, requestId, peerId)
     outcome = correctOutcome(answer, isRepeated, isRepeated || mayBeKnown())
     const fault = canRetry(outcome) ? toStatusError(outcome, peerId) : undefined
-    servicePeers.reportResult?.(peer, protocols, fault)
     turn.end(fault)
+    servicePeers.reportResult?.(peer, protocols, fault)
   } catch (reason) {
     error = reason
     turn.cancel()
@@ -95,7 +96,7 @@ export async function askNode(
     peerId: (response ?? peer).peerId,
     protocol,
     startedAtMs,
-    durationMs: now() - startedAtMs,
+    durationMs: Math.round(clock.now() - sinceMs),
     error,
     retryHelps: canRetry(outcome, error)
   }

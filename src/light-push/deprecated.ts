@@ -1,5 +1,8 @@
 import { definedOnly } from '../lib/checks.ts'
+import { monotonicNow } from '../lib/clock.ts'
+import { Deadline } from '../lib/deadline.ts'
 import { upgradePeers } from '../peers/deprecated.ts'
+import type { Clock } from '../peers/rate-limit.ts'
 import type { DeprecatedPushProgress } from './deprecated-types.ts'
 import type { LightPushClientInit, LightPushComponents } from './options.ts'
 import type { LightPushProtocol } from './protocols.ts'
@@ -14,6 +17,18 @@ export type SealedMessage = PreparedMessage
 
 export function toDeprecatedProgress(detail: PreparedMessage): DeprecatedPushProgress {
   return { type: 'light-push:sealed', detail }
+}
+
+/** Returns how long a push has left. An app's tests may pass a `now` and a `sleep` that skip time, which the deadline does not see. */
+export function toTimeLeft(deadline: Deadline, clock: Clock): () => number {
+  let knownMs = deadline.dueAtMs
+  let leadMs = clock.now() - monotonicNow()
+  return () => {
+    const { dueAtMs } = deadline
+    leadMs = dueAtMs === knownMs ? leadMs : clock.now() - monotonicNow()
+    knownMs = dueAtMs
+    return dueAtMs + leadMs - clock.now()
+  }
 }
 
 /** Translates the arguments of {@link LightPushClient} to today's. */

@@ -1,5 +1,5 @@
+import { Confirmation } from './confirmation.ts'
 import { upgradeArguments } from './deprecated.ts'
-import { findInStore } from './look-up.ts'
 import {
   type LightPushClientInit,
   type LightPushComponents,
@@ -42,6 +42,11 @@ export class LightPushClient {
     return 'LightPushClient'
   }
 
+  /** True unless a subclass has replaced `push`, and may drop a {@link Sender}. @internal */
+  get takesSender(): boolean {
+    return this.push === LightPushClient.prototype.push
+  }
+
   /** The size limit of an encoded message, in bytes: the option of that name, or the network's limit. */
   get maxMessageBytes(): number {
     return this.#settings.maxMessageBytes
@@ -60,8 +65,10 @@ export class LightPushClient {
    */
   async push(message: OutgoingMessage, options: PushOptions = {}): Promise<PushResult> {
     const draft = checkMessage(message, options, this.#components, this.#settings)
-    const components = { ...this.#components, findInStore }
-    const push = new Push(components, this.#settings, copyOptions(options), draft)
-    return await this.#settings.queue.during(() => push.run())
+    const { servicePeers, store } = this.#components
+    const settings = this.#settings
+    const confirmation =
+      options.confirm === 'stored' ? store && new Confirmation(store, settings) : undefined
+    return await new Push(servicePeers, settings, copyOptions(options), draft, confirmation).run()
   }
 }

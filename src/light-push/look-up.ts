@@ -1,10 +1,11 @@
 import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
 import { withDeadline } from '../lib/deadline.ts'
+import { fromMilliseconds, MAX_ARRIVAL_MS } from '../lib/time.ts'
 import type { PresenceStore } from './options.ts'
 import type { PreparedMessage } from './result.ts'
 
 /** Allowed clock skew of store nodes that search by time, in nanoseconds. */
-const CLOCK_TOLERANCE = 30_000_000_000n
+const CLOCK_TOLERANCE = /* @__PURE__ */ fromMilliseconds(MAX_ARRIVAL_MS + 10_000)
 
 /** How long a look-up may take that is slow but moving, in milliseconds. */
 const MAX_LOOKUP_MS = 300_000
@@ -44,7 +45,7 @@ export async function findInStore(
   const find = async (exceptPeerIds: readonly string[]): Promise<Set<Uint8Array>> => {
     const hashes = messages.map(({ messageHash }) => messageHash)
     const { timeoutMs = MAX_LOOKUP_MS } = options
-    const has = await withDeadline('look-up', options, defaultTimeoutMs, (signal) =>
+    const has = await withDeadline('look-up', options, defaultTimeoutMs, ({ signal }) =>
       store.has(hashes, { within, exceptPeerIds, signal, timeoutMs })
     )
     if (has.length < hashes.length) {

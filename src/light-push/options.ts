@@ -1,14 +1,16 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
+import { monotonicNow, wallNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { distinctTimes, type TimeInput } from '../lib/time.ts'
-import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
+import { DEFAULT_MAX_MESSAGE_BYTES, type WakuMessage } from '../message/message.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
+import type { Clock } from '../peers/rate-limit.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
 import type { DeprecatedPushOptions, DeprecatedPushProgress } from './deprecated-types.ts'
 import type { RateLimitProver } from './proof.ts'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
-import { PushQueue } from './push-queue.ts'
+import { PushQueue, queueOf } from './push-queue.ts'
 import type { PreparedMessage, PushAttempt } from './result.ts'
 
 /** Default options of {@link LightPushClient}; times in milliseconds. */
@@ -32,7 +34,7 @@ export interface OutgoingMessage {
    * other is not sent once it is 18 s old, because no store node would keep it. If no node has read it by then, it gets a new timestamp;
    * with a prover, only once. Otherwise the push ends with an `error`.
    *
-   * @default the current time, different for each message of the client
+   * @default the current time, different for each message
    */
   readonly timestamp?: TimeInput | undefined
   /** Application data that is part of the message hash, at most 64 bytes. It is never encrypted. */
@@ -108,13 +110,19 @@ export interface PushOptions extends CallOptions<PushProgress> {
    * {@link PushResult.stored}. Requires a `store`. @default 'published'
    */
   readonly confirm?: 'published' | 'stored' | undefined
-  /**
-   * Set by an outbox, which has its own clock, and waits for a new quota of proofs by itself. Its timestamp replaces the message's,
-   * and its `timeoutMs` starts again with progress, like the default.
-   *
-   * @internal
-   */
-  readonly outbox?: Pick<PushSettings, 'now' | 'createTimestamp'> | undefined
+  /** @internal */
+  readonly sender?: Sender | undefined
+}
+
+/**
+ * A caller that repeats pushes by itself. Its timestamp replaces the message's, and the push neither sets a new one nor waits for a new
+ * quota of proofs. Useful work renews its `timeoutMs`, like the default.
+ *
+ * @internal
+ */
+export interface Sender extends Pick<PushSettings, 'now' | 'createTimestamp'> {
+  /** Gets each form of the message before it is sent. If it rejects, that form is not sent. */
+  readonly beforeSend?: ((message: WakuMessage, pubsubTopic: string) => Promise<void>) | undefined
 }
 
 /** Options of {@link LightPushClient}. */
@@ -158,6 +166,8 @@ export type PushSettings = LightPushPlatform & {
   readonly createTimestamp: () => bigint
   /** The limits that the app has set, which are stricter than the same numbers as defaults. */
   readonly given: Pick<LightPushClientInit, 'timeoutMs' | 'attemptTimeoutMs' | 'maxAttempts'>
+  /** For durations. */
+  readonly clock: Clock
   readonly queue: PushQueue
 }
 
@@ -185,7 +195,8 @@ export function createSettings(
   options: Omit<LightPushClientInit, 'platform'>,
   platform?: Partial<LightPushPlatform>
 ): PushSettings {
-  const now = platform?.now ?? Date.now
+  const now = platform?.now ?? wallNow
+  const clock = { now: platform?.now ?? monotonicNow, sleep: platform?.sleep ?? delay }
   return {
     ...LIGHT_PUSH_DEFAULTS,
     maxMessageBytes: components.servicePeers.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES,
@@ -196,7 +207,9 @@ export function createSettings(
     sleep: delay,
     createTimestamp: distinctTimes(now),
     given: options,
-    queue: new PushQueue({ now, sleep: platform?.sleep ?? delay }),
+    clock,
+    queue:
+      (platform?.now ?? platform?.sleep) ? new PushQueue(clock) : queueOf(components.servicePeers),
     ...platform
   }
 }

@@ -1,7 +1,8 @@
 import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { assertObject, assertPositive, assertText } from '../lib/checks.ts'
-import { fromMilliseconds, toDate, toNanoseconds } from '../lib/time.ts'
+import { Deadline } from '../lib/deadline.ts'
+import { fromMilliseconds, MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../lib/time.ts'
 import { assertMessage, messageHash, type WakuMessage } from '../message/message.ts'
 import { type NetworkConfig, parseContentTopic, toPubsubTopic } from '../message/topics.ts'
 import { encodeWakuMessage } from '../wire/message.ts'
@@ -10,11 +11,8 @@ import { assertProver } from './proof.ts'
 import type { PreparedMessage, PushAttempt } from './result.ts'
 import { warnAboutKeys, warnAboutMessage, warnAboutSwitch } from './slips.ts'
 
-/** Store nodes drop a message that is this old when it arrives, in milliseconds. */
-export const MAX_ARRIVAL_MS = 20_000
-
 /** A message is not sent later than this. */
-export const MAX_AGE_MS = 18_000
+export const MAX_AGE_MS = MAX_ARRIVAL_MS - 2_000
 
 const PUSH_OPTIONS: readonly (keyof PushOptions)[] = [
   'signal',
@@ -26,7 +24,7 @@ const PUSH_OPTIONS: readonly (keyof PushOptions)[] = [
   'retry',
   'redundancy',
   'confirm',
-  'outbox'
+  'sender'
 ]
 
 /** A message in its final form. */
@@ -39,8 +37,6 @@ export interface EncodedMessage {
   readonly checkAge: () => Error | undefined
   /** Returns an error if an attempt that has just ended came so late that stores may drop the message. */
   readonly checkArrival: (attempt: PushAttempt) => Error | undefined
-  /** Encodes the message again with a new timestamp and proof. */
-  readonly restamp: () => Promise<EncodedMessage>
   /** Encodes the same message with a new rate limit proof, which is not part of the hash. */
   readonly renewProof: () => Promise<EncodedMessage>
 }
@@ -117,23 +113,25 @@ export function copyOptions(options: PushOptions): PushOptions {
 /**
  * Adds timestamp, pubsub topic and rate limit proof to a message, and encodes it.
  *
- * @throws what `proof` throws, and {@link InvalidArgumentError} for a wrong proof or if the network has no topic for the message
+ * @throws what `proof` or the sender throws, and {@link InvalidArgumentError} for a wrong proof or if the network has no topic for the message
  */
 export async function encodeMessage(
   message: WakuMessage,
   network: NetworkConfig,
   options: PushOptions,
   settings: PushSettings,
-  signal: AbortSignal
+  deadline: Deadline
 ): Promise<EncodedMessage> {
-  const { proof, outbox } = options
+  const { proof, sender } = options
   const { contentTopic } = message
-  const { now, createTimestamp } = outbox ?? settings
-  const chosen = outbox ? undefined : message.timestamp
+  const { now, createTimestamp } = sender ?? settings
+  const chosen = sender ? undefined : message.timestamp
   const timestamp = chosen ?? createTimestamp()
   const pubsubTopic =
     options.pubsubTopic ?? toPubsubTopic(contentTopic, network, 'message.contentTopic')
-  const ageMs = (): number => now() - toDate(timestamp).getTime()
+  // The timestamp is in the future if the clock was set back.
+  const ageMs = (): number => Math.abs(now() - toDate(timestamp).getTime())
+  const stampedAtMs = settings.clock.now() - ageMs()
   const checkAge = (): Error | undefined =>
     chosen === undefined && !message.ephemeral && ageMs() > MAX_AGE_MS
       ? new LimitExceededError(
@@ -142,7 +140,10 @@ export async function encodeMessage(
         )
       : undefined
   const checkArrival = ({ status, durationMs }: PushAttempt): Error | undefined => {
-    const ms = chosen === undefined && status === 'published' ? ageMs() : durationMs
+    const ms =
+      chosen === undefined && status === 'published'
+        ? settings.clock.now() - stampedAtMs
+        : durationMs
     return ms > MAX_ARRIVAL_MS && !message.ephemeral
       ? new LimitExceededError(
           `the link may be too slow for this message: sending it took ${Math.round(ms / 1000)} s, and stores drop one that arrives after 20 s`,
@@ -151,15 +152,18 @@ export async function encodeMessage(
       : undefined
   }
   const encode = async (isRenewal: boolean): Promise<EncodedMessage> => {
-    signal.throwIfAborted()
+    deadline.throwIfAborted()
     let final: WakuMessage = { ...message, timestamp }
     if (proof !== undefined) {
       final = {
         ...final,
-        rateLimitProof: copyBytes(await proof(final, pubsubTopic, { signal, isRenewal }))
+        rateLimitProof: copyBytes(
+          await proof(final, pubsubTopic, { signal: deadline.signal, isRenewal })
+        )
       }
       assertMessage(final, settings.maxMessageBytes)
     }
+    await sender?.beforeSend?.(final, pubsubTopic)
     return {
       contentTopic,
       info: { messageHash: messageHash(pubsubTopic, final), pubsubTopic, timestamp },
@@ -167,7 +171,6 @@ export async function encodeMessage(
       hasProof: Boolean(final.rateLimitProof?.length),
       checkAge,
       checkArrival,
-      restamp: () => encodeMessage(message, network, options, settings, signal),
       renewProof: () => encode(true)
     }
   }

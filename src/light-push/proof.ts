@@ -44,11 +44,11 @@ export function assertProver(proof: unknown): void {
 
 /** Throws what the prover throws, or an error with `waitUntilMs` if it has no quota. */
 export async function prepareProver(
-  proof: RateLimitProver,
+  proof: RateLimitProver | undefined,
   signal: AbortSignal,
   nowMs: number
 ): Promise<void> {
-  const waitUntilMs = toWaitUntilMs(await proof.prepare?.({ signal, nowMs }))
+  const waitUntilMs = toWaitUntilMs(await proof?.prepare?.({ signal, nowMs }))
   if (waitUntilMs !== undefined) {
     const error = new LimitExceededError('the quota of rate limit proofs is used up', 0)
     throw Object.assign(error, { waitUntilMs })

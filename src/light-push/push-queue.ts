@@ -1,47 +1,38 @@
-import { createPaces, Pace, type PaceOf } from '../peers/pace.ts'
+import { Semaphore } from '../lib/concurrency.ts'
+import { createPaces, type PaceOf } from '../peers/pace.ts'
 import type { Clock } from '../peers/rate-limit.ts'
-import type { ServicePeer } from '../peers/service-peers.ts'
+import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import type { PushAttempt } from './result.ts'
 
 /** How many pushes look for a node at a time. The others choose later, when they know better which nodes are busy. */
 const MAX_CHOOSING = 16
 
-/** What the pushes of one client share while they wait for their first turn at a node. */
+/** What the pushes of one light node share before they have chosen a node. */
 export class PushQueue {
   readonly paceOf: PaceOf
-  readonly choosing: Pace
+  readonly choosing = new Semaphore(MAX_CHOOSING, Infinity)
+  /** For small pushes, while large ones fill the other line and are refused. */
+  readonly passing = new Semaphore(MAX_CHOOSING, Infinity)
   /** Keeps timestamps from ageing in the queue of a prover. */
-  readonly proving: Pace
+  readonly proving = new Semaphore(1, Infinity)
   /** How long the last two proofs took, newest first, in milliseconds. */
   proofsMs: readonly number[] = []
-  /** When the last one was finished, in milliseconds since the Unix epoch. */
+  /** When the last one was finished. */
   provedAtMs = -Infinity
-  /** Nodes that could not be reached since the client was last idle. */
+  /** Nodes that could not be reached since there was last no push. */
   readonly #unreachable = new Set<string>()
   #pushes = 0
 
-  constructor(clock: Clock) {
+  constructor(clock?: Clock) {
     this.paceOf = createPaces(clock)
-    this.choosing = new Pace(MAX_CHOOSING, Infinity, clock)
-    this.proving = new Pace(1, Infinity, clock)
   }
 
-  /** Counts a push until it ends. */
-  async during<T>(push: () => Promise<T>): Promise<T> {
-    this.#pushes++
-    try {
-      return await push()
-    } finally {
-      if (--this.#pushes === 0) {
-        this.#unreachable.clear()
-      }
+  /** Counts a push that begins, or one that ends. */
+  count(change: 1 | -1): void {
+    this.#pushes += change
+    if (this.#pushes === 0) {
+      this.#unreachable.clear()
     }
-  }
-
-  /** Tells the waiting pushes that an earlier one is moving. */
-  moved(): void {
-    this.choosing.moved()
-    this.proving.moved()
   }
 
   /** Leaves out dead nodes while a working one is only busy, because each push of a burst would lose time on them. */
@@ -56,7 +47,15 @@ export class PushQueue {
       this.#unreachable.add(peerId)
     } else if (status === 'published') {
       this.#unreachable.delete(peerId)
-      this.moved()
     }
   }
+}
+
+const QUEUES = /* @__PURE__ */ new WeakMap<ServicePeers, PushQueue>()
+
+/** Returns the queue that all clients of some service peers share, so that their pushes keep their order. */
+export function queueOf(servicePeers: ServicePeers): PushQueue {
+  const queue = QUEUES.get(servicePeers) ?? new PushQueue()
+  QUEUES.set(servicePeers, queue)
+  return queue
 }

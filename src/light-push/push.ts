@@ -1,221 +1,405 @@
-import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
+import { hasErrorCode, NoUsablePeerError, type PeerFailure, TimeoutError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
 import { definedOnly } from '../lib/checks.ts'
-import { withDeadline } from '../lib/deadline.ts'
+import { type Caller, Deadline } from '../lib/deadline.ts'
 import { hedge } from '../lib/hedge.ts'
 import { report } from '../lib/listeners.ts'
-import { markProgress, watchProgress } from '../lib/progress.ts'
 import type { WakuMessage } from '../message/message.ts'
-import { askNode, type Slot, toCause, toStatus } from './attempt.ts'
+import type { NetworkConfig } from '../message/topics.ts'
+import { type Turn, takePlace } from '../peers/pace.ts'
+import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import { askNode, isPermanent, type Slot, toCause, toStatus, toUnsent } from './attempt.ts'
 import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
-import { toDeprecatedProgress } from './deprecated.ts'
-import type { findInStore } from './look-up.ts'
-import type { LightPushComponents, PushOptions, PushSettings } from './options.ts'
-import type { EncodedMessage } from './prepare.ts'
-import { isProofRefused, isProofTaken, toProofHint, toWaitUntilMs } from './proof.ts'
-import type { PushResult } from './result.ts'
-import { Turns } from './turns.ts'
+import type { Confirmation } from './confirmation.ts'
+import { toDeprecatedProgress, toTimeLeft } from './deprecated.ts'
+import type { PushOptions, PushSettings } from './options.ts'
+import { type EncodedMessage, encodeMessage } from './prepare.ts'
+import { isProofRefused, isProofTaken, prepareProver, toProofHint, toWaitUntilMs } from './proof.ts'
+import type { PushAttempt, PushResult } from './result.ts'
 
-/** How often a message must be missing in the store before it counts as not stored. */
-const MAX_LOOKUPS = 4
+/** A prover without `prepare` gets several messages at a time if it is faster than this, in milliseconds. */
+const QUICK_PROOF_MS = 1_000
 
-/** The look-up is passed in, so that it is only in the bundles of clients that can confirm a message. */
-type PushComponents = LightPushComponents & { readonly findInStore?: typeof findInStore }
+/** What a push is doing. With `redundancy`, it has one state for each node that must accept the message. */
+type State =
+  /** Waits behind earlier pushes. */
+  | { readonly name: 'queued' }
+  /** Waits for the network and a connection. */
+  | { readonly name: 'connecting'; readonly hasPaused?: boolean }
+  /** Waits for the prover to be free and ready. */
+  | { readonly name: 'proving' }
+  /** Picks the next node, a pause, or the end. */
+  | { readonly name: 'choosing'; readonly hasPaused?: boolean | undefined }
+  /** Waits for a turn in that node's queue. */
+  | { readonly name: 'waiting'; readonly peer: ServicePeer; readonly hasPaused: boolean }
+  /** Sets the timestamp and makes the proof, as late as possible. */
+  | { readonly name: 'stamping'; readonly slot: Slot }
+  /** Asks the node, and a second one if it is silent. */
+  | { readonly name: 'sending'; readonly slot: Slot; readonly message: EncodedMessage }
+  | { readonly name: 'pausing'; readonly pauseMs: number; readonly next: State }
+  /** Asks a store node for a message that may have been sent, before it is sent again. */
+  | { readonly name: 'checking'; readonly hasPaused: true }
+  | { readonly name: 'done' }
 
-/** One call of {@link LightPushClient.push}. */
+const DONE: State = { name: 'done' }
+
+/** One call of {@link LightPushClient.push}. Nothing else changes its state. */
 export class Push {
-  readonly #components: PushComponents
+  readonly #peers: ServicePeers & Partial<ManagedServicePeers>
   readonly #settings: PushSettings
   readonly #options: PushOptions
+  readonly #draft: WakuMessage
+  readonly #confirmation: Confirmation | undefined
+  readonly #protocols: readonly string[]
+  readonly #place = takePlace()
+  readonly #startedAtMs: number
   readonly #timeoutMs: number
-  /** Aborted when the push ends. */
-  readonly #ended = new AbortController()
-  /** Aborted when a node has published the message. */
-  readonly #published = new AbortController()
+  readonly #deadline: Deadline
+  readonly #timeLeftMs: () => number
+  /** Comes when a node has published the message, and ends all pauses. */
+  readonly #published = new Deadline()
   readonly #log: AttemptLog
-  readonly #turns: Turns
+  /** Nodes that failed before there was a network or a connection. */
+  readonly #failures: PushAttempt[] = []
+  /** Given back when the push ends, in case it has not used them. */
+  readonly #turns: Turn[] = []
+  #state: State = { name: 'queued' }
+  #network: NetworkConfig | undefined
   #mayAskSecond = true
   #pauses = 0
+  /** The message with its latest timestamp. */
+  #message: EncodedMessage | undefined
+  /** The message to send, which may still be getting a new timestamp or proof. */
+  #encoding: Promise<EncodedMessage> | undefined
+  /** How many attempts came before the latest timestamp. */
+  #stampedAfter = 0
+  #isRestamped = false
+  #isProofRenewed = false
   /** Why the message is, or may be, too old for stores. */
   #tooOld: Error | undefined
-  #message: EncodedMessage | undefined
-  /** The message with a new proof, once the first one was refused. */
-  #renewed: Promise<EncodedMessage> | undefined
-  /** The message with a new timestamp, and how many attempts came before it. */
-  #restamped: { readonly message: Promise<EncodedMessage>; readonly after: number } | undefined
-  #isStored: boolean | undefined
 
+  /** @throws {@link InvalidArgumentError} for an invalid signal or timeout */
   constructor(
-    components: PushComponents,
+    peers: ServicePeers,
     settings: PushSettings,
     options: PushOptions,
-    draft: WakuMessage
+    draft: WakuMessage,
+    confirmation?: Confirmation
   ) {
-    this.#components = components
+    const { signal, sender, timeoutMs = settings.given.timeoutMs } = options
+    this.#peers = peers
     this.#settings = settings
     this.#options = options
-    this.#timeoutMs = options.timeoutMs ?? settings.timeoutMs
+    this.#draft = draft
+    this.#confirmation = confirmation
+    this.#protocols = settings.protocols.map(({ protocol }) => protocol)
+    this.#startedAtMs = settings.clock.now()
+    this.#timeoutMs = timeoutMs ?? settings.timeoutMs
+    const limit = { signal, timeoutMs: sender ? undefined : timeoutMs }
+    this.#deadline = Deadline.start('push', limit, this.#timeoutMs)
+    this.#timeLeftMs = toTimeLeft(this.#deadline, settings.clock)
     this.#log = new AttemptLog(options, settings)
-    this.#turns = new Turns({
-      servicePeers: components.servicePeers,
-      settings,
-      options,
-      draft,
-      log: this.#log,
-      timeoutMs: this.#timeoutMs,
-      signal: this.#ended.signal,
-      published: this.#published.signal
-    })
   }
 
   /** See {@link LightPushClient.push}. */
   async run(): Promise<PushResult> {
-    const { signal, outbox, timeoutMs = this.#settings.given.timeoutMs } = this.#options
-    const given = { signal, timeoutMs: outbox ? undefined : timeoutMs }
+    const log = this.#log
     let error: unknown
+    this.#settings.queue.count(1)
     try {
-      await withDeadline('push', given, this.#timeoutMs, async (inner) => {
-        inner.addEventListener('abort', () => this.#ended.abort(inner.reason))
-        watchProgress(this.#ended.signal, () => {
-          if (given.timeoutMs === undefined) {
-            this.#turns.sinceMs = this.#settings.now()
-          }
-          markProgress(inner)
-          this.#settings.queue.moved()
-        })
-        await this.#run()
+      await this.#deadline.run(async (deadline) => {
+        await this.#walk(this.#state)
+        await Promise.all(log.running.values())
+        if (this.#message !== undefined && toStatus(log.ended) !== 'failed') {
+          await this.#confirmation?.run(this.#message, log.ended, deadline.signal)
+        }
       })
     } catch (reason) {
-      this.#ended.abort(reason)
-      await Promise.all(this.#log.running.values())
-      const isSent = this.#log.ended.some((attempt) => attempt.reason !== 'not-sent')
+      error = reason
+      this.#deadline.abort(reason)
+      await Promise.all(log.running.values())
+      const isSent = log.ended.some((attempt) => attempt.reason !== 'not-sent')
       const isOutcome =
-        (hasErrorCode(reason, 'ERR_TIMEOUT', 'ERR_NO_USABLE_PEER') ||
-          toWaitUntilMs(reason) !== undefined) &&
-        !signal?.aborted
-      if (!isSent && !isOutcome) {
+        hasErrorCode(reason, 'ERR_TIMEOUT', 'ERR_NO_USABLE_PEER') ||
+        toWaitUntilMs(reason) !== undefined
+      if (!isSent && (!isOutcome || this.#options.signal?.aborted)) {
         throw reason
       }
-      error = reason
-      this.#turns.addFailuresOf(reason)
+      this.#addFailuresOf(reason)
     } finally {
-      this.#turns.release()
+      this.#release()
+      this.#settings.queue.count(-1)
     }
     return this.#toResult(error)
   }
 
-  async #run(): Promise<void> {
-    const { confirm, redundancy = 1 } = this.#options
-    const { message, slot } = await this.#turns.prepare()
-    this.#announce(message)
-    const peers = this.#turns.candidates
-    if (peers.length === 0) {
-      throw new NoUsablePeerError([])
-    }
-    const count = Math.min(peers.length, Math.ceil(redundancy))
-    await Promise.all(
-      Array.from({ length: count }, (_, index) => this.#askNodes(index === 0 ? slot : undefined))
-    )
-    await Promise.all(this.#log.running.values())
-    if (confirm === 'stored' && toStatus(this.#log.ended) !== 'failed') {
-      await this.#confirm()
+  /** Goes from state to state, until one node has accepted the message or nothing is left to try. */
+  async #walk(state: State): Promise<void> {
+    while (state.name !== 'done') {
+      this.#state = state
+      try {
+        this.#deadline.throwIfAborted()
+        state = await this.#step(state)
+      } catch (error) {
+        state = this.#recover(error)
+      }
     }
   }
 
-  #announce(message: EncodedMessage): EncodedMessage {
-    this.#ended.signal.throwIfAborted()
+  #step(state: Exclude<State, { name: 'done' }>): State | Promise<State> {
+    switch (state.name) {
+      case 'queued':
+        return this.#queue()
+      case 'connecting':
+        return this.#connect(state.hasPaused)
+      case 'proving':
+        return this.#waitForProver()
+      case 'choosing':
+        return this.#choose(state.hasPaused === true)
+      case 'waiting':
+        return this.#take(state.peer, this.#deadline).then((slot) =>
+          slot ? { name: 'stamping', slot } : { name: 'connecting', hasPaused: state.hasPaused }
+        )
+      case 'stamping':
+        return this.#stamp(state.slot)
+      case 'sending':
+        return this.#send(state.slot, state.message)
+      case 'pausing':
+        return this.#pause(state.pauseMs).then(() => (this.#published.aborted ? DONE : state.next))
+      case 'checking':
+        return this.#check()
+    }
+  }
+
+  /** Before there is a message, a pause may bring a node or a new quota of proofs. Throws any other error. */
+  #recover(error: unknown): State {
+    const waitUntilMs = toWaitUntilMs(error)
+    if (this.#deadline.aborted) {
+      this.#release() // The step may have got a turn after the push had ended.
+    }
+    if (this.#deadline.aborted || this.#message !== undefined) {
+      throw error
+    }
+    if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
+      const pauseMs = backoffMs(this.#settings, this.#pauses++)
+      const canHelp = error.failures.some((failure) => !isPermanent(failure.error))
+      if (canHelp && this.#pauses < this.#log.left && pauseMs < this.#timeLeftMs()) {
+        this.#addFailuresOf(error)
+        return { name: 'pausing', pauseMs, next: { name: 'connecting' } }
+      }
+    } else if (waitUntilMs !== undefined && this.#options.sender === undefined) {
+      const pauseMs = Math.max(this.#settings.minBackoffMs, waitUntilMs - this.#settings.now())
+      if (pauseMs < this.#timeLeftMs()) {
+        this.#release()
+        return { name: 'pausing', pauseMs, next: { name: 'queued' } }
+      }
+    }
+    throw error
+  }
+
+  async #queue(): Promise<State> {
+    const { choosing, passing, paceOf } = this.#settings.queue
+    const mayPass =
+      choosing.isFull &&
+      this.#candidates.some((peer) => paceOf(peer).letsPass(this.#draft.payload.length))
+    await (mayPass ? passing : choosing).enter(this.#deadline)
+    return { name: 'connecting' }
+  }
+
+  async #connect(hasPaused: boolean | undefined): Promise<State> {
+    const peers = this.#peers
+    const { proof, sender } = this.#options
+    const { signal } = this.#deadline
+    this.#network ??= await peers.network(signal)
+    await peers.waitForConnection?.(signal, this.#protocols)
+    if (
+      this.#message === undefined &&
+      (proof ?? sender?.beforeSend) &&
+      peers.isConnected === false
+    ) {
+      await peers.connect?.(signal) // A proof uses up quota, sent or not, and a sender takes its message for sent.
+    }
+    const isFirst = this.#message === undefined && !this.#settings.queue.proving.has(this.#deadline)
+    return isFirst && this.#needsProver ? { name: 'proving' } : { name: 'choosing', hasPaused }
+  }
+
+  /** A sender limits its own pushes, and may repeat a proof that it has. */
+  get #needsProver(): boolean {
+    const { proof, sender } = this.#options
+    return proof !== undefined && (sender === undefined || proof.prepare !== undefined)
+  }
+
+  async #waitForProver(): Promise<State> {
+    const { proof, sender = this.#settings } = this.#options
+    this.#release()
+    await this.#settings.queue.proving.enter(this.#deadline)
+    await prepareProver(proof, this.#deadline.signal, sender.now())
+    return { name: 'choosing' }
+  }
+
+  #choose(hasPaused: boolean): State {
+    const log = this.#log
+    const candidates = this.#candidates
+    if (candidates.length === 0 && this.#message === undefined) {
+      throw new NoUsablePeerError([])
+    }
+    const peer = log.next(candidates)
+    const tooOld = peer && !this.#mayRestamp && this.#message?.checkAge()
+    this.#tooOld ??= tooOld || undefined
+    if (peer === undefined || tooOld) {
+      return DONE
+    }
+    const attempts = log.at(peer)
+    const mustPause = !hasPaused && !attempts.every(isRateLimited)
+    const pauseMs = mustPause ? backoffMs(this.#settings, this.#pauses++) : 0
+    const waitMs = Math.max(pauseMs, this.#waitMs(peer))
+    const isRetry = this.#message !== undefined || log.ended.length > 0
+    if (isRetry && (waitMs >= this.#timeLeftMs() || (waitMs > 0 && this.#published.aborted))) {
+      return DONE
+    }
+    if (mustPause) {
+      const name = attempts.some(isUnknown) ? 'checking' : 'connecting'
+      return { name: 'pausing', pauseMs, next: { name, hasPaused: true } }
+    }
+    log.waiting.add(peer)
+    return { name: 'waiting', peer, hasPaused }
+  }
+
+  /** Waits for a turn at a node. Returns undefined if another node may be the better choice now. */
+  async #take(peer: ServicePeer, caller: Deadline | AbortSignal): Promise<Slot | undefined> {
+    const pace = this.#settings.queue.paceOf(peer)
+    const callers: Caller[] = [caller]
+    if (peer.pace === undefined && peer.retryAfterMs && !pace.isLimited) {
+      await this.#pause(this.#waitMs(peer)) // The app's own service peers know of a limit.
+    } else if (this.#waitMs(peer) > 0) {
+      this.#reportPause(this.#waitMs(peer))
+      callers.push(this.#published)
+    }
+    const waiting = new Deadline(callers)
+    const ticket = {
+      place: this.#place,
+      bytes: () => this.#draft.payload.length,
+      onRefusal: () => this.#candidates.length > 1 && waiting.abort(null)
+    }
+    try {
+      const turn = await pace.enter(ticket, waiting)
+      this.#turns.push(turn)
+      return { peer, turn }
+    } catch (error) {
+      this.#log.waiting.delete(peer)
+      if (caller.aborted || hasErrorCode(error, 'ERR_CLOSED')) {
+        throw error
+      }
+      if (!waiting.aborted) {
+        this.#log.ended.push(
+          toUnsent({ peerId: peer.peerId, error: error as Error }, this.#settings.now())
+        )
+      }
+      return undefined
+    } finally {
+      waiting.close()
+    }
+  }
+
+  async #stamp(slot: Slot): Promise<State> {
+    const current = this.#message
+    if (current === undefined || (current.checkAge() && this.#mayRestamp)) {
+      this.#isRestamped = current !== undefined
+      this.#encoding = this.#encode()
+    } else if (this.#log.outdated.size > 0 && !this.#isProofRenewed && !current.checkAge()) {
+      this.#isProofRenewed = true
+      this.#encoding = current.renewProof()
+    }
+    const message = (await this.#encoding) as EncodedMessage
+    const tooOld = message.checkAge()
+    if (tooOld !== undefined) {
+      this.#tooOld ??= tooOld
+      slot.turn.cancel()
+      return DONE
+    }
+    const sending: State = { name: 'sending', slot, message }
+    const { redundancy = 1 } = this.#options
+    if (current !== undefined || redundancy <= 1) {
+      return sending
+    }
+    const length = Math.min(this.#candidates.length, Math.ceil(redundancy)) - 1
+    const others = Array.from({ length }, (): State => ({ name: 'connecting' }))
+    await Promise.all([sending, ...others].map((state) => this.#walk(state)))
+    return DONE
+  }
+
+  /** A message that no node has read may get a new timestamp. With a proof, that is done once. A sender does it by itself. */
+  get #mayRestamp(): boolean {
+    const { ended, running } = this.#log
+    const { sender, proof } = this.#options
+    return (
+      sender === undefined &&
+      !(proof && this.#isRestamped) &&
+      running.size === 0 &&
+      ended.every((attempt) => isRateLimited(attempt) || attempt.reason === 'not-sent') &&
+      ended.length > this.#stampedAfter
+    )
+  }
+
+  /** Gives the message a timestamp and a proof, and lets the next push go on. */
+  async #encode(): Promise<EncodedMessage> {
+    const { queue, clock } = this.#settings
+    const deadline = this.#deadline
+    const isProving = queue.proving.has(deadline)
+    const [last = Infinity, before = 0] = queue.proofsMs // The first proof may include a warm-up.
+    if (
+      isProving &&
+      queue.provedAtMs > this.#startedAtMs &&
+      1.5 * Math.min(last, before) >= this.#timeLeftMs()
+    ) {
+      const message = 'the push has no time left for a proof'
+      throw Object.assign(new TimeoutError('push', this.#timeoutMs), { message })
+    }
+    if (last < QUICK_PROOF_MS && this.#options.proof?.prepare === undefined) {
+      queue.proving.leave(deadline)
+    }
+    const startedAtMs = clock.now()
+    const network = this.#network as NetworkConfig
+    this.#stampedAfter = this.#log.ended.length
+    const message = await encodeMessage(
+      this.#draft,
+      network,
+      this.#options,
+      this.#settings,
+      deadline
+    )
+    if (isProving) {
+      queue.provedAtMs = clock.now()
+      queue.proofsMs = [queue.provedAtMs - startedAtMs, ...queue.proofsMs.slice(0, 1)]
+      queue.proving.renew()
+    }
+    deadline.throwIfAborted()
+    this.#leaveQueue()
     this.#message = message
     report(this.#options.onProgress, { type: 'light-push:prepared', detail: message.info })
     report(this.#options.onProgress, toDeprecatedProgress(message.info))
     return message
   }
 
-  /** Asks one node after the other until one accepts the message or nothing is left to try. */
-  async #askNodes(first: Slot | undefined): Promise<void> {
-    const log = this.#log
-    const { signal } = this.#ended
-    for (let slot = first ?? (await this.#nextSlot()); slot !== undefined; ) {
-      const current = slot
-      const message = await this.#toCurrent()
-      signal.throwIfAborted()
-      const tooOld = message.checkAge()
-      if (tooOld !== undefined) {
-        this.#tooOld ??= tooOld
-        current.turn.cancel()
-        return
-      }
-      const isPublished = await hedge(
-        (inner) => this.#ask(current, message, inner),
-        this.#mayAskSecond ? (inner) => this.#askSecond(message, inner) : undefined,
-        { signal }
-      )
-      // after a success elsewhere, "unknown" often means that the node has the message already
-      if (isPublished || (this.#published.signal.aborted && log.at(current.peer).some(isUnknown))) {
-        return
-      }
-      slot = await this.#nextSlot()
-    }
-  }
-
-  /** Chooses the next node and waits for it. Returns undefined if nothing is left to try. */
-  async #nextSlot(): Promise<Slot | undefined> {
-    const turns = this.#turns
-    const published = this.#published.signal
-    for (let hasPaused = false; ; ) {
-      await this.#components.servicePeers.waitForConnection?.(this.#ended.signal, turns.protocols)
-      this.#ended.signal.throwIfAborted()
-      const peer = this.#log.next(turns.candidates)
-      const tooOld = peer && !this.#mayRestamp && this.#message?.checkAge()
-      this.#tooOld ??= tooOld || undefined
-      if (peer === undefined || tooOld) {
+  async #send(slot: Slot, message: EncodedMessage): Promise<State> {
+    const askSecond = async (signal: AbortSignal): Promise<true | undefined> => {
+      this.#mayAskSecond = false // Later attempts of this push are not hedged.
+      const peer = this.#log.next(this.#candidates)
+      if (peer === undefined || this.#waitMs(peer) > 0) {
         return undefined
       }
-      const attempts = this.#log.at(peer)
-      const mustPause = !hasPaused && !attempts.every(isRateLimited)
-      const pauseMs = mustPause ? backoffMs(this.#settings, this.#pauses++) : 0
-      const waitMs = Math.max(pauseMs, turns.waitMs(peer))
-      if (waitMs > 0 && (published.aborted || !turns.hasTimeFor(waitMs))) {
-        return undefined
-      }
-      if (mustPause) {
-        await turns.pause(pauseMs)
-        if (published.aborted || (attempts.some(isUnknown) && (await this.#lookUp()))) {
-          return undefined
-        }
-        hasPaused = true
-        continue // another node may be the best one now
-      }
-      const slot = await turns.take(peer)
-      if (slot !== undefined) {
-        return slot
-      }
+      this.#log.waiting.add(peer)
+      const second = await this.#take(peer, signal)
+      return second && (await this.#ask(second, message, signal))
     }
-  }
-
-  /** A message that no node has read may get a new timestamp. With a proof, that is done once. */
-  get #mayRestamp(): boolean {
-    const { ended, running } = this.#log
-    const { outbox, proof } = this.#options
-    return (
-      outbox === undefined &&
-      !(proof && this.#restamped) &&
-      running.size === 0 &&
-      ended.every((attempt) => isRateLimited(attempt) || attempt.reason === 'not-sent') &&
-      ended.length > (this.#restamped?.after ?? 0)
+    const isPublished = await hedge(
+      (signal) => this.#ask(slot, message, signal),
+      this.#mayAskSecond ? askSecond : undefined,
+      { signal: this.#deadline.signal }
     )
-  }
-
-  /** Returns the message to send now, with a new timestamp or proof if it needs one. */
-  async #toCurrent(): Promise<EncodedMessage> {
-    const first = this.#message as EncodedMessage
-    if (first.checkAge() && this.#mayRestamp) {
-      const message = first.restamp().then((fresh) => this.#announce(fresh))
-      this.#restamped = { message, after: this.#log.ended.length }
-      this.#renewed &&= message
-    } else if (this.#log.outdated.size > 0 && !first.checkAge()) {
-      this.#renewed ??= first.renewProof()
-    }
-    return await (this.#renewed ?? this.#restamped?.message ?? first)
+    // After a success elsewhere, "unknown" often means that the node has the message already.
+    const isKnown = this.#published.aborted && this.#log.at(slot.peer).some(isUnknown)
+    return isPublished || isKnown ? DONE : { name: 'connecting' }
   }
 
   /**
@@ -230,7 +414,7 @@ export class Push {
     const log = this.#log
     report(onProgress, { type: 'light-push:attempt', detail: { peerId: peer.peerId } })
     const asking = askNode(slot, message, {
-      servicePeers: this.#components.servicePeers,
+      servicePeers: this.#peers,
       settings: this.#settings,
       signal,
       mayBeKnown: () => toStatus(log.ended) !== 'failed'
@@ -238,7 +422,7 @@ export class Push {
       log.running.delete(peer)
       log.ended.push(ended)
       this.#settings.queue.report(ended)
-      if (ended.status !== 'failed' && !this.#published.signal.aborted) {
+      if (ended.status !== 'failed' && !this.#published.aborted) {
         this.#tooOld = message.checkArrival(ended)
       }
       report(onProgress, { type: 'light-push:attempted', detail: ended })
@@ -250,83 +434,93 @@ export class Push {
     if (hasErrorCode(attempt.error, 'ERR_CLOSED')) {
       throw attempt.error
     }
-    const isFirstProof = message.hasProof && this.#renewed === undefined
+    const isFirstProof = message.hasProof && !this.#isProofRenewed
     if (isFirstProof && isProofRefused(attempt) && !log.at(peer).some(isProofTaken)) {
       log.outdated.add(attempt)
     }
     if (attempt.status !== 'published') {
       return undefined
     }
-    this.#published.abort(attempt) // Without a reason, it would create a costly error.
+    this.#published.abort(null) // Without a reason, it would create a costly error.
     return true
   }
 
-  /** Asks a second node while the first is silent. Later attempts of this push are not hedged. */
-  async #askSecond(message: EncodedMessage, signal: AbortSignal): Promise<true | undefined> {
-    this.#mayAskSecond = false
-    const peer = this.#log.next(this.#turns.candidates)
-    const slot =
-      peer && this.#turns.waitMs(peer) === 0 ? await this.#turns.take(peer, signal) : undefined
-    return slot && (await this.#ask(slot, message, signal))
+  /** Waits, at most until a node has published the message. */
+  async #pause(pauseMs: number): Promise<void> {
+    this.#reportPause(pauseMs)
+    await new Deadline([this.#deadline, this.#published])
+      .run(({ signal }) => this.#settings.sleep(pauseMs, signal))
+      .catch(() => this.#deadline.throwIfAborted())
   }
 
-  /** Looks the message up several times, with growing pauses, until the store has it. */
-  async #confirm(): Promise<void> {
-    let absences = 0
-    for (let count = 0; count < MAX_LOOKUPS && this.#isStored !== true; count++) {
-      await this.#settings.sleep(backoffMs(this.#settings, count), this.#ended.signal)
-      absences += (await this.#lookUp()) === false ? 1 : 0
-    }
-    if (absences === MAX_LOOKUPS) {
-      this.#isStored = false
+  #reportPause(pauseMs: number): void {
+    report(this.#options.onProgress, { type: 'light-push:pause', detail: { pauseMs } })
+  }
+
+  async #check(): Promise<State> {
+    const message = this.#message as EncodedMessage
+    const isStored = await this.#confirmation?.lookUp(
+      message,
+      this.#log.ended,
+      this.#deadline.signal
+    )
+    return isStored ? DONE : { name: 'connecting', hasPaused: true }
+  }
+
+  get #candidates(): readonly ServicePeer[] {
+    return this.#settings.queue.select(this.#peers.candidates(this.#protocols))
+  }
+
+  /** How long a node must be left alone because of its rate limit, in milliseconds. */
+  #waitMs(peer: ServicePeer): number {
+    const { queue, maxBackoffMs } = this.#settings
+    const pace = queue.paceOf(peer)
+    return pace.letsPass(this.#draft.payload.length)
+      ? 0
+      : Math.max(pace.retryAfterMs, Math.min(peer.retryAfterMs ?? 0, maxBackoffMs))
+  }
+
+  #leaveQueue(): void {
+    const { choosing, passing, proving } = this.#settings.queue
+    for (const line of [choosing, passing, proving]) {
+      line.leave(this.#deadline)
     }
   }
 
-  /** Returns whether a store node has the message, or undefined if no node answers or no confirmation was requested. */
-  async #lookUp(): Promise<boolean | undefined> {
-    const { store, findInStore } = this.#components
-    if (!store || !findInStore || this.#options.confirm !== 'stored') {
-      return undefined
+  #release(): void {
+    this.#leaveQueue()
+    this.#log.waiting.clear()
+    this.#turns.splice(0).forEach((turn) => turn.cancel())
+  }
+
+  /** Records the nodes that were not asked because of an error. */
+  #addFailuresOf(error: unknown): void {
+    let failures: readonly PeerFailure[] = []
+    if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
+      failures = error.failures
+    } else if (this.#state.name === 'connecting' && this.#network === undefined) {
+      failures = this.#peers.candidates().map(({ peerId }) => ({ peerId, error: error as Error }))
     }
-    const { contentTopic, info } = this.#message as EncodedMessage
-    const { signal } = this.#ended
-    try {
-      const found = await findInStore(store, [contentTopic], [info], {
-        pushedTo: this.#log.ended.flatMap(({ status, peerId }) =>
-          status === 'failed' ? [] : peerId
-        ),
-        timeoutMs: this.#settings.given.attemptTimeoutMs,
-        defaultTimeoutMs: this.#settings.attemptTimeoutMs,
-        signal
-      })
-      if (found.size > 0) {
-        this.#isStored = true
-      }
-      return found.size > 0
-    } catch (error) {
-      signal.throwIfAborted()
-      if (hasErrorCode(error, 'ERR_CLOSED')) {
-        throw error
-      }
-      return undefined
-    }
+    const { now, clock } = this.#settings
+    const startedAtMs = Math.round(now() - (clock.now() - this.#startedAtMs))
+    this.#failures.push(...failures.map((failure) => toUnsent(failure, startedAtMs)))
   }
 
   #toResult(ending: unknown): PushResult {
     const { ended } = this.#log
-    const status = this.#isStored === true ? 'published' : toStatus(ended)
+    const stored = this.#confirmation?.stored
+    const status = stored === true ? 'published' : toStatus(ended)
     const counts = ended.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
     const isPublished = status === 'published'
     const hint = isPublished ? undefined : toProofHint(ended, this.#message?.hasProof === true)
-    const tooOld = this.#isStored ? undefined : this.#tooOld
+    const tooOld = stored === true ? undefined : this.#tooOld
     const error = ending ?? tooOld ?? (isPublished ? undefined : toCause(ended))
-    const isLookedUp = this.#options.confirm === 'stored' && status !== 'failed'
     return {
       status,
       ...this.#message?.info,
       ...(counts.length > 0 && { relayPeerCount: Math.max(...counts) }),
-      ...(isLookedUp && { stored: this.#isStored ?? 'unknown' }),
-      attempts: [...this.#turns.failures, ...ended],
+      ...(stored !== undefined && status !== 'failed' && { stored }),
+      attempts: [...this.#failures, ...ended],
       ...definedOnly({ error, hint, waitingUntilMs: toWaitUntilMs(error) })
     }
   }

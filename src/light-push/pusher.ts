@@ -29,8 +29,8 @@ export function createPusher(
   const settings = createSettings(components, init)
   return {
     async push(message, options = {}) {
-      const push = new Push(components, settings, options, copyMessage(message, settings))
-      return await settings.queue.during(() => push.run())
+      const draft = copyMessage(message, settings)
+      return await new Push(components.servicePeers, settings, options, draft).run()
     }
   }
 }

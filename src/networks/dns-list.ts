@@ -134,7 +134,7 @@ async function lookUp(
     return text
   })
   try {
-    const text = await withDeadline('lookup', { signal }, LOOKUP_TIMEOUT_MS, (inner) =>
+    const text = await withDeadline('lookup', { signal }, LOOKUP_TIMEOUT_MS, ({ signal: inner }) =>
       race(attempts, HEAD_START_MS, inner)
     )
     return { entry, text }

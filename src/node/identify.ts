@@ -12,6 +12,7 @@ import type {
 } from '@libp2p/interface'
 import { concat } from 'uint8arrays/concat'
 import { encodeText } from '../lib/bytes.ts'
+import { timeoutSignal } from '../lib/clock.ts'
 import { createFrames } from '../peers/frames.ts'
 import { type Fields, readFields } from '../wire/protobuf.ts'
 import { writeFields } from '../wire/protobuf-writer.ts'
@@ -74,7 +75,7 @@ export function identify(components: IdentifyComponents): Startable {
   const receive = async (
     stream: Stream,
     connection: Connection,
-    signal = AbortSignal.timeout(TIMEOUT_MS)
+    signal = timeoutSignal(TIMEOUT_MS)
   ): Promise<void> => {
     const frames = createFrames(stream, MAX_MESSAGE_BYTES)
     try {
@@ -116,7 +117,7 @@ export function identify(components: IdentifyComponents): Startable {
       protocolVersion: 'ipfs/0.1.0',
       agentVersion: nodeInfo.userAgent
     }
-    const signal = AbortSignal.timeout(TIMEOUT_MS)
+    const signal = timeoutSignal(TIMEOUT_MS)
     const frames = createFrames(stream, 0)
     await frames.write(writeFields<Identity>(identity, IDENTITY_FIELDS), signal)
     await frames.close(signal)

@@ -1,6 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { ConnectionError, TimeoutError } from '../errors.ts'
-import { MAX_TIMER_MS } from '../lib/deadline.ts'
+import { after, type Cancel, monotonicNow } from '../lib/clock.ts'
 import { linkOf } from '../peers/link.ts'
 
 /** Options of {@link KeepAlive}. */
@@ -27,15 +27,15 @@ export class KeepAlive {
   watch(connection: Connection): void {
     const { intervalMs, timeoutMs } = this.#options
     const link = linkOf(connection)
-    const startedAtMs = performance.now()
-    let timer: ReturnType<typeof setTimeout> | undefined
+    const startedAtMs = monotonicNow()
+    let cancel: Cancel | undefined
     /** Milliseconds until the next ping, or until the current one has failed, if nothing is received before. */
     const dueInMs = (): number => {
       const lastMs = Math.max(startedAtMs, link.heardAtMs, link.pingedAtMs)
       const dueAtMs = link.isPinging
         ? Math.max(lastMs, link.busyUntilMs) + timeoutMs
         : lastMs + intervalMs
-      return dueAtMs - performance.now()
+      return dueAtMs - monotonicNow()
     }
     const onDue = (): void => {
       if (dueInMs() > 0) {
@@ -47,9 +47,8 @@ export class KeepAlive {
       }
     }
     const schedule = (): void => {
-      clearTimeout(timer)
-      const ms = dueInMs()
-      timer = ms <= MAX_TIMER_MS ? setTimeout(onDue, Math.max(0, ms)) : undefined
+      cancel?.()
+      cancel = after(dueInMs(), onDue)
     }
     link.mayPing = intervalMs < Infinity
     link.onPing = (error) => (error === undefined ? schedule() : connection.abort(error))
@@ -57,7 +56,7 @@ export class KeepAlive {
     connection.addEventListener('close', () => {
       this.#connections.delete(connection)
       link.onPing = undefined
-      clearTimeout(timer)
+      cancel?.()
     })
     schedule()
   }

@@ -1,6 +1,7 @@
 import { type MessageStream, UnsupportedProtocolError } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { ProtocolViolationError } from '../errors.ts'
+import { monotonicNow } from '../lib/clock.ts'
 import type { NegotiationState } from '../peers/connection-hooks.ts'
 import { encodeLength } from '../peers/frames.ts'
 
@@ -68,8 +69,8 @@ export class Negotiation {
     this.#stream.onData = (data) => {
       received.append(data)
       const state = toState(received.subarray(), this.#proposal)
-      firstAtMs ??= performance.now()
-      const delayMs = performance.now() - firstAtMs
+      firstAtMs ??= monotonicNow()
+      const delayMs = monotonicNow() - firstAtMs
       this.#replyDelayMs = 2 * delayMs > firstAtMs - this.#sentAtMs ? delayMs : 0
       if (state === 'pending') {
         return
@@ -123,7 +124,7 @@ export class Negotiation {
   /** Records that libp2p has sent the negotiation. */
   markSent(): void {
     if (this.#state === 'unsent') {
-      this.#sentAtMs = performance.now()
+      this.#sentAtMs = monotonicNow()
       this.#state = 'pending'
     }
   }

@@ -1,4 +1,5 @@
 import type { Connection, StreamMuxer } from '@libp2p/interface'
+import { after, type Cancel, monotonicNow } from '../lib/clock.ts'
 import { onRequest } from '../peers/connection-hooks.ts'
 import { linkOf } from '../peers/link.ts'
 import { releaseStream } from '../peers/streams.ts'
@@ -28,7 +29,7 @@ export function releaseAnswers(
   createStream: StreamMuxer['createStream'],
   roundTripMs: number
 ): void {
-  let timer: ReturnType<typeof setTimeout> | undefined
+  let timer: Cancel | undefined
   const fillSegment = async (): Promise<void> => {
     timer = undefined
     const stream = await createStream()
@@ -37,11 +38,11 @@ export function releaseAnswers(
     await releaseStream(connection, stream) // nobody needs the lists
   }
   onRequest(connection, (isPreceded) => {
-    const silentMs = performance.now() - linkOf(connection).heardAtMs
+    const silentMs = monotonicNow() - linkOf(connection).heardAtMs
     if (isPreceded || silentMs < roundTripMs + DELAYED_ACK_MS) {
-      timer ??= setTimeout(() => {
+      timer ??= after(ANSWERED_AFTER_MS, () => {
         fillSegment().catch(() => undefined) // the connection broke
-      }, ANSWERED_AFTER_MS)
+      })
     }
   })
 }

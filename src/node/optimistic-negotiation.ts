@@ -14,6 +14,7 @@ import type {
   Upgrader
 } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { monotonicNowWithSleep } from '../lib/clock.ts'
 import { withDeadline, withSignals } from '../lib/deadline.ts'
 import {
   MAX_SILENCE_MS,
@@ -143,7 +144,7 @@ export class OptimisticNegotiation {
       'handshake',
       { signal: init.signal },
       this.#handshakeTimeoutMs,
-      async (signal) => await upgrader.upgradeOutbound(connection, { ...init, signal })
+      async ({ signal }) => await upgrader.upgradeOutbound(connection, { ...init, signal })
     )
     const { muxer } = attempt
     if (muxer !== undefined) {
@@ -182,7 +183,7 @@ export class OptimisticNegotiation {
           secured: connection,
           protocols: this.#protocolsOf(remotePeer),
           forget: (protocol) => this.#forget(remotePeer, protocol),
-          now: Date.now
+          now: monotonicNowWithSleep
         })
         return muxer
       }

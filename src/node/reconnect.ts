@@ -1,5 +1,6 @@
 import { hasErrorCode, NoUsablePeerError, type PeerFailure } from '../errors.ts'
 import { type PauseSettings, Pauses } from '../lib/backoff.ts'
+import { monotonicNow, wallNow } from '../lib/clock.ts'
 import { until, withSignals } from '../lib/deadline.ts'
 import type { Service } from '../peers/peer.ts'
 import type { ManagedServicePeers, ServicePeer } from '../peers/service-peers.ts'
@@ -15,8 +16,6 @@ export interface ReconnectorOptions extends PauseSettings {
   >
   /** Called when {@link Reconnector.lastError} or {@link Reconnector.nextRetryAtMs} changes. */
   readonly onChange: () => void
-  /** The current time in milliseconds since the Unix epoch. */
-  readonly now: () => number
 }
 
 /** A call that waits for a node that offers a service. */
@@ -75,20 +74,20 @@ export class Reconnector {
 
   /** Runs until the signal is aborted, then rejects with its reason. */
   async run(signal: AbortSignal): Promise<never> {
-    const { peers, now } = this.#options
+    const { peers } = this.#options
     let unstable = 0
     for (let failures = 0; ; ) {
       const { waking } = this.#pauses
       try {
         await this.#connect(signal, waking)
         this.#report(undefined, undefined)
-        const connectedAtMs = now()
+        const connectedAtMs = monotonicNow()
         const isNeeded = (): boolean => !peers.isSettled || this.#requests.size > 0
         await withSignals([signal, waking], (either) => until(peers, isNeeded, either))
         if (peers.isSettled) {
           continue
         }
-        unstable = now() - connectedAtMs < STABLE_MS ? unstable + 1 : 0
+        unstable = monotonicNow() - connectedAtMs < STABLE_MS ? unstable + 1 : 0
         failures = unstable
       } catch (error) {
         signal.throwIfAborted()
@@ -143,8 +142,8 @@ export class Reconnector {
 
   /** Waits. Returns true if it was cut short, by {@link retryNow} or because a call has connected to a node, or lost one. */
   async #pause(ms: number, signal: AbortSignal): Promise<boolean> {
-    const { peers, now } = this.#options
-    this.#report(this.lastError, now() + ms)
+    const { peers } = this.#options
+    this.#report(this.lastError, wallNow() + ms)
     const { isSettled } = peers
     const stopListening = peers.onChange(() => {
       const isOffered = Array.from(this.#requests).some(({ service }) =>

@@ -9,7 +9,8 @@ import {
   type PeerFailure
 } from '../errors.ts'
 import { definedOnly } from '../lib/checks.ts'
-import { assertTimeoutMs, delay, MAX_TIMER_MS, withDeadline, withSignals } from '../lib/deadline.ts'
+import { after, MAX_TIMER_MS } from '../lib/clock.ts'
+import { assertTimeoutMs, delay, withDeadline, withSignals } from '../lib/deadline.ts'
 import { isOffline, Listeners, onOnline } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { CallOptions } from '../options.ts'
@@ -165,8 +166,7 @@ class StartedNode implements LightNode {
       minBackoffMs: timings.minRedialMs,
       maxBackoffMs: timings.maxRedialMs,
       random: Math.random,
-      sleep: delay,
-      now: Date.now
+      sleep: delay
     })
     this.#reportedState = this.state
     const { signal } = this.#closing
@@ -232,7 +232,7 @@ class StartedNode implements LightNode {
   }
 
   async network(options: CallOptions = {}): Promise<NetworkConfig> {
-    return await withDeadline('network', options, NODE_DEFAULTS.networkTimeoutMs, (signal) =>
+    return await withDeadline('network', options, NODE_DEFAULTS.networkTimeoutMs, ({ signal }) =>
       this.servicePeers.network(signal)
     )
   }
@@ -266,7 +266,7 @@ class StartedNode implements LightNode {
   }
 
   async dial(address: string, options: CallOptions = {}): Promise<ServicePeer> {
-    return await withDeadline('dial', options, NODE_DEFAULTS.readyTimeoutMs, (signal) =>
+    return await withDeadline('dial', options, NODE_DEFAULTS.readyTimeoutMs, ({ signal }) =>
       this.servicePeers.dial(address, signal)
     )
   }
@@ -301,11 +301,11 @@ class StartedNode implements LightNode {
     await this.servicePeers.close()
     await this.#reconnecting
     // The host waits for its peers, which may be gone
-    const timer = setTimeout(() => this.#abortConnections(), NODE_DEFAULTS.closeTimeoutMs)
+    const cancel = after(NODE_DEFAULTS.closeTimeoutMs, () => this.#abortConnections())
     try {
       await this.#host.stop()
     } finally {
-      clearTimeout(timer)
+      cancel()
       this.#abortConnections()
       await this.#sockets.close()
       this.#connectionListeners.clear()

@@ -2,6 +2,7 @@ import type { Transport, Upgrader } from '@libp2p/interface'
 import type { webSockets } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { ConnectionError } from '../errors.ts'
+import { after, type Cancel } from '../lib/clock.ts'
 import { withSignals } from '../lib/deadline.ts'
 import { toUrl } from '../peers/addresses.ts'
 import { watchTraffic } from '../peers/connection-hooks.ts'
@@ -108,21 +109,21 @@ export function createSocket(url: string): ClosableSocket {
   ;(socket as { bufferedAmount?: number }).bufferedAmount ??= 0
   const { promise: closed, resolve } = Promise.withResolvers<void>()
   const close = socket.close.bind(socket)
-  let timer: ReturnType<typeof setTimeout> | undefined
+  let cancel: Cancel | undefined
   const terminate = (): void => {
     close()
     destroy()
     resolve()
   }
   socket.addEventListener('close', () => {
-    clearTimeout(timer)
+    cancel?.()
     resolve()
   })
   socket.close = (code, reason) => {
     if (code === ABNORMAL_CLOSURE) {
       terminate()
     } else if (socket.readyState < WebSocket.CLOSING) {
-      timer = setTimeout(terminate, CLOSE_TIMEOUT_MS)
+      cancel = after(CLOSE_TIMEOUT_MS, terminate)
       close(code, reason)
     }
   }

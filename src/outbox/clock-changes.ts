@@ -1,3 +1,4 @@
+import { every, monotonicNow } from '../lib/clock.ts'
 import { toDate } from '../lib/time.ts'
 import { isFinished, type OutboxEntry } from './entry.ts'
 
@@ -12,16 +13,15 @@ export function onClockChange(
   signal: AbortSignal
 ): void {
   signal.throwIfAborted()
-  let knownMs = clock() - performance.now()
-  const timer = setInterval(() => {
-    const offsetMs = clock() - performance.now()
+  let knownMs = clock() - monotonicNow()
+  const cancel = every(CHECK_INTERVAL_MS, () => {
+    const offsetMs = clock() - monotonicNow()
     if (Math.abs(offsetMs - knownMs) > MIN_CHANGE_MS) {
       knownMs = offsetMs
       listener()
     }
-  }, CHECK_INTERVAL_MS)
-  ;(timer as { unref?: () => void }).unref?.() // Otherwise it would keep a Node process running.
-  signal.addEventListener('abort', () => clearInterval(timer))
+  })
+  signal.addEventListener('abort', cancel)
 }
 
 /** Whether store nodes may have dropped an entry's message for its timestamp, and the entry is still worth sending. */

@@ -1,5 +1,7 @@
+import { MAX_ARRIVAL_MS } from '../lib/time.ts'
+
 /** A clock whose messages are not stored is at least this far off, whatever small skew was estimated. */
-const MIN_ERROR_MS = 25_000
+const MIN_ERROR_MS = MAX_ARRIVAL_MS + 5_000
 /** Two corrections that are this close count as the same. */
 const SIMILAR_MS = 5_000
 

@@ -1,5 +1,6 @@
 import { copyBytes } from '../lib/bytes.ts'
 import { definedOnly } from '../lib/checks.ts'
+import { MAX_ARRIVAL_MS } from '../lib/time.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
 import type { PresenceStore } from '../light-push/options.ts'
 import type { StoredMessage } from '../message/message.ts'
@@ -25,7 +26,7 @@ import { type EntryChange, finishEntry, type OutboxSession, saveEntry } from './
  * Store nodes have received a message after this time, or never will. Doubles with each new timestamp, so that a message is sent
  * again with growing pauses.
  */
-const SETTLING_MS = 25_000
+const SETTLING_MS = MAX_ARRIVAL_MS + 5_000
 /** How often a message gets a new timestamp without the app asking for it. */
 const MAX_RESTAMPS = 5
 /** Failed look-ups in a row after which a message that no node has accepted is sent again without asking a store node. */
@@ -161,11 +162,14 @@ export class Delivery {
    */
   async #send(entry: OutboxEntry, previous?: SentMessage): Promise<number | undefined> {
     const { semaphores, settings, signal } = this.#session
-    return await semaphores[entry.ordered === false ? 'unordered' : 'ordered'].run(
-      async () =>
-        previous && !isFresh(entry, settings) ? undefined : await this.#push(entry, previous),
-      signal
-    )
+    const isOrdered = entry.ordered !== false
+    const push = async (): Promise<number | undefined> =>
+      previous && !isFresh(entry, settings) ? undefined : await this.#push(entry, previous)
+    const send = (): Promise<number | undefined> =>
+      semaphores[isOrdered ? 'ordered' : 'unordered'].run(push, signal)
+    return await (isOrdered && entry.sizeBytes >= LARGE_BYTES
+      ? semaphores.large.run(send, signal)
+      : send())
   }
 
   async #push(entry: OutboxEntry, previous: SentMessage | undefined): Promise<number | undefined> {

@@ -224,6 +224,7 @@ export class DurableOutbox {
       pauses: this.#pauses,
       semaphores: {
         ordered,
+        large: new Semaphore(Math.max(1, maxConcurrent - 1), Infinity),
         unordered: maxUnordered ? new Semaphore(maxUnordered, Infinity) : ordered
       },
       nextTimestamp: distinctTimes(this.#settings.clock),

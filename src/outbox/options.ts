@@ -2,6 +2,7 @@ import type { Archive } from '../archive/archive.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { requestBroadcastLock } from '../lib/broadcast-lock.ts'
 import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
+import { wallNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
 import type { Locks } from '../lib/locks.ts'
@@ -19,6 +20,8 @@ import type { OutboxStorage } from './storage.ts'
 export interface OutboxComponents {
   readonly lightPush: Pick<LightPushClient, 'push'> & {
     readonly maxMessageBytes?: number | undefined
+    /** @internal */
+    readonly takesSender?: boolean | undefined
   }
   /**
    * Where entries are kept: {@link indexedDbStorage}, {@link memoryStorage}, or an adapter of your own. Do not share one between
@@ -161,7 +164,7 @@ export function createSettings(
     ...OUTBOX_DEFAULTS,
     confirm: 'published',
     restamp: false,
-    clock: Date.now,
+    clock: wallNow,
     maxMessageBytes: components.lightPush.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES,
     maxUnordered: options.maxConcurrent === undefined ? MAX_UNORDERED : undefined,
     ...definedOnly(options),

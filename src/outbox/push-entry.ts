@@ -1,17 +1,17 @@
 import { hasErrorCode, isWakuLightError, StorageError } from '../errors.ts'
 import { compareBytes, copyBytes } from '../lib/bytes.ts'
-import { fromMilliseconds, toDate } from '../lib/time.ts'
-import { MAX_ARRIVAL_MS } from '../light-push/prepare.ts'
+import { fromMilliseconds, MAX_ARRIVAL_MS, toDate } from '../lib/time.ts'
+import type { PushOptions, Sender } from '../light-push/options.ts'
 import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
 import type { PushAttempt, PushResult } from '../light-push/result.ts'
-import { messageHash } from '../message/message.ts'
+import { messageHash, type WakuMessage } from '../message/message.ts'
 import { MIN_BYTES_PER_MS } from '../peers/link.ts'
 import type { OutboxEntry, OutboxMessage, SentMessage } from './entry.ts'
 import type { OutboxSettings } from './options.ts'
 import { type EntryChange, type OutboxSession, writeEntry } from './session.ts'
 
 /** Store nodes drop messages that are more than 20 s off their clock, so identical bytes are not sent later than this. */
-export const MAX_RESEND_AGE_MS = 15_000
+export const MAX_RESEND_AGE_MS = MAX_ARRIVAL_MS - 5_000
 /** A prover may have to download its keys first. */
 const PROVER_TIMEOUT_MS = 600_000
 const MIN_PUSH_TIMEOUT_MS = 1_000
@@ -31,10 +31,8 @@ export function ageMs({ timestamp, skewMs }: SentMessage, settings: OutboxSettin
 }
 
 /**
- * Pushes the content of an entry: as the `previous` message, or with a new timestamp.
- *
- * The light push client calls `proof` after it has fixed the timestamp, and waits for it before it sends anything. This is
- * where the message is saved as `sending`. It calls `proof` again if a node refuses the first one.
+ * Pushes the content of an entry: as the `previous` message, or with a new timestamp. Saves it as `sending` before anything is
+ * sent, and again if it gets a new proof.
  *
  * @param skewMs - subtracted from the device's clock
  */
@@ -51,19 +49,15 @@ export async function pushEntry(
   const createTimestamp = (): bigint =>
     previous?.timestamp ?? nextTimestamp() + fromMilliseconds(settings.skewMs() - skewMs)
   const timestamp = createTimestamp() // An app's own client does not ask for a later one.
-  let oldProof = previous?.proof
   let hasEnded = false
   let saving: Promise<unknown> | undefined
 
-  const saveBeforeSending: RateLimitProver = async (prepared, pubsubTopic, context) => {
-    const proof =
-      oldProof ?? copyBytes((await prover?.(prepared, pubsubTopic, context)) ?? new Uint8Array(0))
-    oldProof = undefined
+  const beforeSend = async (prepared: WakuMessage, pubsubTopic: string): Promise<void> => {
     const copy = {
       messageHash: messageHash(pubsubTopic, prepared),
       timestamp: prepared.timestamp ?? timestamp,
       pubsubTopic,
-      proof,
+      proof: copyBytes(prepared.rateLimitProof ?? new Uint8Array(0)),
       ...(skewMs !== 0 && { skewMs })
     }
     const isChanged = previous && compareBytes(previous.messageHash, copy.messageHash) !== 0
@@ -77,24 +71,24 @@ export async function pushEntry(
       isRetried: undefined
     })
     await saving
-    return proof
   }
 
-  const isProving = prover !== undefined && previous === undefined
-  saveBeforeSending.prepare = isProving ? prover.prepare?.bind(prover) : undefined
   const spentMs = Math.max(0, clock() - toDate(timestamp).getTime())
+  const options = {
+    pubsubTopic: previous?.pubsubTopic ?? entry.pubsubTopic,
+    proof: previous === undefined ? prover : repeatProof(previous.proof, prover),
+    signal,
+    sender: { now: clock, createTimestamp, beforeSend },
+    timeoutMs:
+      prover !== undefined && previous === undefined
+        ? PROVER_TIMEOUT_MS
+        : Math.max(MIN_PUSH_TIMEOUT_MS, MAX_RESEND_AGE_MS - spentMs)
+  }
   try {
-    return await components.lightPush.push(
+    const { lightPush } = components
+    return await lightPush.push(
       { ...message, timestamp },
-      {
-        pubsubTopic: previous?.pubsubTopic ?? entry.pubsubTopic,
-        proof: saveBeforeSending,
-        signal,
-        outbox: { now: clock, createTimestamp },
-        timeoutMs: isProving
-          ? PROVER_TIMEOUT_MS
-          : Math.max(MIN_PUSH_TIMEOUT_MS, MAX_RESEND_AGE_MS - spentMs)
-      }
+      lightPush.takesSender ? options : forOwnClient(options)
     )
   } catch (error) {
     signal.throwIfAborted()
@@ -103,6 +97,33 @@ export async function pushEntry(
     hasEnded = true
     await saving?.catch(() => {}) // The next change must be written after this one.
   }
+}
+
+/** Returns a prover that gives the proof of an earlier push first, and a new one if a node refuses that. */
+function repeatProof(proof: Uint8Array, prover: RateLimitProver | undefined): RateLimitProver {
+  let unused: Uint8Array | undefined = proof
+  return async (...args) => {
+    const next = unused ?? (await prover?.(...args)) ?? new Uint8Array(0)
+    unused = undefined
+    return next
+  }
+}
+
+/** An app's own client knows no `sender`. All that it has to wait for between setting the timestamp and sending is `proof`. */
+function forOwnClient({
+  proof: prover,
+  sender,
+  ...options
+}: PushOptions & { sender: Sender }): PushOptions {
+  const proof: RateLimitProver = async (message, pubsubTopic, context) => {
+    const rateLimitProof = copyBytes(
+      (await prover?.(message, pubsubTopic, context)) ?? new Uint8Array(0)
+    )
+    await sender.beforeSend?.({ ...message, rateLimitProof }, pubsubTopic)
+    return rateLimitProof
+  }
+  proof.prepare = prover?.prepare?.bind(prover)
+  return { ...options, proof, sender: { ...sender, beforeSend: undefined } }
 }
 
 /** Whether sending the message again would fail again. */

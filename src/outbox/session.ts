@@ -42,8 +42,8 @@ export interface OutboxSession {
   readonly settings: OutboxSettings
   readonly entries: EntryList
   readonly pauses: Pauses
-  /** Limit the concurrent requests. Look-ups count as ordered. */
-  readonly semaphores: Readonly<Record<'ordered' | 'unordered', Semaphore>>
+  /** Limit the concurrent requests. Look-ups count as ordered. Large messages leave a place for small ones, which a node may still take. */
+  readonly semaphores: Readonly<Record<'ordered' | 'unordered' | 'large', Semaphore>>
   /** Returns a timestamp that no other message has. */
   readonly nextTimestamp: () => bigint
   /** Reports changed entries to other tabs. */

@@ -1,7 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { ClusterMismatchError, ProtocolViolationError, UnsupportedError } from '../errors.ts'
-import { withDeadline } from '../lib/deadline.ts'
-import { markProgress } from '../lib/progress.ts'
+import { Deadline, withDeadline } from '../lib/deadline.ts'
 import { assertNetworkConfig, formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
 import type { Logger } from '../options.ts'
 import {
@@ -89,10 +88,10 @@ export class Cluster {
     }
     try {
       // The request may be late because our agreement to the protocol waits behind an upload.
-      await this.#withTimeout((signal) =>
+      await this.#withTimeout((deadline) =>
         linkOf(connection).carry(
-          () => markProgress(signal),
-          () => answer(stream, MAX_METADATA_BYTES, respond, signal),
+          deadline,
+          () => answer(stream, MAX_METADATA_BYTES, respond, deadline.signal),
           {}
         )
       )
@@ -149,7 +148,7 @@ export class Cluster {
     }
   }
 
-  async #withTimeout<T>(run: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #withTimeout<T>(run: (deadline: Deadline) => Promise<T>): Promise<T> {
     const { signal, timeoutMs } = this.#init
     return await withDeadline('metadata', { signal }, timeoutMs, run)
   }

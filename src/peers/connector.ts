@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { hasErrorCode, NoUsablePeerError, type PeerFailure, UnsupportedError } from '../errors.ts'
 import { race, SharedTask } from '../lib/concurrency.ts'
-import { until, withSignals } from '../lib/deadline.ts'
+import { Deadline, until, withSignals } from '../lib/deadline.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { Cluster } from './cluster.ts'
@@ -50,19 +50,19 @@ export class Connector {
   }
 
   /** See {@link ServicePeers.network}. */
-  async network(signal: AbortSignal): Promise<NetworkConfig> {
+  async network(deadline: Deadline): Promise<NetworkConfig> {
     if (this.#peers.promising.length === 0) {
-      await this.#discovery?.withMore([], async () => undefined, signal)
+      await this.#discovery?.withMore([], async () => undefined, deadline.signal)
     }
-    return this.#cluster.network ?? (await this.#learning.join(signal))
+    return this.#cluster.network ?? (await this.#learning.join(deadline.signal))
   }
 
   /** See {@link ServicePeers.waitForConnection}. */
-  async waitForConnection(signal: AbortSignal, protocols: readonly string[]): Promise<void> {
+  async waitForConnection(deadline: Deadline, protocols: readonly string[]): Promise<void> {
     const hasChoice = (): boolean => this.#peers.usable.length > 1 || this.#discovery !== undefined
     while (!this.#isConnected && (hasChoice() || isOffline())) {
       try {
-        await this.#connecting.join(signal)
+        await this.#connecting.join(deadline.signal)
         break
       } catch (error) {
         if (!hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
@@ -72,12 +72,12 @@ export class Connector {
       if (!isOffline() || (this.#discovery === undefined && this.#peers.refusals !== undefined)) {
         return
       }
-      await this.#untilOnline(signal)
+      await this.#untilOnline(deadline.signal)
     }
     const [service] = this.#discovery === undefined ? [] : servicesOf(protocols)
-    if (service !== undefined && !(await this.#peers.mayOffer(protocols, signal))) {
+    if (service !== undefined && !(await this.#peers.mayOffer(protocols, deadline.signal))) {
       // If there is none, the caller's requests say why.
-      await this.findService(service, signal).catch(() => signal.throwIfAborted())
+      await this.findService(service, deadline.signal).catch(() => deadline.throwIfAborted())
     }
   }
 

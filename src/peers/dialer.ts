@@ -6,6 +6,7 @@ import {
   NoUsablePeerError,
   type PeerFailure
 } from '../errors.ts'
+import { monotonicNow } from '../lib/clock.ts'
 import { race, SharedTask } from '../lib/concurrency.ts'
 import { delay, withDeadline } from '../lib/deadline.ts'
 import { isOffline } from '../lib/listeners.ts'
@@ -60,7 +61,7 @@ export class Dialer {
 
   async #open(peer: Peer, signal: AbortSignal): Promise<Connection> {
     const pause = this.#pauses.get(peer)
-    const pauseMs = Math.max(pause?.untilMs ?? 0, peer.drops.pausedUntilMs) - performance.now()
+    const pauseMs = Math.max(pause?.untilMs ?? 0, peer.drops.pausedUntilMs) - monotonicNow()
     if (pauseMs > 0) {
       await delay(pauseMs, signal)
     }
@@ -83,7 +84,7 @@ export class Dialer {
       if (!signal.aborted) {
         peer.drops.reset()
         const durationMs = Math.min(MAX_REDIAL_MS, 2 * (pause?.durationMs ?? MIN_REDIAL_MS / 2))
-        this.#pauses.set(peer, { durationMs, untilMs: performance.now() + durationMs })
+        this.#pauses.set(peer, { durationMs, untilMs: monotonicNow() + durationMs })
       }
       throw error
     }
@@ -139,7 +140,7 @@ export async function dialFirst(
     late.abort(new ConnectionError('another address was faster'))
   const attempts = multiaddrs.map(
     (address, index) => async (inner: AbortSignal) =>
-      await withDeadline('dial', { signal: inner }, timeoutMs, async (bounded) => {
+      await withDeadline('dial', { signal: inner }, timeoutMs, async ({ signal: bounded }) => {
         const connection = await (index === 0
           ? libp2p.dial(address, { signal: bounded })
           : dialFurther(libp2p, address, bounded))

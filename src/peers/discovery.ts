@@ -5,7 +5,8 @@ import {
   type PeerFailure,
   UnsupportedError
 } from '../errors.ts'
-import { delay, until, withDeadline } from '../lib/deadline.ts'
+import { monotonicNow } from '../lib/clock.ts'
+import { Deadline, delay, until } from '../lib/deadline.ts'
 import type { Logger } from '../options.ts'
 import type { AddressPolicy } from './addresses.ts'
 import type { FoundNode, Network, NodeSource } from './network.ts'
@@ -150,7 +151,7 @@ export class Discovery {
   }
 
   #start(intervalMs: number): void {
-    const isDue = performance.now() - this.#searchedAtMs >= intervalMs
+    const isDue = monotonicNow() - this.#searchedAtMs >= intervalMs
     if (!this.#isSearching && isDue && this.#isWanted) {
       this.#isSearching = true
       this.#search().then(this.#onSearched, this.#onSearched)
@@ -169,7 +170,7 @@ export class Discovery {
         return
       }
     }
-    this.#searchedAtMs = performance.now()
+    this.#searchedAtMs = monotonicNow()
     const failures = await Promise.all(this.#sources.map((source) => this.#read(source)))
     this.failures = failures.flat()
   }
@@ -177,11 +178,10 @@ export class Discovery {
   /** Adds the nodes of a source until there are enough. Returns why it cannot be read. */
   async #read(source: NodeSource): Promise<PeerFailure[]> {
     const { logger, signal } = this.#init
-    const ended = new AbortController()
+    const search = Deadline.start('discovery', { signal }, SEARCH_TIMEOUT_MS)
     try {
-      await withDeadline('discovery', { signal }, SEARCH_TIMEOUT_MS, async (inner) => {
-        inner.addEventListener('abort', () => ended.abort(inner.reason))
-        for await (const node of source.find(ended.signal)) {
+      await search.run(async ({ signal: inner }) => {
+        for await (const node of source.find(inner)) {
           this.#add(node, source.name)
           if (await this.#hasEnough(inner)) {
             this.reset() // there is more to read
@@ -197,7 +197,7 @@ export class Discovery {
       }
       return [{ peerId: source.name, error }]
     } finally {
-      ended.abort()
+      search.abort()
     }
   }
 

@@ -1,4 +1,5 @@
 import { ConnectionError } from '../errors.ts'
+import { monotonicNow } from '../lib/clock.ts'
 
 /** A connection that ends sooner than this counts as dropped, in milliseconds. */
 const STABLE_MS = 60_000
@@ -20,7 +21,7 @@ export class Drops {
   /** Counts a connection that has ended. */
   add(durationMs: number): void {
     this.#count = durationMs < STABLE_MS ? this.#count + 1 : 0
-    this.#droppedAtMs = performance.now()
+    this.#droppedAtMs = monotonicNow()
   }
 
   /** Forgets the drops, because they had another cause, such as an outage. */
@@ -30,7 +31,7 @@ export class Drops {
 
   /** True while the node keeps dropping us. */
   get areFrequent(): boolean {
-    return this.#count > TOLERATED_DROPS && performance.now() - this.#droppedAtMs < STABLE_MS
+    return this.#count > TOLERATED_DROPS && monotonicNow() - this.#droppedAtMs < STABLE_MS
   }
 
   /** When the node may be dialed again, on the clock of `performance.now`. */

@@ -1,6 +1,6 @@
 import type { Stream } from '@libp2p/interface'
 import { ClosedError, ConnectionError, type PeerFailure } from '../errors.ts'
-import { withSignals } from '../lib/deadline.ts'
+import { Deadline, withSignals } from '../lib/deadline.ts'
 import { toLogger } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { METADATA_PROTOCOL } from '../wire/metadata.ts'
@@ -41,7 +41,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
   readonly #cluster: Cluster
   readonly #discovery: Discovery | undefined
   readonly #connector: Connector
-  readonly #closing = new AbortController()
+  readonly #closing = new Deadline()
 
   constructor(libp2p: DialingLibp2p, settings: PeerSettings) {
     const { network } = settings
@@ -91,10 +91,10 @@ export class Libp2pServicePeers implements ManagedServicePeers {
   }
 
   async close(): Promise<void> {
-    if (!this.#closing.signal.aborted) {
+    if (!this.#closing.aborted) {
       this.#closing.abort(new ClosedError())
       for (const { services } of this.#peers.all) {
-        services.forEach(({ pace }) => pace.fail(this.#closing.signal.reason))
+        services.forEach(({ pace }) => pace.fail(this.#closing.reason))
       }
       await this.#libp2p.unhandle(METADATA_PROTOCOL)
     }
@@ -137,7 +137,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
   }
 
   add(address: string): readonly Peer[] {
-    this.#closing.signal.throwIfAborted()
+    this.#closing.throwIfAborted()
     return this.#parse(address).map((parsed) => this.#peers.addAddress(parsed, this.#settings))
   }
 
@@ -182,10 +182,11 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     signal: AbortSignal
   ): Promise<PeerResponse & ServicePeer> {
     const request = { ...given, protocols: [...given.protocols] }
-    return await this.#whileOpen(signal, async (linked) => {
+    return await new Deadline([this.#closing, signal]).run(async (deadline) => {
       const peer = this.#find(peerId)
-      const connect = (): Promise<ReadyConnection> => this.#connector.connectTo(peer, linked)
-      return await requestService(peer.forService(request.protocols), connect, request, linked)
+      const connect = (): Promise<ReadyConnection> =>
+        this.#connector.connectTo(peer, deadline.signal)
+      return await requestService(peer.forService(request.protocols), connect, request, deadline)
     })
   }
 
@@ -203,7 +204,9 @@ export class Libp2pServicePeers implements ManagedServicePeers {
 
   async network(signal: AbortSignal): Promise<NetworkConfig> {
     return withShardCount(
-      await this.#whileOpen(signal, (linked) => this.#connector.network(linked))
+      await new Deadline([this.#closing, signal]).run((deadline) =>
+        this.#connector.network(deadline)
+      )
     )
   }
 
@@ -211,7 +214,9 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     signal: AbortSignal,
     [...protocols]: readonly string[] = []
   ): Promise<void> {
-    await this.#whileOpen(signal, (linked) => this.#connector.waitForConnection(linked, protocols))
+    await new Deadline([this.#closing, signal]).run((deadline) =>
+      this.#connector.waitForConnection(deadline, protocols)
+    )
   }
 
   async connect(signal: AbortSignal): Promise<void> {
@@ -231,7 +236,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
 
   /** Runs a task that the caller's signal and `close()` both abort. */
   async #whileOpen<T>(signal: AbortSignal, run: (linked: AbortSignal) => Promise<T>): Promise<T> {
-    return await withSignals([this.#closing.signal, signal], run)
+    return await withSignals([this.#closing, signal], run)
   }
 
   #find(peerId: string): Peer {

@@ -1,4 +1,6 @@
 import type { Connection } from '@libp2p/interface'
+import { after, monotonicNow, monotonicNowWithSleep } from '../lib/clock.ts'
+import { Deadline } from '../lib/deadline.ts'
 
 /** The slowest transfer that counts as progress: 3 kB a second, or 24 kbit/s. */
 export const MIN_BYTES_PER_MS = 3
@@ -11,6 +13,12 @@ const LARGE_FRAME_MS = 45_000
 
 /** The same for a request with a short answer, which may have to wait for a live message. */
 const FRAME_MS = 15_000
+
+/**
+ * An upload is allowed the time that it needs at a quarter of the measured speed, but at least at this speed, in bytes per millisecond.
+ * With the timeout of the ping, the largest usual message gets 28 s: enough if the link falls to 50 kbit/s.
+ */
+const MAX_ASSUMED_BYTES_PER_MS = 6.7
 
 /** From this size on, the link decides how long a transfer takes, and not the round trip. */
 export const LARGE_BYTES = 16_384
@@ -40,7 +48,7 @@ interface Pinging {
   ping?(): Promise<unknown>
 }
 
-/** A ping that has not been answered. All times in this file are those of `performance.now`. */
+/** A ping that has not been answered. All times in this file are monotonic. */
 interface Ping {
   readonly atMs: number
   /** When the bytes that were sent before it have arrived. */
@@ -51,8 +59,9 @@ interface Ping {
 
 /**
  * Knows whether a connection is silent because the link is carrying bytes. A page sees neither how far an upload has come nor a frame
- * that is partly there, so both get the time that they need at {@link MIN_BYTES_PER_MS}. A ping ends that time early: it waits in the
- * same queues, so its answer shows that they are empty.
+ * that is partly there, so both get an allowance: the time that they need on a slow link. Requests leave one after the other, and the
+ * node answers each, so only one of them explains silence. A ping ends the allowance early: it waits in the same queues, so its answer
+ * shows that they are empty.
  */
 export class Link {
   /** When data last arrived, or 0 if the connection is not watched. */
@@ -63,11 +72,17 @@ export class Link {
   onPing: ((error?: Error) => void) | undefined
   /** When the last ping was sent. */
   pingedAtMs = -Infinity
+  readonly #openedAtMs = monotonicNowWithSleep()
   readonly #muxer: Pinging | undefined
   readonly #transfers = new Set<Transfer>()
   #sentBytes = 0
   #arrivedBytes = 0
   #uploadedAtMs = 0
+  /** When bytes were last sent while no others were on their way, and the size of the largest request since. */
+  #busySinceMs = 0
+  #largestBytes = 0
+  /** The speed that an upload is assumed to have. */
+  #bytesPerMs = MIN_BYTES_PER_MS
   /** When the answers have arrived that nobody waits for any more. */
   #abandonedAtMs = 0
   /** A transfer that was given up before the node was heard, as in a page that was frozen. Its answer may still come. */
@@ -80,9 +95,14 @@ export class Link {
     this.#muxer = muxer
   }
 
+  /** How long the connection has existed, in milliseconds. */
+  get ageMs(): number {
+    return monotonicNowWithSleep() - this.#openedAtMs
+  }
+
   /** True if data has only just arrived. */
   get isFlowing(): boolean {
-    return performance.now() - this.heardAtMs < FLOWING_MS
+    return monotonicNow() - this.heardAtMs < FLOWING_MS
   }
 
   get isPinging(): boolean {
@@ -91,14 +111,26 @@ export class Link {
 
   /** Until when the answer to the current ping may be stuck behind other bytes. */
   get busyUntilMs(): number {
-    const { uploadedAtMs = 0, downloadedAtMs = 0 } = this.#ping ?? {}
     const frames = Array.from(this.#transfers, ({ frameAtMs }) => frameAtMs)
-    return Math.max(uploadedAtMs, downloadedAtMs, this.#abandonedAtMs, ...frames)
+    const { downloadedAtMs = 0 } = this.#ping ?? {}
+    return Math.max(this.#uploadingUntilMs, downloadedAtMs, this.#abandonedAtMs, ...frames)
+  }
+
+  /** Until when the bytes that were sent, before the current ping if there is one, may be on their way without any answer. */
+  get #uploadingUntilMs(): number {
+    const silentUntilMs =
+      Math.max(this.heardAtMs, this.#busySinceMs) + this.#largestBytes / this.#bytesPerMs
+    return Math.min(silentUntilMs, this.#ping?.uploadedAtMs ?? this.#uploadedAtMs)
+  }
+
+  /** How long the node's next frame may take, in milliseconds. A node may push an upload back to a subscriber before it answers. */
+  frameMs({ isLarge, sentBytes }: Transfer): number {
+    return isLarge ? LARGE_FRAME_MS : Math.max(FRAME_MS, sentBytes / this.#bytesPerMs)
   }
 
   /** Records data that has arrived on the wire. */
   hear(bytes: number): void {
-    this.heardAtMs = performance.now()
+    this.heardAtMs = monotonicNow()
     if (this.#ping !== undefined) {
       this.#ping.downloadedAtMs = allowFor(bytes, this.#ping.downloadedAtMs)
     }
@@ -118,10 +150,10 @@ export class Link {
     if (!isWanted || this.#ping !== undefined || this.#muxer?.ping === undefined) {
       return
     }
-    const atMs = performance.now()
+    const atMs = monotonicNow()
     const sentBytes = this.#sentBytes
     const onAnswer = (): void => {
-      this.#roundTripMs = Math.min(this.#roundTripMs || MAX_ROUND_TRIP_MS, performance.now() - atMs)
+      this.#roundTripMs = Math.min(this.#roundTripMs || MAX_ROUND_TRIP_MS, monotonicNow() - atMs)
       this.#ping = undefined
       this.#abandonedAtMs = 0
       this.#confirm(sentBytes)
@@ -134,22 +166,22 @@ export class Link {
     this.onPing?.()
   }
 
-  /** Waits for the node, and calls `onProgress` while bytes arrive or the link is the reason for the wait. */
+  /** Waits for the node, renews the deadline while bytes arrive, and gives it an allowance while the link is the reason for the wait. */
   async carry<T>(
-    onProgress: () => void,
+    deadline: Deadline,
     run: (transfer: Transfer) => Promise<T>,
     { isLarge = false, isAlive = false }: Expectation
   ): Promise<T> {
-    const transfer = new Transfer(onProgress, (bytes) => this.#send(bytes))
+    const transfer = new Transfer(this, deadline)
     transfer.isLarge = isLarge
     if (isAlive) {
       transfer.expectFrame()
     }
     const check = (): void => {
-      timer = setTimeout(check, CHECK_MS)
+      cancel = after(CHECK_MS, check)
       this.#check(transfer)
     }
-    let timer = setTimeout(check, CHECK_MS)
+    let cancel = after(CHECK_MS, check)
     this.#transfers.add(transfer)
     try {
       return await run(transfer)
@@ -161,9 +193,16 @@ export class Link {
       }
       throw error
     } finally {
-      clearTimeout(timer)
+      cancel()
       this.#transfers.delete(transfer)
       if (transfer.receivedBytes > 0) {
+        if (transfer.sentBytes >= LARGE_BYTES) {
+          const measured = transfer.backlogBytes / (monotonicNow() - transfer.sentAtMs)
+          this.#bytesPerMs = Math.min(
+            MAX_ASSUMED_BYTES_PER_MS,
+            Math.max(MIN_BYTES_PER_MS, measured / 4)
+          )
+        }
         this.#confirm(transfer.position)
       }
     }
@@ -175,19 +214,26 @@ export class Link {
     this.ping() // Its answer ends that allowance.
   }
 
-  /** Counts bytes that are about to be sent. Returns how many there have been. */
-  #send(bytes: number): number {
+  /** Counts bytes of a transfer that are about to be sent. */
+  send(transfer: Transfer, bytes: number): void {
     if (bytes >= LARGE_BYTES && !(this.#transfers.size > 1 && this.isFlowing)) {
       this.ping() // It goes first, so that a dead connection is not mistaken for a slow upload.
     }
-    this.#uploadedAtMs = Math.max(this.#uploadedAtMs, performance.now()) + bytes / MIN_BYTES_PER_MS
+    const nowMs = monotonicNow()
+    if (this.#uploadedAtMs <= nowMs) {
+      this.#busySinceMs = nowMs
+      this.#largestBytes = 0
+    }
+    this.#uploadedAtMs = Math.max(this.#uploadedAtMs, nowMs) + bytes / MIN_BYTES_PER_MS
+    this.#largestBytes = Math.max(this.#largestBytes, transfer.sentBytes)
     this.#sentBytes += bytes
-    return this.#sentBytes
+    transfer.position = this.#sentBytes
+    transfer.backlogBytes = this.#sentBytes - this.#arrivedBytes
   }
 
   /** Records that the node has received everything up to a position. */
   #confirm(position: number): void {
-    const nowMs = performance.now()
+    const nowMs = monotonicNow()
     for (const transfer of this.#transfers) {
       if (transfer.position > this.#arrivedBytes && transfer.position <= position) {
         transfer.expectFrame() // The node may push a message back before it answers.
@@ -199,10 +245,9 @@ export class Link {
   }
 
   #check(transfer: Transfer): void {
-    const nowMs = performance.now()
+    const nowMs = monotonicNow()
     const ping = this.#ping
-    const isUploading =
-      transfer.position > this.#arrivedBytes && nowMs < (ping?.uploadedAtMs ?? this.#uploadedAtMs)
+    const isUploading = transfer.position > this.#arrivedBytes && nowMs < this.#uploadingUntilMs
     const isOverdue =
       nowMs - (ping?.atMs ?? nowMs) > Math.max(0.9 * CHECK_MS, 2 * this.#roundTripMs)
     const isBacklogged = isOverdue && nowMs < this.busyUntilMs
@@ -223,35 +268,38 @@ export class Transfer {
   frameAtMs = 0
   /** True if the node may send a large frame. */
   isLarge = false
+  sentBytes = 0
+  sentAtMs = 0
+  /** How many bytes were on their way when this transfer had sent its last. */
+  backlogBytes = 0
   receivedBytes = 0
   /** True once the link has held the transfer up, as opposed to the node. */
   isSlow = false
   /** How long the response has been arriving, in milliseconds. */
   receivingMs = 0
-  readonly #onProgress: () => void
-  readonly #send: (bytes: number) => number
-  #sentBytes = 0
-  #movedAtMs = performance.now()
+  readonly #link: Link
+  readonly #deadline: Deadline
+  #movedAtMs = monotonicNow()
   #receivedAtMs: number | undefined
   /** Until when the received bytes are ahead of the lowest rate. */
   #downloadedAtMs: number | undefined
 
-  constructor(onProgress: () => void, send: (bytes: number) => number) {
-    this.#onProgress = onProgress
-    this.#send = send
+  constructor(link: Link, deadline: Deadline) {
+    this.#link = link
+    this.#deadline = deadline
   }
 
   /** Call this before bytes are written. */
   send(bytes: number): void {
-    this.#movedAtMs = performance.now()
-    this.#sentBytes += bytes
-    this.isLarge ||= this.#sentBytes >= LARGE_BYTES
-    this.position = this.#send(bytes)
+    this.#movedAtMs = monotonicNow()
+    this.sentAtMs = this.#movedAtMs
+    this.sentBytes += bytes
+    this.#link.send(this, bytes)
   }
 
-  /** Counts as progress unless the bytes only trickle. */
+  /** Counts as useful work unless the bytes only trickle. */
   receive(bytes: number): void {
-    const nowMs = performance.now()
+    const nowMs = monotonicNow()
     this.#receivedAtMs ??= nowMs
     this.#downloadedAtMs = allowFor(bytes, this.#downloadedAtMs ?? nowMs)
     this.receivedBytes += bytes
@@ -260,28 +308,28 @@ export class Transfer {
       this.#movedAtMs = nowMs
       this.expectFrame()
       this.isSlow ||= this.receivingMs > PING_PAUSE_MS
-      this.#onProgress()
+      this.#deadline.renew()
     }
   }
 
   /** Allows for a frame that the node may begin to send now. */
   expectFrame(): void {
-    this.frameAtMs = performance.now() + (this.isLarge ? LARGE_FRAME_MS : FRAME_MS)
+    this.frameAtMs = monotonicNow() + this.#link.frameMs(this)
   }
 
-  /** Counts the wait as progress, because the link is busy. */
+  /** Holds off the deadline, because the link is busy. */
   excuse(): void {
-    const waitedMs = performance.now() - this.#movedAtMs
+    const waitedMs = monotonicNow() - this.#movedAtMs
     if (waitedMs < MAX_BACKLOG_MS) {
       this.isSlow ||= waitedMs > PING_PAUSE_MS
-      this.#onProgress()
+      this.#deadline.allow()
     }
   }
 }
 
 /** Adds the time for received bytes. A fast start buys no more than the time for the next frame. */
 function allowFor(bytes: number, untilMs: number): number {
-  return Math.min(untilMs + bytes / MIN_BYTES_PER_MS, performance.now() + LARGE_FRAME_MS)
+  return Math.min(untilMs + bytes / MIN_BYTES_PER_MS, monotonicNow() + LARGE_FRAME_MS)
 }
 
 const LINKS = /* @__PURE__ */ new WeakMap<Connection, Link>()

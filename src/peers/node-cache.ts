@@ -1,3 +1,4 @@
+import { wallNow } from '../lib/clock.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import type { Service } from './peer.ts'
 
@@ -52,7 +53,7 @@ export class NodeCache {
   /** Adds a node that has just answered. Errors of the storage are ignored. */
   add(peerId: string, multiaddrs: readonly string[], services?: readonly Service[]): void {
     const others = this.#nodes.filter((node) => node.peerId !== peerId)
-    this.#nodes = [{ peerId, multiaddrs, services, answeredAtMs: Date.now() }, ...others].slice(
+    this.#nodes = [{ peerId, multiaddrs, services, answeredAtMs: wallNow() }, ...others].slice(
       0,
       MAX_NODES
     )
@@ -67,7 +68,7 @@ function isFresh(node: Partial<CachedNode> | null): node is CachedNode {
     typeof node?.peerId === 'string' &&
     Array.isArray(node.multiaddrs) &&
     Array.isArray(node.services ?? []) &&
-    Math.abs(Date.now() - Number(node.answeredAtMs)) < MAX_AGE_MS
+    Math.abs(wallNow() - Number(node.answeredAtMs)) < MAX_AGE_MS
   )
 }
 

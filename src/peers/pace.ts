@@ -1,6 +1,6 @@
 import { hasErrorCode, LimitExceededError } from '../errors.ts'
-import { delay, withSignals } from '../lib/deadline.ts'
-import { markProgress } from '../lib/progress.ts'
+import { monotonicNow } from '../lib/clock.ts'
+import { type Caller, Deadline, delay, type Work } from '../lib/deadline.ts'
 import { LARGE_BYTES } from './link.ts'
 import { type Clock, RateLimit } from './rate-limit.ts'
 
@@ -17,8 +17,11 @@ const FIRST_BYTES_PER_MS = 48
 /** How many later requests may overtake one in the background. */
 const BACKGROUND_PLACES = 256
 
-/** Waiting requests learn at most this often that the queue moves, in milliseconds. */
-const MOVED_MS = 500
+/** A success renews the deadlines of the requests behind it at most this often, in milliseconds. */
+const RENEW_MS = 500
+
+/** From this size on, a request may have been refused for its bytes. Requests of less than half its size then go on. */
+const MIN_REFUSED_BYTES = 1_024
 
 /** What a request asks of a {@link Pace}. */
 export interface Ticket {
@@ -37,6 +40,8 @@ export interface Ticket {
 /** The right to send one request. */
 export interface Turn {
   readonly pace: Pace
+  /** Sends the request under its own deadline, which ends with the turn. */
+  run<T>(deadline: Deadline, send: (signal: AbortSignal) => Promise<T>): Promise<T>
   /** Records how many bytes the request has transferred, and whether the link held it up. */
   measure(bytes: number, durationMs: number, isSlow: boolean): void
   /** Ends the turn after a good response, or with an error. */
@@ -45,13 +50,15 @@ export interface Turn {
   cancel(): void
 }
 
-interface Waiting extends Ticket {
+interface Request extends Ticket {
   readonly place: number
-  readonly signals: readonly (AbortSignal | undefined)[]
-  readonly turn: PromiseWithResolvers<Turn>
+  /** True if an app sends it by itself. Only the number of requests at a time limits it. */
+  readonly isDirect?: boolean
+  isSent?: boolean
+  /** Of the wait for its turn, and then of the request itself. */
+  deadline?: Deadline | undefined
+  turn?: PromiseWithResolvers<Turn>
 }
-
-const REAL_CLOCK: Clock = { now: () => performance.now(), sleep: delay }
 
 let places = 0
 
@@ -62,30 +69,40 @@ export function takePlace(): number {
 
 /**
  * The queue of requests to one node for one service. Lets a request start when the node's rate limit allows it, and the link has
- * room for its bytes. While the queue moves, waiting counts as progress.
+ * room for its bytes. The work of the requests ahead counts for those that wait.
  */
-export class Pace {
-  /** Running requests. */
-  running = 0
+export class Pace implements Work {
   /** What the link has carried when it last held a request up, or more recently, in bytes per millisecond. */
   bytesPerMs = Infinity
   readonly #maxRunning: number
   readonly #maxWaiting: number
-  readonly #clock: Clock
   readonly #limit: RateLimit
   /** By place. */
-  readonly #queue: Waiting[] = []
+  readonly #queue: Request[] = []
+  readonly #running = new Map<Turn, Request>()
   #window = FIRST_WINDOW
   #runningBytes = 0
   #carriedBytes = 0
   #bestBytesPerMs = FIRST_BYTES_PER_MS
+  /** The smallest request that the node has refused since it began to, or 0 if that says nothing. */
+  #refusedBytes = 0
   #movedAtMs = -Infinity
+  #renewedAtMs = -Infinity
 
-  constructor(maxRunning: number, maxWaiting: number, clock = REAL_CLOCK) {
+  constructor(maxRunning: number, maxWaiting: number, clock?: Partial<Clock>) {
     this.#maxRunning = maxRunning
     this.#maxWaiting = maxWaiting
-    this.#clock = clock
-    this.#limit = new RateLimit(clock)
+    this.#limit = new RateLimit({ now: monotonicNow, sleep: delay, ...clock })
+  }
+
+  /** Requests that have their turn. */
+  get running(): number {
+    return this.#running.size
+  }
+
+  /** Those of them that are on their way. */
+  get sending(): number {
+    return [...this.#running.values()].filter(({ isSent }) => isSent).length
   }
 
   /** Waiting requests. */
@@ -103,113 +120,137 @@ export class Pace {
     return this.#limit.isActive
   }
 
+  /** True if the node has only refused much larger requests, so that one of this size need not wait. */
+  letsPass(bytes: number): boolean {
+    return 2 * bytes < this.#refusedBytes
+  }
+
+  movedAtMs(cutoffMs: number): number {
+    const times = Array.from(this.#running.values(), (one) => one.deadline?.movedAtMs(cutoffMs))
+    return Math.max(this.#movedAtMs, ...times.filter((atMs) => atMs !== undefined))
+  }
+
   /**
    * Waits for a turn, which the caller must end.
    *
-   * @throws a signal's own reason, {@link LimitExceededError} if the queue is full, or the error of {@link Pace.fail}
+   * @throws the caller's own reason, {@link LimitExceededError} if the queue is full, or the error of {@link Pace.fail}
    */
-  async enter(ticket: Ticket, ...signals: (AbortSignal | undefined)[]): Promise<Turn> {
-    signals.forEach((signal) => signal?.throwIfAborted())
+  async enter(ticket: Ticket & Pick<Request, 'isDirect'>, caller?: Caller): Promise<Turn> {
+    caller?.throwIfAborted()
     const queue = this.#queue
-    if (queue.length === 0 && this.#hasRoom(ticket) && this.#limit.waitMs === 0) {
-      return this.#start(ticket)
+    const place = (ticket.place ?? takePlace()) + (ticket.isBackground ? BACKGROUND_PLACES : 0)
+    const request: Request = { ...ticket, place }
+    if (queue.length === 0 && this.#hasRoom(request) && this.#limit.waitMs === 0) {
+      return this.#start(request)
     }
     if (queue.length >= this.#maxWaiting) {
       throw new LimitExceededError('too many tasks are waiting', this.#maxWaiting)
     }
-    const place = (ticket.place ?? takePlace()) + (ticket.isBackground ? BACKGROUND_PLACES : 0)
-    const waiting = { ...ticket, place, signals, turn: Promise.withResolvers<Turn>() }
-    const { promise } = waiting.turn
-    queue.splice(queue.findLastIndex((other) => other.place <= place) + 1, 0, waiting)
+    const deadline = new Deadline([caller]).follow(this)
+    const turn = Promise.withResolvers<Turn>()
+    Object.assign(request, { deadline, turn })
+    queue.splice(queue.findLastIndex((other) => other.place <= place) + 1, 0, request)
     this.#admit()
     try {
-      return await withSignals(signals, () => promise)
+      return await deadline.run(() => turn.promise)
     } catch (error) {
-      const index = queue.indexOf(waiting)
+      const index = queue.indexOf(request)
       if (index >= 0) {
         queue.splice(index, 1)
         this.#admit()
       }
-      promise.then(
-        (turn) => turn.cancel(), // It was started and aborted at the same time.
+      turn.promise.then(
+        (started) => started.cancel(), // It was started and aborted at the same time.
         () => {}
       )
       throw error
     }
   }
 
+  /** Sends a request in the turn that it has, or else waits for one. */
+  async send<T>(given: Turn | undefined, deadline: Deadline, send: () => Promise<T>): Promise<T> {
+    const turn = given?.pace === this ? given : await this.enter({ isDirect: true }, deadline)
+    Object.assign(this.#running.get(turn) ?? {}, { isSent: true })
+    return turn === given ? await send() : await turn.run(deadline, send).finally(turn.cancel)
+  }
+
   /** Rejects all waiting requests. */
   fail(error: unknown): void {
     for (const { turn } of this.#queue.splice(0)) {
-      turn.reject(error)
+      turn?.reject(error)
     }
     this.#admit()
   }
 
-  /** Records whether a response was good. Reporting it twice does no harm. */
-  report(error?: unknown): void {
+  /**
+   * Records whether a response was good. Reporting it twice does no harm.
+   *
+   * @param bytes - the size of the request, if it is known
+   */
+  report(error?: unknown, bytes?: number): void {
     if (isRateLimit(error)) {
+      if (bytes !== undefined && (!this.#limit.isPausing || bytes < this.#refusedBytes)) {
+        this.#refusedBytes = bytes < MIN_REFUSED_BYTES ? 0 : bytes
+      }
       this.#limit.refuse()
       this.#window = FIRST_WINDOW
       for (const { onRefusal } of [...this.#queue]) {
         onRefusal?.()
       }
     } else if (error === undefined || hasErrorCode(error, 'ERR_REMOTE_STATUS')) {
-      this.#limit.accept(this.running === 0)
+      if (!this.letsPass(bytes ?? 0)) {
+        this.#limit.accept(this.running === 0)
+      }
+      this.#refusedBytes = this.#limit.isPausing ? this.#refusedBytes : 0
     }
     this.#admit()
   }
 
-  /** Marks progress for all waiting requests. */
-  moved(): void {
-    const nowMs = this.#clock.now()
-    if (Math.abs(nowMs - this.#movedAtMs) >= MOVED_MS) {
-      this.#movedAtMs = nowMs
-      for (const { signals } of this.#queue) {
-        signals.forEach(markProgress)
-      }
-    }
-  }
-
   #admit(): void {
     const queue = this.#queue
-    for (let [next] = queue; next !== undefined && this.#hasRoom(next); [next] = queue) {
-      if (this.#limit.waitMs > 0) {
-        this.#limit.callWhenDue(() => this.#admit())
+    while (queue.length > 0) {
+      const isPaused = this.#limit.waitMs > 0
+      const index = queue.findIndex((one) =>
+        one.isDirect ? this.#hasRoom(one) : !isPaused || this.#passes(one)
+      )
+      const next = queue[index]
+      if (next === undefined || !this.#hasRoom(next)) {
+        if (isPaused) {
+          this.#limit.callWhenDue(() => this.#admit())
+        }
         return
       }
-      queue.shift()
-      next.turn.resolve(this.#start(next))
+      queue.splice(index, 1)
+      next.turn?.resolve(this.#start(next))
     }
     this.#limit.cancelCall()
   }
 
-  #hasRoom(ticket: Ticket): boolean {
-    const bytes = ticket.bytes?.() ?? 0
+  #passes({ isDirect, bytes }: Request): boolean {
+    return isDirect === true || (this.#refusedBytes > 0 && this.letsPass(bytes?.() ?? 0))
+  }
+
+  #hasRoom({ isDirect, bytes }: Request): boolean {
+    if (isDirect) {
+      return this.sending < this.#maxRunning
+    }
     const windowBytes = Math.min(this.bytesPerMs, this.#bestBytesPerMs) * WINDOW_MS
     return (
       this.running < Math.min(this.#maxRunning, this.#window) &&
-      (this.running === 0 || this.#runningBytes + bytes <= Math.max(LARGE_BYTES, windowBytes))
+      (this.running === 0 ||
+        this.#runningBytes + (bytes?.() ?? 0) <= Math.max(LARGE_BYTES, windowBytes))
     )
   }
 
-  #start(ticket: Ticket): Turn {
-    const bytes = ticket.bytes?.() ?? 0
-    this.#limit.start(ticket.gapMs)
+  #start(request: Request): Turn {
+    const bytes = request.bytes?.() ?? 0
     const carriedBefore = this.#carriedBytes
-    let isOver = false
-    const cancel = (): void => {
-      if (!isOver) {
-        isOver = true
-        this.running--
-        this.#runningBytes -= bytes
-        this.#admit()
-      }
-    }
-    this.running++
-    this.#runningBytes += bytes
-    return {
+    const turn: Turn = {
       pace: this,
+      run: (deadline, send) => {
+        request.deadline = deadline
+        return deadline.race(() => send(deadline.signal))
+      },
       // Requests that run at the same time share the link, so all of their bytes count.
       measure: (ownBytes, durationMs, isSlow) => {
         this.#carriedBytes += ownBytes
@@ -219,15 +260,48 @@ export class Pace {
         this.bytesPerMs = isSlow && carried >= LARGE_BYTES ? rate : Math.max(this.bytesPerMs, rate)
       },
       end: (error) => {
+        if (error === undefined || hasErrorCode(error, 'ERR_REMOTE_STATUS')) {
+          request.deadline?.judge(error === undefined)
+        }
         if (error === undefined) {
           this.#limit.count()
           this.#window += WINDOW_GROWTH
-          this.moved()
+          this.#renewBehind(request)
         }
-        this.report(error)
-        cancel()
+        this.report(error, bytes)
+        turn.cancel()
       },
-      cancel
+      cancel: () => {
+        request.deadline?.close()
+        if (this.#running.delete(turn)) {
+          this.#movedAtMs = Math.max(
+            this.#movedAtMs,
+            request.deadline?.movedAtMs(-Infinity) ?? -Infinity
+          )
+          this.#runningBytes -= bytes
+          this.#admit()
+        }
+      }
+    }
+    if (!this.#passes(request)) {
+      this.#limit.start(request.gapMs)
+    }
+    request.deadline = undefined
+    request.isSent = request.isDirect === true
+    this.#running.set(turn, request)
+    this.#runningBytes += bytes
+    return turn
+  }
+
+  /** A request that is refused again and again stays ahead, so the success of those that pass it does not keep it alive. */
+  #renewBehind({ place }: Request): void {
+    if (this.#queue.length > 0 && monotonicNow() - this.#renewedAtMs >= RENEW_MS) {
+      this.#renewedAtMs = monotonicNow()
+      for (const waiting of this.#queue) {
+        if (waiting.place > place) {
+          waiting.deadline?.renew()
+        }
+      }
     }
   }
 }
@@ -241,7 +315,7 @@ export function isRateLimit(error: unknown): boolean {
 export type PaceOf = (peer: { readonly peerId: string; readonly pace?: Pace | undefined }) => Pace
 
 /** The nodes of our service peers bring their pace, which all clients share. For other service peers, a client keeps its own. */
-export function createPaces(clock: Clock): PaceOf {
+export function createPaces(clock?: Partial<Clock>): PaceOf {
   const paces = new Map<string, Pace>()
   return ({ pace, peerId }) => {
     const found = pace ?? paces.get(peerId) ?? new Pace(2 * FIRST_WINDOW, Infinity, clock)

@@ -3,6 +3,7 @@ import { ConnectionError, type PeerFailure } from '../errors.ts'
 import { until, withDeadline } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
 import type { ServiceAddress } from './addresses.ts'
+import { linkOf } from './link.ts'
 import type { DialingLibp2p } from './options.ts'
 import { Peer, type RequestLimits, type Service, servicesOf } from './peer.ts'
 import type { KnownPeer, RequestQueue } from './service-peers.ts'
@@ -41,14 +42,21 @@ export class PeerList {
       },
       { signal }
     )
-    this.#libp2p.addEventListener('connection:open', () => this.emitChange(), { signal })
+    this.#libp2p.addEventListener(
+      'connection:open',
+      ({ detail }) => {
+        linkOf(detail) // Its age counts from now.
+        this.emitChange()
+      },
+      { signal }
+    )
     this.#libp2p.addEventListener(
       'connection:close',
       ({ detail }) => {
         const peer = this.ownerOf(detail)
         if (peer !== undefined && !this.#isConnected(peer)) {
           peer.protocols = undefined // it may come back with another version
-          peer.drops.add(Date.now() - detail.timeline.open)
+          peer.drops.add(linkOf(detail).ageMs)
         }
         this.emitChange()
       },
@@ -112,7 +120,7 @@ export class PeerList {
     const offering = (): Peer[] => this.connected.filter((peer) => peer.mayOffer(protocols))
     const isSure = (peer: Peer): boolean =>
       (peer.protocols ?? peer.listedServices) !== undefined ||
-      Date.now() - (peer.connectionIn(this.#libp2p)?.timeline.open ?? 0) > IDENTIFY_TIMEOUT_MS
+      linkOf(peer.connectionIn(this.#libp2p) as Connection).ageMs > IDENTIFY_TIMEOUT_MS
     const isKnown = (): boolean => offering().length === 0 || offering().some(isSure)
     if (!isKnown()) {
       await withDeadline('identify', { signal }, IDENTIFY_TIMEOUT_MS, (inner) =>
@@ -198,9 +206,8 @@ export class PeerList {
   /** See {@link ManagedServicePeers.queues}. */
   get queues(): readonly RequestQueue[] {
     return this.#peers.flatMap(({ peerId, services }) =>
-      Array.from(services, ([service, { pace, semaphore }]) => {
-        const waiting = semaphore.waiting + pace.waiting
-        return { peerId, service, running: semaphore.running, waiting }
+      Array.from(services, ([service, { pace }]) => {
+        return { peerId, service, running: pace.sending, waiting: pace.waiting }
       }).filter(({ running, waiting }) => running + waiting > 0)
     )
   }

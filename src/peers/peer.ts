@@ -7,7 +7,7 @@ import {
   type PeerFailure,
   type WakuLightError
 } from '../errors.ts'
-import { Semaphore } from '../lib/concurrency.ts'
+import { monotonicNowWithSleep } from '../lib/clock.ts'
 import { type AddressPolicy, parseServiceAddress } from './addresses.ts'
 import { Drops } from './drops.ts'
 import { Pace } from './pace.ts'
@@ -95,16 +95,12 @@ export interface RequestLimits {
 
 /** One service of one node: the queue of requests for it, and how well the node served them. */
 export class PeerService {
-  /** Where the clients wait before they send a request. */
   readonly pace: Pace
-  /** Limits all requests, also those that an app sends by itself. */
-  readonly semaphore: Semaphore
-  readonly score = new PeerScore(Date.now)
+  readonly score = new PeerScore(monotonicNowWithSleep)
   readonly #peer: Peer
 
   constructor(peer: Peer, limits: RequestLimits) {
     this.#peer = peer
-    this.semaphore = new Semaphore(limits.maxRequestsPerPeer, limits.maxWaitingRequestsPerPeer)
     this.pace = new Pace(limits.maxRequestsPerPeer, limits.maxWaitingRequestsPerPeer)
   }
 
@@ -146,7 +142,7 @@ export class Peer {
   /** The addresses that may be dialed, in the order given. */
   readonly multiaddrs: Multiaddr[] = []
   /** How reliably the node could be dialed. */
-  readonly dialScore = new PeerScore(Date.now)
+  readonly dialScore = new PeerScore(monotonicNowWithSleep)
   readonly drops = new Drops()
   /** By name, see {@link serviceOf}. */
   readonly services = new Map<string, PeerService>()

@@ -22,7 +22,7 @@ const HALF_LIFE_MS = 10_000
 
 /** The time and timers, which tests replace. */
 export interface Clock {
-  /** In milliseconds. */
+  /** Monotonic, in milliseconds. */
   readonly now: () => number
   /** Resolves after a number of milliseconds; rejects when the signal is aborted. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
@@ -52,8 +52,13 @@ export class RateLimit {
 
   /** How long the next request has to wait, in milliseconds. */
   get waitMs(): number {
-    const waitedMs = Math.max(0, this.#clock.now() - this.#waitingSinceMs) // The clock may be set back.
+    const waitedMs = this.#clock.now() - this.#waitingSinceMs
     return Math.max(0, this.#waitMs - waitedMs)
+  }
+
+  /** True from a refusal until the node takes a request again. */
+  get isPausing(): boolean {
+    return this.#pauseMs > 0
   }
 
   /** True while requests are spaced. */
@@ -133,7 +138,7 @@ export class RateLimit {
   }
 
   get #currentGapMs(): number {
-    const ageMs = Math.max(0, this.#clock.now() - this.#acceptedAtMs)
+    const ageMs = this.#clock.now() - this.#acceptedAtMs
     return Math.floor(this.#gapMs * 2 ** (-ageMs / HALF_LIFE_MS))
   }
 

@@ -1,8 +1,8 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { hasErrorCode } from '../errors.ts'
-import { withSignals } from '../lib/deadline.ts'
-import { markProgress } from '../lib/progress.ts'
+import { monotonicNow } from '../lib/clock.ts'
+import { Deadline, withSignals } from '../lib/deadline.ts'
 import { type OptimisticStreams, optimisticStreamsOf, reportRequest } from './connection-hooks.ts'
 import { createTooLongError, PacedWriter, readLength } from './frames.ts'
 import { linkOf, type Transfer } from './link.ts'
@@ -44,7 +44,7 @@ const BUFFER_MARGIN_BYTES = 64 * 1024
 export async function sendRequest(
   connect: () => Promise<ReadyConnection>,
   request: PeerRequest,
-  signal: AbortSignal
+  deadline: Deadline
 ): Promise<PeerResponse & ServicePeer> {
   let isRepeated = false
   for (let tries = 1; ; tries++) {
@@ -57,7 +57,7 @@ export async function sendRequest(
       }
     }
     try {
-      const response = await exchange(connection, { ...request, onDelivery }, signal)
+      const response = await exchange(connection, { ...request, onDelivery }, deadline)
       // logos-delivery counts a stream as a request as soon as it is open.
       if (request.turn?.pace.isLimited !== true) {
         openSpareStream(connection, response.protocol).catch(() => undefined)
@@ -65,7 +65,7 @@ export async function sendRequest(
       await checked
       return { ...response, peerId: connection.remotePeer.toString(), isRepeated }
     } catch (error) {
-      const isBroken = hasErrorCode(error, 'ERR_CONNECTION') && !signal.aborted
+      const isBroken = hasErrorCode(error, 'ERR_CONNECTION') && !deadline.aborted
       const mayRepeat: boolean = delivery === 'sent' && request.isIdempotent === true && !isRepeated
       if (!isBroken || tries === MAX_TRIES || !(mayRepeat || delivery === 'not-sent')) {
         throw error
@@ -88,18 +88,18 @@ export async function sendRequest(
 export async function exchange(
   connection: Connection,
   request: PeerRequest,
-  signal: AbortSignal
+  deadline: Deadline
 ): Promise<PeerResponse> {
   const spare = takeSpareStream(connection, request.protocols)
   if (spare !== undefined) {
-    return await exchangeOnStream(connection, spare, 'spare', request, signal)
+    return await exchangeOnStream(connection, spare, 'spare', request, deadline)
   }
   const optimistic = optimisticStreamsOf(connection)
   if (optimistic !== undefined) {
-    return await exchangeOptimistically(connection, optimistic, request, signal)
+    return await exchangeOptimistically(connection, optimistic, request, deadline)
   }
-  const stream = await openStream(connection, request.protocols, signal)
-  return await exchangeOnStream(connection, stream, 'negotiated', request, signal)
+  const stream = await openStream(connection, request.protocols, deadline.signal)
+  return await exchangeOnStream(connection, stream, 'negotiated', request, deadline)
 }
 
 /** Sends the request before the node has agreed to the protocol, and falls back to the next protocol if it refuses. */
@@ -107,15 +107,16 @@ async function exchangeOptimistically(
   connection: Connection,
   optimistic: OptimisticStreams,
   request: PeerRequest,
-  signal: AbortSignal
+  deadline: Deadline
 ): Promise<PeerResponse> {
+  const { signal } = deadline
   const onAgreed = (): void => request.onDelivery?.('accepted')
   for (const protocol of optimistic.sortProtocols(request.protocols)) {
     const { stream, state } = await withTypedErrors(connection, [protocol], signal, () =>
       optimistic.open(protocol, signal, onAgreed)
     )
     try {
-      return await exchangeOnStream(connection, stream, 'new', request, signal)
+      return await exchangeOnStream(connection, stream, 'new', request, deadline)
     } catch (error) {
       const negotiation = state()
       if (negotiation === 'unsent' || negotiation === 'unread' || negotiation === 'refused') {
@@ -144,8 +145,9 @@ async function exchangeOnStream(
   stream: Stream,
   state: 'new' | 'negotiated' | 'spare',
   request: PeerRequest,
-  signal: AbortSignal
+  deadline: Deadline
 ): Promise<PeerResponse> {
+  const { signal } = deadline
   let body: Uint8Array
   try {
     body = request.encode(stream.protocol)
@@ -156,7 +158,7 @@ async function exchangeOnStream(
     throw error
   }
   const { maxResponseBytes, onReceive, turn } = request
-  const startedAtMs = performance.now()
+  const startedAtMs = monotonicNow()
   const link = linkOf(connection)
   const isLarge = request.isResponseLarge === true
   // Only a sign of life earns the long wait for a large response. On other streams, the negotiation gives it.
@@ -164,10 +166,6 @@ async function exchangeOnStream(
   const needsPing = isLarge && state === 'spare' && !isAlive
   let responseBytes = 0
   let refusal: unknown
-  const onProgress = (): void => {
-    markProgress(signal)
-    turn?.pace.moved()
-  }
   const run = async (transfer: Transfer): Promise<Uint8Array<ArrayBuffer>> => {
     const onLength = (length: number): void => {
       responseBytes = length
@@ -188,11 +186,11 @@ async function exchangeOnStream(
     write(stream, body, transfer)
     reportRequest(connection, state === 'new' || needsPing)
     const bytes = await readFrame(frames, maxResponseBytes, signal)
-    turn?.measure(body.length + bytes.length, performance.now() - startedAtMs, transfer.isSlow)
+    turn?.measure(body.length + bytes.length, monotonicNow() - startedAtMs, transfer.isSlow)
     return bytes
   }
   try {
-    const bytes = await link.carry(onProgress, run, { isLarge, isAlive })
+    const bytes = await link.carry(deadline, run, { isLarge, isAlive })
     await releaseStream(connection, stream)
     return { protocol: stream.protocol, bytes }
   } catch (error) {

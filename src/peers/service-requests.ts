@@ -1,5 +1,7 @@
 // Sends requests to one service of a node, and feeds their results to its pace and score.
+
 import { hasErrorCode } from '../errors.ts'
+import { Deadline } from '../lib/deadline.ts'
 import { isOffline } from '../lib/listeners.ts'
 import { upgradeRequest } from './deprecated.ts'
 import { isRateLimit } from './pace.ts'
@@ -9,20 +11,22 @@ import type { PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
 
 /** See {@link ServicePeers.request}. */
 export async function requestService(
-  { pace, score, semaphore }: PeerService,
+  { pace, score }: PeerService,
   connect: () => Promise<ReadyConnection>,
   request: PeerRequest,
-  signal: AbortSignal
+  deadline: Deadline
 ): Promise<PeerResponse & ServicePeer> {
   try {
     // Requests to a node that is down fail at once, also those that wait for a turn.
     await connect().catch((error: unknown) => {
-      if (!signal.aborted) {
+      if (!deadline.aborted) {
         pace.fail(error)
       }
       throw error
     })
-    return await semaphore.run(() => sendRequest(connect, upgradeRequest(request), signal), signal)
+    return await pace.send(request.turn, deadline, () =>
+      sendRequest(connect, upgradeRequest(request), deadline)
+    )
   } catch (error) {
     // A response that is too long may be correct: the store client then asks for a smaller page.
     if (isFault(error) && !hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && !isOffline()) {

@@ -1,4 +1,5 @@
 import type { Connection, Stream } from '@libp2p/interface'
+import { after, monotonicNow } from '../lib/clock.ts'
 import { MAX_SILENCE_MS, optimisticStreamsOf } from './connection-hooks.ts'
 import { linkOf } from './link.ts'
 import { serviceOf } from './peer.ts'
@@ -33,8 +34,8 @@ export async function openSpareStream(connection: Connection, protocol: string):
   const keep = (stream: Stream): void => {
     spare.stream = stream
     if (serviceOf(protocol) === 'store') {
-      const timer = setTimeout(() => forget() && discardStream(stream), STORE_IDLE_MS)
-      stream.addEventListener('close', () => clearTimeout(timer))
+      const cancel = after(STORE_IDLE_MS, () => forget() && discardStream(stream))
+      stream.addEventListener('close', cancel)
     }
   }
   const { signal } = new AbortController()
@@ -78,5 +79,5 @@ export function takeSpareStream(
 /** True if the connection may be dead, or if its traffic is not monitored. */
 function isSilent(connection: Connection): boolean {
   const heardMs = linkOf(connection).heardAtMs
-  return heardMs === 0 || performance.now() - heardMs > MAX_SILENCE_MS
+  return heardMs === 0 || monotonicNow() - heardMs > MAX_SILENCE_MS
 }

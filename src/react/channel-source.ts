@@ -3,6 +3,7 @@ import type { ChannelOptions } from '../channel/options.ts'
 import type { Channel, ChannelStatus, SendOptions } from '../channel/types.ts'
 import type { ChannelMessage } from '../channel/view/message-list.ts'
 import { InvalidArgumentError } from '../errors.ts'
+import { timeoutSignal } from '../lib/clock.ts'
 import { until } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
 
@@ -106,7 +107,7 @@ export function createChannelSource<T>(
   async function close(channel: Channel<T>): Promise<void> {
     if (options?.storage !== undefined) {
       const isSent = (): boolean => channel.messages.every(({ status }) => status !== 'sending')
-      await until(channel, isSent, AbortSignal.timeout(FLUSH_MS)).catch(() => {}) // The storage keeps them.
+      await until(channel, isSent, timeoutSignal(FLUSH_MS)).catch(() => {}) // The storage keeps them.
     }
     await channel.close()
   }

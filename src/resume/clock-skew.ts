@@ -1,5 +1,6 @@
 import type { ArchiveKey } from '../archive/archive.ts'
 import { toHex } from '../lib/bytes.ts'
+import { MAX_ARRIVAL_MS } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ResumeSettings } from './options.ts'
 
@@ -10,7 +11,7 @@ const MAX_PENDING = 1_000
 /** The clocks are compared with this precision. */
 const PRECISION_MS = 1_000
 /** Anybody can feign this much: the 20 s that store nodes tolerate, and the time that a push takes. */
-export const MAX_FEIGNED_MS = 25_000
+export const MAX_FEIGNED_MS = MAX_ARRIVAL_MS + 5_000
 /** A stored message that arrives this close to its timestamp shows that the clock is less than {@link MAX_FEIGNED_MS} ahead. */
 const PROMPT_MS = 3_000
 

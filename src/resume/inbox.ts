@@ -3,15 +3,13 @@ import { cutCoverage } from '../archive/input.ts'
 import { toHex } from '../lib/bytes.ts'
 import { Listeners } from '../lib/listeners.ts'
 import { earlier, later } from '../lib/ranges.ts'
-import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
+import { fromMilliseconds, MAX_ARRIVAL, NANOSECONDS_PER_MS } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ResumeComponents } from './options.ts'
 import { toScopeName } from './scope.ts'
 
 /** How far our clock may be ahead without a loss: a wrong time zone and a bit. Older history is never read. */
 const MAX_CLOCK_ERROR = 3_900_000_000_000n
-/** Store nodes accept timestamps that are 20 s off. */
-const MAX_DRIFT = 20_000_000_000n
 /** A pushed message that is dated further back or ahead counts as misdated until a store node has it. */
 const MAX_AGE_MS = 30_000
 const MAX_AHEAD_MS = 2_000
@@ -89,12 +87,12 @@ export class Inbox {
     const { timestamp = 0n } = message
     const hash = toHex(message.messageHash)
     if (!this.knowsHistory) {
-      this.#newFrom = later(this.#newFrom, timestamp - 2n * MAX_DRIFT)
+      this.#newFrom = later(this.#newFrom, timestamp - 2n * MAX_ARRIVAL)
     }
     if (timestamp < this.floor || this.has(hash)) {
       return false
     }
-    const isNewByClock = timestamp >= this.openedAt && timestamp < this.#now + MAX_DRIFT
+    const isNewByClock = timestamp >= this.openedAt && timestamp < this.#now + MAX_ARRIVAL
     const isNew = isNewByClock || (this.knowsHistory && timestamp >= this.#newFrom)
     this.#remember(hash, toKey(message, isNew))
     if (isNew) {

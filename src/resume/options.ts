@@ -9,6 +9,7 @@ import {
   assertText,
   definedOnly
 } from '../lib/checks.ts'
+import { monotonicNow, wallNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
 import type { Locks } from '../lib/locks.ts'
@@ -128,10 +129,10 @@ export type ResumeSettings = ResumePlatform & {
 export function withDefaults({ platform, ...options }: ResumeOptions): ResumeSettings {
   return {
     ...RESUME_DEFAULTS,
-    clock: Date.now,
+    clock: wallNow,
     contentTopics: [],
     ...definedOnly(options),
-    monotonicNow: () => performance.now(),
+    monotonicNow,
     random: Math.random,
     sleep: delay,
     settleMs: 1_800_000,

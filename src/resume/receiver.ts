@@ -3,6 +3,7 @@ import { confirm } from '../filter/confirm.ts'
 import type { FilterClient } from '../filter/filter-client.ts'
 import type { FilterSubscription } from '../filter/options.ts'
 import { assertMethod, assertText } from '../lib/checks.ts'
+import { wallNow } from '../lib/clock.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { createFollower } from './follower.ts'
@@ -72,7 +73,7 @@ export function createReceiver(
 ): Receiver {
   assertMethod('components.store', components?.store, 'queryPages')
   assertMethod('components.filter', components.filter, 'subscribe')
-  const { clock = Date.now } = options
+  const { clock = wallNow } = options
   const topics = new Map<string, Topic>()
   const closing = new AbortController()
   const archive = toArchive(topics)

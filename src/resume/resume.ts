@@ -144,7 +144,7 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
   }
 
   async run(options: CallOptions<ResumeProgress> = {}): ReturnType<Resume['run']> {
-    const result = await withDeadline('resume', options, Infinity, (signal) =>
+    const result = await withDeadline('resume', options, Infinity, ({ signal }) =>
       this.observeRun(options, signal, () => this.#needGroup().runOnce(signal))
     )
     this.#state.set({ error: undefined })
@@ -181,7 +181,7 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
 
   async loadOlder(count: number, options: CallOptions = {}): Promise<boolean> {
     assertInteger('count', count, 1)
-    return await withDeadline('loadOlder', options, Infinity, async (signal) => {
+    return await withDeadline('loadOlder', options, Infinity, async ({ signal }) => {
       const { scope } = this.#topic
       const group = this.#needGroup()
       await group.readOlder(new Map([[scope, count]]), signal)

@@ -1,5 +1,4 @@
-import { withSignals } from '../lib/deadline.ts'
-import { markProgress, watchProgress } from '../lib/progress.ts'
+import { Deadline } from '../lib/deadline.ts'
 
 /**
  * Joins calls that are made at about the same time into one. Its work begins after the last of them, and is aborted when nobody waits
@@ -13,37 +12,34 @@ export function shareCalls<Input>(
 ): (input: Input, signal: AbortSignal) => Promise<void> {
   interface Batch {
     readonly inputs: Input[]
-    readonly stop: AbortController
+    readonly stop: Deadline
     readonly done: Promise<void>
-    /** The signals of the calls that wait. */
-    readonly waiting: AbortSignal[]
+    /** How many calls wait. */
+    waiting: number
   }
   let next: Batch | undefined
 
   const begin = (): Batch => {
     const inputs: Input[] = []
-    const stop = new AbortController()
+    const stop = new Deadline()
     const done = gather(stop.signal).then(() => {
       stop.signal.throwIfAborted()
       next = undefined
       return work(inputs, stop.signal)
     })
-    const waiting: AbortSignal[] = []
-    watchProgress(stop.signal, () => waiting.forEach(markProgress))
-    return { inputs, stop, done, waiting }
+    return { inputs, stop, done, waiting: 0 }
   }
 
   return async (input, signal) => {
     signal.throwIfAborted()
-    const batch = next?.waiting.length ? next : begin()
+    const batch = next?.waiting ? next : begin()
     next = batch
     batch.inputs.push(input)
-    batch.waiting.push(signal)
+    batch.waiting++
     try {
-      await withSignals([signal], () => batch.done)
+      await new Deadline([signal]).follow(batch.stop).run(() => batch.done)
     } finally {
-      batch.waiting.splice(batch.waiting.indexOf(signal), 1)
-      if (batch.waiting.length === 0) {
+      if (--batch.waiting === 0) {
         batch.stop.abort()
       }
     }

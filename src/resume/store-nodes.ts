@@ -5,8 +5,8 @@ import {
   type PeerFailure,
   TimeoutError
 } from '../errors.ts'
-import { withSignals } from '../lib/deadline.ts'
-import { markProgress, watchProgress } from '../lib/progress.ts'
+import { monotonicNow } from '../lib/clock.ts'
+import { Deadline } from '../lib/deadline.ts'
 import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../wire/store-query-3.ts'
 import type { ResumeNode, ResumeSettings } from './options.ts'
@@ -119,7 +119,7 @@ export class StoreNodes {
     if (refusal !== undefined && refusal.untilMs > monotonicNow()) {
       throw refusal.error
     }
-    const ended = new AbortController()
+    const ended = new Deadline([outer])
     const request = { peerId, signal: ended.signal }
     const limit = (ms: number, isOver: () => boolean): void => {
       this.#settings.sleep(ms, ended.signal).then(
@@ -127,17 +127,13 @@ export class StoreNodes {
         () => {}
       )
     }
-    watchProgress(ended.signal, () => {
-      this.#unanswered.delete(request)
-      markProgress(outer)
-    })
     limit(NODE_TIMEOUT_MS, () => true)
     if (isUrgent) {
       this.#unanswered.add(request)
-      limit(SILENCE_MS, () => this.#unanswered.has(request))
+      limit(SILENCE_MS, () => this.#unanswered.has(request) && ended.movedAtMs(Infinity) < 0)
     }
     try {
-      return await withSignals([outer, ended.signal], () => ask(request))
+      return await ended.run(() => ask(request))
     } catch (error) {
       if (isForbidden(toCause(error))) {
         this.refusals.set(peerId, {

@@ -1,7 +1,7 @@
 import type { Pauses } from '../lib/backoff.ts'
+import { monotonicNow } from '../lib/clock.ts'
 import { Semaphore } from '../lib/concurrency.ts'
 import { onOnline } from '../lib/listeners.ts'
-import { markProgress, watchProgress } from '../lib/progress.ts'
 import { compareTails, type ListedKey, toBatches } from './comparing.ts'
 import { type StoreContext, toBackground } from './context.ts'
 import { compareUnsettled, settle, verify } from './cross-check.ts'
@@ -28,8 +28,6 @@ export class TopicGroup {
   readonly #verifying = new Semaphore(1, Infinity)
   /** The calls of `readOlder` for which filling gaps has to give up its turn. */
   #olderReads = 0
-  /** The signals of everything that has or waits for a turn. */
-  readonly #inTurn = new Set<AbortSignal>()
   /** Rotates the nodes, so that a message that one of them lacks is found soon. */
   #turn = 0
 
@@ -115,7 +113,7 @@ export class TopicGroup {
       return await read(signal)
     }
     this.#olderReads++
-    await this.#takeTurn(this.#filling, read, signal).finally(() => this.#olderReads--)
+    await this.#filling.run((turn) => read(turn.signal), signal).finally(() => this.#olderReads--)
   }
 
   /** Resolves when every node has been asked about what was read from one. */
@@ -123,11 +121,7 @@ export class TopicGroup {
     const scopes = [...this.topics].map(({ scope }) => scope)
     // A walk that runs at the same time may add ranges. The limit keeps a long one from holding the caller up.
     for (let round = 0; round < 3 && scopes.some(({ untried }) => untried.length > 0); round++) {
-      await this.#takeTurn(
-        this.#verifying,
-        (inner) => verify(context, scopes, 'first', inner),
-        signal
-      )
+      await this.#verifying.run((turn) => verify(context, scopes, 'first', turn.signal), signal)
     }
   }
 
@@ -222,7 +216,7 @@ export class TopicGroup {
         )
       }
     }
-    await this.#takeTurn(this.#updating, update, signal)
+    await this.#updating.run((turn) => update(turn.signal), signal)
   }
 
   async #catchUp(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
@@ -238,20 +232,8 @@ export class TopicGroup {
     for (let isFirst = true; scopes.some(needsFilling); isFirst = false) {
       const fill = (request: NodeRequest): Promise<void> =>
         fillGaps(this.#context, scopes, request, isFirst, mustYield)
-      await this.#takeTurn(this.#filling, (inner) => this.#askAny(fill, inner), signal)
+      await this.#filling.run((turn) => this.#askAny(fill, turn.signal), signal)
     }
-  }
-
-  /** Runs a task in its turn. Its progress counts for the calls that wait for it. */
-  async #takeTurn(
-    turns: Semaphore,
-    task: (signal: AbortSignal) => Promise<void>,
-    signal: AbortSignal
-  ): Promise<void> {
-    const watched = AbortSignal.any([signal])
-    watchProgress(watched, () => this.#inTurn.forEach(markProgress))
-    this.#inTurn.add(signal)
-    await turns.run(() => task(watched), signal).finally(() => this.#inTurn.delete(signal))
   }
 
   async #load(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {

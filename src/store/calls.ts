@@ -1,5 +1,7 @@
 // What `StoreClient` and `StoreReader` have in common. Nothing here checks an argument.
+
 import { toHex } from '../lib/bytes.ts'
+import { wallNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { createPaces } from '../peers/pace.ts'
@@ -33,11 +35,12 @@ export function createContext(
   servicePeers: ServicePeers,
   platform?: Partial<StorePlatform>
 ): ClientContext {
-  const clock = { now: Date.now, sleep: delay, ...platform }
   return {
-    ...clock,
+    now: wallNow,
+    sleep: delay,
+    ...platform,
     servicePeers,
-    paceOf: createPaces(clock),
+    paceOf: createPaces(platform),
     protocols: STORE_PROTOCOLS,
     requestTimeoutMs: undefined
   }

@@ -6,6 +6,7 @@ import {
   type PeerFailure,
   UnsupportedError
 } from '../errors.ts'
+import { monotonicNow } from '../lib/clock.ts'
 import { report } from '../lib/listeners.ts'
 import { isRateLimit } from '../peers/pace.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
@@ -26,7 +27,7 @@ export class Failures {
   /** In the order in which they happened, since the last pause. */
   all: readonly PeerFailure[] = []
   readonly #init: FailuresInit
-  readonly #startedAtMs = performance.now()
+  readonly #startedAtMs = monotonicNow()
   /** The shortest wait at a node that has refused because of its rate limit, in milliseconds. */
   #pauseMs = Infinity
   #pausedMs = 0
@@ -86,7 +87,7 @@ export class Failures {
     const { onProgress, timeoutMs = Infinity } = this.#init
     const pauseMs = this.#pauseMs
     this.#pausedMs += pauseMs
-    const isLate = performance.now() + pauseMs >= this.#startedAtMs + timeoutMs
+    const isLate = monotonicNow() + pauseMs >= this.#startedAtMs + timeoutMs
     const maxPausedMs = timeoutMs < Infinity ? timeoutMs : STORE_DEFAULTS.timeoutMs
     if (isLate || this.#pausedMs >= maxPausedMs) {
       throw error

@@ -55,10 +55,15 @@ async function* lookUpBatches(
     )
     let messages: readonly StoredMessage[]
     try {
-      messages = await withDeadline('look-up', init, STORE_DEFAULTS.timeoutMs, async (signal) => {
-        await init.servicePeers.network(signal)
-        return await lookUpBatch(init, batch, index === 0, signal)
-      })
+      messages = await withDeadline(
+        'look-up',
+        init,
+        STORE_DEFAULTS.timeoutMs,
+        async ({ signal }) => {
+          await init.servicePeers.network(signal)
+          return await lookUpBatch(init, batch, index === 0, signal)
+        }
+      )
     } catch (error) {
       if (init.within === undefined || !isUnsupported(error)) {
         throw error
@@ -120,7 +125,6 @@ async function lookUpBatch(
     while (peers.length > 0) {
       const found = await hedge(askNext, mayAskSecond && peers.length > 1 ? askSecond : undefined, {
         signal,
-        sleep: init.sleep,
         isWeak: (messages) => messages.length === 0
       })
       if (found !== undefined) {

@@ -6,7 +6,8 @@ import {
   UnsupportedError
 } from '../errors.ts'
 import { createRequestId, isSame } from '../lib/bytes.ts'
-import { withDeadline, withSignals } from '../lib/deadline.ts'
+import { monotonicNow } from '../lib/clock.ts'
+import { Deadline } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import type { PaceOf, Turn } from '../peers/pace.ts'
@@ -53,7 +54,7 @@ export class StoreSession {
   peerId: string
   readonly peer: ServicePeer
   readonly #context: RequestContext
-  readonly #ended = new AbortController()
+  readonly #ended = new Deadline()
   readonly #size: PageSize
   #protocols: readonly StoreProtocol[]
 
@@ -74,7 +75,7 @@ export class StoreSession {
   async ask(query: PageQuery): Promise<RawPage> {
     const { servicePeers, paceOf, priority } = this.#context
     const maxBytes = Math.max(MAX_PAGE_BYTES, servicePeers.maxMessageBytes ?? 0) + OVERHEAD_BYTES
-    return await withSignals([this.signal, this.#ended.signal], async (signal) => {
+    return await new Deadline([this.signal, this.#ended]).run(async (signal) => {
       for (;;) {
         const bytes = (): number => (query.includeData ? this.#size.bytesOf(query.limit) : 0)
         const ticket = { bytes, isBackground: priority === 'low' }
@@ -104,13 +105,13 @@ export class StoreSession {
     wanted: PageQuery,
     maxResponseBytes: number,
     turn: Turn,
-    signal: AbortSignal
+    signal: Deadline
   ): Promise<RawPage | undefined> {
     const { servicePeers, requestTimeoutMs, onProgress } = this.#context
     const requestId = createRequestId(4)
     let query = this.#fit(wanted)
     let sentAtMs = Infinity
-    const isSlow = (): boolean => performance.now() - sentAtMs > SLOW_MS
+    const isSlow = (): boolean => monotonicNow() - sentAtMs > SLOW_MS
     const shrink = (): void => {
       if (query.includeData) {
         this.#size.shrink(query.limit)
@@ -123,7 +124,7 @@ export class StoreSession {
           shrink() // The request is repeated.
           query = this.#fit(wanted)
         }
-        sentAtMs = performance.now()
+        sentAtMs = monotonicNow()
         return this.#find(protocol).encode(query, requestId)
       },
       maxResponseBytes,
@@ -136,29 +137,28 @@ export class StoreSession {
           this.onLargePage?.()
         }
         if (query.limit > 1 && isWorthSplitting(bytes, totalBytes, ms)) {
-          turn.measure(bytes, performance.now() - sentAtMs, true)
+          turn.measure(bytes, monotonicNow() - sentAtMs, true)
           this.#size.add(query.limit, totalBytes, 0)
           throw new LimitExceededError('the page is too large', maxResponseBytes)
         }
       }
     }
     const limit = { signal, timeoutMs: requestTimeoutMs }
-    const response = await withDeadline(
-      'store query',
-      limit,
-      STORE_DEFAULTS.requestTimeoutMs,
-      (inner) => servicePeers.request(this.peer, request, inner)
-    ).catch((error: unknown) => {
-      const isTooLarge =
-        hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === maxResponseBytes
-      const isOverdue = hasErrorCode(error, 'ERR_TIMEOUT') && sentAtMs < Infinity
-      if (isTooLarge || isOverdue || (isSlow() && !signal.aborted)) {
-        shrink()
-      }
-      if (!isTooLarge || !query.includeData || query.limit <= 1) {
-        throw error
-      }
-    })
+    const response = await turn
+      .run(Deadline.start('store query', limit, STORE_DEFAULTS.requestTimeoutMs), (inner) =>
+        servicePeers.request(this.peer, request, inner)
+      )
+      .catch((error: unknown) => {
+        const isTooLarge =
+          hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === maxResponseBytes
+        const isOverdue = hasErrorCode(error, 'ERR_TIMEOUT') && sentAtMs < Infinity
+        if (isTooLarge || isOverdue || (isSlow() && !signal.aborted)) {
+          shrink()
+        }
+        if (!isTooLarge || !query.includeData || query.limit <= 1) {
+          throw error
+        }
+      })
     if (response === undefined) {
       return undefined
     }

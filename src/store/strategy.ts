@@ -1,5 +1,5 @@
 import { ClosedError } from '../errors.ts'
-import { markProgress, watchProgress } from '../lib/progress.ts'
+import { Deadline } from '../lib/deadline.ts'
 import type { Criteria } from './criteria.ts'
 import type { FailuresInit } from './failover.ts'
 import type { MessagePage } from './page.ts'
@@ -39,20 +39,12 @@ export interface WalkStrategy<Page extends MessagePage = MessagePage> {
 
 /** A walk whose pages can be prefetched, and which can be stopped at any time. */
 export class RunningWalk<Page extends MessagePage> {
-  readonly #stop = new AbortController()
-  readonly #unlink: () => void
+  readonly deadline: Deadline
   readonly #pages: AsyncGenerator<Page>
 
   constructor({ begin }: WalkStrategy<Page>, init: WalkInit) {
-    const { signal } = init
-    const onAbort = (): void => this.#stop.abort(signal?.reason)
-    signal?.addEventListener('abort', onAbort)
-    this.#unlink = () => signal?.removeEventListener('abort', onAbort)
-    watchProgress(this.#stop.signal, () => markProgress(signal))
-    if (signal?.aborted === true) {
-      onAbort()
-    }
-    this.#pages = begin({ ...init, signal: this.#stop.signal })
+    this.deadline = new Deadline([init.signal])
+    this.#pages = begin({ ...init, signal: this.deadline.signal })
   }
 
   /** Requests the next page; undefined after the last one. You may await it later: a rejection is never unhandled. */
@@ -64,8 +56,8 @@ export class RunningWalk<Page extends MessagePage> {
 
   /** Aborts pending requests. */
   async close(): Promise<void> {
-    this.#unlink()
-    this.#stop.abort(new ClosedError('the walk'))
+    this.deadline.close()
+    this.deadline.abort(new ClosedError('the walk'))
     await this.#pages.return(undefined)
   }
 }

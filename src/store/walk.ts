@@ -91,8 +91,11 @@ class SerialWalk implements Walk<MessagePage> {
     const { signal } = this.#init
     const failures = new Failures(this.#init)
     try {
-      return await withDeadline('query', this.#init, STORE_DEFAULTS.timeoutMs, (inner) =>
-        this.#fetch(failures, inner)
+      return await withDeadline(
+        'query',
+        this.#init,
+        STORE_DEFAULTS.timeoutMs,
+        ({ signal: inner }) => this.#fetch(failures, inner)
       )
     } catch (error) {
       signal?.throwIfAborted()
@@ -177,7 +180,7 @@ class SerialWalk implements Walk<MessagePage> {
     failures: Failures,
     signal: AbortSignal
   ): Promise<Answer | undefined> {
-    const { servicePeers, protocols, sleep } = this.#init
+    const { servicePeers, protocols } = this.#init
     const next = async (
       asked: NodeWalk,
       inner: AbortSignal,
@@ -210,7 +213,6 @@ class SerialWalk implements Walk<MessagePage> {
       hasSecond ? askSecond : undefined,
       {
         signal,
-        sleep,
         isWeak: ({ page }) => page.messages.length === 0
       }
     )

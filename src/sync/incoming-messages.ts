@@ -1,7 +1,6 @@
 import { Pauses } from '../lib/backoff.ts'
 import { isSame, toHex } from '../lib/bytes.ts'
-import { withSignals } from '../lib/deadline.ts'
-import { markProgress } from '../lib/progress.ts'
+import { Deadline, withSignals } from '../lib/deadline.ts'
 import { messageHash, type StoredMessage, type WakuMessage } from '../message/message.ts'
 import type { Link } from '../peers/link.ts'
 import { assertLimit } from '../wire/sync-bytes.ts'
@@ -172,21 +171,20 @@ export class IncomingMessages {
   async wait(signal: AbortSignal): Promise<void> {
     const { settings, link } = this.#init
     const { transferIdleMs, given } = settings
+    const waiting = new Deadline([signal])
     const run = async (): Promise<void> => {
       for (let isIdle = false; !isIdle; ) {
         const { waking } = this.#pauses
         await this.untilStored(signal)
-        isIdle =
-          this.#missing.size === 0 || !(await this.#pauses.wait(transferIdleMs, waking, signal))
+        const movedAtMs = waiting.movedAtMs(Infinity)
+        if (this.#missing.size > 0 && (await this.#pauses.wait(transferIdleMs, waking, signal))) {
+          waiting.renew()
+        } else {
+          isIdle = given.transferIdleMs !== undefined || waiting.movedAtMs(Infinity) === movedAtMs
+        }
       }
     }
-    const onProgress = (): void => {
-      markProgress(signal)
-      if (given.transferIdleMs === undefined) {
-        this.#pauses.wake()
-      }
-    }
-    await (link?.()?.carry(onProgress, run, SESSION_STEP) ?? run())
+    await waiting.run(() => link?.()?.carry(waiting, run, SESSION_STEP) ?? run())
   }
 
   /**

@@ -7,6 +7,7 @@ import {
   assertText,
   definedOnly
 } from '../lib/checks.ts'
+import { monotonicNowWithSleep, wallNow } from '../lib/clock.ts'
 import { delay, withDeadline } from '../lib/deadline.ts'
 import type { Locks } from '../lib/locks.ts'
 import type { StoredMessage } from '../message/message.ts'
@@ -147,6 +148,8 @@ export interface SyncOptions {
 export interface SyncPlatform {
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number
+  /** For durations, in milliseconds. */
+  readonly monotonicNow: () => number
   /** Returns a number from 0 to 1. */
   readonly random: () => number
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
@@ -193,7 +196,8 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     ...defaults,
     ...definedOnly(given),
     given,
-    now: Date.now,
+    now: wallNow,
+    monotonicNow: platform?.now ?? monotonicNowWithSleep,
     random: Math.random,
     sleep: delay,
     locks: globalThis.navigator?.locks,
@@ -234,7 +238,7 @@ export async function withReplyTimeout<T>(
     operation,
     { signal, timeoutMs: given.replyTimeoutMs },
     replyTimeoutMs,
-    run
+    (deadline) => run(deadline.signal)
   )
 }
 

@@ -49,7 +49,7 @@ export async function runSession(
   sessions.add(incoming)
   try {
     const limit = { signal: call.signal, timeoutMs: call.timeoutMs ?? settings.given.timeoutMs }
-    return await withDeadline('sync', limit, settings.timeoutMs, async (signal) => {
+    return await withDeadline('sync', limit, settings.timeoutMs, async ({ signal }) => {
       emit({ type: 'sync:start', detail: { peerId, role, window } })
       const found = await reconcile(context, incoming, opened, signal)
       const { toSend, comparedSince, rounds, sentBytes, receivedBytes } = found
@@ -85,7 +85,7 @@ export async function runSession(
     emit({ type: 'sync:failed', detail: { peerId, error } })
     throw error
   } finally {
-    incoming.closesAtMs = settings.now() + settings.lateTransferMs
+    incoming.closesAtMs = settings.monotonicNow() + settings.lateTransferMs
   }
 }
 

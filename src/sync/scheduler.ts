@@ -6,6 +6,7 @@ import {
   UnsupportedError
 } from '../errors.ts'
 import { backoffMs, Pauses } from '../lib/backoff.ts'
+import { monotonicNow } from '../lib/clock.ts'
 import { delay, until } from '../lib/deadline.ts'
 import { requestLock } from '../lib/locks.ts'
 import { fromMilliseconds, type TimeInput, toNanoseconds } from '../lib/time.ts'
@@ -161,27 +162,24 @@ export class Scheduler {
 
 /** Avoids peers that failed, for a time that doubles with each failure. */
 export class PeerBackoff {
-  readonly #settings: Pick<SyncSettings, 'now' | 'intervalMs' | 'maxBackoffMs'>
-  readonly #failures = new Map<string, { count: number; untilMs: number; pauseMs: number }>()
+  readonly #settings: Pick<SyncSettings, 'monotonicNow' | 'intervalMs' | 'maxBackoffMs'>
+  readonly #failures = new Map<string, { count: number; untilMs: number }>()
 
-  constructor(settings: Pick<SyncSettings, 'now' | 'intervalMs' | 'maxBackoffMs'>) {
+  constructor(settings: Pick<SyncSettings, 'monotonicNow' | 'intervalMs' | 'maxBackoffMs'>) {
     this.#settings = settings
   }
 
   allows(peerId: string): boolean {
-    const { untilMs = 0, pauseMs = 0 } = this.#failures.get(peerId) ?? {}
-    const leftMs = untilMs - this.#settings.now()
-    // More than the whole pause is left only if the clock was set back.
-    return leftMs <= 0 || leftMs > pauseMs
+    return (this.#failures.get(peerId)?.untilMs ?? 0) <= this.#settings.monotonicNow()
   }
 
   /** A peer that does not support the protocol is avoided for `maxBackoffMs` at once. */
   recordFailure(peerId: string, error: unknown): void {
-    const { intervalMs: minBackoffMs, maxBackoffMs, now } = this.#settings
+    const { intervalMs: minBackoffMs, maxBackoffMs, monotonicNow } = this.#settings
     const { count = 0 } = this.#failures.get(peerId) ?? {}
     const failures = hasErrorCode(error, 'ERR_UNSUPPORTED') ? Infinity : count
     const pauseMs = backoffMs({ minBackoffMs, maxBackoffMs, random: () => 1 }, failures)
-    this.#failures.set(peerId, { count: count + 1, untilMs: now() + pauseMs, pauseMs })
+    this.#failures.set(peerId, { count: count + 1, untilMs: monotonicNow() + pauseMs })
   }
 
   reset(peerId: string): void {

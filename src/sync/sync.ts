@@ -99,7 +99,7 @@ export async function createSync(
     ...components,
     settings,
     index,
-    sessions: new RecentSessions(now),
+    sessions: new RecentSessions(settings.monotonicNow),
     served: new Set(),
     scopes: new Map(),
     emit,

@@ -1,4 +1,4 @@
-import { markProgress } from '../lib/progress.ts'
+import { Deadline } from '../lib/deadline.ts'
 import { createFrames, type FrameStream, type Frames } from '../peers/frames.ts'
 import type { Expectation, Link, Transfer } from '../peers/link.ts'
 
@@ -6,7 +6,7 @@ import type { Expectation, Link, Transfer } from '../peers/link.ts'
 export const SESSION_STEP: Expectation = { isLarge: true, isAlive: true }
 
 /**
- * Like {@link createFrames}, but reads and writes mark progress while the link is busy with them.
+ * Like {@link createFrames}, but reads and writes hold off the time limit while the link is busy with them.
  *
  * @param link - leave it out if the peer may be silent for long, because it would be pinged all that time
  */
@@ -23,7 +23,11 @@ export function watchFrames(stream: FrameStream, maxBytes: number, link: Link | 
       last = transfer
       return run(transfer)
     }
-    return link.carry(() => markProgress(signal), begin, SESSION_STEP)
+    return new Deadline([signal]).run(async (deadline) => {
+      const result = await link.carry(deadline, begin, SESSION_STEP)
+      deadline.judge(true)
+      return result
+    })
   }
   frames.read = (signal) =>
     carry(signal, async (transfer) => {

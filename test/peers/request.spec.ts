@@ -1,7 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
-import { withDeadline } from '../../src/lib/deadline.ts'
+import { Deadline, withDeadline } from '../../src/lib/deadline.ts'
 import { answer, exchange } from '../../src/peers/request.ts'
 import type { PeerRequest, PeerResponse } from '../../src/peers/service-peers.ts'
 import { MAX_LINGERING_STREAMS } from '../../src/peers/streams.ts'
@@ -24,7 +24,7 @@ function ask(
   return exchange(
     connection,
     { protocols: [PROTOCOL], encode: () => REQUEST, maxResponseBytes: 1000, ...request },
-    signal
+    new Deadline([signal])
   )
 }
 
@@ -258,7 +258,7 @@ describe('exchange', () => {
       }
     })
     const error = await caught(
-      withDeadline('ask', {}, 30, (signal) => ask(memory.connection, { signal }))
+      withDeadline('ask', {}, 30, ({ signal }) => ask(memory.connection, { signal }))
     )
     expect(error).to.include({ code: 'ERR_TIMEOUT', operation: 'ask' })
     await memory.drained()

@@ -1,5 +1,6 @@
 import { type Arrival, readArrivals } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
+import { wallNow } from '../../lib/clock.ts'
 import { partitionPoint } from '../../lib/partition-point.ts'
 import { addRange, isWithin, subtractRanges, type TimeRange } from '../../lib/ranges.ts'
 import type { Position } from '../session/needs.ts'
@@ -30,7 +31,7 @@ export class Backlog {
   readonly #saved: Position
   /** In order of time. */
   readonly #runs: Run[] = []
-  readonly #createdAtMs = Date.now()
+  readonly #createdAtMs = wallNow()
   #handled: readonly TimeRange[]
   #scanned: number
   /** The run that the next arrival may extend. */

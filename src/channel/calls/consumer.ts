@@ -8,6 +8,7 @@ import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
 import { isAwaited, MAX_NEEDED_MESSAGES, reportDecoding } from '../../archive/retention.ts'
 import { LimitExceededError, StorageError } from '../../errors.ts'
+import { wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until } from '../../lib/deadline.ts'
 import { keepLock } from '../../lib/locks.ts'
@@ -96,7 +97,7 @@ async function run<T>(
   const save = async (): Promise<void> => {
     cleared.throwIfAborted()
     writing.throwIfAborted()
-    const movedAtMs = Date.now()
+    const movedAtMs = wallNow()
     if (movedAtMs - (saved.movedAtMs ?? 0) > FROZEN_MS) {
       backlog.merge((await archive.getMark(mark)) as Position | undefined)
     }
@@ -207,7 +208,7 @@ async function load<T>(
         skipBefore,
         fetchSince,
         removedUntil,
-        startedAtMs: Date.now()
+        startedAtMs: wallNow()
       },
       retries: []
     }

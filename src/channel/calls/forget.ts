@@ -2,7 +2,8 @@ import { selectReceipts } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
 import { hasErrorCode, StorageError } from '../../errors.ts'
 import { assertText } from '../../lib/checks.ts'
-import { delay, withDeadline } from '../../lib/deadline.ts'
+import { monotonicNow } from '../../lib/clock.ts'
+import { Deadline, delay } from '../../lib/deadline.ts'
 import { warnAboutTopic } from '../../message/topics.ts'
 import { type SavedCoverage, toScopeName } from '../../resume/scope.ts'
 import { findLocks } from '../options.ts'
@@ -89,7 +90,7 @@ async function whileUnused(
       ({ contentTopic, consumer }) =>
         contentTopic === target.contentTopic && (target.consumer ?? consumer) === consumer
     )
-  const endMs = performance.now() + PATIENCE_MS
+  const endMs = monotonicNow() + PATIENCE_MS
   try {
     for (let isDone = false; !isDone; ) {
       await users.emit({ type: 'forget', ...target })
@@ -98,7 +99,7 @@ async function whileUnused(
         await task(users)
         isDone = !(await isUsed())
       }
-      if (!isDone && performance.now() > endMs) {
+      if (!isDone && monotonicNow() > endMs) {
         throw createBlockedError()
       }
     }
@@ -108,11 +109,9 @@ async function whileUnused(
 }
 
 async function withPatience(task: (signal: AbortSignal) => Promise<void>): Promise<void> {
-  const ended = new AbortController()
+  const ended = Deadline.start('forgetTopic', {}, PATIENCE_MS)
   try {
-    await withDeadline('forgetTopic', {}, PATIENCE_MS, (signal) =>
-      task(AbortSignal.any([signal, ended.signal]))
-    )
+    await ended.run(({ signal }) => task(signal))
   } catch (error) {
     // A session that closes has released everything.
     if (!hasErrorCode(error, 'ERR_CLOSED')) {

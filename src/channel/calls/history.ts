@@ -1,6 +1,7 @@
 import { MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
 import { LimitExceededError } from '../../errors.ts'
 import { backoffMs } from '../../lib/backoff.ts'
+import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
 import { isForbidden } from '../../peers/forbidden.ts'
@@ -116,8 +117,11 @@ export class History<T> {
     for (let empty = 0; view.list.size < wanted && empty < MAX_EMPTY_REQUESTS; ) {
       const { size } = view.list
       const count = Math.min((wanted - size) * 4 ** empty, MAX_REQUEST_MESSAGES)
-      const hasMore = await withDeadline('loadOlder', { signal }, LOAD_TIMEOUT_MS, (ended) =>
-        tabs.call({ name: 'loadOlder', topic, count }, ended)
+      const hasMore = await withDeadline(
+        'loadOlder',
+        { signal },
+        LOAD_TIMEOUT_MS,
+        ({ signal: ended }) => tabs.call({ name: 'loadOlder', topic, count }, ended)
       ).catch(() => signal.throwIfAborted())
       await this.#feed.update()
       await view.read(hasMore === true ? this.#state?.readSince : 0n)
@@ -151,7 +155,7 @@ export class History<T> {
     for (;;) {
       // Saved, because retention may run before the channel is opened the next time.
       await stores.archive
-        .setMark(NEEDS + key, { ...topic, newest: Infinity, movedAtMs: Date.now() }, { signal })
+        .setMark(NEEDS + key, { ...topic, newest: Infinity, movedAtMs: wallNow() }, { signal })
         .catch(stores.report)
       tabs.emit({ type: 'needs' })
       await this.#loadLacking(signal, Infinity)
@@ -178,14 +182,14 @@ export class History<T> {
     patienceMs: number,
     isFinal?: (error: unknown) => boolean
   ): Promise<unknown> {
-    const endMs = performance.now() + patienceMs
+    const endMs = monotonicNow() + patienceMs
     for (let failures = 0; ; failures++) {
       try {
         const result = await request()
         await this.#feed.update()
         return result
       } catch (error) {
-        if (performance.now() >= endMs || isFinal?.(error)) {
+        if (monotonicNow() >= endMs || isFinal?.(error)) {
           throw error
         }
         await delay(backoffMs(BACKOFF, failures), signal)

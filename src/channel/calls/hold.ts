@@ -1,3 +1,4 @@
+import { monotonicNow } from '../../lib/clock.ts'
 import { addRange, earlier } from '../../lib/ranges.ts'
 import { NO_END } from '../../resume/scope.ts'
 import type { ChannelContext } from '../context.ts'
@@ -24,9 +25,9 @@ export function createHold(
     const from = untried.reduce(addRange, gaps).find(({ to }) => to > skipBefore)?.from
     if (from !== known || status === 'offline') {
       known = from
-      movedAtMs = performance.now()
+      movedAtMs = monotonicNow()
     }
-    const isMoving = from !== undefined && performance.now() - movedAtMs < PATIENCE_MS
+    const isMoving = from !== undefined && monotonicNow() - movedAtMs < PATIENCE_MS
     return earlier(isMoving ? from : NO_END, isCatchingUp ? tail.from : NO_END)
   }
 }

@@ -1,3 +1,4 @@
+import { monotonicNowWithSleep } from '../../lib/clock.ts'
 import { until } from '../../lib/deadline.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
@@ -9,7 +10,7 @@ export async function* iterateNews<T>(
   { settings, signal, now }: ChannelContext<T>,
   { news, removed }: Feed<T>
 ): AsyncGenerator<ChannelMessage<T>> {
-  const startMs = Date.now()
+  const startMs = monotonicNowWithSleep()
   const waiting: News<T>[] = []
   let sizeBytes = 0
   const take = (): ChannelMessage<T> | undefined => {
@@ -18,7 +19,7 @@ export async function* iterateNews<T>(
     return first?.message
   }
   const remove = news.add((next) => {
-    const start = fromMilliseconds(now() - (Date.now() - startMs)) // The skew of the clock may be known only now.
+    const start = fromMilliseconds(now() - (monotonicNowWithSleep() - startMs)) // The skew of the clock may be known only now.
     if ((next.storedAt ?? start) >= start) {
       while (waiting.length >= settings.maxMessages || sizeBytes > settings.maxListBytes) {
         take()

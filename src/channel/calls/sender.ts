@@ -6,6 +6,7 @@ import {
 } from '../../errors.ts'
 import { copyBytes } from '../../lib/bytes.ts'
 import { isBytes } from '../../lib/checks.ts'
+import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
 import { distinctTimes } from '../../lib/time.ts'
@@ -56,12 +57,12 @@ export class Sender<T> {
 
   async sendEphemeral(data: T): Promise<string> {
     const { tabs, topic, signal } = this.#context
-    const untilMs = Date.now() + EPHEMERAL_TIMEOUT_MS
+    const untilMs = wallNow() + EPHEMERAL_TIMEOUT_MS
     return await withDeadline('send', { signal }, EPHEMERAL_TIMEOUT_MS, async (ended) => {
       const { id, message } = await this.#encode(data)
       await tabs.call(
         { name: 'push', topic, message: { ...message, ephemeral: true }, untilMs },
-        ended
+        ended.signal
       )
       return id
     })
@@ -79,7 +80,7 @@ export class Sender<T> {
    */
   async flush(signal: AbortSignal, timeoutMs: number, patienceMs: number): Promise<void> {
     const { outbox, tabs, key } = this.#context
-    const endMs = performance.now() + timeoutMs
+    const endMs = monotonicNow() + timeoutMs
     // A consumer's message may wait for room in the outbox for any length of time.
     const isQueued = await withDeadline(
       'flush',
@@ -101,7 +102,7 @@ export class Sender<T> {
     const countPending = (): number => missing().filter((entry) => !isFinished(entry)).length
     try {
       for (let pending = countPending(); isQueued && pending > 0; pending = countPending()) {
-        const ms = Math.max(1, Math.min(patienceMs, endMs - performance.now()))
+        const ms = Math.max(1, Math.min(patienceMs, endMs - monotonicNow()))
         await withDeadline('flush', { signal }, ms, (ended) =>
           until(outbox, () => countPending() < pending, ended)
         )

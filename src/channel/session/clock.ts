@@ -1,3 +1,4 @@
+import { wallNow } from '../../lib/clock.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
 import { MAX_FEIGNED_MS } from '../../resume/clock-skew.ts'
 import type { LeaderState } from '../tabs/tab-messages.ts'
@@ -22,5 +23,5 @@ export function createClock(
   { clock }: Pick<OutboxOptions, 'clock'>,
   state: () => LeaderState
 ): () => number {
-  return () => clock?.() ?? Date.now() - (state().clockSkewMs ?? 0)
+  return () => clock?.() ?? wallNow() - (state().clockSkewMs ?? 0)
 }

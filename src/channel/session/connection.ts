@@ -2,6 +2,7 @@ import { ConnectionError, InvalidArgumentError, NoUsablePeerError } from '../../
 import { createSubscribe, type Subscribe } from '../../filter/subscribe.ts'
 import { Pauses } from '../../lib/backoff.ts'
 import { assertMethod } from '../../lib/checks.ts'
+import { wallNow } from '../../lib/clock.ts'
 import { delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
@@ -144,7 +145,7 @@ export class Connection implements LeaderWork {
     { topic, message, untilMs }: Call & { name: 'push' },
     signal: AbortSignal
   ): Promise<void> {
-    const timeoutMs = untilMs - Date.now()
+    const timeoutMs = untilMs - wallNow()
     const timestamp = fromMilliseconds(this.#components.now())
     const options = {
       pubsubTopic: topic.pubsubTopic,

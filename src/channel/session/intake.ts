@@ -2,6 +2,7 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import type { Archive } from '../../archive/archive.ts'
 import { firstSeen } from '../../archive/arrivals.ts'
 import { hasErrorCode } from '../../errors.ts'
+import { after } from '../../lib/clock.ts'
 import { distinctTimes } from '../../lib/time.ts'
 import { replayId } from '../../message/identity.ts'
 import type { StoredMessage } from '../../message/message.ts'
@@ -38,7 +39,7 @@ export function createIntake(
     const show = (): void =>
       emit({ type: 'unsaved', messages: messages.map((message) => ({ ...message, isConfirmed })) })
     const before = writes
-    const timer = setTimeout(() => writes === before && show(), MAX_SAVING_MS)
+    const cancel = after(MAX_SAVING_MS, () => writes === before && show())
     try {
       return await archive.putMany(messages, options)
     } catch (error) {
@@ -49,7 +50,7 @@ export function createIntake(
       throw error
     } finally {
       writes++
-      clearTimeout(timer)
+      cancel()
     }
   }
 

@@ -1,6 +1,7 @@
 import { selectReceipts } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
 import { MAX_NEEDED_MESSAGES, type Need, sizeOf, toSparedBytes } from '../../archive/retention.ts'
+import { wallNow } from '../../lib/clock.ts'
 import { earlier, type TimeRange } from '../../lib/ranges.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import type { FollowedNeed } from '../../resume/follower.ts'
@@ -122,11 +123,11 @@ export class Needs {
   async #isExpired(key: string, { movedAtMs = 0 }: Position, isInUse: boolean): Promise<boolean> {
     const mark = USED + key.slice(NEEDS.length)
     const usedAtMs = (await this.#archive.getMark(mark)) as number | undefined
-    if (usedAtMs === undefined || (isInUse && Date.now() - usedAtMs > DAY_MS)) {
-      await this.#archive.setMark(mark, Date.now()).catch(() => {}) // Retention has to go on while the disk is full.
+    if (usedAtMs === undefined || (isInUse && wallNow() - usedAtMs > DAY_MS)) {
+      await this.#archive.setMark(mark, wallNow()).catch(() => {}) // Retention has to go on while the disk is full.
       return false
     }
-    return Date.now() - Math.max(usedAtMs, movedAtMs) > UNUSED_MS
+    return wallNow() - Math.max(usedAtMs, movedAtMs) > UNUSED_MS
   }
 
   /** @param bytes - fetching pauses while about this much waits */
@@ -155,7 +156,7 @@ export class Needs {
       .filter((need) => toKey(need) === toKey(topic))
       .filter(isPosition)
     const working = positions.filter(
-      ({ movedAtMs = 0 }) => Math.abs(Date.now() - movedAtMs) < ABANDONED_MS
+      ({ movedAtMs = 0 }) => Math.abs(wallNow() - movedAtMs) < ABANDONED_MS
     )
     return Math.min(Math.max(...positions.map(countHandled)), ...working.map(countHandled))
   }

@@ -1,5 +1,6 @@
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
 import { hasErrorCode } from '../../errors.ts'
+import { monotonicNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { requestLock, type TabLocks } from '../../lib/locks.ts'
@@ -64,7 +65,7 @@ export class Reserve {
   async inTurn<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
     try {
       return await this.#turns.run(async () => {
-        if (this.#lock === undefined || performance.now() > this.#lock.endMs) {
+        if (this.#lock === undefined || monotonicNow() > this.#lock.endMs) {
           await this.#takeLock(signal)
         }
         return await task()
@@ -88,10 +89,10 @@ export class Reserve {
           return released
         }).catch(reject)
       })
-    await withDeadline('lock', { signal }, MAX_WAIT_MS, request).catch(() =>
-      signal.throwIfAborted()
+    await withDeadline('lock', { signal }, MAX_WAIT_MS, (waiting) => request(waiting.signal)).catch(
+      () => signal.throwIfAborted()
     )
-    lock.endMs = performance.now() + HOLD_MS
+    lock.endMs = monotonicNow() + HOLD_MS
   }
 
   #releaseLock(): void {

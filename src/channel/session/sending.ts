@@ -23,6 +23,7 @@ export async function startSending(
   checkClock(now)
   const components: OutboxComponents = {
     lightPush: {
+      takesSender: true,
       push: async (...args) => await connection.clients.lightPush.push(...args)
     },
     store: { has: async (...args) => await connection.clients.store.has(...args) },

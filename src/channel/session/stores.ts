@@ -4,6 +4,7 @@ import { createMemoryChannelArchive } from '../../archive/memory-channel-archive
 import { hasErrorCode, StorageError } from '../../errors.ts'
 import { isSame } from '../../lib/bytes.ts'
 import { isBytes } from '../../lib/checks.ts'
+import { monotonicNow } from '../../lib/clock.ts'
 import { delay } from '../../lib/deadline.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import { keepLock, type TabLocks } from '../../lib/locks.ts'
@@ -140,7 +141,7 @@ export class Stores {
   /** Reads the secret, which shows that the storage works. Creates it under a lock, because two tabs may start at the same time. */
   async check(): Promise<void> {
     const { name, locks } = this.#init
-    const startMs = performance.now()
+    const startMs = monotonicNow()
     const load = async (): Promise<Uint8Array | undefined> => {
       const saved = await this.archive.getMark(SECRET)
       return isBytes(saved) ? saved : undefined
@@ -154,7 +155,7 @@ export class Stores {
       }))
     // Calls that wait behind a long write end together. The oldest one shows how long that was.
     if (startMs >= this.#measuredAtMs) {
-      this.#measuredAtMs = performance.now()
+      this.#measuredAtMs = monotonicNow()
       this.checkMs = this.#measuredAtMs - startMs
     }
     if (!isSame(secret, this.secret)) {

@@ -1,5 +1,6 @@
 import { ANSWER_MS, requestBroadcastLock } from '../../lib/broadcast-lock.ts'
 import { createRequestId } from '../../lib/bytes.ts'
+import { monotonicNowWithSleep } from '../../lib/clock.ts'
 import { delay } from '../../lib/deadline.ts'
 import type { TabLocks } from '../../lib/locks.ts'
 
@@ -22,7 +23,7 @@ export function createBroadcastLocks(scope: string): TabLocks {
     const lock = { name }
     tabs ??= new BroadcastChannel(`${scope}/shared`)
     tabs.onmessage = ({ data: [tab, held, isAsking] }: MessageEvent<[string, Held, boolean?]>) => {
-      others.set(tab, { held, atMs: Date.now() })
+      others.set(tab, { held, atMs: monotonicNowWithSleep() })
       if (isAsking) {
         announce()
       }
@@ -44,7 +45,7 @@ export function createBroadcastLocks(scope: string): TabLocks {
     request: (name, options, callback) =>
       options.mode ? share(name, callback) : requestBroadcastLock(name, options, callback),
     async query() {
-      const sinceMs = Date.now() - MAX_SILENCE_MS
+      const sinceMs = monotonicNowWithSleep() - MAX_SILENCE_MS
       await share('', () => delay(ANSWER_MS))
       return {
         held: [...others.values()].flatMap(({ held, atMs }) => (atMs > sinceMs ? held : []))

@@ -1,13 +1,16 @@
 import { ConnectionError, hasErrorCode } from '../../errors.ts'
 import { createRequestId } from '../../lib/bytes.ts'
-import { delay, until, withSignals } from '../../lib/deadline.ts'
+import { after, every } from '../../lib/clock.ts'
+import { Deadline, delay, until, withSignals } from '../../lib/deadline.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import type { Locks, TabLocks } from '../../lib/locks.ts'
-import { markProgress, watchProgress } from '../../lib/progress.ts'
 import { answerOldTab } from './deprecated.ts'
 import { runElection } from './leader.ts'
 import { pack, toError, unpack } from './tab-errors.ts'
 import type { Call, LeaderState, TabEvent, TabMessage } from './tab-messages.ts'
+
+/** How often the leading tab tells a caller that its work moves, in milliseconds. */
+const PROGRESS_MS = 1_000
 
 /** What a tab does while it leads. */
 export interface LeaderWork {
@@ -95,12 +98,13 @@ export class TabGroup {
     const id = createRequestId()
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
     let { leader } = this
+    const waiting = new Deadline([signal])
     const remove = this.messages.add((message) => {
       if (message.type === 'result' && message.id === id) {
         resolve(message.error === undefined ? message.value : Promise.reject(message.error))
         remove()
       } else if (message.type === 'progress' && message.id === id) {
-        markProgress(signal)
+        waiting.renew()
       } else if (leader !== this.leader && call.name === 'push') {
         reject(new ConnectionError('the tab with the connection has gone'))
       } else if (leader !== this.leader) {
@@ -109,7 +113,7 @@ export class TabGroup {
       }
     })
     this.#post({ type: 'call', leader, id, call })
-    return await withSignals([signal], () => promise).finally(remove)
+    return await waiting.run(() => promise).finally(remove)
   }
 
   /** Runs the callback while this tab leads; for the outbox, so that only the leading tab sends. */
@@ -172,19 +176,28 @@ export class TabGroup {
         this.#post({ type: 'result', id, ...result })
       }
     }
-    const watched = AbortSignal.any([signal])
-    watchProgress(watched, () => this.#post({ type: 'progress', id }))
-    this.#init.work.answer(call, watched).then(
-      (value) => reply({ value }),
-      (error: unknown) => reply({ error: toError(error) })
-    )
+    const work = new Deadline([signal])
+    let movedAtMs = -Infinity
+    const cancel = every(PROGRESS_MS, () => {
+      if (work.movedAtMs(Infinity) > movedAtMs) {
+        movedAtMs = work.movedAtMs(Infinity)
+        this.#post({ type: 'progress', id })
+      }
+    })
+    work
+      .run(() => this.#init.work.answer(call, work.signal))
+      .finally(cancel)
+      .then(
+        (value) => reply({ value }),
+        (error: unknown) => reply({ error: toError(error) })
+      )
   }
 
   /** Publishes once for all topics that change together. */
   #publishSoon(): void {
     if (!this.#isPublishing) {
       this.#isPublishing = true
-      setTimeout(() => this.#publishPending())
+      after(0, () => this.#publishPending())
     }
   }
 

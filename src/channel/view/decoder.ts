@@ -1,6 +1,7 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { toHex } from '../../lib/bytes.ts'
+import { monotonicNow } from '../../lib/clock.ts'
 import { delay } from '../../lib/deadline.ts'
 import { isHidden } from '../../lib/listeners.ts'
 import type { Codec } from '../../message/codec.ts'
@@ -40,7 +41,7 @@ export class Decoder<T> {
       this.#spentMs = 0
       await delay(0)
     }
-    const startMs = performance.now()
+    const startMs = monotonicNow()
     try {
       const content = await this.#codec.decode(message)
       if (!('data' in Object(content))) {
@@ -58,7 +59,7 @@ export class Decoder<T> {
       }
       return undefined
     } finally {
-      this.#spentMs += performance.now() - startMs
+      this.#spentMs += monotonicNow() - startMs
     }
   }
 }

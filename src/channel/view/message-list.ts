@@ -1,5 +1,5 @@
 import { definedOnly } from '../../lib/checks.ts'
-import { fromMilliseconds, toDate } from '../../lib/time.ts'
+import { fromMilliseconds, MAX_ARRIVAL, toDate } from '../../lib/time.ts'
 import type { DecodedContent } from '../../message/codec.ts'
 import type { Identity } from '../../message/identity.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
@@ -82,8 +82,6 @@ interface Item<T> extends Facts<T> {
 
 /** Later than every timestamp. */
 const END = 2n ** 63n
-/** A message that was sent this long after it was written counts as late, in nanoseconds. */
-const MAX_DELAY = 20_000_000_000n
 /** Store nodes accept timestamps from 20 s before to 20 s after their own time, so a stored copy is at most this much earlier than its original. */
 const MAX_BACKDATING = 40_000_000_000n
 
@@ -267,7 +265,7 @@ function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
   const { id, content, copy, entry } = facts
   const isOwn = content.isOwn || facts.isOwn
   const time = toTime(facts) ?? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
-  const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_DELAY
+  const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_ARRIVAL
   const status = isOwn ? toStatus(entry, copy) : undefined
   const isFine =
     status === 'stored'

@@ -3,7 +3,7 @@ import type { Arrival } from '../../archive/arrivals.ts'
 import { MAX_NEEDED_MESSAGES, reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { later } from '../../lib/ranges.ts'
-import { fromMilliseconds } from '../../lib/time.ts'
+import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../lib/time.ts'
 import { replayId } from '../../message/identity.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
@@ -14,7 +14,6 @@ import { findOriginal } from './originals.ts'
 
 /** Later than every timestamp. */
 const MAX_TIME = 2n ** 63n - 1n
-const MAX_AHEAD_MS = 20_000
 /**
  * Most messages are sent within this time after they were written, in nanoseconds. Nobody looks for an earlier copy of those, so at the
  * top of the list such a copy stands in for its original until `loadOlder` reaches that.
@@ -159,7 +158,7 @@ export class View<T> {
       timeEnd: this.since
     }
     const decoded: ArchivedMessage[] = []
-    const future = fromMilliseconds(this.#context.now() + MAX_AHEAD_MS)
+    const future = fromMilliseconds(this.#context.now() + MAX_ARRIVAL_MS)
     let since = timeStart
     for await (const message of stores.archive.walk(
       { ...criteria, direction: 'backward' },

@@ -4,6 +4,7 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:ht
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { multiaddr } from '@multiformats/multiaddr'
+import { after } from '../../lib/clock.ts'
 import { readStream } from '../read-stream.ts'
 
 /** Where a websocket address leads. */
@@ -117,13 +118,13 @@ async function guess<T>(
   probe: (signal: AbortSignal) => Promise<T>
 ): Promise<T | undefined> {
   const ended = new AbortController()
-  const timer = setTimeout(() => ended.abort(), GUESS_MS)
+  const cancel = after(GUESS_MS, () => ended.abort())
   try {
     return await probe(AbortSignal.any([signal, ended.signal]))
   } catch {
     return undefined
   } finally {
-    clearTimeout(timer)
+    cancel()
     ended.abort()
   }
 }

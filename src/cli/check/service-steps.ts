@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { setTimeout as delay } from 'node:timers/promises'
 import { FilterClient } from '../../filter/index.ts'
+import { delay } from '../../lib/deadline.ts'
 import { LightPushClient, type PushResult } from '../../light-push/index.ts'
 import type { LightNode } from '../../node/index.ts'
 import { StoreClient, type StoredMessage } from '../../store/index.ts'
@@ -81,7 +81,7 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
       `The filter does not push the message. ${SEE_LOG}`,
       async (signal) => {
         while (!isReceived) {
-          await delay(POLL_MS / 10, undefined, { signal })
+          await delay(POLL_MS / 10, signal)
         }
         return 'the filter pushed it'
       }
@@ -93,7 +93,7 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
     const notStored = `The store does not have the message. Check that both clocks are right. ${SEE_LOG}`
     await steps.run('stored', notStored, async (signal) => {
       while (!(await store.last(instant, 100, { signal })).some(isOurs)) {
-        await delay(POLL_MS, undefined, { signal })
+        await delay(POLL_MS, signal)
       }
       return 'the store has it'
     })

@@ -1,3 +1,4 @@
+import { after } from '../../lib/clock.ts'
 import type { Context } from '../context.ts'
 import { describeError, UsageError } from '../failures.ts'
 import { shorten } from '../terminal.ts'
@@ -53,9 +54,8 @@ export class Steps {
   ): Promise<void> {
     const { terminal, line, environment } = this.#context
     const deadline = new AbortController()
-    const timer = setTimeout(
-      () => deadline.abort(new Error(`no answer within ${STEP_MS / 1_000} s`)),
-      STEP_MS
+    const cancel = after(STEP_MS, () =>
+      deadline.abort(new Error(`no answer within ${STEP_MS / 1_000} s`))
     )
     const signal = AbortSignal.any([this.#context.signal, deadline.signal])
     terminal.showProgress(() => `waiting for the step "${step}"`)
@@ -73,7 +73,7 @@ export class Steps {
       const detail = describeError(signal.aborted && !isFault ? signal.reason : error)
       finding = { status: 'failed', detail, advice: isFault ? error.advice : advice }
     } finally {
-      clearTimeout(timer)
+      cancel()
       deadline.abort() // closes the step's sockets
       terminal.showProgress()
     }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import { wallNow } from '../../lib/clock.ts'
 import type { Context } from '../context.ts'
 import {
   askForWebSocket,
@@ -137,7 +138,7 @@ function checkCertificate(socket: TLSSocket, host: string): string {
   }
   if (code === 'CERT_HAS_EXPIRED') {
     throw new Fault(
-      Date.parse(to) < Date.now()
+      Date.parse(to) < wallNow()
         ? `the certificate expired on ${to}`
         : 'a certificate in the chain has expired',
       'Renew it, and make the node or its proxy load the new one.'

@@ -21,6 +21,7 @@ import {
 } from '@libp2p/interface'
 import { handle, select } from '@libp2p/multistream-select'
 import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
+import { timeoutSignal } from '../../lib/clock.ts'
 import type { Handshake } from './handshake.ts'
 
 // The defaults of libp2p. Streams are counted for each protocol and connection.
@@ -92,7 +93,7 @@ export class MiniConnection extends TypedEventEmitter<MessageStreamEvents> imple
     const stream = await this.muxer.createStream({ ...options, protocol })
     try {
       stream.protocol ||= await select(stream, offered, {
-        signal: options.signal ?? AbortSignal.timeout(NEGOTIATION_TIMEOUT_MS)
+        signal: options.signal ?? timeoutSignal(NEGOTIATION_TIMEOUT_MS)
       })
       // As in libp2p, the options of a handler win over those of the call.
       const { maxOutboundStreams } =
@@ -108,9 +109,7 @@ export class MiniConnection extends TypedEventEmitter<MessageStreamEvents> imple
     }
   }
 
-  async close({
-    signal = AbortSignal.timeout(CLOSE_TIMEOUT_MS)
-  }: AbortOptions = {}): Promise<void> {
+  async close({ signal = timeoutSignal(CLOSE_TIMEOUT_MS) }: AbortOptions = {}): Promise<void> {
     await this.muxer.close({ signal })
     await this.#wire.close({ signal })
   }
@@ -123,7 +122,7 @@ export class MiniConnection extends TypedEventEmitter<MessageStreamEvents> imple
   /** Passes a stream that the peer has opened to its handler. */
   async #accept(stream: Stream): Promise<void> {
     const { handlers } = this.#components
-    const signal = AbortSignal.timeout(NEGOTIATION_TIMEOUT_MS)
+    const signal = timeoutSignal(NEGOTIATION_TIMEOUT_MS)
     stream.protocol = await handle(stream, [...handlers.keys()], { signal })
     const record = handlers.get(stream.protocol)
     if (record === undefined) {

@@ -18,6 +18,7 @@ import {
 } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { timeoutSignal } from '../../lib/clock.ts'
 import { withSignals } from '../../lib/deadline.ts'
 import type { Host, HostComponents, HostInit } from '../host.ts'
 import { type HandshakeComponents, peerIdIn, shakeHands } from './handshake.ts'
@@ -86,7 +87,7 @@ class MiniHost extends TypedEventEmitter<Libp2pEvents> implements Host {
     this.#stopping.abort(new NotStartedError('the host has stopped'))
     const closing = this.getConnections().map((connection) =>
       connection
-        .close({ signal: AbortSignal.timeout(STOP_TIMEOUT_MS) })
+        .close({ signal: timeoutSignal(STOP_TIMEOUT_MS) })
         .catch((error: Error) => connection.abort(error))
     )
     await Promise.all([...closing, this.#identify.stop()])

@@ -48,7 +48,7 @@ export class DeprecatedCalls implements DeprecatedResumeMethods {
     }
     const context = { ...this.#context, store }
     const part = { scope: this.#scope, from, to }
-    return await withDeadline('resume', options, Infinity, (signal) =>
+    return await withDeadline('resume', options, Infinity, ({ signal }) =>
       this.#observe(new Progress('gap', options.onProgress), signal, async (progress) => {
         progress.start({ from, to })
         // Any time may be asked for, even the future, so only a known gap is recorded.

@@ -8,7 +8,6 @@ import {
 } from '../../errors.ts'
 import { assertInteger, assertKnownKeys, assertPositive, definedOnly } from '../../lib/checks.ts'
 import { withDeadline } from '../../lib/deadline.ts'
-import { markProgress, watchProgress } from '../../lib/progress.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { compareMessages } from '../../message/order.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -142,8 +141,6 @@ class MergedWalk implements Walk<SourcesPage> {
   /** All nodes that were asked, by peer id. */
   readonly #sources = new Map<string, Source>()
   #last: LastDelivered | undefined
-  /** The signal of the current wait for slow nodes. */
-  #waiting: AbortSignal | undefined
 
   constructor(
     init: WalkInit,
@@ -213,7 +210,7 @@ class MergedWalk implements Walk<SourcesPage> {
     const { servicePeers, protocols, signal } = this.#init
     try {
       await withDeadline('query', this.#init, STORE_DEFAULTS.timeoutMs, async (inner) => {
-        await servicePeers.waitForConnection?.(inner, toProtocolIds(protocols))
+        await servicePeers.waitForConnection?.(inner.signal, toProtocolIds(protocols))
       })
     } catch (error) {
       signal?.throwIfAborted()
@@ -258,18 +255,10 @@ class MergedWalk implements Walk<SourcesPage> {
         return
       }
       if (!this.#sources.has(peerId)) {
-        const init = { ...this.#init, position: this.#position, signal: this.#watch() }
+        const init = { ...this.#init, position: this.#position }
         this.#sources.set(peerId, new Source(init, this.#strategy, peerId))
       }
     }
-  }
-
-  /** Returns a signal for the requests to a node, whose progress extends the wait for it. */
-  #watch(): AbortSignal {
-    const { signal } = this.#init
-    const watched = AbortSignal.any(signal ? [signal] : [])
-    watchProgress(watched, () => markProgress(this.#waiting ?? signal))
-    return watched
   }
 
   /** Waits for the remaining nodes once others are ready. Marks a node as failed if it takes too long. */
@@ -277,8 +266,8 @@ class MergedWalk implements Walk<SourcesPage> {
     const { signal } = this.#init
     try {
       const limit = { signal, timeoutMs: this.#nodeTimeoutMs }
-      await withDeadline('source', limit, SOURCES_DEFAULTS.nodeTimeoutMs, async (inner) => {
-        this.#waiting = inner
+      await withDeadline('source', limit, SOURCES_DEFAULTS.nodeTimeoutMs, async (deadline) => {
+        this.#live.forEach(({ running }) => deadline.follow(running.deadline))
         await Promise.all(awaited)
       })
     } catch (error) {
@@ -355,14 +344,14 @@ class Source {
   /** Defined if the node was dropped. */
   failure: SourceState['failure']
   readonly #forward: boolean
-  readonly #running: RunningWalk<MessagePage>
+  readonly running: RunningWalk<MessagePage>
   #rejected: readonly RejectedEntry[] = []
 
   constructor(init: WalkInit, strategy: WalkStrategy, peerId: string) {
     this.peerId = peerId
     this.since = init.position.last?.time
     this.#forward = init.forward
-    this.#running = new RunningWalk(strategy, { ...init, peerId })
+    this.running = new RunningWalk(strategy, { ...init, peerId })
   }
 
   get state(): SourceState {
@@ -374,7 +363,7 @@ class Source {
   /** Requests the next page if it is needed and was not requested yet. */
   requestPage(): void {
     if (this.queue.needsPage) {
-      this.arrival ??= this.#running.ask().then(
+      this.arrival ??= this.running.ask().then(
         (page) => this.#receive(page),
         (error: unknown) => {
           this.error = toCause(error)
@@ -391,7 +380,7 @@ class Source {
   }
 
   async close(): Promise<void> {
-    await this.#running.close()
+    await this.running.close()
   }
 
   #receive(page: MessagePage | undefined): void {
