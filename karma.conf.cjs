@@ -97,7 +97,8 @@ async function bundleSpecs(specs) {
     outfile,
     sourcemap: true,
     target: 'es2022',
-    external: ['waku-light-service-node'], // runs in this process
+    // The service node runs in this process. The fake timers load `util` only in Node.
+    external: ['waku-light-service-node', 'util'],
     ignoreAnnotations: true, // package.json declares no side effects, but specs have them
     logOverride: { 'empty-import-meta': 'silent' }, // only for the prover's worker, which test/interop runs
     define: { global: 'globalThis' }
