@@ -111,7 +111,7 @@ export class FakeClock {
     const epoch = this.#epoch
     const endMs = this.#timers.now + ms
     for (await this.#settle(); epoch === this.#epoch; await this.#settle()) {
-      if ((this.#timers.timerHeap?.peek()?.callAt ?? Infinity) > endMs) {
+      if (this.#nextTimerMs > endMs) {
         this.#timers.now = Math.max(this.#timers.now, endMs)
         return
       }
@@ -122,6 +122,13 @@ export class FakeClock {
   /** Lets time pass until this wall time. */
   runUntil(wallMs: number): Promise<void> {
     return this.pass(wallMs - this.nowMs)
+  }
+
+  /** Resolves once the next timer is due in exactly this time. For code that waits for real I/O before it sleeps. */
+  async untilTimerIn(ms: number): Promise<void> {
+    do {
+      await this.#settle()
+    } while (this.#nextTimerMs !== this.#timers.now + ms)
   }
 
   /** Moves both clocks at once, as when a page was frozen. Overdue timers fire late, before this returns. */
@@ -178,6 +185,10 @@ export class FakeClock {
     }
   }
 
+  get #nextTimerMs(): number {
+    return this.#timers.timerHeap?.peek()?.callAt ?? Infinity
+  }
+
   #stop(): void {
     this.#epoch++
     this.#isSkipping = false
@@ -214,10 +225,14 @@ export class FakeClock {
     }
   }
 
-  async #settle(): Promise<void> {
-    for (await nextTask(); this.#work.size > 0; await nextTask()) {
-      await Promise.allSettled(this.#work)
-    }
+  #settle(): Promise<void> {
+    return new Promise((resolve) => {
+      const check = (): void =>
+        this.#work.size === 0
+          ? resolve()
+          : void Promise.allSettled(this.#work).then(() => queueTask(check))
+      queueTask(check)
+    })
   }
 
   #waitFor(owner: object, name: string): void {
@@ -244,18 +259,16 @@ export class FakeClock {
 let channel: MessageChannel | undefined
 const waiting: (() => void)[] = []
 
-/** Resolves after all pending promise callbacks. Browsers would delay a timer by 4 ms, but not a message. */
-function nextTask(): Promise<void> {
-  return new Promise((resolve) => {
-    if (setImmediate !== undefined) {
-      setImmediate(resolve)
-      return
-    }
-    if (channel === undefined) {
-      channel = new MessageChannel()
-      channel.port1.onmessage = () => waiting.shift()?.()
-    }
-    waiting.push(resolve)
-    channel.port2.postMessage(null)
-  })
+/** Runs a function after all pending promise callbacks. Browsers would delay a timer by 4 ms, but not a message. */
+function queueTask(run: () => void): void {
+  if (setImmediate !== undefined) {
+    setImmediate(run)
+    return
+  }
+  if (channel === undefined) {
+    channel = new MessageChannel()
+    channel.port1.onmessage = () => waiting.shift()?.()
+  }
+  waiting.push(run)
+  channel.port2.postMessage(null)
 }

@@ -29,6 +29,7 @@ export async function serveTestPage(...modules: readonly (string | URL)[]): Prom
     format: 'iife',
     globalName: 'page',
     target: 'es2022',
+    external: ['util'], // The fake timers load it only in Node.
     define: { global: 'globalThis' },
     write: false
   })
