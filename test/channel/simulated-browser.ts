@@ -8,7 +8,7 @@ import type { ChannelStorage } from '../../src/channel/session/stores.ts'
 import type { TabLocks } from '../../src/lib/locks.ts'
 import { replayId } from '../../src/message/identity.ts'
 import type { Random } from '../fuzz/random.ts'
-import type { SimulatedTime } from '../helpers/simulated-time.ts'
+import type { FakeClock } from '../helpers/fake-clock.ts'
 
 /** Messages that a walk through an archive reads at once. */
 const BATCH = 8
@@ -19,7 +19,7 @@ const running = new AsyncLocalStorage<Tab>()
 /** A browser profile: what survives a crash of its tabs. */
 export class Browser {
   readonly name: string
-  readonly time: SimulatedTime
+  readonly time: FakeClock
   /** How far its clock is ahead. */
   clockMs = 0
   isOffline = false
@@ -35,7 +35,7 @@ export class Browser {
   /** The tab that is writing to the archive. */
   writer: Tab | undefined
 
-  constructor(name: string, time: SimulatedTime) {
+  constructor(name: string, time: FakeClock) {
     this.name = name
     this.time = time
   }
@@ -351,7 +351,7 @@ function currentTab(): Tab {
 }
 
 /** Replaces the clocks, the timers, the randomness and `BroadcastChannel` for all code that runs in a {@link Tab}. */
-export function simulateGlobals(time: SimulatedTime, random: Random): () => void {
+export function simulateGlobals(time: FakeClock, random: Random): () => void {
   const startMs = time.nowMs
   const setTimer = (callback: () => void, ms = 0): Timer => {
     const tab = running.getStore()

@@ -18,8 +18,8 @@ import { Listeners } from '../../src/lib/listeners.ts'
 import { encodePushFrame } from '../filter/scripted-nodes.ts'
 import type { Random } from '../fuzz/random.ts'
 import { Archive } from '../helpers/archive.ts'
+import type { FakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
-import type { SimulatedTime } from '../helpers/simulated-time.ts'
 import type { Tab } from './simulated-browser.ts'
 
 /** Store nodes keep a message if its time differs from their clock by at most this. */
@@ -64,13 +64,13 @@ export class Network {
   readonly published: WakuMessage[] = []
   /** How often something goes wrong, from 0 to 1. */
   faultRate: number
-  readonly time: SimulatedTime
+  readonly time: FakeClock
   readonly #random: Random
   readonly #healingMs: number
   readonly #known = new Set<string>()
 
   /** @param healingMs - after this time, a message has reached all store nodes that ever get it */
-  constructor(time: SimulatedTime, random: Random, healingMs: number, size = 1 + random.int(3)) {
+  constructor(time: FakeClock, random: Random, healingMs: number, size = 1 + random.int(3)) {
     this.time = time
     this.#random = random
     this.#healingMs = healingMs

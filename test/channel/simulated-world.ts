@@ -1,8 +1,8 @@
 import { type Channel, type ChannelOptions, openChannel, text } from 'waku-light/channel'
 import { toPubsubTopic, type WakuMessage } from 'waku-light/message'
 import { Random } from '../fuzz/random.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { NETWORK } from '../helpers/fake-peers.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
 import { Browser, simulateGlobals, type Tab } from './simulated-browser.ts'
 import { Link, Network, type ServiceNode } from './simulated-network.ts'
 
@@ -16,7 +16,7 @@ export type Options = Partial<ChannelOptions<string>>
 
 /** Two faultless nodes and a browser, in simulated time. */
 export class World {
-  readonly time = new SimulatedTime(1_700_000_000_000)
+  readonly time = new FakeClock({ startMs: 1_700_000_000_000 })
   readonly network = new Network(this.time, new Random(1), MINUTE, 2)
   readonly browser = new Browser('ann', this.time)
   /** The tab of each call of `connect`. */

@@ -7,7 +7,7 @@ import {
 } from 'waku-light/channel'
 import { ConnectionError, hasErrorCode } from 'waku-light/errors'
 import { Random } from '../fuzz/random.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { Bot } from './simulated-bot.ts'
 import { Browser, simulateGlobals, type Tab } from './simulated-browser.ts'
 import { Eraser } from './simulated-eraser.ts'
@@ -47,7 +47,7 @@ export interface Outcome {
 
 /** Plays a random conversation, and checks what each tab shows. */
 export async function simulate(seed: number, withRemovals = false): Promise<Outcome> {
-  const time = new SimulatedTime(START_MS)
+  const time = new FakeClock({ startMs: START_MS })
   const random = new Random(seed)
   const restore = simulateGlobals(time, random)
   try {
@@ -58,7 +58,7 @@ export async function simulate(seed: number, withRemovals = false): Promise<Outc
 }
 
 class Conversation {
-  readonly #time: SimulatedTime
+  readonly #time: FakeClock
   readonly #random: Random
   readonly #network: Network
   readonly #browsers: Browser[]
@@ -81,7 +81,7 @@ class Conversation {
   readonly #eraser: Eraser
   readonly #withRemovals: boolean
 
-  constructor(time: SimulatedTime, random: Random, withRemovals: boolean) {
+  constructor(time: FakeClock, random: Random, withRemovals: boolean) {
     this.#eraser = new Eraser(random, (text) => this.#problem(text))
     this.#withRemovals = withRemovals
     this.#time = time

@@ -9,8 +9,8 @@ import {
 } from 'waku-light/wire'
 import { encodePushFrame } from '../filter/scripted-nodes.ts'
 import { Random } from '../fuzz/random.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { NETWORK } from '../helpers/fake-peers.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
 import { Browser, simulateGlobals } from './simulated-browser.ts'
 import { Link, Network } from './simulated-network.ts'
 
@@ -23,12 +23,12 @@ const TOPIC = '/app/1/chat/text'
 const PUBSUB_TOPIC = '/waku/2/rs/1/0'
 
 describe('openChannel, as time passes', () => {
-  let time: SimulatedTime
+  let time: FakeClock
   let network: Network
   let restore: () => void
 
   beforeEach(() => {
-    time = new SimulatedTime(START_MS)
+    time = new FakeClock({ startMs: START_MS })
     const random = new Random(1)
     network = new Network(time, random, MINUTE)
     network.faultRate = 0

@@ -1,11 +1,11 @@
 import { expect } from 'chai'
 import { hedge } from '../../src/lib/hedge.ts'
 import { markProgress } from '../../src/lib/progress.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 
 describe('hedge', () => {
   function setUp() {
-    const time = new SimulatedTime(0)
+    const time = new FakeClock({ startMs: 0 })
     const sleep = time.sleep.bind(time)
     const { signal } = new AbortController()
     return { time, sleep, options: { signal, sleep, isWeak: (result: string) => result === '' } }

@@ -12,20 +12,16 @@ import {
 import { ReferenceLimiter } from '../../service-node/test/reference-node/limiter.ts'
 import { toDate } from '../../src/lib/time.ts'
 import { Archive } from '../helpers/archive.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers, type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
 import { push3Peer } from '../helpers/push-peers.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
 
 export const START = 1_700_000_000_000
 
 /** A node in simulated time that limits pushes and stores only fresh messages, with real clients. */
 export class LimitedNode {
-  readonly time = new SimulatedTime(START)
-  readonly platform = {
-    now: (): number => this.time.nowMs,
-    sleep: (ms: number, signal?: AbortSignal): Promise<void> => this.time.sleep(ms, signal),
-    random: (): number => 0.5
-  }
+  readonly time = new FakeClock({ startMs: START })
+  readonly platform = { ...this.time.platform, random: (): number => 0.5 }
   readonly peers: FakePeers
   readonly lightPush: LightPushClient
   readonly stored: WakuMessage[] = []
@@ -72,7 +68,7 @@ export class LimitedNode {
   }
 
   pass(ms: number): Promise<void> {
-    return this.time.runUntil(this.time.nowMs + ms)
+    return this.time.pass(ms)
   }
 
   /** Lets time pass for a call that has started. */

@@ -1,13 +1,13 @@
 import { expect } from 'chai'
 import { RemoteStatusError } from '../../src/errors.ts'
 import { Pace, type Ticket, type Turn } from '../../src/peers/pace.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { caught } from '../node/helpers/caught.ts'
 
 const BUSY = new RemoteStatusError({ statusCode: 429, statusDesc: '', requestId: '', peerId: '' })
 
 function setUp(maxWaiting = Infinity) {
-  const time = new SimulatedTime(1_000_000)
+  const time = new FakeClock({ startMs: 1_000_000 })
   const clock = { now: () => time.nowMs, sleep: time.sleep.bind(time) }
   const pace = new Pace(32, maxWaiting, clock)
   const turns: Turn[] = []

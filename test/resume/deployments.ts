@@ -1,7 +1,7 @@
 import { createMemoryArchive } from 'waku-light/archive'
 import { createFollower, type Follower } from '../../src/resume/follower.ts'
 import { Random } from '../fuzz/random.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { Nodes } from './simulated-nodes.ts'
 
 const MINUTE = 60_000
@@ -13,7 +13,7 @@ const HOUR = 60 * MINUTE
  */
 export async function simulateDeployment(seed: number): Promise<string[]> {
   const random = new Random(seed)
-  const time = new SimulatedTime(1_700_000_000_000)
+  const time = new FakeClock({ startMs: 1_700_000_000_000 })
   const nodes = new Nodes(time, random)
   const archive = createMemoryArchive()
   const problems: string[] = []
@@ -43,7 +43,7 @@ export async function simulateDeployment(seed: number): Promise<string[]> {
   function visit(wanted: typeof topics, signal: AbortSignal): Follower {
     for (let count = random.int(12); count > 0; count--) {
       nodes.send(random.pick(topics).contentTopic)
-      time.nowMs += random.pick([0, 5_000, 65_000, 65_000, 10 * MINUTE, 9 * HOUR])
+      time.jump(random.pick([0, 5_000, 65_000, 65_000, 10 * MINUTE, 9 * HOUR]))
     }
     askedAtMs.push(...nodes.sent.slice(askedAtMs.length).map(() => time.nowMs))
     const follower = createFollower(

@@ -18,7 +18,7 @@ describe('createResume with IndexedDB', () => {
     const first = await databases.archive(name)
     await createResume(world.components(first), world.options()).run()
     await first.close()
-    world.time.nowMs += 9 * HOUR_MS
+    world.time.jump(9 * HOUR_MS)
     world.send(-2 * MINUTE_MS, 'two')
     const second = await databases.archive(name)
     const resume = createResume(world.components(second), world.options())

@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
 import { createFollower } from '../../src/resume/follower.ts'
 import { Random } from '../fuzz/random.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { isLong, seed } from '../helpers/property.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
 import { Nodes } from './simulated-nodes.ts'
 
 const SECOND = 1_000
@@ -17,7 +17,7 @@ const contentTopic = '/app/1/chat/proto'
  */
 async function simulate(seed: number): Promise<string[]> {
   const random = new Random(seed)
-  const time = new SimulatedTime(1_700_000_000_000)
+  const time = new FakeClock({ startMs: 1_700_000_000_000 })
   const nodes = new Nodes(time, random)
   const archive = createMemoryArchive()
   const peers = Array.from({ length: nodes.count }, (_, index) => ({ peerId: `${index}` }))

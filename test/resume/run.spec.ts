@@ -28,7 +28,7 @@ describe('Resume.run', () => {
     await resume.run()
     expect(await world.texts()).to.deep.equal(texts)
     const { length } = world.peers.requests
-    world.time.nowMs += MINUTE_MS
+    world.time.jump(MINUTE_MS)
     world.send(-1_000, 'new')
     await resume.run()
     expect(await world.texts()).to.deep.equal([...texts, 'new'])
@@ -41,7 +41,7 @@ describe('Resume.run', () => {
     sendMany(world, 4)
     const resume = create(world)
     await resume.run()
-    world.time.nowMs += 24 * HOUR_MS
+    world.time.jump(24 * HOUR_MS)
     const missed = sendMany(world, 9)
     const added: string[] = []
     world.archive.onAdd((messages) => {
@@ -57,7 +57,7 @@ describe('Resume.run', () => {
     const world = new World()
     sendMany(world, 4)
     await create(world).run()
-    world.time.nowMs += 24 * HOUR_MS
+    world.time.jump(24 * HOUR_MS)
     const missed = sendMany(world, 9)
     let answers = 0
     world.onRequest = () => {
@@ -91,7 +91,7 @@ describe('Resume.run', () => {
     await resume.run()
     for (const round of ['first', 'second']) {
       world.send(-4 * MINUTE_MS, `late in the ${round}`)
-      world.time.nowMs += 3 * HOUR_MS
+      world.time.jump(3 * HOUR_MS)
       world.send(-2 * HOUR_MS, 'only at one node', TOPIC, [never, 0])
       world.send(-2 * MINUTE_MS, 'missed')
       await resume.run()
@@ -170,7 +170,7 @@ describe('Resume.run', () => {
     sendMany(world, 4, OTHER_TOPIC)
     const resume = create(world, { privacy: 'time-range' })
     await resume.run()
-    world.time.nowMs += 2 * HOUR_MS
+    world.time.jump(2 * HOUR_MS)
     texts.push(...sendMany(world, 4))
     await resume.run()
     expect(await world.texts()).to.deep.equal(texts)

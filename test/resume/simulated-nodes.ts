@@ -4,7 +4,7 @@ import type { ResumeComponents } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
 import { compareMessages } from '../../src/message/order.ts'
 import type { Random } from '../fuzz/random.ts'
-import type { SimulatedTime } from '../helpers/simulated-time.ts'
+import type { FakeClock } from '../helpers/fake-clock.ts'
 
 const HOUR = 3_600_000
 
@@ -22,7 +22,7 @@ interface Sent {
 /** Store nodes with gaps that heal up to an hour later, and with outages. */
 export class Nodes {
   readonly sent: Sent[] = []
-  readonly time: SimulatedTime
+  readonly time: FakeClock
   readonly random: Random
   readonly count: number
   readonly pageLimit: number
@@ -37,7 +37,7 @@ export class Nodes {
   spacingMs = 0
   readonly #freeAtMs: number[] = []
 
-  constructor(time: SimulatedTime, random: Random) {
+  constructor(time: FakeClock, random: Random) {
     this.time = time
     this.random = random
     this.count = 1 + random.int(3)

@@ -3,7 +3,7 @@ import { toHex } from 'waku-light/message'
 import { createResume, type Resume } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
 import { Random } from '../fuzz/random.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { Nodes } from './simulated-nodes.ts'
 
 const MINUTE = 60_000
@@ -27,7 +27,7 @@ class Tab {
   #frozenUntilMs = 0
   #freeze: { afterSteps: number; readonly ms: number; readonly onFreeze: () => void } | undefined
   readonly #stop = new AbortController()
-  readonly #time: SimulatedTime
+  readonly #time: FakeClock
   #stepsLeft: number
 
   constructor(
@@ -148,7 +148,7 @@ export interface Outcome {
 /** Plays a random history, and checks what the archive contains and claims. */
 export async function simulate(seed: number): Promise<Outcome> {
   const random = new Random(seed)
-  const time = new SimulatedTime(START_MS)
+  const time = new FakeClock({ startMs: START_MS })
   const nodes = new Nodes(time, random)
   const archive = createMemoryArchive()
   const problems: string[] = []

@@ -6,8 +6,8 @@ import { StoreClient } from 'waku-light/store'
 import { decodeStoreQueryRequest, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { Archive, inHashOrder, type Stored } from '../helpers/archive.ts'
 import { collect, messageAt } from '../helpers/collect.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers, NETWORK } from '../helpers/fake-peers.ts'
-import { SimulatedTime } from '../helpers/simulated-time.ts'
 
 export const MINUTE_MS = 60_000
 export const HOUR_MS = 3_600_000
@@ -24,7 +24,7 @@ interface Entry {
 
 /** Store nodes, a clock, and an archive. */
 export class World {
-  readonly time = new SimulatedTime(START_MS)
+  readonly time = new FakeClock({ startMs: START_MS })
   readonly archive: LocalArchive = createMemoryArchive()
   /** Whether the archive is full. */
   isFull = false
