@@ -12,7 +12,7 @@ import {
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
-import { useFastTime } from '../../test/helpers/fast-time.ts'
+import { FAST_SPEED, useFakeClock } from '../../test/helpers/fake-clock.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { askFilter, takePushes } from './helpers/filter.ts'
 import { CLUSTER, encodeMessage, NOW } from './helpers/messages.ts'
@@ -21,8 +21,6 @@ import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
 import { query } from './helpers/store.ts'
 
-/** That of `useFastTime`. All times and rates in this file are in its time. */
-const SPEED = 20
 const STORE = `waku_requests_total\\{protocol="${STORE_QUERY_3_PROTOCOL}",status=`
 const IDLE = 'waku_connections_closed_total\\{limit="idle"\\}'
 
@@ -32,23 +30,15 @@ const large = (bytes: number, mark = 0) =>
 
 describe('a client on a slow link', () => {
   const resources = new Resources()
-  const { setInterval } = globalThis
   const { timeout } = AbortSignal
-  useFastTime()
+  useFakeClock({ mode: 'fast' }) // All times and rates in this file are in its time.
 
   beforeEach(() => {
-    // `fetch` passes arguments to its timers.
-    const fast = globalThis.setTimeout
-    globalThis.setTimeout = ((run: (...args: unknown[]) => void, ms: number, ...args: unknown[]) =>
-      fast(() => run(...args), ms)) as typeof setTimeout
-    globalThis.setInterval = ((run: () => void, ms: number) =>
-      setInterval(run, ms / SPEED)) as typeof setInterval
     // Only limits as long as the node's. libp2p's shorter ones would end on a busy machine.
-    AbortSignal.timeout = (ms) => timeout(ms >= 20_000 && ms <= 30_000 ? ms / SPEED : ms)
+    AbortSignal.timeout = (ms) => timeout(ms >= 20_000 && ms <= 30_000 ? ms / FAST_SPEED : ms)
   })
 
   afterEach(() => {
-    Object.assign(globalThis, { setInterval })
     Object.assign(AbortSignal, { timeout })
     return resources.release()
   })

@@ -1,20 +1,11 @@
-import { mock } from 'node:test'
-import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
 import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
 import { runRetention } from '../../src/archive/retention.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { history, identify } from './messages.ts'
 
 describe('runRetention', () => {
-  beforeEach(() => mock.timers.enable({ apis: ['setTimeout'] }))
-  afterEach(() => mock.timers.reset())
-
-  async function pass(seconds: number): Promise<void> {
-    for (let passed = 0; passed < seconds; passed++) {
-      mock.timers.tick(1_000)
-      await setImmediate()
-    }
-  }
+  const clock = useFakeClock()
 
   it('runs when the limit is passed, again after a failure, and within an hour of a small excess', async () => {
     const archive = createMemoryChannelArchive({ identify })
@@ -25,7 +16,7 @@ describe('runRetention', () => {
     const running = runRetention(archive, options, ended.signal)
     const fillTo = async (count: number, seconds: number): Promise<number[]> => {
       await archive.putMany(history(count).slice(await archive.lastSeq('/app/1/a/proto')))
-      await pass(seconds)
+      await clock.pass(seconds * 1_000)
       return [await archive.count(), runs]
     }
     expect(await fillTo(50, 30)).to.deep.equal([50, 2])

@@ -6,12 +6,12 @@ import { encryptSymmetric } from '../../src/encryption/ciphers.ts'
 import { encodeParts, type Part } from '../../src/files/parts.ts'
 import { formatReference, parseReference } from '../../src/files/reference.ts'
 import type { Stored } from '../helpers/archive.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { contentTopic, createBlob, expectSame, failureOf } from './blobs.ts'
 import { connect, ScriptedNode } from './network.ts'
-import { useSkippedTime } from './skipped-time.ts'
 
 describe('downloadFile', () => {
-  const time = useSkippedTime()
+  const time = useFakeClock({ mode: 'auto' })
   const file = createBlob(1_000_000)
   let node: ScriptedNode
   let other: ScriptedNode
@@ -108,7 +108,7 @@ describe('downloadFile', () => {
   it('says "expired" without waiting if every store node lacks a part', async () => {
     const withoutStore = new ScriptedNode('without store')
     withoutStore.protocols = [LIGHT_PUSH_3_PROTOCOL]
-    time.advance(60_000)
+    time.jump(60_000)
     const startMs = Date.now()
     for (const left of [rows.slice(1), rows.slice(0, -1), []]) {
       node.keep(left)
@@ -128,7 +128,7 @@ describe('downloadFile', () => {
 
   it('waits only that moment for parts that are dated in the future', async () => {
     node.keep([])
-    time.advance(-3_600_000)
+    time.nowMs -= 3_600_000
     const startMs = Date.now()
     expect(await failureOf(download())).to.include({ code: 'ERR_FILE_EXPIRED' })
     expect(Date.now() - startMs).to.be.below(10_000)

@@ -8,18 +8,18 @@ import {
   uploadFile
 } from 'waku-light/files'
 import { messageSizeBytes, toPubsubTopic } from 'waku-light/message'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
 import { isLong } from '../helpers/property.ts'
 import { contentTopic, createBlob, expectSame, failureOf } from './blobs.ts'
 import { connect as connectClients, ScriptedNode } from './network.ts'
-import { useSkippedTime } from './skipped-time.ts'
 
 /** With parts of a tenth of the usual size, a small file shows the same as a large one. */
 const connect: typeof connectClients = (nodes, network, init) =>
   connectClients(nodes, network, { maxMessageBytes: 15_360, ...init })
 
 describe('uploadFile', () => {
-  const time = useSkippedTime()
+  const time = useFakeClock({ mode: 'auto' })
   const megabyte = createBlob(1_000_000)
   const file = createBlob(110_000)
   /** The messages of that file: eight parts and their list. */
@@ -162,7 +162,7 @@ describe('uploadFile', () => {
   })
 
   it('makes parts smaller if they arrive too late to be stored', async () => {
-    node.onPush = ({ payload }) => void time.advance(payload.length / 6) // 48 kbit/s
+    node.onPush = ({ payload }) => void time.jump(payload.length / 6) // 48 kbit/s
     await expectStored(await uploadInFullParts({}), megabyte)
     expect(node.pushed.length - node.archive.rows.length).to.be.within(1, 4)
   })

@@ -4,8 +4,8 @@ import { ClosedError, ConnectionError, type InvalidArgumentError } from 'waku-li
 import type { FilterProgress, FilterState } from 'waku-light/filter'
 import { fromMilliseconds } from '../../src/lib/time.ts'
 import { failure } from '../helpers/collect.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { never } from '../helpers/fake-peers.ts'
-import { useFastTime } from '../helpers/fast-time.ts'
 import { isLong } from '../helpers/property.ts'
 import { encodePushFrame, FilterWorld, limitRate, START_MS } from './scripted-nodes.ts'
 
@@ -197,7 +197,7 @@ describe('FilterClient, with scripted nodes', () => {
     })
 
     describe('a node that never answers again after it accepted the subscription', () => {
-      useFastTime() // for the time limit of a request
+      useFakeClock({ mode: 'auto' }) // for the time limit of a request
 
       it('is replaced', async () => {
         const world = new FilterWorld('a', 'b', 'c')

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net'
 import { expect } from 'chai'
-import { useFastTime } from './fast-time.ts'
+import { useFakeClock } from './fake-clock.ts'
 import { SlowLink, type SlowLinkOptions } from './slow-link.ts'
 import { waitFor } from './wait-for.ts'
 
@@ -22,7 +22,7 @@ async function write({ socket }: End, count: number): Promise<void> {
 }
 
 describe('a slow link', () => {
-  useFastTime()
+  const clock = useFakeClock({ mode: 'fast' })
   const cleanUps: (() => unknown)[] = []
   afterEach(() => Promise.all(cleanUps.splice(0).map((cleanUp) => cleanUp())))
 
@@ -77,9 +77,7 @@ describe('a slow link', () => {
     const { client } = await connect(link)
     client.socket.write(randomBytes(30_000))
     await waitFor('the first segment', () => link.bytes.up > 0)
-    for (const endMs = performance.now() + 3_000; performance.now() < endMs; ) {
-      // No timer can fire.
-    }
+    clock.jump(3_000)
     link.kbitPerSecond = 0
     expect(link.bytes.up).to.equal(30_000)
   })

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { LightPushClient, type PushOptions } from 'waku-light/light-push'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
 import { push3Peer } from '../helpers/push-peers.ts'
-import { useSteppedTime } from '../helpers/stepped-time.ts'
 
 const outgoing = { contentTopic: '/app/22/a/proto', payload: Uint8Array.of(1, 2, 3) }
 const silent = (peerId: string): FakePeer => ({
@@ -19,7 +19,7 @@ async function push(nodes: readonly FakePeer[], options: PushOptions = {}) {
 }
 
 describe('LightPushClient.push, if a node does not respond', () => {
-  useSteppedTime()
+  useFakeClock({ mode: 'auto' })
 
   it('also tries a second node, and returns published if that one accepts', async () => {
     const good = push3Peer({ relayPeerCount: 1 }, 'b')

@@ -1,7 +1,7 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { expect } from 'chai'
 import { dnsList, type FoundNode, type TxtResolver } from '../../src/networks/index.ts'
-import { useFastTime } from '../helpers/fast-time.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { createRecord, createTree, type NodeTree, resolverOf } from '../helpers/node-tree.ts'
 import { caught } from '../node/helpers/caught.ts'
 import vectors from '../vectors/node-lists-go-ethereum-1.17.11.json' with { type: 'json' }
@@ -173,7 +173,7 @@ describe('dnsList', () => {
 })
 
 describe('a resolver of dnsList', () => {
-  useFastTime()
+  useFakeClock({ mode: 'auto' })
 
   it('is replaced by the next one if it fails, returns wrong data or hangs', async () => {
     const tree = createTree('nodes.example', records(2))

@@ -3,7 +3,7 @@ import { byteStream, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { answerPing, KeepAlive, PING_PROTOCOL } from '../../src/node/keep-alive.ts'
 import { linkOf, type Transfer } from '../../src/peers/link.ts'
-import { useSteppedTime } from '../helpers/stepped-time.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { withCountedTimers } from './helpers/caught.ts'
 import { closeMemoryConnections, connectInMemory } from './helpers/memory-connection.ts'
 
@@ -62,7 +62,7 @@ async function turn(): Promise<void> {
 }
 
 describe('KeepAlive', () => {
-  useSteppedTime()
+  useFakeClock({ mode: 'auto' })
 
   it('pings a silent connection regularly, and aborts it if there is no answer [RE-2]', async () => {
     const test = setUp(1)

@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { Dialer, dialFirst, serializeDials } from '../../src/peers/dialer.ts'
 import { PEER_DEFAULTS } from '../../src/peers/options.ts'
 import { Peer } from '../../src/peers/peer.ts'
-import { useFastTime } from '../helpers/fast-time.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { caught, countedSignal } from '../node/helpers/caught.ts'
 
 const [ONE, TWO] = ['/dns4/one.example/tcp/1/wss', '/dns4/two.example/tcp/1/wss'].map((address) =>
@@ -53,7 +53,7 @@ const fail =
     Promise.reject(reason)
 
 describe('Dialer', () => {
-  useFastTime()
+  useFakeClock({ mode: 'auto' })
 
   /** Creates an unreachable node, and records when it is dialed. */
   function unreachable(): {

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { delay, withDeadline } from '../../src/lib/deadline.ts'
 import { markProgress } from '../../src/lib/progress.ts'
 import { Link, type Transfer } from '../../src/peers/link.ts'
-import { useSteppedTime } from '../helpers/stepped-time.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { caught } from '../node/helpers/caught.ts'
 
 const LIMIT_MS = 15_000
@@ -40,7 +40,7 @@ function createIdleLink(): Link {
 }
 
 describe('a default time limit', () => {
-  useSteppedTime()
+  useFakeClock({ mode: 'auto' })
 
   it('waits for a slow answer, which a given limit does not', async () => {
     const [slow, given] = await Promise.all([
@@ -72,7 +72,7 @@ describe('a default time limit', () => {
 })
 
 describe('a request that was given up before the node was heard', () => {
-  useSteppedTime()
+  useFakeClock({ mode: 'auto' })
 
   it('excuses silence only once the node is heard, and until a ping is answered', async () => {
     const answers: (() => void)[] = []
