@@ -2,8 +2,9 @@ import { expect } from 'chai'
 import { ClosedError, ConnectionError } from 'waku-light/errors'
 import { LightPushClient, type PushProgress } from 'waku-light/light-push'
 import { failure, failureOf } from '../helpers/collect.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
-import { PushClock, push3Peer } from '../helpers/push-peers.ts'
+import { push3Peer } from '../helpers/push-peers.ts'
 
 const outgoing = { contentTopic: '/app/22/a/proto', payload: Uint8Array.of(1, 2, 3) }
 const closed: FakePeer = {
@@ -82,7 +83,7 @@ describe('LightPushClient.push, aborts and the end of a push', () => {
     }
     const peers = new FakePeers([busy, push3Peer({}, 'good')])
     const { status, attempts } = await new LightPushClient(peers, {
-      platform: new PushClock()
+      platform: new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' }).platform
     }).push(outgoing, {
       redundancy: 2,
       onProgress: ({ type, detail }) => {

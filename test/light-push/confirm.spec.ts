@@ -5,8 +5,9 @@ import { StoreClient } from 'waku-light/store'
 import { LIGHT_PUSH_3_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
 import { failureOf } from '../helpers/collect.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
-import { PushClock, push3Peer } from '../helpers/push-peers.ts'
+import { push3Peer } from '../helpers/push-peers.ts'
 
 const NOW = 1_700_000_000_123
 const SLACK = 30_000_000_000n
@@ -39,11 +40,11 @@ function storeOf(...script: (boolean | Error)[]): PresenceStore & { readonly ask
 }
 
 async function push(peer: FakePeer, store: PresenceStore, options: PushOptions = {}) {
-  const clock = new PushClock()
+  const clock = new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' })
   const peers = new FakePeers([peer])
-  const client = new LightPushClient({ servicePeers: peers, store }, { platform: clock })
+  const client = new LightPushClient({ servicePeers: peers, store }, { platform: clock.platform })
   const result = await client.push(outgoing, { confirm: 'stored', ...options })
-  return { ...result, waits: clock.waits, requests: peers.requests }
+  return { ...result, waits: clock.pauses, requests: peers.requests }
 }
 
 describe("LightPushClient.push, confirm: 'stored'", () => {
@@ -99,7 +100,7 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
 
   async function pushTo(...archives: Archive[]) {
     const peers = new FakePeers(archives.map((archive, index) => fullNode(`${index}`, archive)))
-    const platform = new PushClock()
+    const { platform } = new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' })
     const components = { servicePeers: peers, store: new StoreClient(peers, { platform }) }
     const client = new LightPushClient(components, { platform })
     const { status, stored } = await client.push(message, { confirm: 'stored' })

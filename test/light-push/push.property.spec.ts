@@ -9,9 +9,10 @@ import {
   decodeWakuMessage,
   LIGHT_PUSH_3_PROTOCOL
 } from 'waku-light/wire'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, type FakeRequest } from '../helpers/fake-peers.ts'
 import { runs, seed } from '../helpers/property.ts'
-import { PushClock, push2Peer, push3Peer } from '../helpers/push-peers.ts'
+import { push2Peer, push3Peer } from '../helpers/push-peers.ts'
 
 const raise = (error: Error) => (): never => {
   throw error
@@ -116,8 +117,9 @@ describe(`LightPushClient.push, with random nodes (seed ${seed})`, () => {
         async (scripts, maxAttempts, redundancy, retry, payload) => {
           const nodes = scripts.map((given, index) => new Scripted(`peer-${index}`, given))
           const peers = new FakePeers(nodes.map(({ peer }) => peer))
-          const clock = new PushClock()
-          const client = new LightPushClient(peers, { platform: clock, maxAttempts })
+          const startMs = 1_700_000_000_123
+          const clock = new FakeClock({ startMs, mode: 'auto' })
+          const client = new LightPushClient(peers, { platform: clock.platform, maxAttempts })
           const result = await client.push(
             { contentTopic: '/app/22/a/proto', payload },
             { redundancy, retry }
@@ -131,7 +133,7 @@ describe(`LightPushClient.push, with random nodes (seed ${seed})`, () => {
           const sent = attempts.filter(({ reason }) => reason !== 'not-sent')
           const unread = sent.findIndex(({ reason }) => reason !== 'rate-limited')
           const read = unread < 0 ? [] : peers.requests.slice(unread)
-          const isYoung = clock.now() - new PushClock().now() <= 18_000
+          const isYoung = clock.now() - startMs <= 18_000
           const same = isYoung ? peers.requests : read
           for (const request of same) {
             expect(hashOf(request)).to.deep.equal(result.messageHash)

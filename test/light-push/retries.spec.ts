@@ -7,8 +7,9 @@ import {
   type PushProgress
 } from 'waku-light/light-push'
 import { failure, failureOf } from '../helpers/collect.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, NETWORK, never } from '../helpers/fake-peers.ts'
-import { PushClock, push2Peer, push3Peer } from '../helpers/push-peers.ts'
+import { push2Peer, push3Peer } from '../helpers/push-peers.ts'
 
 const outgoing = { contentTopic: '/app/22/a/proto', payload: Uint8Array.of(1, 2, 3) }
 const LOST: FakePeer = {
@@ -43,13 +44,15 @@ function node(peerId: string, ...script: FakePeer[]): FakePeer {
   }
 }
 
+const createClock = () => new FakeClock({ startMs: 1_700_000_000_123, mode: 'auto' })
+
 async function push(nodes: FakePeer[], options: PushOptions = {}, init: LightPushClientInit = {}) {
-  const clock = new PushClock()
+  const clock = createClock()
   const peers = new FakePeers(nodes, NETWORK, clock.now)
-  const platform = { ...clock, ...init.platform }
+  const platform = { ...clock.platform, ...init.platform }
   const result = await new LightPushClient(peers, { ...init, platform }).push(outgoing, options)
   const tries = result.attempts.map(({ peerId }) => peerId).join(' ')
-  return { ...result, tries, waits: clock.waits, peers }
+  return { ...result, tries, waits: clock.pauses, peers }
 }
 
 describe('LightPushClient.push, retries', () => {
@@ -277,41 +280,41 @@ describe('LightPushClient.push, rate limits', () => {
   })
 
   it('remembers a rate limit across pushes until it expires', async () => {
-    const clock = new PushClock()
+    const clock = createClock()
     const peers = new FakePeers([node('a', BUSY, GOOD), node('b', GOOD)], NETWORK, clock.now)
-    const client = new LightPushClient(peers, { platform: clock })
+    const client = new LightPushClient(peers, { platform: clock.platform })
     const tries = async (): Promise<string> =>
       (await client.push(outgoing)).attempts.map(({ peerId }) => peerId).join(' ')
     expect(await tries()).to.equal('a b')
     expect(await tries()).to.equal('b')
-    clock.advance(1000)
+    clock.jump(1000)
     expect(await tries()).to.equal('a')
-    expect(clock.waits).to.deep.equal([])
+    expect(clock.pauses).to.deep.equal([])
   })
 
   it('counts the rate limits of concurrent pushes once', async () => {
-    const clock = new PushClock()
+    const clock = createClock()
     const script = [...Array.from({ length: 16 }, () => BUSY), GOOD]
     const client = new LightPushClient(new FakePeers([node('a', ...script)], NETWORK, clock.now), {
-      platform: clock
+      platform: clock.platform
     })
     const pushes = Array.from({ length: 16 }, () => client.push(outgoing))
     for (const { status, attempts } of await Promise.all(pushes)) {
       expect(status).to.equal('published')
       expect(attempts).to.have.length(2)
     }
-    expect(Math.max(...clock.waits)).to.equal(1000)
+    expect(Math.max(...clock.pauses)).to.equal(1000)
   })
 
   it('does not wait longer if the clock is set back [RE-9]', async () => {
-    const clock = new PushClock()
+    const clock = createClock()
     const client = new LightPushClient(new FakePeers([node('a', BUSY, GOOD)], NETWORK, clock.now), {
-      platform: clock
+      platform: clock.platform
     })
     await client.push(outgoing, { retry: false })
-    clock.advance(-86_400_000)
+    clock.nowMs -= 86_400_000
     expect((await client.push(outgoing)).status).to.equal('published')
-    expect(clock.waits).to.deep.equal([1000])
+    expect(clock.pauses).to.deep.equal([1000])
   })
 })
 

@@ -1,13 +1,15 @@
 import { expect } from 'chai'
 import { LIGHT_PUSH_2, LightPushClient } from 'waku-light/light-push'
 import { createOutbox, type OutboxEntry } from 'waku-light/outbox'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
-import { PushClock, push2Peer, push3Peer } from '../helpers/push-peers.ts'
+import { push2Peer, push3Peer } from '../helpers/push-peers.ts'
 import { START, text, World } from './world.ts'
 
 describe('sending, as the first release did it', () => {
   it('takes generations, store, now, random and sleep in a LightPushClient', async () => {
-    const { now, random, sleep, waits } = new PushClock(START)
+    const { platform, pauses } = new FakeClock({ startMs: START, mode: 'auto' })
+    const { now, random, sleep } = platform
     const peers = new FakePeers([push3Peer({}, 'new'), push2Peer({}, 'old')])
     const store = { has: async () => [true] }
     const client = new LightPushClient(peers, {
@@ -22,7 +24,7 @@ describe('sending, as the first release did it', () => {
       timestamp: BigInt(START) * 1_000_000n
     })
     expect(peers.requests.map(({ peerId }) => peerId)).to.deep.equal(['old'])
-    expect(waits).to.deep.equal([500])
+    expect(pauses).to.deep.equal([500])
   })
 
   it('takes storage and platform among the options of an outbox, and has kick', async () => {
