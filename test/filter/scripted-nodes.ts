@@ -12,55 +12,10 @@ import {
   type FilterSubscribeRequest
 } from 'waku-light/wire'
 import { encodeLength } from '../../src/peers/frames.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers, NETWORK } from '../helpers/fake-peers.ts'
 
 export const START_MS = 1_700_000_000_000
-
-/** A clock that moves only when a test calls `pass`. */
-export class Clock {
-  nowMs = START_MS
-  readonly #timers = new Set<{ readonly atMs: number; readonly fire: () => void }>()
-
-  readonly now = (): number => this.nowMs
-
-  readonly random = (): number => 1
-
-  readonly sleep = async (ms: number, signal: AbortSignal): Promise<void> => {
-    signal.throwIfAborted()
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const timer = { atMs: this.nowMs + ms, fire: resolve }
-    this.#timers.add(timer)
-    signal.addEventListener('abort', () => reject(signal.reason), { once: true })
-    try {
-      await promise
-    } finally {
-      this.#timers.delete(timer)
-    }
-  }
-
-  /** Number of running timers. */
-  get timers(): number {
-    return this.#timers.size
-  }
-
-  /** Runs everything that is due within this time, in order. */
-  async pass(ms: number): Promise<void> {
-    const endMs = this.nowMs + ms
-    for (;;) {
-      for (let turn = 0; turn < 100; turn++) {
-        await Promise.resolve()
-      }
-      const [next] = [...this.#timers].sort((a, b) => a.atMs - b.atMs)
-      if (next === undefined || next.atMs > endMs) {
-        break
-      }
-      this.#timers.delete(next)
-      this.nowMs = next.atMs
-      next.fire()
-    }
-    this.nowMs = endMs
-  }
-}
 
 /** A request as a {@link ScriptedFilterNode} got it. */
 export interface ReceivedRequest extends FilterSubscribeRequest {
@@ -77,10 +32,10 @@ export class ScriptedFilterNode {
   /** Returns the status of a request that the node refuses. Throwing breaks the stream. */
   refuse: (request: FilterSubscribeRequest) => number | undefined | Promise<number | undefined> =
     () => undefined
-  readonly #clock: Clock
+  readonly #clock: FakeClock
   readonly peerId: string
 
-  constructor(peerId: string, clock: Clock) {
+  constructor(peerId: string, clock: FakeClock) {
     this.peerId = peerId
     this.#clock = clock
   }
@@ -128,7 +83,7 @@ export class ScriptedFilterNode {
 }
 
 /** Allows one request a second, as go-waku does. */
-export function limitRate(node: ScriptedFilterNode, clock: Clock): void {
+export function limitRate(node: ScriptedFilterNode, clock: FakeClock): void {
   let nextMs = 0
   node.refuse = () => {
     if (clock.nowMs < nextMs) {
@@ -141,7 +96,7 @@ export function limitRate(node: ScriptedFilterNode, clock: Clock): void {
 
 /** Scripted nodes, and a light node that is connected to them. */
 export class FilterWorld {
-  readonly clock = new Clock()
+  readonly clock = new FakeClock({ startMs: START_MS })
   readonly nodes: readonly ScriptedFilterNode[]
   readonly peers: FakePeers
   readonly components: FilterComponents
@@ -164,7 +119,7 @@ export class FilterWorld {
   }
 
   createClient(): FilterClient {
-    return new FilterClient(this.components, { platform: this.clock })
+    return new FilterClient(this.components, { platform: this.clock.platform })
   }
 
   /** Reports that a node is disconnected. */

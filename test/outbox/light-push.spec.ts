@@ -12,7 +12,6 @@ import { text, World } from './world.ts'
 describe('createOutbox over a LightPushClient', () => {
   async function play(answers: ('lost' | 'good' | 'late')[], options: OutboxOptions = {}) {
     const world = new World()
-    world.clock.turns = 500
     let stateAtWrite: string | undefined
     const good = push3Peer()
     const peers = new FakePeers([

@@ -131,7 +131,7 @@ async function end(world: World, tabs: readonly Reopened[]): Promise<void> {
   }
   await flush()
   expect(world.isLocked, 'lock').to.equal(false)
-  expect(world.clock.timers.size, 'timers').to.equal(0)
+  expect(world.clock.timers, 'timers').to.equal(0)
 }
 
 function assertLedger(scenario: Scenario, entries: readonly OutboxEntry[], world: World): void {

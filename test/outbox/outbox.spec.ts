@@ -33,7 +33,7 @@ describe('createOutbox', () => {
   afterEach(async () => {
     await Promise.all(open.map((outbox) => outbox.close()))
     await flush()
-    expect(world.clock.timers.size, 'timers').to.equal(0)
+    expect(world.clock.timers, 'timers').to.equal(0)
     expect(world.isLocked, 'lock').to.equal(false)
     expect(world.openChannels, 'channels').to.equal(0)
   })

@@ -11,7 +11,6 @@ for (const role of ['sends', 'does not send']) {
 
     beforeEach(() => {
       world = new World()
-      world.clock.turns = 200
     })
     afterEach(() => Promise.all(tabs.map((outbox) => outbox.close())))
 

@@ -16,6 +16,7 @@ import {
 } from 'waku-light/outbox'
 import type { Locks } from '../../src/lib/locks.ts'
 import type { OutboxPlatform, TabChannel } from '../../src/outbox/options.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { NETWORK } from '../helpers/fake-peers.ts'
 
 export type LightPush = OutboxComponents['lightPush']
@@ -49,47 +50,6 @@ function never<T>(): Promise<T> {
 export async function flush(turns = 80): Promise<void> {
   for (let turn = 0; turn < turns; turn++) {
     await Promise.resolve()
-  }
-}
-
-/** Simulated time. */
-class Clock {
-  nowMs = START
-  /** Microtask turns between two timers. */
-  turns = 80
-  readonly timers = new Set<{ readonly at: number; readonly fire: () => void }>()
-
-  /** Like setTimeout, but returns a function that clears the timer. */
-  after(ms: number, fire: () => void): () => void {
-    const timer = { at: this.nowMs + ms, fire }
-    this.timers.add(timer)
-    return () => this.timers.delete(timer)
-  }
-
-  async sleep(ms: number, signal?: AbortSignal): Promise<void> {
-    signal?.throwIfAborted()
-    await new Promise<void>((resolve, reject) => {
-      const cancel = this.after(ms, resolve)
-      signal?.addEventListener('abort', () => {
-        cancel()
-        reject(signal.reason as Error)
-      })
-    })
-  }
-
-  async pass(ms: number): Promise<void> {
-    const end = this.nowMs + ms
-    for (;;) {
-      await flush(this.turns)
-      const next = [...this.timers].sort((a, b) => a.at - b.at)[0]
-      if (next === undefined || next.at > end) {
-        break
-      }
-      this.timers.delete(next)
-      this.nowMs = Math.max(this.nowMs, next.at)
-      next.fire()
-    }
-    this.nowMs = end
   }
 }
 
@@ -143,7 +103,7 @@ export interface Departure {
 
 /** The storage, the network and the other tabs: everything that survives a crash of a page. */
 export class World {
-  readonly clock = new Clock()
+  readonly clock = new FakeClock({ startMs: START })
   readonly storage = memoryStorage()
   /** Outcomes of the next pushes and look-ups. Later ones succeed. */
   pushes: Push[] = []

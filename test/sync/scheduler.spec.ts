@@ -5,47 +5,9 @@ import type { SyncProgress } from '../../src/sync/index.ts'
 import type { PageVisibility, SyncPlatform } from '../../src/sync/options.ts'
 import { PeerBackoff } from '../../src/sync/scheduler.ts'
 import { encodeSyncPayload } from '../../src/wire/sync.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { closeSyncs, makeMessages, NOW_MS, type StartOptions, startSync } from './fixtures.ts'
 import { MemoryNode } from './memory-network.ts'
-
-/** A clock that moves only when a test calls `pass`. */
-class Clock {
-  nowMs = NOW_MS
-  readonly #sleepers = new Set<{ untilMs: number; wake: () => void }>()
-  #asleep = Promise.withResolvers<void>()
-
-  readonly now = (): number => this.nowMs
-
-  readonly sleep = async (ms: number, signal: AbortSignal): Promise<void> => {
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const sleeper = { untilMs: this.nowMs + ms, wake: resolve }
-    this.#sleepers.add(sleeper)
-    this.#asleep.resolve()
-    signal.addEventListener('abort', () => reject(signal.reason), { once: true })
-    try {
-      await promise
-    } finally {
-      this.#sleepers.delete(sleeper)
-    }
-  }
-
-  /** Resolves once a call sleeps for exactly this long. */
-  async asleepFor(ms: number): Promise<void> {
-    while (![...this.#sleepers].some(({ untilMs }) => untilMs === this.nowMs + ms)) {
-      this.#asleep = Promise.withResolvers()
-      await this.#asleep.promise
-    }
-  }
-
-  async pass(ms: number): Promise<void> {
-    this.nowMs += ms
-    for (const { untilMs, wake } of this.#sleepers) {
-      if (untilMs <= this.nowMs) {
-        wake()
-      }
-    }
-  }
-}
 
 const MINUTE = 60_000
 
@@ -54,7 +16,7 @@ describe('automatic sync', () => {
 
   /** Starts automatic sync on a node with `peerCount` peers that answer sessions, and records its events. */
   async function started({ platform, ...options }: StartOptions = {}, peerCount = 1) {
-    const clock = new Clock()
+    const clock = new FakeClock({ startMs: NOW_MS })
     const node = new MemoryNode('ours')
     const peers = Array.from({ length: peerCount }, (_, index) => new MemoryNode(`peer${index}`))
     for (const peer of peers) {
@@ -93,36 +55,36 @@ describe('automatic sync', () => {
     })
     const rounds: number[] = []
     for (let round = 0; round < 8; round++) {
-      await clock.asleepFor(5 * MINUTE)
+      await clock.untilTimerIn(5 * MINUTE)
       rounds.push(asked)
-      await clock.pass(5 * MINUTE)
+      clock.jump(5 * MINUTE)
     }
     return rounds
   }
 
   it('syncs at once, then every five minutes [SY-3]', async () => {
     const { clock, ends, archive } = await started()
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect(ends()).to.deep.equal(['peer0'])
     expect(await archive.count()).to.equal(1)
     for (let session = 2; session < 5; session++) {
-      await clock.pass(5 * MINUTE)
-      await clock.asleepFor(5 * MINUTE)
+      clock.jump(5 * MINUTE)
+      await clock.untilTimerIn(5 * MINUTE)
       expect(ends()).to.have.lengthOf(session)
     }
   })
 
   it('continues if late transfers are accepted forever', async () => {
     const { clock, ends } = await started({ lateTransferMs: Infinity })
-    await clock.asleepFor(5 * MINUTE)
-    await clock.pass(5 * MINUTE)
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
+    clock.jump(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect(ends()).to.have.lengthOf(2)
   })
 
   it('compares the last hour without the newest 20 seconds [SY-3]', async () => {
     const { clock, events } = await started()
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     const start = events.find(({ type }) => type === 'sync:start')
     expect(start)
       .to.have.nested.property('detail.window')
@@ -134,7 +96,7 @@ describe('automatic sync', () => {
 
   it('uses the configured interval and range', async () => {
     const { clock, events } = await started({ intervalMs: 7_000, rangeMs: 9_000, jitterMs: 0 })
-    await clock.asleepFor(7_000)
+    await clock.untilTimerIn(7_000)
     const start = events.find(({ type }) => type === 'sync:start')
     expect(start)
       .to.have.nested.property('detail.window')
@@ -149,33 +111,33 @@ describe('automatic sync', () => {
     const values = [0.5, 0.9, 0.1, 0.5, 0.1, 0.2, 0.5, 0.4, 0.8]
     const { clock, ends } = await started({ platform: { random: () => values.shift() ?? 0 } }, 3)
     for (let session = 1; session < 4; session++) {
-      await clock.asleepFor(5 * MINUTE)
+      await clock.untilTimerIn(5 * MINUTE)
       expect(ends()).to.have.lengthOf(session)
-      await clock.pass(5 * MINUTE)
+      clock.jump(5 * MINUTE)
     }
     expect(ends().slice(0, 3)).to.deep.equal(['peer1', 'peer0', 'peer2'])
   })
 
   it('syncs at once with a peer that connects', async () => {
     const { clock, node, ends } = await started({}, 2)
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     const late = new MemoryNode('late')
     await startSync(late, makeMessages(1), { serve: true })
-    await clock.pass(1)
+    clock.jump(1)
     node.connect(late)
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect(ends().at(-1)).to.equal('late')
   })
 
   it('waits without peers, and syncs when one connects', async () => {
     const { clock, node, events, ends } = await started({}, 0)
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect(events).to.have.nested.property('[0].detail.error.code', 'ERR_NO_USABLE_PEER')
     const peer = new MemoryNode('late')
     await startSync(peer, makeMessages(1), { serve: true })
-    await clock.pass(1)
+    clock.jump(1)
     node.connect(peer)
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect(ends()).to.deep.equal(['late'])
   })
 
@@ -200,16 +162,16 @@ describe('automatic sync', () => {
     })
     // tried first, because it is first in the list and the random values are equal; closes without
     // an answer
-    await clock.asleepFor(5 * MINUTE)
-    await clock.pass(1)
+    await clock.untilTimerIn(5 * MINUTE)
+    clock.jump(1)
     node.connect(bad)
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect([asked, ends().length]).to.deep.equal([1, 2])
     const rounds: number[] = []
     for (let round = 0; round < 8; round++) {
       node.prefer(bad)
-      await clock.pass(5 * MINUTE)
-      await clock.asleepFor(5 * MINUTE)
+      clock.jump(5 * MINUTE)
+      await clock.untilTimerIn(5 * MINUTE)
       rounds.push(asked)
     }
     // after 5, 10 and 20 minutes
@@ -240,7 +202,7 @@ describe('automatic sync', () => {
     for (const listener of listeners) {
       listener()
     }
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect([listeners.size, ends().length]).to.deep.equal([0, 2])
   })
 
@@ -263,11 +225,11 @@ describe('automatic sync', () => {
       }
     }
     const first = await started({ lockName: 'mine', platform: { locks } })
-    await first.clock.asleepFor(5 * MINUTE)
+    await first.clock.untilTimerIn(5 * MINUTE)
     const second = await started({ lockName: 'mine', platform: { locks } })
     expect(second.ends()).to.be.empty
     await first.sync.close()
-    await second.clock.asleepFor(5 * MINUTE)
+    await second.clock.untilTimerIn(5 * MINUTE)
     expect(second.ends()).to.deep.equal(['peer0'])
     expect(names).to.deep.equal(['mine', 'mine'])
   })
@@ -278,24 +240,24 @@ describe('automatic sync', () => {
     })
     const locks: SyncPlatform['locks'] = { request: () => Promise.reject(refusal) }
     const { clock, ends } = await started({ platform: { locks } })
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect(ends()).to.deep.equal(['peer0'])
   })
 
   it('prunes old messages from the index, not from the archive', async () => {
     const { clock, sync, archive } = await started()
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     await archive.putMany(makeMessages(10, {}, 0))
     expect(sync.indexSize).to.equal(11)
-    await clock.pass(80 * MINUTE)
-    await clock.asleepFor(5 * MINUTE)
+    clock.jump(80 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     expect(sync.indexSize).to.equal(0)
     expect(await archive.count()).to.equal(11)
   })
 
   it('removes its listeners and handlers on close', async () => {
     const { clock, node, sync } = await started()
-    await clock.asleepFor(5 * MINUTE)
+    await clock.untilTimerIn(5 * MINUTE)
     await sync.close()
     expect([node.listenerCount, node.handlers.size]).to.deep.equal([0, 0])
   })
