@@ -18,15 +18,14 @@ describe('FakeClock', () => {
       const times: number[] = []
       const note = () => times.push(Date.now())
       const interval = setInterval(note, 40)
-      void wait(10).then(() => clock.sleep(20).then(note))
-      await clock.pass(90)
+      await Promise.all([wait(10).then(() => clock.sleep(20).then(note)), clock.pass(90)])
       clearInterval(interval)
       expect([times, Date.now(), clock.timers]).to.deep.equal([[30, 40, 80], 90, 0])
     })
 
     it('sets the wall clock without moving timers or the monotonic clock', async () => {
       const startMs = performance.now()
-      void wait(10)
+      setTimeout(() => {}, 10)
       clock.nowMs += 1000
       await clock.pass(9)
       expect([Date.now(), performance.now() - startMs, clock.timers]).to.deep.equal([1009, 9, 1])

@@ -172,7 +172,7 @@ export class FakeClock {
       this.#waitFor(crypto.subtle, name)
     }
     if (this.#options.mode === 'fast') {
-      void this.#runFast()
+      this.#runFast().catch(throwUncaught)
     }
     return this
   }
@@ -198,7 +198,7 @@ export class FakeClock {
     this.#timers.duringTick = false // Otherwise a timer of 0 ms takes 1 ms if another timer starts it.
     const timer = this.#timers[kind](fire, Math.ceil(ms))
     if (this.#options.mode === 'auto' && !this.#isSkipping) {
-      void this.#skip()
+      this.#skip().catch(throwUncaught)
     }
     return timer
   }
@@ -254,6 +254,13 @@ export class FakeClock {
         : Object.defineProperty(owner, name, own)
     )
   }
+}
+
+/** Fails the running test, as an error in a real timer does. */
+function throwUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error
+  })
 }
 
 let channel: MessageChannel | undefined
