@@ -3,7 +3,6 @@ import fc from 'fast-check'
 import { toHex } from 'waku-light/message'
 import { isFinished, type Outbox, type OutboxEntry } from 'waku-light/outbox'
 import { isLong, runs, seed } from '../helpers/property.ts'
-import { withHeldTimers } from '../node/helpers/held-timers.ts'
 import { flush, LOOKUPS, PUSHES, Tab, TOPICS, text, World } from './world.ts'
 
 const HOUR = 3_600_000
@@ -107,8 +106,7 @@ class Reopened {
   }
 }
 
-async function play(scenario: Scenario): Promise<{ world: World; tabs: Reopened[] }> {
-  const world = new World()
+async function play(world: World, scenario: Scenario): Promise<Reopened[]> {
   world.pushes = [...scenario.pushes]
   world.lookups = [...scenario.lookups]
   world.pushMs = scenario.pushMs
@@ -122,7 +120,7 @@ async function play(scenario: Scenario): Promise<{ world: World; tabs: Reopened[
     tabs[tab]?.enqueue(`${index}`, TOPICS[topic] ?? '')
   }
   await world.clock.pass(HOUR)
-  return { world, tabs }
+  return tabs
 }
 
 async function end(world: World, tabs: readonly Reopened[]): Promise<void> {
@@ -182,13 +180,16 @@ function assertLedger(scenario: Scenario, entries: readonly OutboxEntry[], world
   }
 }
 
-/** The time limit of a look-up runs in real time, and would go on in a tab that has crashed. */
-function check(scenario: Scenario): Promise<void> {
-  return withHeldTimers([15_000], async () => {
-    const { world, tabs } = await play(scenario)
+async function check(scenario: Scenario): Promise<void> {
+  const world = new World()
+  world.clock.install() // for the time limits of look-ups
+  try {
+    const tabs = await play(world, scenario)
     assertLedger(scenario, await world.storage.entries(), world)
     await end(world, tabs)
-  })
+  } finally {
+    world.clock.uninstall()
+  }
 }
 
 describe(`createOutbox with random faults (seed ${seed}) [long]`, () => {
