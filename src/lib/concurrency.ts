@@ -71,9 +71,13 @@ export class Semaphore implements Work {
     if (!this.isFull) {
       this.#running.add(task)
     } else if (this.#waiting.size < this.#maxWaiting) {
-      await new Deadline([task])
-        .follow(this)
-        .run(() => new Promise<void>((resolve) => this.#waiting.set(task, resolve)))
+      const waiting = new Deadline([task]).follow(this)
+      const { promise, resolve } = Promise.withResolvers<void>()
+      this.#waiting.set(task, () => {
+        waiting.close() // At once, because a running task must not follow itself.
+        resolve()
+      })
+      await waiting.run(() => promise)
     } else {
       throw new LimitExceededError('too many tasks are waiting', this.#maxWaiting)
     }
@@ -86,8 +90,8 @@ export class Semaphore implements Work {
       this.#movedAtMs = Math.max(this.#movedAtMs, task.movedAtMs(-Infinity))
       for (const [next, start] of this.#waiting) {
         this.#waiting.delete(next)
-        this.#running.add(next)
         start()
+        this.#running.add(next)
         break
       }
     }

@@ -174,6 +174,9 @@ export class Deadline implements Work {
   /** Leaves its work to the callers, and no timer or listener behind. */
   close(): void {
     this.#cancel?.()
+    if (this.#callers.length === 0) {
+      return
+    }
     const renewedAtMs = this.movedAtMs(-Infinity)
     const hasAllowance = this.movedAtMs(Infinity) > renewedAtMs
     for (const caller of this.#callers.splice(0)) {

@@ -1,6 +1,5 @@
 import { ConnectionError } from '../errors.ts'
-import { after, type Cancel } from './clock.ts'
-import { Deadline } from './deadline.ts'
+import { Deadline, delay } from './deadline.ts'
 
 /**
  * Asks one node, and resolves with undefined if that fails.
@@ -17,6 +16,7 @@ export interface HedgeOptions<T> {
   readonly signal: AbortSignal
   /** True if a result should wait up to a second for a better one from the other attempt. */
   readonly isWeak?: (result: T) => boolean
+  readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
 }
 
 /**
@@ -30,15 +30,15 @@ export interface HedgeOptions<T> {
 export async function hedge<T>(
   ask: HedgedAttempt<T>,
   askSecond: HedgedAttempt<T> | undefined,
-  { signal, isWeak = () => false }: HedgeOptions<T>
+  { signal, isWeak = () => false, sleep = delay }: HedgeOptions<T>
 ): Promise<T | undefined> {
   if (askSecond === undefined) {
     return await ask(signal, () => {})
   }
   const first = new Deadline([signal])
   const second = new Deadline([signal])
-  const pauses: Cancel[] = []
-  const pause = (): Promise<void> => new Promise((done) => pauses.push(after(MAX_SILENCE_MS, done)))
+  const ended = new Deadline()
+  const pause = (): Promise<unknown> => sleep(MAX_SILENCE_MS, ended.signal).catch(() => undefined)
   const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
   let pending = 0
   let isClaimed = false
@@ -93,6 +93,6 @@ export async function hedge<T>(
       endSecond()
     }
     second.close()
-    pauses.forEach((cancel) => cancel())
+    ended.abort(null)
   }
 }

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
-import { monotonicNow, wallNow } from '../lib/clock.ts'
+import { toMonotonic, wallNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { distinctTimes, type TimeInput } from '../lib/time.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES, type WakuMessage } from '../message/message.ts'
@@ -196,7 +196,7 @@ export function createSettings(
   platform?: Partial<LightPushPlatform>
 ): PushSettings {
   const now = platform?.now ?? wallNow
-  const clock = { now: platform?.now ?? monotonicNow, sleep: platform?.sleep ?? delay }
+  const clock = { now: toMonotonic(platform?.now), sleep: platform?.sleep ?? delay }
   return {
     ...LIGHT_PUSH_DEFAULTS,
     maxMessageBytes: components.servicePeers.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES,

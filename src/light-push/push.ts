@@ -323,7 +323,7 @@ export class Push {
       return sending
     }
     const length = Math.min(this.#candidates.length, Math.ceil(redundancy)) - 1
-    const others = Array.from({ length }, (): State => ({ name: 'connecting' }))
+    const others = Array.from({ length }, (): State => ({ name: 'choosing' }))
     await Promise.all([sending, ...others].map((state) => this.#walk(state)))
     return DONE
   }
@@ -498,7 +498,7 @@ export class Push {
     let failures: readonly PeerFailure[] = []
     if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
       failures = error.failures
-    } else if (this.#state.name === 'connecting' && this.#network === undefined) {
+    } else if (this.#state.name !== 'queued' && this.#network === undefined) {
       failures = this.#peers.candidates().map(({ peerId }) => ({ peerId, error: error as Error }))
     }
     const { now, clock } = this.#settings

@@ -1,5 +1,5 @@
 import { hasErrorCode, LimitExceededError } from '../errors.ts'
-import { monotonicNow } from '../lib/clock.ts'
+import { monotonicNow, toMonotonic } from '../lib/clock.ts'
 import { type Caller, Deadline, delay, type Work } from '../lib/deadline.ts'
 import { LARGE_BYTES } from './link.ts'
 import { type Clock, RateLimit } from './rate-limit.ts'
@@ -92,7 +92,7 @@ export class Pace implements Work {
   constructor(maxRunning: number, maxWaiting: number, clock?: Partial<Clock>) {
     this.#maxRunning = maxRunning
     this.#maxWaiting = maxWaiting
-    this.#limit = new RateLimit({ now: monotonicNow, sleep: delay, ...clock })
+    this.#limit = new RateLimit({ now: toMonotonic(clock?.now), sleep: clock?.sleep ?? delay })
   }
 
   /** Requests that have their turn. */

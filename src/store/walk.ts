@@ -180,7 +180,7 @@ class SerialWalk implements Walk<MessagePage> {
     failures: Failures,
     signal: AbortSignal
   ): Promise<Answer | undefined> {
-    const { servicePeers, protocols } = this.#init
+    const { servicePeers, protocols, sleep } = this.#init
     const next = async (
       asked: NodeWalk,
       inner: AbortSignal,
@@ -213,6 +213,7 @@ class SerialWalk implements Walk<MessagePage> {
       hasSecond ? askSecond : undefined,
       {
         signal,
+        sleep,
         isWeak: ({ page }) => page.messages.length === 0
       }
     )

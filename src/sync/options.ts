@@ -7,7 +7,7 @@ import {
   assertText,
   definedOnly
 } from '../lib/checks.ts'
-import { monotonicNowWithSleep, wallNow } from '../lib/clock.ts'
+import { toMonotonic, wallNow } from '../lib/clock.ts'
 import { delay, withDeadline } from '../lib/deadline.ts'
 import type { Locks } from '../lib/locks.ts'
 import type { StoredMessage } from '../message/message.ts'
@@ -197,7 +197,7 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     ...definedOnly(given),
     given,
     now: wallNow,
-    monotonicNow: platform?.now ?? monotonicNowWithSleep,
+    monotonicNow: toMonotonic(platform?.now),
     random: Math.random,
     sleep: delay,
     locks: globalThis.navigator?.locks,

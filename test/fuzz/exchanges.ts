@@ -1,6 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { toHex } from 'waku-light/message'
+import { Deadline } from '../../src/lib/deadline.ts'
 import { answer, exchange } from '../../src/peers/request.ts'
 import { connectInMemory, PROTOCOL } from '../node/helpers/memory-connection.ts'
 import { assertInvariant, waitForCall } from './assertions.ts'
@@ -62,14 +63,14 @@ export async function fuzzExchange(random: Random): Promise<number> {
     for (let index = 0; index < count; index++) {
       script = random.pick(SCRIPT_NAMES)
       controller = new AbortController()
-      const call = exchange(memory.connection, request, controller.signal)
+      const call = exchange(memory.connection, request, new Deadline([controller.signal]))
       await waitForCall(`an exchange, ${script},`, call, reason)
       if (script === 'connection lost') {
         return index + 1
       }
     }
     script = 'honest'
-    const probe = await waitForCall('a probe', exchange(memory.connection, request, neverAborted()))
+    const probe = await waitForCall('a probe', exchange(memory.connection, request, new Deadline()))
     assertInvariant(
       'value' in probe && toHex(probe.value.bytes) === toHex(body),
       'the connection no longer works'
@@ -114,8 +115,4 @@ export async function fuzzAnswer(random: Random): Promise<number> {
   } finally {
     await memory.close()
   }
-}
-
-function neverAborted(): AbortSignal {
-  return new AbortController().signal
 }

@@ -1,6 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import type { ClientComponents, NetworkConfig, ServicePeer, ServicePeers } from 'waku-light'
+import { Deadline } from '../../src/lib/deadline.ts'
 import { exchange } from '../../src/peers/request.ts'
 import { NETWORK } from '../helpers/fake-peers.ts'
 import { connectInMemory, type MemoryConnection } from '../node/helpers/memory-connection.ts'
@@ -57,7 +58,9 @@ export class MemoryPeers implements ServicePeers, ClientComponents {
   async request({ peerId }: ServicePeer, request: Request, signal: AbortSignal): Promise<Reply> {
     assertInvariant(this.requests.length < MAX_REQUESTS, 'a client never stops sending requests')
     const { connection } = this.#connections.get(peerId) as MemoryConnection
-    const reply = await exchange(connection, request, signal)
+    const reply = await new Deadline([signal]).run((deadline) =>
+      exchange(connection, request, deadline)
+    )
     return { ...reply, peerId }
   }
 

@@ -1,22 +1,24 @@
 import { expect } from 'chai'
+import { Deadline } from '../../src/lib/deadline.ts'
 import { hedge } from '../../src/lib/hedge.ts'
-import { markProgress } from '../../src/lib/progress.ts'
-import { FakeClock } from '../helpers/fake-clock.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 
 describe('hedge', () => {
+  const time = useFakeClock({ startMs: 0 })
+
   function setUp() {
-    const time = new FakeClock({ startMs: 0 })
     const sleep = time.sleep.bind(time)
     const { signal } = new AbortController()
-    return { time, sleep, options: { signal, sleep, isWeak: (result: string) => result === '' } }
+    return { time, sleep, options: { signal, isWeak: (result: string) => result === '' } }
   }
 
   it('asks no second node while the first makes progress', async () => {
     const { time, sleep, options } = setUp()
     const first = async (signal: AbortSignal) => {
+      const work = new Deadline([signal])
       for (let step = 0; step < 10; step++) {
         await sleep(400)
-        markProgress(signal)
+        work.renew()
       }
       return 'first'
     }

@@ -1,6 +1,7 @@
 import type { Connection, StreamCloseEvent } from '@libp2p/interface'
 import { byteStream, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
+import { Deadline } from '../../src/lib/deadline.ts'
 import { answerPing, KeepAlive, PING_PROTOCOL } from '../../src/node/keep-alive.ts'
 import { linkOf, type Transfer } from '../../src/peers/link.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
@@ -46,7 +47,7 @@ function setUp(intervalMs: number, timeoutMs = 60_000) {
         transfer.send(bytes)
         await closed
       }
-      link.carry(() => {}, run, {}).catch(expect.fail)
+      link.carry(new Deadline(), run, {}).catch(expect.fail)
     },
     /** Waits for a ping; returns the promise that answers it. */
     async asked(): Promise<PromiseWithResolvers<void>> {

@@ -3,6 +3,7 @@ import { ClusterMismatchError, ConnectionError, type PeerFailure } from '../../s
 import { Reconnector, type ReconnectorOptions } from '../../src/node/reconnect.ts'
 import type { Service } from '../../src/peers/peer.ts'
 import type { ServicePeer } from '../../src/peers/service-peers.ts'
+import { FakeClock } from '../helpers/fake-clock.ts'
 import { caught, countedSignal } from './helpers/caught.ts'
 
 type Connect = (signal: AbortSignal) => Promise<void>
@@ -13,9 +14,10 @@ const fail = async (): Promise<never> => {
   throw new ConnectionError('no route')
 }
 
+const clock = new FakeClock({ startMs: 1000 })
+
 /** Runs a reconnector with scripted dials. The test ends its pauses. */
 function setUp(...connects: Connect[]) {
-  let nowMs = 1000
   const listeners = new Set<() => void>()
   const peers: ReconnectorOptions['peers'] & {
     isSettled: boolean
@@ -47,7 +49,6 @@ function setUp(...connects: Connect[]) {
   const reconnector: Reconnector = new Reconnector({
     peers,
     onChange: () => states.push([reconnector.lastError?.message, reconnector.nextRetryAtMs]),
-    now: () => nowMs,
     minBackoffMs: 100,
     maxBackoffMs: 1000,
     random: () => 1,
@@ -94,7 +95,7 @@ function setUp(...connects: Connect[]) {
       }
     },
     pass(ms: number): void {
-      nowMs += ms
+      clock.jump(ms)
     },
     listeners: () => listeners.size,
     async close(): Promise<void> {
@@ -107,10 +108,16 @@ function setUp(...connects: Connect[]) {
 }
 
 async function turn(): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve))
+  await clock.pass(0)
 }
 
 describe('Reconnector', () => {
+  beforeEach(() => {
+    clock.reset()
+    clock.install()
+  })
+  afterEach(() => clock.uninstall())
+
   it('dials again after growing pauses, and reports when', async () => {
     const test = setUp(...Array.from({ length: 6 }, () => fail))
     for (let count = 0; count < 6; count++) {

@@ -1,6 +1,5 @@
 import { expect } from 'chai'
-import { delay, withDeadline } from '../../src/lib/deadline.ts'
-import { markProgress } from '../../src/lib/progress.ts'
+import { Deadline, delay, withDeadline } from '../../src/lib/deadline.ts'
 import { Link, type Transfer } from '../../src/peers/link.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { caught } from '../node/helpers/caught.ts'
@@ -13,12 +12,11 @@ function wait(
   node: (transfer: Transfer, signal: AbortSignal) => Promise<unknown>,
   timeoutMs?: number
 ) {
-  return withDeadline('request', { timeoutMs }, LIMIT_MS, (signal) =>
-    link.carry(
-      () => markProgress(signal),
-      (transfer) => node(transfer, signal),
-      { isLarge: true, isAlive: true }
-    )
+  return withDeadline('request', { timeoutMs }, LIMIT_MS, (deadline) =>
+    link.carry(deadline, (transfer) => node(transfer, deadline.signal), {
+      isLarge: true,
+      isAlive: true
+    })
   )
 }
 
@@ -78,7 +76,7 @@ describe('a request that was given up before the node was heard', () => {
     const answers: (() => void)[] = []
     const link = new Link({ ping: () => new Promise<void>((resolve) => answers.push(resolve)) })
     const giveUp = () => Promise.reject(new Error('too late'))
-    await caught(link.carry(() => {}, giveUp, { isLarge: true }))
+    await caught(link.carry(new Deadline(), giveUp, { isLarge: true }))
     expect(link.busyUntilMs).to.equal(0)
     const heardAtMs = performance.now()
     link.hear(12)

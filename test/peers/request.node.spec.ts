@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { Deadline } from '../../src/lib/deadline.ts'
 import { LightPushClient } from '../../src/light-push/index.ts'
 import { exchange } from '../../src/peers/request.ts'
 import type { PeerRequest } from '../../src/peers/service-peers.ts'
@@ -41,7 +42,7 @@ describe('PeerRequest.onDelivery', () => {
         maxResponseBytes: 100,
         onDelivery: (state) => states.push(state)
       }
-      const asked = exchange(connection as never, request, controller.signal)
+      const asked = exchange(connection as never, request, new Deadline([controller.signal]))
       expect(await caught(asked)).to.equal(error)
       expect(states).to.not.include('sent')
     }

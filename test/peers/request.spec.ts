@@ -21,11 +21,8 @@ function ask(
   options: Partial<PeerRequest> & { readonly signal?: AbortSignal } = {}
 ): Promise<PeerResponse> {
   const { signal = open, ...request } = options
-  return exchange(
-    connection,
-    { protocols: [PROTOCOL], encode: () => REQUEST, maxResponseBytes: 1000, ...request },
-    new Deadline([signal])
-  )
+  const whole = { protocols: [PROTOCOL], encode: () => REQUEST, maxResponseBytes: 1000, ...request }
+  return new Deadline([signal]).run((deadline) => exchange(connection, whole, deadline))
 }
 
 /** Reads the request, writes the reply and closes the stream. */

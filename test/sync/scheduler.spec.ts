@@ -267,7 +267,7 @@ describe('PeerBackoff', () => {
   /** Returns for how long a peer is avoided after some errors, in milliseconds. */
   function pauseMs(...errors: readonly Error[]): number {
     let nowMs = 0
-    const backoff = new PeerBackoff({ now: () => nowMs, intervalMs: 10, maxBackoffMs: 45 })
+    const backoff = new PeerBackoff({ monotonicNow: () => nowMs, intervalMs: 10, maxBackoffMs: 45 })
     for (const error of errors) {
       backoff.recordFailure('peer', error)
     }
@@ -287,7 +287,7 @@ describe('PeerBackoff', () => {
 
   it('does not extend a pause if the clock is set back', () => {
     let nowMs = 1_000
-    const backoff = new PeerBackoff({ now: () => nowMs, intervalMs: 10, maxBackoffMs: 45 })
+    const backoff = new PeerBackoff({ monotonicNow: () => nowMs, intervalMs: 10, maxBackoffMs: 45 })
     backoff.recordFailure('peer', new ConnectionError('gone'))
     expect(backoff.allows('peer')).to.equal(false)
     nowMs = 0
