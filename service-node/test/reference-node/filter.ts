@@ -1,18 +1,18 @@
-import type { Libp2p, PeerId, Stream } from '@libp2p/interface'
-import { lpStream } from '@libp2p/utils'
+import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import {
   decodeFilterSubscribeRequest,
   encodeFilterSubscribeResponse,
   encodeMessagePush,
-  FILTER_PUSH_PROTOCOL,
   type FilterSubscribeRequest
 } from 'waku-light/wire'
+import type { Limits } from './limits.ts'
+import { ReferencePusher } from './pusher.ts'
 
 interface Subscriber {
   readonly peer: PeerId
   readonly criteria: Set<string>
-  /** Resolves to the push stream when the last push is done. */
-  stream?: Promise<Stream | undefined>
+  /** When the subscription ends, unless the peer sends another request. */
+  readonly expiresAtMs: number
 }
 
 /** The filter service of the reference node. It accepts any pubsub topic, and never repeats a push. Subscriptions survive a reconnect. */
@@ -20,10 +20,16 @@ export class ReferenceFilter {
   /** The peers that get no pushes, although their requests succeed. */
   readonly deafPeers = new Set<string>()
   readonly #libp2p: Libp2p
+  readonly #limits: Limits
+  readonly #now: () => number
   readonly #subscribers = new Map<string, Subscriber>()
+  readonly #pushers = new WeakMap<Connection, ReferencePusher>()
 
-  constructor(libp2p: Libp2p) {
+  /** @param now - a clock in milliseconds */
+  constructor(libp2p: Libp2p, limits: Limits, now: () => number) {
     this.#libp2p = libp2p
+    this.#limits = limits
+    this.#now = now
   }
 
   answer(bytes: Uint8Array, peer: PeerId): Uint8Array {
@@ -34,42 +40,56 @@ export class ReferenceFilter {
 
   push(pubsubTopic: string, contentTopic: string, message: Uint8Array): void {
     const frame = encodeMessagePush({ pubsubTopic, message: Uint8Array.from(message) })
-    for (const [peerId, subscriber] of this.#subscribers) {
+    this.#forgetExpired()
+    for (const [peerId, { peer, criteria }] of this.#subscribers) {
+      const connection = this.#libp2p.getConnections(peer).at(-1)
       if (
-        subscriber.criteria.has(`${pubsubTopic} ${contentTopic}`) &&
+        connection !== undefined &&
+        criteria.has(`${pubsubTopic} ${contentTopic}`) &&
         !this.deafPeers.has(peerId)
       ) {
-        subscriber.stream = this.#write(subscriber, frame).catch(() => undefined)
+        const pusher =
+          this.#pushers.get(connection) ?? new ReferencePusher(connection, this.#limits, this.#now)
+        this.#pushers.set(connection, pusher)
+        pusher.push(frame).catch(() => undefined)
       }
     }
   }
 
   #apply({ type, pubsubTopic, contentTopics }: FilterSubscribeRequest, peer: PeerId): number {
-    const subscriber = this.#subscribers.get(peer.toString()) ?? { peer, criteria: new Set() }
-    if (type !== 'subscribe' && subscriber.criteria.size === 0) {
+    const { topicsPerFilterRequest, criteriaPerPeer, subscriptionMs } = this.#limits
+    const keys = new Set(contentTopics.map((contentTopic) => `${pubsubTopic} ${contentTopic}`))
+    const hasValidTopics =
+      pubsubTopic !== undefined && keys.size > 0 && contentTopics.length <= topicsPerFilterRequest
+    if ((type === 'subscribe' || type === 'unsubscribe') && !hasValidTopics) {
+      return 400
+    }
+    this.#forgetExpired()
+    const criteria = this.#subscribers.get(peer.toString())?.criteria ?? new Set()
+    if (type !== 'subscribe' && criteria.size === 0) {
       return 404
     }
-    this.#subscribers.set(peer.toString(), subscriber)
-    if (type === 'unsubscribe-all') {
-      subscriber.criteria.clear()
+    // Criteria that the peer already has count twice.
+    if (type === 'subscribe' && criteria.size + keys.size > criteriaPerPeer) {
+      return 503
     }
-    for (const contentTopic of contentTopics) {
-      subscriber.criteria[type === 'subscribe' ? 'add' : 'delete'](`${pubsubTopic} ${contentTopic}`)
+    const expiresAtMs = this.#now() + subscriptionMs
+    this.#subscribers.set(peer.toString(), { peer, criteria, expiresAtMs })
+    if (type === 'subscribe') {
+      keys.forEach((key) => criteria.add(key))
+    } else if (type === 'unsubscribe') {
+      return [...keys].every((key) => criteria.delete(key)) ? 200 : 404
+    } else if (type === 'unsubscribe-all') {
+      criteria.clear()
     }
     return 200
   }
 
-  async #write(subscriber: Subscriber, frame: Uint8Array): Promise<Stream | undefined> {
-    let stream = await subscriber.stream
-    if (stream?.status !== 'open') {
-      const connection = this.#libp2p.getConnections(subscriber.peer).at(-1)
-      stream = await connection?.newStream(FILTER_PUSH_PROTOCOL)
+  #forgetExpired(): void {
+    for (const [peerId, { expiresAtMs }] of this.#subscribers) {
+      if (this.#now() > expiresAtMs) {
+        this.#subscribers.delete(peerId)
+      }
     }
-    if (stream !== undefined) {
-      const frames = lpStream(stream)
-      await frames.write(frame)
-      frames.unwrap()
-    }
-    return stream
   }
 }

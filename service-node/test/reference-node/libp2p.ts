@@ -66,9 +66,16 @@ export async function createReferenceLibp2p({
     services: {
       identify: identify(),
       ping: ping(),
-      pubsub: wakuGossipsub(pubsubTopics, maxMessageBytes)
+      pubsub: trackAllTopics(wakuGossipsub(pubsubTopics, maxMessageBytes))
     }
   })
+}
+
+/** Keeps the subscriptions of peers to any topic, so that the node can publish to shards that it does not relay. */
+function trackAllTopics(
+  create: ReturnType<typeof wakuGossipsub>
+): ReturnType<typeof wakuGossipsub> {
+  return (components) => Object.assign(create(components), { allowedTopics: null })
 }
 
 /** The internals of the @libp2p/websockets listener that are patched here. */

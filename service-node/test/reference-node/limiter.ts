@@ -76,6 +76,36 @@ export class ReferenceLimiter {
   }
 }
 
+/** The rate limiter of filter requests. Each peer has a bucket for one second, which starts full and refills evenly. */
+export class ReferencePeerLimiter {
+  /** How many requests were admitted, and how many refused. */
+  readonly counts = { answers: 0, refusals: 0 }
+  readonly #perSecond: number
+  readonly #now: () => number
+  readonly #peers = new Map<string, { tokens: number; refilledAtMs: number }>()
+
+  /** @param now - a clock in milliseconds */
+  constructor(perSecond: number, now: () => number) {
+    this.#perSecond = perSecond
+    this.#now = now
+  }
+
+  /** Counts a request, and returns whether it may pass. */
+  admit(peerId: string): boolean {
+    const isAdmitted = this.#perSecond === Infinity || this.#take(peerId, this.#now())
+    this.counts[isAdmitted ? 'answers' : 'refusals']++
+    return isAdmitted
+  }
+
+  #take(peerId: string, nowMs: number): boolean {
+    const { tokens = this.#perSecond, refilledAtMs = nowMs } = this.#peers.get(peerId) ?? {}
+    const added = (Math.max(0, nowMs - refilledAtMs) * this.#perSecond) / 1000
+    const bucket = { tokens: Math.min(this.#perSecond, tokens + added), refilledAtMs: nowMs }
+    this.#peers.set(peerId, bucket)
+    return take(bucket)
+  }
+}
+
 function countPeriods(periodMs: number): number {
   if (periodMs <= 1_000) {
     return 10

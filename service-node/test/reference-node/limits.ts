@@ -4,7 +4,23 @@ export const DEFAULT_LIMITS = {
   pushesPerSecond: 5,
   /** The same for store requests. */
   queriesPerSecond: Infinity,
-  /** One more peer from the same IP address evicts the oldest. */
+  /** The rate of filter requests, for each peer. */
+  filterRequestsPerSecond: 100,
+  /** A filter request with more content topics is answered with 400. */
+  topicsPerFilterRequest: 100,
+  /** A subscription to more topics is answered with 503. */
+  criteriaPerPeer: 1_000,
+  /** A subscription ends this long after the peer's last filter request. */
+  subscriptionMs: 300_000,
+  /** A filter push that has waited this long is dropped. */
+  pushTimeoutMs: 20_000,
+  /** A stream is reset if more bytes of filter pushes wait for its flow-control window. */
+  pushQueueBytes: 256_000,
+  /** The streams of a connection. One more request is reset, and a filter push that needs one more closes the connection. */
+  streams: 256,
+  /** A store query with a cursor and more content topics is refused. */
+  topicsPerCursor: 10,
+  /** One more peer at the same IP address evicts the oldest. Relay peers count too. */
   peersPerAddress: 5,
   connections: 150,
   /** A message whose timestamp is further from the node's clock is relayed, but not stored. */

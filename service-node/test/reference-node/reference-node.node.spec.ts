@@ -9,6 +9,7 @@ import { createSync } from 'waku-light/sync'
 import {
   decodeLightPushResponse,
   decodeStoreQueryResponse,
+  encodeLightPushRequest,
   encodeStoreQueryRequest,
   LIGHT_PUSH_3_PROTOCOL,
   RECONCILIATION_PROTOCOL,
@@ -204,6 +205,70 @@ describe('the scripted reference node [slow]', () => {
     await waitFor('the pushes', () => received.messages.length === 2)
     expect(await askFilter(second, address, { type: 'ping' })).to.include({ statusCode: 200 })
     expect(missed.messages).to.have.length(0)
+  })
+
+  it('counts relay peers among the peers of an address, whichever side has dialed', async () => {
+    const node = await start({ limits: { peersPerAddress: 2 } })
+    const evicted = await (await resources.client()).dial(node.address)
+    await (await start()).connect(node.address)
+    await node.connect((await start({ host: '127.0.0.2' })).address)
+    expect(node.counts.evictions).to.equal(0)
+    await node.connect((await start()).address)
+    await waitFor('the eviction', () => evicted.status !== 'open')
+    expect(node.counts.evictions).to.equal(1)
+  })
+
+  it('relays a push for a shard that only a peer serves, and does not store it', async () => {
+    const [near, far] = [await start({ shards: [1] }), await start()]
+    const client = await resources.client()
+    expect(await push(client, near.address, encodeMessage())).to.include({ statusCode: 505 })
+    await near.connect(far.address)
+    await waitFor('a relayed message', async () => {
+      const { statusCode } = await push(client, near.address, encodeMessage())
+      return statusCode === 200 && far.archive.rows.length > 0
+    })
+    expect(near.archive.rows).to.have.length(0)
+  })
+
+  it('relays all shards with automatic sharding, and only then derives a missing pubsub topic', async () => {
+    const [automatic, manual] = [await start({ shardsInNetwork: 8 }), await start()]
+    const client = await resources.client()
+    const request = encodeLightPushRequest({ requestId: 'id', message: encodeMessage() })
+    const pushTo = async ({ address }: ReferenceNode) =>
+      decodeLightPushResponse(await client.request(address, LIGHT_PUSH_3_PROTOCOL, request))
+    expect(await pushTo(manual)).to.include({ statusCode: 420 })
+    expect(await pushTo(automatic)).to.include({ statusCode: 200 })
+    expect(automatic.archive.rows[0]).to.include({ pubsubTopic: `/waku/2/rs/${CLUSTER}/3` })
+  })
+
+  it('stamps a pushed message whose timestamp is 0 or missing', async () => {
+    const node = await start({ now: () => Number(NOW / 1_000_000n) })
+    const client = await resources.client()
+    await push(client, node.address, encodeMessage({ timestamp: 0n }))
+    await push(client, node.address, encodeMessage({ timestamp: undefined }))
+    expect(node.archive.rows.map(({ message }) => message.timestamp)).to.deep.equal([NOW, NOW])
+  })
+
+  it('refuses more than ten content topics only together with a cursor', async () => {
+    const node = await start()
+    const cursor = fromHex(node.archive.add(makeMessage(), TOPIC).hash)
+    const client = await resources.client()
+    const ask = async (count: number, paginationCursor?: typeof cursor) => {
+      const request = encodeStoreQueryRequest({
+        requestId: 'id',
+        includeData: true,
+        pubsubTopic: TOPIC,
+        contentTopics: Array.from({ length: count }, (_, index) => `/app/1/${index}/proto`),
+        messageHashes: [],
+        paginationCursor,
+        paginationForward: true
+      })
+      const answer = await client.request(node.address, STORE_QUERY_3_PROTOCOL, request)
+      return decodeStoreQueryResponse(answer, 100).statusCode
+    }
+    expect([await ask(11), await ask(10, cursor), await ask(11, cursor)]).to.deep.equal([
+      200, 200, 300
+    ])
   })
 
   it('answers an undecodable request with a placeholder id', async () => {

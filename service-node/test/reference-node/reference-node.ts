@@ -8,9 +8,12 @@ import {
   decodeMetadata,
   decodeStoreQueryRequest,
   decodeWakuMessage,
+  encodeFilterSubscribeResponse,
   encodeLightPushResponse,
   encodeMetadata,
   encodeStoreQueryResponse,
+  encodeWakuMessage,
+  FILTER_PUSH_PROTOCOL,
   FILTER_SUBSCRIBE_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL,
   type LightPushRequest,
@@ -22,7 +25,7 @@ import { Archive } from '../../../test/helpers/archive.ts'
 import { Relay } from '../../src/relay/relay.ts'
 import { ReferenceFilter } from './filter.ts'
 import { createReferenceLibp2p, MAX_MESSAGE_BYTES, type ReferenceLibp2p } from './libp2p.ts'
-import { ReferenceLimiter } from './limiter.ts'
+import { ReferenceLimiter, ReferencePeerLimiter } from './limiter.ts'
 import { DEFAULT_LIMITS, type Limits } from './limits.ts'
 import { penaliseRejoining } from './mesh-penalty.ts'
 import { type Nested, omitDefaults } from './proto3.ts'
@@ -31,6 +34,8 @@ import { type Habits, habitsOf, type Release } from './releases.ts'
 export interface ReferenceNodeOptions {
   readonly clusterId: number
   readonly shards: readonly number[]
+  /** Turns on automatic sharding with this many shards. The node then relays all of them, whatever `shards` says. @default static sharding */
+  readonly shardsInNetwork?: number | undefined
   /** @default the newest */
   readonly release?: Release | undefined
   /** Whether the node delays flow-control window updates, as a busy node does. */
@@ -53,12 +58,14 @@ export interface ReferenceNodeOptions {
   readonly checkProof?: (message: WakuMessage, pubsubTopic: string) => boolean | Promise<boolean>
   /** Whether a push is answered with 505 if the node has no relay peer. The node stores the message and pushes it to its filter clients all the same. */
   readonly needsRelayPeer?: boolean | undefined
-  /** The node's clock, in milliseconds. @default Date.now, and performance.now for rate limits */
+  /** The node's clock, in milliseconds. @default Date.now, and performance.now for rate limits and timeouts */
   readonly now?: (() => number) | undefined
 }
 
 /** Changes the answer to a request. If it returns undefined, the node does not answer and leaves the stream open. */
 export type ChangeAnswer = (usual: Uint8Array) => Uint8Array | undefined
+
+type Limiter = Pick<ReferenceLimiter, 'admit' | 'counts'>
 
 /** The fields of an answer that contain nested messages: the entries of a store page, and the Waku message of each. */
 const NESTED: Readonly<Record<string, Nested>> = { [STORE_QUERY_3_PROTOCOL]: { 20: { 2: {} } } }
@@ -75,14 +82,19 @@ const REFUSALS: Readonly<Record<string, Uint8Array>> = {
     statusCode: 429,
     statusDesc: 'TOO_MANY_REQUESTS',
     messages: []
+  }),
+  [FILTER_SUBSCRIBE_PROTOCOL]: encodeFilterSubscribeResponse({
+    requestId: 'N/A',
+    statusCode: 429,
+    statusDesc: 'filter request rejected due rate limit exceeded'
   })
 }
 
-/** Protocols that the reference node lists, and that no test uses. */
+/** Protocols that the reference node lists, and on which no test opens a stream. */
 const UNUSED_PROTOCOLS = [
   '/libp2p/autonat/1.0.0',
   '/libp2p/circuit/relay/0.2.0/hop',
-  '/vac/waku/filter-push/2.0.0-beta1'
+  FILTER_PUSH_PROTOCOL
 ]
 
 /**
@@ -101,7 +113,7 @@ export class ReferenceNode {
   readonly filter: ReferenceFilter
   readonly counts = { connections: 0, evictions: 0, penalties: 0 }
   /** The rate limiter of each service, with its counts of answers and refusals. */
-  readonly limiters: Readonly<Record<'lightPush' | 'store', ReferenceLimiter>>
+  readonly limiters: Readonly<Record<'lightPush' | 'store' | 'filter', Limiter>>
   /** The valid proofs that the node has seen, in hex. */
   readonly #proofs = new Set<string>()
   /** How long the node takes for each answer, as with a slow database. */
@@ -122,19 +134,22 @@ export class ReferenceNode {
     this.libp2p = libp2p
     this.limits = { ...DEFAULT_LIMITS, ...options.limits }
     this.maxMessageBytes = options.maxMessageBytes ?? MAX_MESSAGE_BYTES
-    this.filter = new ReferenceFilter(libp2p)
     const { startsFull, now = () => performance.now() } = options
+    this.filter = new ReferenceFilter(libp2p, this.limits, now)
     const perSecond = (count: number): ReferenceLimiter =>
       new ReferenceLimiter({ count, periodMs: 1000, startsFull }, now)
     this.limiters = {
       lightPush: perSecond(this.limits.pushesPerSecond),
-      store: perSecond(this.limits.queriesPerSecond)
+      store: perSecond(this.limits.queriesPerSecond),
+      filter: new ReferencePeerLimiter(this.limits.filterRequestsPerSecond, now)
     }
     this.#relay = new Relay(libp2p.services.pubsub, pubsubTopics, this.maxMessageBytes)
   }
 
   static async start(options: ReferenceNodeOptions): Promise<ReferenceNode> {
-    const { clusterId, shards, host = '127.0.0.1', isSlow = false } = options
+    const { clusterId, shardsInNetwork, host = '127.0.0.1', isSlow = false } = options
+    const shards =
+      shardsInNetwork === undefined ? options.shards : [...Array(shardsInNetwork).keys()]
     const privateKey = options.privateKey ?? (await generateKeyPair('Ed25519'))
     const pubsubTopics = shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
     const libp2p = await createReferenceLibp2p({
@@ -144,7 +159,7 @@ export class ReferenceNode {
       privateKey,
       pubsubTopics
     })
-    const node = new ReferenceNode({ ...options, privateKey }, pubsubTopics, libp2p)
+    const node = new ReferenceNode({ ...options, shards, privateKey }, pubsubTopics, libp2p)
     await node.#addServices()
     penaliseRejoining(node)
     libp2p.addEventListener('connection:open', ({ detail }) => {
@@ -204,7 +219,9 @@ export class ReferenceNode {
   async #addServices(): Promise<void> {
     const { clusterId, shards, services = ['light-push', 'store', 'filter'] } = this.options
     for (const protocol of UNUSED_PROTOCOLS) {
-      await this.libp2p.handle(protocol, (stream) => stream.abort(new Error('not scripted')))
+      await this.libp2p.handle(protocol, (stream) => stream.abort(new Error('not scripted')), {
+        maxOutboundStreams: Infinity
+      })
     }
     await this.#serve(METADATA_PROTOCOL, () => encodeMetadata({ clusterId, shards }))
     if (services.includes('light-push')) {
@@ -222,8 +239,10 @@ export class ReferenceNode {
       )
     }
     if (services.includes('filter')) {
-      await this.#serve(FILTER_SUBSCRIBE_PROTOCOL, (request, peer) =>
-        this.filter.answer(request, peer)
+      await this.#serve(
+        FILTER_SUBSCRIBE_PROTOCOL,
+        (request, peer) => this.filter.answer(request, peer),
+        this.limiters.filter
       )
     }
   }
@@ -231,11 +250,15 @@ export class ReferenceNode {
   async #serve(
     protocol: string,
     respond: (request: Uint8Array, peer: PeerId) => Uint8Array | Promise<Uint8Array>,
-    limiter?: ReferenceLimiter
+    limiter?: Limiter
   ): Promise<void> {
     await this.libp2p.handle(
       protocol,
-      async (stream, { remotePeer }) => {
+      async (stream, { remotePeer, streams }) => {
+        if (streams.length > this.limits.streams) {
+          stream.abort(new Error('too many streams'))
+          return
+        }
         const frames = lpStream(stream)
         const refusal =
           limiter?.admit(remotePeer.toString()) === false ? REFUSALS[protocol] : undefined
@@ -264,7 +287,12 @@ export class ReferenceNode {
       const statusDesc = 'decode_rpc_failure'
       return encodeLightPushResponse({ requestId: 'N/A', statusCode: 400, statusDesc })
     }
-    const { requestId, message: encoded, ...given } = decoded
+    const { requestId, ...given } = decoded
+    let encoded = given.message
+    if (given.pubsubTopic === undefined && this.options.shardsInNetwork === undefined) {
+      const statusDesc = 'Pubsub topic must be specified when static sharding is enabled'
+      return encodeLightPushResponse({ requestId, statusCode: 420, statusDesc })
+    }
     const pubsubTopic = given.pubsubTopic ?? toPubsubTopic(message.contentTopic, this.options)
     if (encoded.length > this.maxMessageBytes) {
       const statusDesc = `Message size exceeded maximum of ${this.maxMessageBytes} bytes`
@@ -277,13 +305,17 @@ export class ReferenceNode {
         statusDesc: 'RLN validation failed'
       })
     }
+    if (!message.timestamp) {
+      message = { ...message, timestamp: this.timeBefore(0) }
+      encoded = encodeWakuMessage(message)
+    }
     const result = await this.#relay.publish(pubsubTopic, encoded)
-    const isAlone = result.status === 'no-peers' && this.options.needsRelayPeer
-    const isAccepted = result.status !== 'duplicate' && this.pubsubTopics.includes(pubsubTopic)
-    if (isAccepted) {
+    const isServed = this.pubsubTopics.includes(pubsubTopic)
+    const isAlone = result.status === 'no-peers' && (this.options.needsRelayPeer || !isServed)
+    if (isServed && result.status !== 'duplicate') {
       this.#accept(pubsubTopic, message, encoded)
     }
-    if (isAlone || !isAccepted) {
+    if (isAlone || result.status === 'duplicate') {
       const statusDesc = 'No peers for topic, skipping publish'
       return encodeLightPushResponse({ requestId, statusCode: 505, statusDesc })
     }
@@ -326,6 +358,13 @@ export class ReferenceNode {
     ) {
       return encodeStoreQueryResponse({ requestId: '', statusCode: 400, messages: [] })
     }
+    if (
+      query.paginationCursor !== undefined &&
+      contentTopics.length > this.limits.topicsPerCursor
+    ) {
+      const statusDesc = 'BAD_RESPONSE: archive error: INVALID_QUERY: too many content topics'
+      return encodeStoreQueryResponse({ requestId: '', statusCode: 300, statusDesc, messages: [] })
+    }
     return this.#retained().answer(STORE_QUERY_3_PROTOCOL, request)
   }
 
@@ -345,8 +384,8 @@ export class ReferenceNode {
   }
 
   /**
-   * All clients of a test have the same address. Relay peers do not count, since they would have their own. An evicted client with an
-   * open store stream keeps its connection, but gets no more filter pushes.
+   * Evicts the oldest peers at the address of a new one, whichever side has dialed. An evicted peer with an open store stream keeps its
+   * connection, but gets no more filter pushes.
    */
   #limitConnections(added: Connection): void {
     const { deafPeers } = this.filter
@@ -357,19 +396,21 @@ export class ReferenceNode {
       added.abort(new Error('too many connections'))
       return
     }
-    const relayPeers = this.libp2p.services.pubsub.getPeers()
-    const clients = open
-      .filter(
-        ({ direction, remotePeer }) =>
-          direction === 'inbound' && !deafPeers.has(remotePeer.toString())
-      )
-      .filter(({ remotePeer }) => !relayPeers.some((peer) => peer.equals(remotePeer)))
+    const ipOf = ({ remoteAddr }: Connection) => remoteAddr.getComponents()[0]?.value
+    const neighbours = open
+      .filter((connection) => ipOf(connection) === ipOf(added))
       .sort((a, b) => a.timeline.open - b.timeline.open)
-    for (const evicted of clients.slice(0, -this.limits.peersPerAddress)) {
+      .map(({ remotePeer }) => remotePeer.toString())
+      .filter((peerId) => !deafPeers.has(peerId))
+    for (const peerId of [...new Set(neighbours)].slice(0, -this.limits.peersPerAddress)) {
       this.counts.evictions++
-      deafPeers.add(evicted.remotePeer.toString())
-      if (!evicted.streams.some(({ protocol }) => protocol === STORE_QUERY_3_PROTOCOL)) {
-        evicted.abort(new Error('too many peers at this address'))
+      deafPeers.add(peerId)
+      const evicted = open.filter(({ remotePeer }) => remotePeer.toString() === peerId)
+      const streams = evicted.flatMap((connection) => connection.streams)
+      if (!streams.some(({ protocol }) => protocol === STORE_QUERY_3_PROTOCOL)) {
+        evicted.forEach((connection) =>
+          connection.abort(new Error('too many peers at this address'))
+        )
       }
     }
   }

@@ -1,0 +1,85 @@
+import type { Connection, Stream } from '@libp2p/interface'
+import { FILTER_PUSH_PROTOCOL } from 'waku-light/wire'
+import { encodeLength } from '../../../src/peers/frames.ts'
+import type { Limits } from './limits.ts'
+
+type PushLimits = Pick<Limits, 'streams' | 'pushTimeoutMs' | 'pushQueueBytes'>
+
+interface Push {
+  /** The frame with its length prefix. */
+  readonly bytes: Uint8Array
+  readonly startedAtMs: number
+}
+
+/** A negotiated stream, and the pushes that wait for its flow-control window. */
+interface PushStream {
+  /** Only yamux streams have a window. */
+  readonly stream: Stream & { readonly sendWindowCapacity?: number }
+  readonly queue: Push[]
+  /** Its position in the node's hash table of streams, which is unrelated to its age. */
+  readonly rank: number
+}
+
+/** Sends the filter pushes of one connection. Each push takes a negotiated stream, or opens a new one if there is none yet. */
+export class ReferencePusher {
+  readonly #connection: Connection
+  readonly #limits: PushLimits
+  readonly #now: () => number
+  readonly #streams = new Set<PushStream>()
+  #opened = 0
+
+  /** @param now - a clock in milliseconds */
+  constructor(connection: Connection, limits: PushLimits, now: () => number) {
+    this.#connection = connection
+    this.#limits = limits
+    this.#now = now
+  }
+
+  /** Resolves when the push is queued. Rejects if no stream could be opened. */
+  async push(frame: Uint8Array): Promise<void> {
+    const bytes = Buffer.concat([encodeLength(frame.length), frame])
+    const push = { bytes, startedAtMs: this.#now() }
+    const [negotiated] = [...this.#streams]
+      .filter(({ stream }) => stream.remoteWriteStatus !== 'closed')
+      .sort((a, b) => a.rank - b.rank)
+    const chosen = negotiated ?? (await this.#open())
+    chosen.queue.push(push)
+    this.#flush(chosen)
+  }
+
+  async #open(): Promise<PushStream> {
+    if (this.#connection.streams.length >= this.#limits.streams) {
+      const error = new Error('too many streams')
+      this.#connection.abort(error)
+      throw error
+    }
+    const rank = Math.imul(++this.#opened, 0x9e3779b1)
+    const stream = await this.#connection.newStream(FILTER_PUSH_PROTOCOL)
+    const opened: PushStream = { stream, queue: [], rank }
+    this.#streams.add(opened)
+    stream.addEventListener('close', () => this.#streams.delete(opened))
+    // The stream does not send what is written during this event.
+    stream.addEventListener('idle', () => queueMicrotask(() => this.#flush(opened)))
+    return opened
+  }
+
+  #flush({ stream, queue }: PushStream): void {
+    const { pushTimeoutMs, pushQueueBytes } = this.#limits
+    const current = queue.findIndex(({ startedAtMs }) => this.#now() - startedAtMs < pushTimeoutMs)
+    queue.splice(0, current === -1 ? queue.length : current)
+    while (stream.writeStatus === 'writable' && stream.writeBufferLength === 0) {
+      const push = queue.shift()
+      if (push === undefined) {
+        return
+      }
+      stream.send(push.bytes)
+    }
+    // No message counts for more than a third of the limit, so that three of any size can wait.
+    const queuedBytes = [stream.writeBufferLength, ...queue.map(({ bytes }) => bytes.length)]
+      .map((length) => Math.min(length, Math.floor(pushQueueBytes / 3)))
+      .reduce((sum, length) => sum + length)
+    if (stream.sendWindowCapacity === 0 && queuedBytes > pushQueueBytes) {
+      stream.abort(new Error('the send queue is too long'))
+    }
+  }
+}
