@@ -338,7 +338,7 @@ describe('FilterClient, with scripted nodes', () => {
         .subscribe(ON_SHARD_0, (message) => received.push(message))
       await world.clock.pass(0)
       for (let index = 0; index < 300; index++) {
-        await world.push('a', makeMessage(index)) // each stream stays open, as with go-waku
+        await world.push('a', makeMessage(index)) // each stream stays open
       }
       await world.push('b', makeMessage(0))
       await world.push('b', makeMessage(300))
