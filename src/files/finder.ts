@@ -1,5 +1,6 @@
-import { hasErrorCode, isWakuLightError, LimitExceededError } from '../errors.ts'
+import { hasErrorCode, LimitExceededError } from '../errors.ts'
 import { withSignals } from '../lib/deadline.ts'
+import { causeOf, judge } from '../lib/verdict.ts'
 import type { LookupOptions } from '../store/options.ts'
 import type { StoreProgress } from '../store/page.ts'
 import { type Part, sumBytes } from './parts.ts'
@@ -57,18 +58,16 @@ export class Finder {
         }
       } catch (thrown) {
         this.#transfer.signal.throwIfAborted()
-        const error = hasErrorCode(thrown, 'ERR_INCOMPLETE_HISTORY') ? thrown.cause : thrown
-        const isFatal =
-          !isWakuLightError(error) ||
-          hasErrorCode(error, 'ERR_CLOSED', 'ERR_DECRYPTION') ||
-          this.#junkBytes > MAX_JUNK_BYTES
+        const error = causeOf(thrown)
+        const isFatal = judge(error) === 'final' || this.#junkBytes > MAX_JUNK_BYTES
+        const isLasting = judge(error) !== 'later'
         if (lacking.size > 0 && !isFatal) {
           return {
             missing: [...missing],
-            ...(isLasting(error) ? { refusal: toRefusal(error) } : { error })
+            ...(isLasting ? { refusal: toRefusal(error) } : { error })
           }
         }
-        if (isFatal || (isLasting(error) && peerId === undefined)) {
+        if (isFatal || (isLasting && peerId === undefined)) {
           throw error
         }
         this.#peerId = undefined
@@ -138,20 +137,4 @@ function toRefusal(error: unknown): Error | undefined {
     ? error.failures.map((one) => one.error)
     : [error]
   return errors.find((one) => hasErrorCode(one, 'ERR_REMOTE_STATUS'))
-}
-
-/** True if the same request would fail again at every node. */
-export function isLasting(error: unknown): boolean {
-  if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
-    return error.failures.every((failure) => isLasting(failure.error))
-  }
-  return hasErrorCode(error, 'ERR_REMOTE_STATUS')
-    ? error.statusCode >= 400 && error.statusCode < 500 && error.statusCode !== 429
-    : hasErrorCode(
-        error,
-        'ERR_ADDRESS',
-        'ERR_CLUSTER_MISMATCH',
-        'ERR_INVALID_ARGUMENT',
-        'ERR_UNSUPPORTED'
-      )
 }

@@ -7,6 +7,7 @@ import {
 } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { distinctTimes, MAX_ARRIVAL_MS } from '../lib/time.ts'
+import { judge } from '../lib/verdict.ts'
 import { toCause } from '../light-push/attempt.ts'
 import type { LightPushClient } from '../light-push/light-push-client.ts'
 import type { PushProgress } from '../light-push/options.ts'
@@ -14,7 +15,7 @@ import type { RateLimitProver } from '../light-push/proof.ts'
 import type { PushAttempt, PushResult } from '../light-push/result.ts'
 import { messageSizeBytes } from '../message/message.ts'
 import type { StoreClient } from '../store/store-client.ts'
-import { type Ask, Finder, isLasting } from './finder.ts'
+import { type Ask, Finder } from './finder.ts'
 import { CIPHER_BYTES, encodeParts, MAX_PART_BYTES, MIN_PART_BYTES, type Part } from './parts.ts'
 import { type Place, type Reference, toPartsTopic } from './reference.ts'
 import type { Transfer } from './transfer.ts'
@@ -238,7 +239,7 @@ export class Uploader {
     const isFinal = ({ retryHelps }: PushAttempt): boolean => !retryHelps
     const answers = attempts.filter(({ reason }) => reason !== 'not-sent')
     const deciding = this.#hasPublished || answers.length === 0 ? attempts : answers
-    return deciding.length === 0 ? isLasting(error) : deciding.every(isFinal)
+    return deciding.length === 0 ? judge(error, 'later') !== 'later' : deciding.every(isFinal)
   }
 
   /** Returns the parts that stay missing, since stores need a moment. */

@@ -2,8 +2,8 @@ import { RemoteStatusError } from '../errors.ts'
 import { type PauseSettings, Pauses } from '../lib/backoff.ts'
 import { createRequestId } from '../lib/bytes.ts'
 import { Deadline } from '../lib/deadline.ts'
+import { judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
 import { parsePubsubTopic } from '../message/topics.ts'
-import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import type { Pace, PaceOf, Turn } from '../peers/pace.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import {
@@ -145,7 +145,7 @@ export class FilterNode {
   /** Asks again for those of the topics that the node has forbidden. The app may have logged in since. */
   retryForbidden(keys: Iterable<string>): void {
     for (const key of keys) {
-      if (isForbidden(this.refusalOf(key))) {
+      if (judge(this.refusalOf(key)) === 'login') {
         this.#refused.delete(key)
         this.#pauses.wake()
       }
@@ -323,7 +323,7 @@ export class FilterNode {
 
   #onSubscribed(topics: readonly Topic[], error: Error | undefined): void {
     const { now, emit } = this.#init
-    if (topics.length > 1 && isForbidden(error)) {
+    if (topics.length > 1 && judge(error) === 'login') {
       this.#maxTopics = 1 // finds out which of them are forbidden
       return
     }

@@ -6,9 +6,9 @@ import {
   ProtocolViolationError
 } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
-import { wallNow } from '../lib/clock.ts'
 import { Deadline, until, type Work, withDeadline } from '../lib/deadline.ts'
 import { Listeners, onOnline } from '../lib/listeners.ts'
+import { judge } from '../lib/verdict.ts'
 import { messageHash, type StoredMessage } from '../message/message.ts'
 import { createPaces, type PaceOf } from '../peers/pace.ts'
 import { hasId, type PushReceiver } from '../peers/service-peers.ts'
@@ -418,13 +418,7 @@ export class FilterNodes implements PushReceiver, Work {
 type MessageKey = Omit<StoredMessage, 'payload'>
 
 function hasFailedForGood({ failure }: FilterNode): boolean {
-  return hasErrorCode(
-    failure,
-    'ERR_UNSUPPORTED',
-    'ERR_CLUSTER_MISMATCH',
-    'ERR_ADDRESS',
-    'ERR_CLOSED'
-  )
+  return judge(failure, 'later') !== 'later'
 }
 
 /** Nodes in use come first, so that topics stay where they are. Failed nodes come last. */

@@ -6,16 +6,18 @@ export interface Backoff {
   readonly minBackoffMs: number
   /** The longest pause, in milliseconds. */
   readonly maxBackoffMs: number
-  /** Jitter: a number from 0 (half the pause) to 1 (all of it). */
-  readonly random: () => number
+  /** Jitter: a number from 0 (half the pause) to 1 (all of it). @default none */
+  readonly random?: () => number
+  /** The factor from one pause to the next. @default 2 */
+  readonly growth?: number
 }
 
-/** The pause after a number of failures in a row, in milliseconds. It doubles with each failure and has up to 50 % jitter. */
+/** The pause after a number of failures in a row, in milliseconds. It grows with each failure. */
 export function backoffMs(
-  { minBackoffMs, maxBackoffMs, random }: Backoff,
+  { minBackoffMs, maxBackoffMs, random, growth = 2 }: Backoff,
   failures: number
 ): number {
-  return Math.min(maxBackoffMs, minBackoffMs * 2 ** failures) * (0.5 + random() / 2)
+  return Math.min(maxBackoffMs, minBackoffMs * growth ** failures) * (0.5 + (random?.() ?? 1) / 2)
 }
 
 /** A {@link Backoff} and a way to wait. */

@@ -1,6 +1,7 @@
-import { hasErrorCode, type PeerFailure, RemoteStatusError } from '../errors.ts'
+import { type PeerFailure, RemoteStatusError } from '../errors.ts'
 import { createRequestId } from '../lib/bytes.ts'
 import { Deadline } from '../lib/deadline.ts'
+import { judge, judgeStatus } from '../lib/verdict.ts'
 import type { Turn } from '../peers/pace.ts'
 import type {
   PeerRequest,
@@ -18,9 +19,6 @@ const MAX_RESPONSE_BYTES = 64 * 1024
 
 /** How nodes say that they have a message already. */
 const ALREADY_SEEN = /already[- ](seen|known|received)|duplicate message/i
-
-/** Status codes of refusals that may be temporary. */
-const TEMPORARY_REFUSALS: readonly unknown[] = [500, 504]
 
 /** A turn at a node. */
 export interface Slot {
@@ -151,21 +149,13 @@ export function toStatus(attempts: readonly PushOutcome[]): PushStatus {
   return (['published', 'unknown'] as const).find((status) => statuses.includes(status)) ?? 'failed'
 }
 
-function canRetry({ status, reason, statusCode }: PushOutcome, error?: unknown): boolean {
-  return (
-    status !== 'published' &&
-    (reason !== 'refused' || TEMPORARY_REFUSALS.includes(statusCode)) &&
-    (reason !== 'not-sent' || !isPermanent(error))
-  )
+function canRetry(outcome: PushOutcome, error?: unknown): boolean {
+  return outcome.reason === 'not-sent'
+    ? judge(error, 'later') === 'later'
+    : outcome.status !== 'published' && !isRefusedForGood(outcome)
 }
 
-/** True if an error will occur again at the same node. */
-export function isPermanent(error: unknown): boolean {
-  return hasErrorCode(
-    error,
-    'ERR_ADDRESS',
-    'ERR_CLUSTER_MISMATCH',
-    'ERR_INVALID_ARGUMENT',
-    'ERR_UNSUPPORTED'
-  )
+/** True if the node would refuse the message again. Light push 2 has no status codes, and no temporary refusals. */
+export function isRefusedForGood({ reason, statusCode = 400 }: PushOutcome): boolean {
+  return reason === 'refused' && judgeStatus(statusCode) !== 'later'
 }

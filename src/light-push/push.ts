@@ -4,11 +4,12 @@ import { definedOnly } from '../lib/checks.ts'
 import { type Caller, Deadline } from '../lib/deadline.ts'
 import { hedge } from '../lib/hedge.ts'
 import { report } from '../lib/listeners.ts'
+import { judge } from '../lib/verdict.ts'
 import type { WakuMessage } from '../message/message.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { type Turn, takePlace } from '../peers/pace.ts'
 import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
-import { askNode, isPermanent, type Slot, toCause, toStatus, toUnsent } from './attempt.ts'
+import { askNode, type Slot, toCause, toStatus, toUnsent } from './attempt.ts'
 import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
 import type { Confirmation } from './confirmation.ts'
 import { toDeprecatedProgress, toTimeLeft } from './deprecated.ts'
@@ -182,8 +183,11 @@ export class Push {
     }
     if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
       const pauseMs = backoffMs(this.#settings, this.#pauses++)
-      const canHelp = error.failures.some((failure) => !isPermanent(failure.error))
-      if (canHelp && this.#pauses < this.#log.left && pauseMs < this.#timeLeftMs()) {
+      if (
+        judge(error) === 'later' &&
+        this.#pauses < this.#log.left &&
+        pauseMs < this.#timeLeftMs()
+      ) {
         this.#addFailuresOf(error)
         return { name: 'pausing', pauseMs, next: { name: 'connecting' } }
       }

@@ -1,10 +1,11 @@
+import { backoffMs } from '../lib/backoff.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { definedOnly } from '../lib/checks.ts'
 import { MAX_ARRIVAL_MS } from '../lib/time.ts'
+import { judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
 import type { PresenceStore } from '../light-push/options.ts'
 import type { StoredMessage } from '../message/message.ts'
-import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import { chooseCorrection } from './corrections.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
@@ -26,7 +27,7 @@ import { type EntryChange, finishEntry, type OutboxSession, saveEntry } from './
  * Store nodes have received a message after this time, or never will. Doubles with each new timestamp, so that a message is sent
  * again with growing pauses.
  */
-const SETTLING_MS = MAX_ARRIVAL_MS + 5_000
+const SETTLING = { minBackoffMs: MAX_ARRIVAL_MS + 5_000, maxBackoffMs: Infinity }
 /** How often a message gets a new timestamp without the app asking for it. */
 const MAX_RESTAMPS = 5
 /** Failed look-ups in a row after which a message that no node has accepted is sent again without asking a store node. */
@@ -122,9 +123,12 @@ export class Delivery {
     if (state === 'sending' && isFresh(entry, settings)) {
       return await this.#send(entry, last)
     }
-    const settlingMs = SETTLING_MS * 2 ** (sent.length - 1) - ageMs(last, settings)
+    const settlingMs = backoffMs(SETTLING, sent.length - 1) - ageMs(last, settings)
     if (store !== undefined && settlingMs > 0) {
-      return Math.min(settlingMs, CONFIRM_PAUSE_MS * 2 ** ++this.#lookups)
+      return backoffMs(
+        { minBackoffMs: CONFIRM_PAUSE_MS, maxBackoffMs: settlingMs },
+        ++this.#lookups
+      )
     }
     const isLost =
       found === false || (state === 'sending' && this.#failedLookups >= MAX_FAILED_LOOKUPS)
@@ -151,7 +155,7 @@ export class Delivery {
     } catch (error) {
       signal.throwIfAborted()
       this.#failedLookups++
-      return entry.state === 'published' && isForbidden(error) ? 'forbidden' : 'no-answer'
+      return entry.state === 'published' && judge(error) === 'login' ? 'forbidden' : 'no-answer'
     }
   }
 

@@ -1,4 +1,5 @@
 import { hasErrorCode, isWakuLightError } from '../errors.ts'
+import { backoffMs } from '../lib/backoff.ts'
 import { MAX_AGE_MS } from '../light-push/prepare.ts'
 import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
 import type { PushResult } from '../light-push/result.ts'
@@ -7,8 +8,7 @@ import { isRejected } from './push-entry.ts'
 /** The first proof may be slow because the prover warms up. Further ones would only use up the quota. */
 const MAX_LATE_PROOFS = 2
 /** Doubles with each round that wastes proofs. At two proofs a round, that leaves 8 of the smallest quota, which is 20 in ten minutes. */
-const MIN_PAUSE_MS = 15_000
-const MAX_PAUSE_MS = 600_000
+const PAUSES = { minBackoffMs: 15_000, maxBackoffMs: 600_000 }
 
 /** What follows from a push that was not published. */
 interface Verdict {
@@ -36,7 +36,7 @@ export class ProofRounds {
       return {
         isHopeless: false,
         needsProof: status === 'failed' || undefined,
-        pauseMs: this.#nextPauseMs()
+        pauseMs: backoffMs(PAUSES, this.#wasted++)
       }
     }
     const isRefused = status === 'failed' && attempts.some(({ reason }) => reason !== 'not-sent')
@@ -44,12 +44,8 @@ export class ProofRounds {
     return {
       isHopeless: isRejected(result) || this.#late >= MAX_LATE_PROOFS,
       needsProof: hasProverFailed || undefined,
-      pauseMs: prover?.prepare && isRefused ? this.#nextPauseMs() : 0
+      pauseMs: prover?.prepare && isRefused ? backoffMs(PAUSES, this.#wasted++) : 0
     }
-  }
-
-  #nextPauseMs(): number {
-    return Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** this.#wasted++)
   }
 }
 

@@ -1,9 +1,10 @@
 import { hasErrorCode, isWakuLightError, StorageError } from '../errors.ts'
 import { compareBytes, copyBytes } from '../lib/bytes.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS, toDate } from '../lib/time.ts'
+import { isRefusedForGood } from '../light-push/attempt.ts'
 import type { PushOptions, Sender } from '../light-push/options.ts'
 import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
-import type { PushAttempt, PushResult } from '../light-push/result.ts'
+import type { PushResult } from '../light-push/result.ts'
 import { messageHash, type WakuMessage } from '../message/message.ts'
 import { MIN_BYTES_PER_MS } from '../peers/link.ts'
 import type { OutboxEntry, OutboxMessage, SentMessage } from './entry.ts'
@@ -15,8 +16,6 @@ export const MAX_RESEND_AGE_MS = MAX_ARRIVAL_MS - 5_000
 /** A prover may have to download its keys first. */
 const PROVER_TIMEOUT_MS = 600_000
 const MIN_PUSH_TIMEOUT_MS = 1_000
-/** Status codes of a permanent refusal. The older protocol has no codes. */
-const PERMANENT_REFUSALS: readonly (number | undefined)[] = [400, 403, 413, 420, 421, undefined]
 const MAX_DETAIL_LENGTH = 500
 const UNRELAYED = 'the node has no relay peers, so readers at other nodes may not get the message'
 
@@ -129,7 +128,7 @@ function forOwnClient({
 /** Whether sending the message again would fail again. */
 export function isRejected({ attempts, error }: PushResult): boolean {
   const isAnswer = error === undefined || hasErrorCode(error, 'ERR_REMOTE_STATUS')
-  return isInvalid(error) || (isAnswer && attempts.length > 0 && attempts.every(isPermanentRefusal))
+  return isInvalid(error) || (isAnswer && attempts.length > 0 && attempts.every(isRefusedForGood))
 }
 
 /** Returns the details to save if the link was too slow for the message. */
@@ -168,10 +167,6 @@ export function toUnrelayed({
   statusCode
 }: Pick<EntryChange, 'reason' | 'statusCode'> = {}): EntryChange | undefined {
   return reason === 'not-relayed' ? { reason, statusCode, detail: UNRELAYED } : undefined
-}
-
-function isPermanentRefusal({ reason, statusCode }: PushAttempt): boolean {
-  return reason === 'refused' && PERMANENT_REFUSALS.includes(statusCode)
 }
 
 function isInvalid(error: unknown): boolean {

@@ -6,6 +6,7 @@ import {
   NoUsablePeerError,
   type PeerFailure
 } from '../errors.ts'
+import { backoffMs } from '../lib/backoff.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import { race, SharedTask } from '../lib/concurrency.ts'
 import { delay, withDeadline } from '../lib/deadline.ts'
@@ -15,15 +16,12 @@ import type { Peer } from './peer.ts'
 /** How long a node, or one of its addresses, is tried alone before the next one is tried as well, in milliseconds. */
 const HEAD_START_MS = 250
 
-/** Time between the first two dials of a node that cannot be reached, in milliseconds. It doubles with each failure. */
-const MIN_REDIAL_MS = 500
+/** Time between the dials of a node that cannot be reached. Calls wait that long for a node that is back. */
+const REDIAL = { minBackoffMs: 500, maxBackoffMs: 2_000 }
 
-/** Longest time between two such dials, in milliseconds. Calls wait that long for a node that is back. */
-const MAX_REDIAL_MS = 2_000
-
-/** When a node that could not be reached may be dialed again, on the clock of `performance.now`. */
+/** When a node that could not be reached may be dialed again. */
 interface Pause {
-  readonly durationMs: number
+  readonly failures: number
   readonly untilMs: number
 }
 
@@ -83,8 +81,8 @@ export class Dialer {
       }
       if (!signal.aborted) {
         peer.drops.reset()
-        const durationMs = Math.min(MAX_REDIAL_MS, 2 * (pause?.durationMs ?? MIN_REDIAL_MS / 2))
-        this.#pauses.set(peer, { durationMs, untilMs: monotonicNow() + durationMs })
+        const failures = pause === undefined ? 0 : pause.failures + 1
+        this.#pauses.set(peer, { failures, untilMs: monotonicNow() + backoffMs(REDIAL, failures) })
       }
       throw error
     }

@@ -1,4 +1,5 @@
 import { ConnectionError } from '../errors.ts'
+import { backoffMs } from '../lib/backoff.ts'
 import { monotonicNow } from '../lib/clock.ts'
 
 /** A connection that ends sooner than this counts as dropped, in milliseconds. */
@@ -7,8 +8,8 @@ const STABLE_MS = 60_000
 /** Drops in a row that may be bad luck. */
 const TOLERATED_DROPS = 2
 
-/** Longest pause before the next dial, in milliseconds. Calls wait that long if there is no other node. */
-const MAX_PAUSE_MS = 4_000
+/** The pause before the next dial. Calls wait that long if there is no other node. */
+const PAUSE = { minBackoffMs: 500, maxBackoffMs: 4_000 }
 
 /**
  * Notices a node that accepts connections and soon ends them. logos-delivery drops its oldest client for each further one from the
@@ -34,9 +35,9 @@ export class Drops {
     return this.#count > TOLERATED_DROPS && monotonicNow() - this.#droppedAtMs < STABLE_MS
   }
 
-  /** When the node may be dialed again, on the clock of `performance.now`. */
+  /** When the node may be dialed again. */
   get pausedUntilMs(): number {
-    const pauseMs = Math.min(MAX_PAUSE_MS, 500 * 2 ** (this.#count - TOLERATED_DROPS))
+    const pauseMs = backoffMs(PAUSE, this.#count - TOLERATED_DROPS)
     return this.areFrequent ? this.#droppedAtMs + pauseMs : 0
   }
 

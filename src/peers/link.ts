@@ -295,6 +295,9 @@ export class Transfer {
     this.sentAtMs = this.#movedAtMs
     this.sentBytes += bytes
     this.#link.send(this, bytes)
+    if (this.sentBytes >= LARGE_BYTES) {
+      this.#deadline.allow()
+    }
   }
 
   /** Counts as useful work unless the bytes only trickle. */

@@ -1,6 +1,7 @@
 import { hasErrorCode, LimitExceededError } from '../errors.ts'
 import { monotonicNow, toMonotonic } from '../lib/clock.ts'
 import { type Caller, Deadline, delay, type Work } from '../lib/deadline.ts'
+import { isRateLimit } from '../lib/verdict.ts'
 import { LARGE_BYTES } from './link.ts'
 import { type Clock, RateLimit } from './rate-limit.ts'
 
@@ -304,11 +305,6 @@ export class Pace implements Work {
       }
     }
   }
-}
-
-/** True for "too many requests". */
-export function isRateLimit(error: unknown): boolean {
-  return hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 429
 }
 
 /** Returns the pace of a node for the service of one client. */

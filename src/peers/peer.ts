@@ -3,7 +3,6 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import {
   hasErrorCode,
   InvalidArgumentError,
-  isWakuLightError,
   type PeerFailure,
   type WakuLightError
 } from '../errors.ts'
@@ -263,12 +262,6 @@ export function toPeers(
     }
   }
   return { peers: [...peers.values()], skipped }
-}
-
-/** Tells whether an error counts against the node: not if it lacks a protocol, if the caller is wrong, or after an abort. */
-export function isFault(error: unknown): boolean {
-  const isBlameless = hasErrorCode(error, 'ERR_UNSUPPORTED', 'ERR_INVALID_ARGUMENT', 'ERR_CLOSED')
-  return isWakuLightError(error) && !isBlameless
 }
 
 function withoutPeerId(address: Multiaddr): string {

@@ -1,9 +1,7 @@
-/** The first pause after "too many requests", and the longest, in milliseconds. */
-const MIN_PAUSE_MS = 1_000
-const MAX_PAUSE_MS = 30_000
+import { backoffMs } from '../lib/backoff.ts'
 
-/** Pauses grow slowly, so that they end soon after the node takes requests again. */
-const PAUSE_GROWTH = 1.2
+/** The pauses after "too many requests". They grow slowly, so that they end soon after the node takes requests again. */
+const PAUSES = { minBackoffMs: 1_000, maxBackoffMs: 30_000, growth: 1.2 }
 
 /** The rate is taken from the answers in this time before a refusal. logos-delivery gives each client its share every ten seconds. */
 const MEMORY_MS = 10_000
@@ -36,8 +34,8 @@ export class RateLimit {
   readonly #clock: Clock
   /** When the latest requests were answered, oldest first. */
   readonly #answers: number[] = []
-  /** 0 unless the node refuses requests. */
-  #pauseMs = 0
+  /** Pauses in a row; 0 unless the node refuses requests. */
+  #pauses = 0
   #isProbing = false
   #gapMs = 0
   #minGapMs = 0
@@ -58,12 +56,12 @@ export class RateLimit {
 
   /** True from a refusal until the node takes a request again. */
   get isPausing(): boolean {
-    return this.#pauseMs > 0
+    return this.#pauses > 0
   }
 
   /** True while requests are spaced. */
   get isActive(): boolean {
-    return this.#pauseMs > 0 || this.#currentGapMs > 0
+    return this.#pauses > 0 || this.#currentGapMs > 0
   }
 
   /** Calls back when the next request may start, unless a call is pending. Anything that changes that time cancels it. */
@@ -92,9 +90,9 @@ export class RateLimit {
     if (this.#clock.now() - busyUntilMs > IDLE_MS) {
       this.#answers.length = 0
     }
-    this.#isProbing = this.#pauseMs > 0
+    this.#isProbing = this.#pauses > 0
     if (this.#isProbing) {
-      this.#wait(this.#pauseMs)
+      this.#wait(backoffMs(PAUSES, this.#pauses - 1))
     } else if (this.#gapMs > 0) {
       this.#wait(Math.max(minGapMs, this.#currentGapMs))
     }
@@ -106,7 +104,7 @@ export class RateLimit {
     const answers = this.#answers
     const nowMs = this.#clock.now()
     answers.push(nowMs)
-    while (this.#pauseMs === 0 && (answers[0] ?? nowMs) < nowMs - MEMORY_MS) {
+    while (this.#pauses === 0 && (answers[0] ?? nowMs) < nowMs - MEMORY_MS) {
       answers.shift()
     }
   }
@@ -117,23 +115,22 @@ export class RateLimit {
    * @param isLatest - true if no other request is running
    */
   accept(isLatest: boolean): void {
-    if (this.#pauseMs > 0 && (this.#isProbing || isLatest)) {
+    if (this.#pauses > 0 && (this.#isProbing || isLatest)) {
       const nowMs = this.#clock.now()
       const [first = nowMs] = this.#answers
       const gapMs = (GAP_SHARE * (nowMs - first)) / (this.#answers.length - 1)
       this.#gapMs = gapMs > 0 ? Math.min(MAX_GAP_MS, gapMs) : 1
       this.#acceptedAtMs = nowMs
-      this.#pauseMs = 0
+      this.#pauses = 0
       this.#wait(this.#minGapMs)
     }
   }
 
   /** Starts a pause. Refusals of requests that were sent before it count as one. */
   refuse(): void {
-    if (this.#pauseMs === 0 || this.#isProbing || this.waitMs === 0) {
+    if (this.#pauses === 0 || this.#isProbing || this.waitMs === 0) {
       this.#isProbing = false
-      this.#pauseMs = Math.min(MAX_PAUSE_MS, Math.max(MIN_PAUSE_MS, PAUSE_GROWTH * this.#pauseMs))
-      this.#wait(Math.max(this.#minGapMs, this.#pauseMs))
+      this.#wait(Math.max(this.#minGapMs, backoffMs(PAUSES, this.#pauses++)))
     }
   }
 

@@ -3,9 +3,9 @@
 import { hasErrorCode } from '../errors.ts'
 import { Deadline } from '../lib/deadline.ts'
 import { isOffline } from '../lib/listeners.ts'
+import { isNodeError, isRateLimit, isUnsupported } from '../lib/verdict.ts'
 import { upgradeRequest } from './deprecated.ts'
-import { isRateLimit } from './pace.ts'
-import { isFault, type PeerService } from './peer.ts'
+import { type PeerService } from './peer.ts'
 import { type ReadyConnection, sendRequest } from './request.ts'
 import type { PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
 
@@ -44,4 +44,9 @@ export function recordResult({ pace, score }: PeerService, error: Error | undefi
   } else if (isFault(error) && !isRateLimit(error)) {
     score.failed()
   }
+}
+
+/** Tells whether an error counts against the node: not if it lacks a protocol, if the caller is wrong, or after an abort. */
+function isFault(error: unknown): boolean {
+  return isNodeError(error) && !isUnsupported(error)
 }

@@ -3,10 +3,11 @@ import { cutCoverage } from '../archive/input.ts'
 import { ProtocolViolationError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { earlier, later } from '../lib/ranges.ts'
+import { isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { type StoreContext, toQuery } from './context.ts'
 import type { Part } from './scope.ts'
-import { isUnsupported, type NodeRequest } from './store-nodes.ts'
+import { type NodeRequest } from './store-nodes.ts'
 
 /** Hashes in one look-up; more would take several requests. */
 const MAX_LOOKUP_HASHES = 99

@@ -4,8 +4,8 @@ import { delay } from '../lib/deadline.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
 import { addRange, later, type TimeRange } from '../lib/ranges.ts'
 import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
+import { judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
-import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
 import type { ListedKey } from './comparing.ts'
 import type { Context } from './context.ts'
 import { createPauses } from './options.ts'
@@ -118,7 +118,7 @@ export class FollowedTopic {
     this.#outages = this.wasAbsent ? this.#outages : []
     this.#isReachable = true
     this.#isCutOff = false
-    if (isForbidden(this.#error)) {
+    if (judge(this.#error) === 'login') {
       this.retryForbidden() // We have been admitted.
     }
     this.#setError(undefined)
@@ -190,7 +190,7 @@ export class FollowedTopic {
         } catch (error) {
           const reason = isFatal(error) ? toPeerError(error, signal) : (error as Error)
           this.#setError(store === undefined ? reason : this.#error)
-          pauseMs = isForbidden(error) ? REFUSAL_RETRY_MS : pauses.backoffMs(failures)
+          pauseMs = judge(error) === 'login' ? REFUSAL_RETRY_MS : pauses.backoffMs(failures)
         } finally {
           this.isSubscribing = false
         }

@@ -1,13 +1,6 @@
-import {
-  hasErrorCode,
-  isWakuLightError,
-  NoUsablePeerError,
-  type PeerFailure,
-  TimeoutError
-} from '../errors.ts'
-import { monotonicNow } from '../lib/clock.ts'
+import { hasErrorCode, NoUsablePeerError, type PeerFailure, TimeoutError } from '../errors.ts'
 import { Deadline } from '../lib/deadline.ts'
-import { isForbidden, REFUSAL_RETRY_MS } from '../peers/forbidden.ts'
+import { causeOf, isNodeError, isUnsupported, judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../wire/store-query-3.ts'
 import type { ResumeNode, ResumeSettings } from './options.ts'
 
@@ -135,7 +128,7 @@ export class StoreNodes {
     try {
       return await ended.run(() => ask(request))
     } catch (error) {
-      if (isForbidden(toCause(error))) {
+      if (judge(error) === 'login') {
         this.refusals.set(peerId, {
           error: error as Error,
           untilMs: monotonicNow() + REFUSAL_RETRY_MS
@@ -152,7 +145,7 @@ export class StoreNodes {
 
 /** Says why no node could be asked. If all forbid it, that is the error. */
 function toError(failures: readonly PeerFailure[]): Error {
-  const refusal = failures.every(({ error }) => isForbidden(error)) ? failures[0] : undefined
+  const refusal = failures.every(({ error }) => judge(error) === 'login') ? failures[0] : undefined
   return refusal?.error ?? new NoUsablePeerError(failures)
 }
 
@@ -166,25 +159,9 @@ function toFailures(peerId: string | undefined, error: Error): PeerFailure[] {
 /** Returns the reason why a node failed. Throws errors that asking another node would not fix. */
 export function toPeerError(error: unknown, signal: AbortSignal): Error {
   signal.throwIfAborted()
-  const cause = toCause(error)
-  if (
-    !isWakuLightError(cause) ||
-    hasErrorCode(cause, 'ERR_STORAGE', 'ERR_STORAGE_FULL', 'ERR_CLOSED', 'ERR_INVALID_ARGUMENT')
-  ) {
+  const cause = causeOf(error)
+  if (!isNodeError(cause)) {
     throw cause
   }
   return cause
-}
-
-/** Returns why a history is incomplete. */
-function toCause(error: unknown): unknown {
-  return hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.cause : error
-}
-
-/** True if a node lacks the protocol or the shard. */
-export function isUnsupported(error: unknown): boolean {
-  const cause = toCause(error)
-  return hasErrorCode(cause, 'ERR_NO_USABLE_PEER')
-    ? cause.failures.some((failure) => isUnsupported(failure.error))
-    : hasErrorCode(cause, 'ERR_UNSUPPORTED')
 }

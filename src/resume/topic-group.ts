@@ -1,5 +1,4 @@
 import type { Pauses } from '../lib/backoff.ts'
-import { monotonicNow } from '../lib/clock.ts'
 import { Semaphore } from '../lib/concurrency.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { compareTails, type ListedKey, toBatches } from './comparing.ts'

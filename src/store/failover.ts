@@ -1,14 +1,13 @@
 import {
   ConnectionError,
   hasErrorCode,
-  isWakuLightError,
   NoUsablePeerError,
   type PeerFailure,
   UnsupportedError
 } from '../errors.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import { report } from '../lib/listeners.ts'
-import { isRateLimit } from '../peers/pace.ts'
+import { isNodeError, isRateLimit } from '../lib/verdict.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import type { LastDelivered, NodePosition, WalkPosition } from './position.ts'
@@ -43,7 +42,7 @@ export class Failures {
    */
   add(peer: ServicePeer, error: unknown, signal: AbortSignal): void {
     signal.throwIfAborted()
-    if (!isWakuLightError(error) || error.code === 'ERR_CLOSED') {
+    if (!isNodeError(error)) {
       throw error
     }
     const failure = { peerId: peer.peerId, error }

@@ -1,8 +1,10 @@
-import { hasErrorCode, isWakuLightError } from '../errors.ts'
+import { hasErrorCode } from '../errors.ts'
+import { backoffMs } from '../lib/backoff.ts'
 import { toHex } from '../lib/bytes.ts'
 import { delay } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
 import { fromMilliseconds } from '../lib/time.ts'
+import { causeOf, judge } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ProgressEvent } from '../options.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
@@ -65,11 +67,18 @@ export async function* follow(init: FollowInit): AsyncGenerator<StoredMessage> {
       report(init.onProgress, { type: 'store:caught-up', detail })
     } catch (error) {
       init.signal?.throwIfAborted()
-      if (isFinal(error)) {
+      // A refusal does not end it: the app may log in, or add a node.
+      if (
+        judge(error) === 'final' ||
+        hasErrorCode(causeOf(error), 'ERR_UNSUPPORTED', 'ERR_CLUSTER_MISMATCH')
+      ) {
         throw error
       }
       position = hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.position : undefined
-      pauseMs = Math.min(init.maxBackoffMs, init.intervalMs * 2 ** failures++)
+      pauseMs = backoffMs(
+        { minBackoffMs: init.intervalMs, maxBackoffMs: init.maxBackoffMs },
+        failures++
+      )
       const detail = { error: error as Error, retryInMs: pauseMs }
       report(init.onProgress, { type: 'store:follow-failed', detail })
     }
@@ -130,19 +139,4 @@ class FollowWindow {
     }
     return this.#start
   }
-}
-
-/** True if repeating the query cannot help. */
-function isFinal(error: unknown): boolean {
-  const reason = hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.cause : error
-  return (
-    !isWakuLightError(reason) ||
-    hasErrorCode(
-      reason,
-      'ERR_INVALID_ARGUMENT',
-      'ERR_CLOSED',
-      'ERR_UNSUPPORTED',
-      'ERR_CLUSTER_MISMATCH'
-    )
-  )
 }

@@ -2,6 +2,7 @@ import { hasErrorCode, NoUsablePeerError, UnsupportedError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
+import { isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
@@ -204,11 +205,4 @@ function toError(failures: Failures): Error {
     return new UnsupportedError('no service node looks up hashes', { cause })
   }
   return failures.toError()
-}
-
-/** True if at least one node answered that it does not look up hashes. */
-function isUnsupported(error: unknown): boolean {
-  return hasErrorCode(error, 'ERR_NO_USABLE_PEER')
-    ? error.failures.some((failure) => isUnsupported(failure.error))
-    : hasErrorCode(error, 'ERR_UNSUPPORTED')
 }

@@ -6,16 +6,16 @@ import {
   UnsupportedError
 } from '../errors.ts'
 import { backoffMs, Pauses } from '../lib/backoff.ts'
-import { monotonicNow } from '../lib/clock.ts'
 import { delay, until } from '../lib/deadline.ts'
 import { requestLock } from '../lib/locks.ts'
 import { fromMilliseconds, type TimeInput, toNanoseconds } from '../lib/time.ts'
+import { isNodeError } from '../lib/verdict.ts'
 import type { SyncContext } from './context.ts'
 import type { SyncWindow } from './engine/sync-session.ts'
 import type { PageVisibility, SyncSettings } from './options.ts'
 import type { SyncResult } from './progress.ts'
 import { runSession, type SessionCall } from './run-session.ts'
-import { findSyncPeers, isPeerError, listKnownPeers } from './sync-peers.ts'
+import { findSyncPeers, listKnownPeers } from './sync-peers.ts'
 
 /** Chooses peers to sync with, and starts sessions automatically: now, after every reconnection, and at an interval. */
 export class Scheduler {
@@ -99,7 +99,7 @@ export class Scheduler {
         this.#backoff.recordFailure(peerId, undefined)
       } catch (error) {
         call.signal.throwIfAborted()
-        if (!isPeerError(error)) {
+        if (!isNodeError(error)) {
           throw error
         }
         this.#backoff.recordFailure(peerId, error)
@@ -178,7 +178,7 @@ export class PeerBackoff {
     const { intervalMs: minBackoffMs, maxBackoffMs, monotonicNow } = this.#settings
     const { count = 0 } = this.#failures.get(peerId) ?? {}
     const failures = hasErrorCode(error, 'ERR_UNSUPPORTED') ? Infinity : count
-    const pauseMs = backoffMs({ minBackoffMs, maxBackoffMs, random: () => 1 }, failures)
+    const pauseMs = backoffMs({ minBackoffMs, maxBackoffMs }, failures)
     this.#failures.set(peerId, { count: count + 1, untilMs: monotonicNow() + pauseMs })
   }
 

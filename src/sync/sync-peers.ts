@@ -1,5 +1,5 @@
 import type { Connection, Peer } from '@libp2p/interface'
-import { ConnectionError, hasErrorCode, isWakuLightError, type WakuLightError } from '../errors.ts'
+import { ConnectionError } from '../errors.ts'
 import { delay } from '../lib/deadline.ts'
 import type { Frames } from '../peers/frames.ts'
 import { type Link, linkOf } from '../peers/link.ts'
@@ -68,13 +68,6 @@ export async function waitForAgent(
 
 export function isReferenceAgent(agent: string): boolean {
   return /nwaku|logos-delivery/i.test(agent)
-}
-
-/** True if a peer caused an error, so that another peer may do better. False if the archive failed or was closed. */
-export function isPeerError(error: unknown): error is WakuLightError {
-  return (
-    isWakuLightError(error) && !hasErrorCode(error, 'ERR_STORAGE', 'ERR_STORAGE_FULL', 'ERR_CLOSED')
-  )
 }
 
 /**

@@ -1,4 +1,5 @@
 import { ProtocolViolationError } from '../errors.ts'
+import { isNodeError } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { Frames } from '../peers/frames.ts'
 import { assertLimit } from '../wire/sync-bytes.ts'
@@ -15,7 +16,7 @@ import type { SyncLayout } from './engine/sync-session.ts'
 import type { IncomingMessages } from './incoming-messages.ts'
 import { withReplyTimeout } from './options.ts'
 import type { SyncProgress, SyncRejection } from './progress.ts'
-import { agentOf, isPeerError, isReferenceAgent, listKnownPeers, openFrames } from './sync-peers.ts'
+import { agentOf, isReferenceAgent, listKnownPeers, openFrames } from './sync-peers.ts'
 
 /** Messages to read from the archive, or to store in it, at a time. */
 const BATCH_MESSAGES = 64
@@ -62,7 +63,7 @@ export async function sendMessages(
   } catch (error) {
     frames?.abort()
     signal.throwIfAborted()
-    if (!isPeerError(error)) {
+    if (!isNodeError(error)) {
       throw error
     }
     return 0
@@ -172,7 +173,7 @@ export async function fetchMessages(
         }
       } catch (error) {
         signal.throwIfAborted()
-        if (!isPeerError(error)) {
+        if (!isNodeError(error)) {
           throw error
         }
         // The node is down or does not support lookups. Ask the next one, unless it returned something before.

@@ -4,7 +4,7 @@ import { backoffMs } from '../../lib/backoff.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
-import { isForbidden } from '../../peers/forbidden.ts'
+import { judge } from '../../lib/verdict.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import type { ChannelContext } from '../context.ts'
 import { loadScope } from '../session/needs.ts'
@@ -78,7 +78,7 @@ export class History<T> {
   async sync(signal: AbortSignal, patienceMs: number): Promise<void> {
     const { tabs, topic } = this.#context
     const sync = (): Promise<unknown> => tabs.call({ name: 'sync', topic }, signal)
-    await this.#repeat(sync, signal, patienceMs, isForbidden)
+    await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
     const { error } = this
     if (error !== undefined) {

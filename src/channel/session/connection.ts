@@ -6,11 +6,11 @@ import { wallNow } from '../../lib/clock.ts'
 import { delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
+import { judge } from '../../lib/verdict.ts'
 import { createPusher, type Pusher } from '../../light-push/pusher.ts'
 import type { LightNode, NodeState } from '../../node/light-node.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
-import { isForbidden } from '../../peers/forbidden.ts'
 import { createStoreReader, type StoreReader } from '../../store/store-reader.ts'
 import { toError } from '../tabs/tab-errors.ts'
 import type { LeaderWork } from '../tabs/tab-group.ts'
@@ -158,7 +158,7 @@ export class Connection implements LeaderWork {
         ? await this.clients.lightPush.push({ ...message, timestamp }, options)
         : undefined
     if (result?.status !== 'published') {
-      if (isForbidden(result?.error)) {
+      if (judge(result?.error) === 'login') {
         throw result?.error
       }
       throw new ConnectionError(result?.hint ?? 'no node has accepted the ephemeral message', {

@@ -2,12 +2,12 @@ import {
   hasErrorCode,
   IncompleteHistoryError,
   InvalidArgumentError,
-  isWakuLightError,
   NoUsablePeerError,
   UnsupportedError
 } from '../../errors.ts'
 import { assertInteger, assertKnownKeys, assertPositive, definedOnly } from '../../lib/checks.ts'
 import { withDeadline } from '../../lib/deadline.ts'
+import { causeOf, isNodeError } from '../../lib/verdict.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { compareMessages } from '../../message/order.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -289,7 +289,7 @@ class MergedWalk implements Walk<SourcesPage> {
       if (hasErrorCode(error, 'ERR_INVALID_ARGUMENT')) {
         throw error
       }
-      if (!isWakuLightError(error) || error.code === 'ERR_CLOSED') {
+      if (!isNodeError(error)) {
         throw new IncompleteHistoryError(encodePosition(this.#position), error)
       }
       reportFault(this.#init, source, error)
@@ -395,7 +395,7 @@ class Source {
 
 /** Why a walk at one node failed. */
 function toCause(error: unknown): Error {
-  const cause = hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.cause : error
+  const cause = causeOf(error)
   const last = hasErrorCode(cause, 'ERR_NO_USABLE_PEER') ? cause.failures.at(-1)?.error : undefined
   return last ?? (cause instanceof Error ? cause : new Error(String(cause)))
 }
