@@ -1,6 +1,6 @@
 import { definedOnly } from '../lib/checks.ts'
 import { monotonicNow } from '../lib/clock.ts'
-import { Deadline } from '../lib/deadline.ts'
+import type { Deadline } from '../lib/deadline.ts'
 import { upgradePeers } from '../peers/deprecated.ts'
 import type { Clock } from '../peers/rate-limit.ts'
 import type { DeprecatedPushProgress } from './deprecated-types.ts'

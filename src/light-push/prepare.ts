@@ -1,7 +1,7 @@
 import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { assertObject, assertPositive, assertText } from '../lib/checks.ts'
-import { Deadline } from '../lib/deadline.ts'
+import type { Deadline } from '../lib/deadline.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../lib/time.ts'
 import { assertMessage, messageHash, type WakuMessage } from '../message/message.ts'
 import { type NetworkConfig, parseContentTopic, toPubsubTopic } from '../message/topics.ts'

@@ -1,6 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { ClusterMismatchError, ProtocolViolationError, UnsupportedError } from '../errors.ts'
-import { Deadline, withDeadline } from '../lib/deadline.ts'
+import type { Deadline } from '../lib/deadline.ts'
+import { withDeadline } from '../lib/deadline.ts'
 import { assertNetworkConfig, formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
 import type { Logger } from '../options.ts'
 import {

@@ -1,6 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { after, monotonicNow, monotonicNowWithSleep } from '../lib/clock.ts'
-import { Deadline } from '../lib/deadline.ts'
+import type { Deadline } from '../lib/deadline.ts'
 
 /** The slowest transfer that counts as progress: 3 kB a second, or 24 kbit/s. */
 export const MIN_BYTES_PER_MS = 3

@@ -1,7 +1,7 @@
 // Sends requests to one service of a node, and feeds their results to its pace and score.
 
 import { hasErrorCode } from '../errors.ts'
-import { Deadline } from '../lib/deadline.ts'
+import type { Deadline } from '../lib/deadline.ts'
 import { isOffline } from '../lib/listeners.ts'
 import { isNodeError, isRateLimit, isUnsupported } from '../lib/verdict.ts'
 import { upgradeRequest } from './deprecated.ts'
