@@ -12,7 +12,7 @@ import {
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
-import { FAST_SPEED, useFakeClock } from '../../test/helpers/fake-clock.ts'
+import { useFakeClock } from '../../test/helpers/fake-clock.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { askFilter, takePushes } from './helpers/filter.ts'
 import { CLUSTER, encodeMessage, NOW } from './helpers/messages.ts'
@@ -35,7 +35,14 @@ describe('a client on a slow link', () => {
 
   beforeEach(() => {
     // Only limits as long as the node's. libp2p's shorter ones would end on a busy machine.
-    AbortSignal.timeout = (ms) => timeout(ms >= 20_000 && ms <= 30_000 ? ms / FAST_SPEED : ms)
+    AbortSignal.timeout = (ms) => {
+      if (ms < 20_000 || ms > 30_000) {
+        return timeout(ms)
+      }
+      const limit = new AbortController()
+      setTimeout(() => limit.abort(new DOMException('timed out', 'TimeoutError')), ms)
+      return limit.signal
+    }
   })
 
   afterEach(() => {

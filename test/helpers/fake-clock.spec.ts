@@ -57,8 +57,10 @@ describe('FakeClock', () => {
 
     it('fires a timer at its exact time', async () => {
       const startMs = Date.now()
-      await wait(200)
-      expect(Date.now() - startMs).to.equal(200)
+      const endMs = await new Promise<number>((resolve) =>
+        setTimeout(() => resolve(Date.now()), 200)
+      )
+      expect(endMs - startMs).to.equal(200)
     })
   })
 })

@@ -1,12 +1,11 @@
 import { createClock } from '@sinonjs/fake-timers'
 
-const { setTimeout, clearTimeout, setImmediate } = globalThis
+const { setInterval, clearTimeout, setImmediate } = globalThis
 const realNow = performance.now.bind(performance)
 
-/** How many times faster than real time a clock runs in the mode `fast`. */
-export const FAST_SPEED = 20
+const FAST_SPEED = 20
 /** The most real time that one step of a fast clock accounts for. A longer stall of the machine stops the clock. */
-const MAX_STEP_MS = 5
+const MAX_STEP_MS = 50
 const MAX_TIMER_MS = 2 ** 31 - 1
 /** Not zero, so that a reading is neither falsy nor equal to a duration. */
 const MONOTONIC_START_MS = 1_000_000
@@ -17,8 +16,8 @@ export interface FakeClockOptions {
   /**
    * - `manual`, the default: time passes only when the test says so.
    * - `auto`: time skips to the next timer whenever all promises have settled.
-   * - `fast`: time runs {@link FAST_SPEED} times faster than real time while the clock is installed. For tests that wait for
-   *   sockets or IndexedDB, which `auto` would overtake.
+   * - `fast`: time runs twenty times faster than real time while the clock is installed. For tests that wait for
+   *   sockets or IndexedDB, which `auto` would overtake. It moves in steps, and promises settle only between those.
    */
   readonly mode?: 'manual' | 'auto' | 'fast' | undefined
 }
@@ -148,7 +147,7 @@ export class FakeClock {
 
   /**
    * Replaces `setTimeout`, `setInterval`, `performance.now` and `Date.now`, but not `new Date()` or `AbortSignal.timeout`.
-   * Time then stands still while WebCrypto works or a blob is read.
+   * Except in the mode `fast`, time then stands still while WebCrypto works or a blob is read.
    */
   install(): this {
     for (const name of ['setTimeout', 'setInterval'] as const) {
@@ -172,7 +171,7 @@ export class FakeClock {
       this.#waitFor(crypto.subtle, name)
     }
     if (this.#options.mode === 'fast') {
-      this.#runFast().catch(throwUncaught)
+      this.#runFast()
     }
     return this
   }
@@ -215,14 +214,14 @@ export class FakeClock {
     }
   }
 
-  async #runFast(): Promise<void> {
-    const epoch = this.#epoch
-    for (let lastMs = realNow(); epoch === this.#epoch; ) {
+  #runFast(): void {
+    let lastMs = realNow()
+    const stepping = setInterval(() => {
       const stepMs = Math.min(realNow() - lastMs, MAX_STEP_MS)
       lastMs = realNow()
-      await this.pass(Math.round(stepMs * FAST_SPEED))
-      await new Promise((resolve) => setTimeout(resolve, 1))
-    }
+      this.#timers.tick(Math.round(stepMs * FAST_SPEED))
+    }, 2)
+    this.#restore.push(() => clearTimeout(stepping))
   }
 
   #settle(): Promise<void> {
