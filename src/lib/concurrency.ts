@@ -1,6 +1,6 @@
 import { ConnectionError, LimitExceededError } from '../errors.ts'
 import { after, type Cancel, monotonicNow } from './clock.ts'
-import { type Caller, Deadline, type Work, withSignals } from './deadline.ts'
+import { type Caller, Deadline, type Work } from './deadline.ts'
 
 /** Limits how many tasks run at a time. Others wait in a queue, first come, first served. The work of running tasks counts for them too. */
 export class Semaphore implements Work {
@@ -98,15 +98,11 @@ export class Semaphore implements Work {
   }
 }
 
-interface Run<T> extends PromiseWithResolvers<T> {
-  controller: AbortController
-  waiting: number
-}
-
 /** Runs a task once for all callers that want its result at the same time. Aborts it when the last of them gives up. */
 export class SharedTask<T> {
   readonly #task: (signal: AbortSignal) => Promise<T>
-  #run: Run<T> | undefined
+  readonly #callers = new Set<PromiseWithResolvers<T>>()
+  #run: Deadline | undefined
 
   constructor(task: (signal: AbortSignal) => Promise<T>) {
     this.#task = task
@@ -119,48 +115,35 @@ export class SharedTask<T> {
    */
   async join(signal: AbortSignal): Promise<T> {
     signal.throwIfAborted()
-    if (this.#run === undefined) {
-      this.#run = { ...Promise.withResolvers<T>(), controller: new AbortController(), waiting: 0 }
-      this.#run.promise.catch(() => undefined)
-      this.#start(this.#run)
+    const caller = Promise.withResolvers<T>()
+    if (this.#callers.add(caller).size === 1) {
+      this.restart()
     }
-    const run = this.#run
-    run.waiting++
     try {
-      return await withSignals([signal], () => run.promise)
+      return await new Deadline([signal]).run(() => caller.promise)
     } finally {
-      if (--run.waiting === 0 && this.#run === run) {
-        this.#run = undefined
-        run.controller.abort()
+      if (this.#callers.delete(caller) && this.#callers.size === 0) {
+        this.#run?.abort()
       }
     }
   }
 
   /** Aborts the current run and starts the task again for the callers that wait. */
   restart(): void {
-    const run = this.#run
-    if (run !== undefined) {
-      run.controller.abort()
-      run.controller = new AbortController()
-      this.#start(run)
+    if (this.#callers.size === 0) {
+      return
     }
-  }
-
-  #start(run: Run<T>): void {
-    const { controller } = run
-    const settle = (resolve: () => void): void => {
-      if (run.controller !== controller) {
-        return // the task was restarted
-      }
-      if (this.#run === run) {
+    this.#run?.abort()
+    const run = new Deadline()
+    this.#run = run
+    const settle = (outcome: 'resolve' | 'reject') => (value: unknown) => {
+      if (!run.aborted) {
         this.#run = undefined
+        this.#callers.forEach((caller) => caller[outcome](value as T))
+        this.#callers.clear()
       }
-      resolve()
     }
-    this.#task(controller.signal).then(
-      (result) => settle(() => run.resolve(result)),
-      (error: unknown) => settle(() => run.reject(error))
-    )
+    this.#task(run.signal).then(settle('resolve'), settle('reject'))
   }
 }
 
@@ -180,7 +163,7 @@ export async function race<T>(
   signal: AbortSignal,
   onLate?: (result: T) => void
 ): Promise<T> {
-  const ended = new AbortController()
+  const ended = new Deadline([signal])
   const { promise, resolve, reject } = Promise.withResolvers<T>()
   const errors: unknown[] = []
   let cancel: Cancel | undefined
@@ -190,37 +173,34 @@ export async function race<T>(
   const startNext = (): void => {
     cancel?.()
     const index = started
-    const attempt = ended.signal.aborted ? undefined : attempts[started++]
-    if (attempt === undefined) {
-      return
-    }
-    cancel = after(headStartMs, startNext)
-    attempt(ended.signal).then(
-      (result) => {
-        if (isOver) {
-          onLate?.(result)
-        }
-        isOver = true
-        resolve(result)
-      },
-      (error: unknown) => {
-        errors[index] = error
-        if (++failed === attempts.length) {
-          reject(new AggregateError(errors))
-        } else {
+    const attempt = ended.aborted ? undefined : attempts[started++]
+    if (failed === attempts.length) {
+      reject(new AggregateError(errors))
+    } else if (attempt !== undefined) {
+      cancel = after(headStartMs, startNext)
+      attempt(ended.signal).then(
+        (result) => {
+          if (isOver || ended.aborted) {
+            onLate?.(result)
+          }
+          isOver = true
+          resolve(result)
+        },
+        (error: unknown) => {
+          errors[index] = error
+          failed++
           startNext()
         }
-      }
-    )
+      )
+    }
   }
   try {
-    return await withSignals([signal], async () => {
+    return await ended.run(() => {
       startNext()
-      return await (attempts.length === 0 ? Promise.reject(new AggregateError([])) : promise)
+      return promise
     })
   } finally {
     cancel?.()
-    isOver = true
-    ended.abort(signal.aborted ? signal.reason : new ConnectionError('another attempt was faster'))
+    ended.abort(new ConnectionError('another attempt was faster'))
   }
 }

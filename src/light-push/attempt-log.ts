@@ -1,8 +1,13 @@
+import type { PeerFailure } from '../errors.ts'
+import { definedOnly } from '../lib/checks.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
+import { toCause, toStatus, toUnsent } from './attempt.ts'
 import type { PushOptions, PushSettings } from './options.ts'
-import type { PushAttempt, PushOutcome } from './result.ts'
+import type { EncodedMessage } from './prepare.ts'
+import { toProofHint, toWaitUntilMs } from './proof.ts'
+import type { PushAttempt, PushOutcome, PushResult } from './result.ts'
 
-/** The attempts of one push, and the node to ask next. */
+/** The attempts of one push, the node to ask next, and the result. */
 export class AttemptLog {
   readonly ended: PushAttempt[] = []
   /** Attempts that were refused for a proof that has been replaced. */
@@ -11,12 +16,18 @@ export class AttemptLog {
   readonly running = new Map<ServicePeer, Promise<PushAttempt>>()
   /** Nodes that are about to be asked. */
   readonly waiting = new Set<ServicePeer>()
+  /** Why the message is, or may be, too old for stores. */
+  tooOld: Error | undefined
+  /** Nodes that failed before there was a network or a connection. */
+  readonly #unsent: PushAttempt[] = []
+  readonly #startedAtMs: number
   readonly #max: number
   /** "Too many requests" only uses up time, unless the app has limited the attempts. */
   readonly #countsAll: boolean
 
   constructor({ retry, redundancy = 1, maxAttempts }: PushOptions, settings: PushSettings) {
     const max = retry === false ? redundancy : maxAttempts
+    this.#startedAtMs = settings.now()
     this.#max = max ?? settings.maxAttempts
     this.#countsAll = max !== undefined || settings.given.maxAttempts !== undefined
   }
@@ -51,6 +62,33 @@ export class AttemptLog {
     // Dead nodes must not use up the attempts while a working one is only busy.
     const best = this.left <= 1 && !this.#countsAll ? (busy ?? untried[0]) : untried[0]
     return best ?? peers.find((peer) => !this.at(peer).some(isUnknown)) ?? peers[0]
+  }
+
+  addUnsent(failures: readonly PeerFailure[]): void {
+    this.#unsent.push(...failures.map((failure) => toUnsent(failure, this.#startedAtMs)))
+  }
+
+  /** @param ending - the error that has ended the push, if any */
+  toResult(
+    message: EncodedMessage | undefined,
+    stored: PushResult['stored'],
+    ending: unknown
+  ): PushResult {
+    const { ended } = this
+    const status = stored === true ? 'published' : toStatus(ended)
+    const counts = ended.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
+    const isPublished = status === 'published'
+    const hint = isPublished ? undefined : toProofHint(ended, message?.hasProof === true)
+    const tooOld = stored === true ? undefined : this.tooOld
+    const error = ending ?? tooOld ?? (isPublished ? undefined : toCause(ended))
+    return {
+      status,
+      ...message?.info,
+      ...(counts.length > 0 && { relayPeerCount: Math.max(...counts) }),
+      ...(stored !== undefined && status !== 'failed' && { stored }),
+      attempts: [...this.#unsent, ...ended],
+      ...definedOnly({ error, hint, waitingUntilMs: toWaitUntilMs(error) })
+    }
   }
 }
 

@@ -1,30 +1,38 @@
+import { monotonicNow } from '../lib/clock.ts'
 import { Semaphore } from '../lib/concurrency.ts'
+import type { Deadline } from '../lib/deadline.ts'
 import { createPaces, type PaceOf } from '../peers/pace.ts'
 import type { Clock } from '../peers/rate-limit.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import type { RateLimitProver } from './proof.ts'
 import type { PushAttempt } from './result.ts'
 
 /** How many pushes look for a node at a time. The others choose later, when they know better which nodes are busy. */
 const MAX_CHOOSING = 16
 
+/** A prover without `prepare` gets several messages at a time if it is faster than this, in milliseconds. */
+const QUICK_PROOF_MS = 1_000
+
 /** What the pushes of one light node share before they have chosen a node. */
 export class PushQueue {
   readonly paceOf: PaceOf
-  readonly choosing = new Semaphore(MAX_CHOOSING, Infinity)
+  readonly #choosing = new Semaphore(MAX_CHOOSING, Infinity)
   /** For small pushes, while large ones fill the other line and are refused. */
-  readonly passing = new Semaphore(MAX_CHOOSING, Infinity)
+  readonly #passing = new Semaphore(MAX_CHOOSING, Infinity)
   /** Keeps timestamps from ageing in the queue of a prover. */
   readonly proving = new Semaphore(1, Infinity)
   /** How long the last two proofs took, newest first, in milliseconds. */
-  proofsMs: readonly number[] = []
+  #proofsMs: readonly number[] = []
   /** When the last one was finished. */
-  provedAtMs = -Infinity
+  #provedAtMs = -Infinity
   /** Nodes that could not be reached since there was last no push. */
   readonly #unreachable = new Set<string>()
+  readonly #now: () => number
   #pushes = 0
 
   constructor(clock?: Clock) {
     this.paceOf = createPaces(clock)
+    this.#now = clock?.now ?? monotonicNow
   }
 
   /** Counts a push that begins, or one that ends. */
@@ -33,6 +41,46 @@ export class PushQueue {
     if (this.#pushes === 0) {
       this.#unreachable.clear()
     }
+  }
+
+  /** Waits until a push may look for a node. {@link PushQueue.leave} must follow. */
+  enter(push: Deadline, bytes: number, candidates: () => readonly ServicePeer[]): Promise<void> {
+    const mayPass =
+      this.#choosing.isFull && candidates().some((peer) => this.paceOf(peer).letsPass(bytes))
+    return (mayPass ? this.#passing : this.#choosing).enter(push)
+  }
+
+  /** Lets the next push go on. Safe to call again. */
+  leave(push: Deadline): void {
+    for (const line of [this.#choosing, this.#passing, this.proving]) {
+      line.leave(push)
+    }
+  }
+
+  /** How long a proof may take, if one was finished since this time, in milliseconds. The first may include a warm-up. */
+  proofMsSince(sinceMs: number): number {
+    const [last = 0, before = 0] = this.#proofsMs
+    return this.#provedAtMs > sinceMs ? 1.5 * Math.min(last, before) : -Infinity
+  }
+
+  /** Encodes a message, and measures the time if the push has waited for the prover. */
+  async prove<T>(
+    push: Deadline,
+    prover: RateLimitProver | undefined,
+    encode: () => Promise<T>
+  ): Promise<T> {
+    if (!this.proving.has(push)) {
+      return await encode()
+    }
+    if ((this.#proofsMs[0] ?? Infinity) < QUICK_PROOF_MS && prover?.prepare === undefined) {
+      this.proving.leave(push)
+    }
+    const startedAtMs = this.#now()
+    const message = await encode()
+    this.#provedAtMs = this.#now()
+    this.#proofsMs = [this.#provedAtMs - startedAtMs, ...this.#proofsMs.slice(0, 1)]
+    this.proving.renew()
+    return message
   }
 
   /** Leaves out dead nodes while a working one is only busy, because each push of a burst would lose time on them. */

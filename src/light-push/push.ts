@@ -1,6 +1,5 @@
 import { hasErrorCode, NoUsablePeerError, type PeerFailure, TimeoutError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
-import { definedOnly } from '../lib/checks.ts'
 import { type Caller, Deadline } from '../lib/deadline.ts'
 import { hedge } from '../lib/hedge.ts'
 import { report } from '../lib/listeners.ts'
@@ -9,17 +8,14 @@ import type { WakuMessage } from '../message/message.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { type Turn, takePlace } from '../peers/pace.ts'
 import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
-import { askNode, type Slot, toCause, toStatus, toUnsent } from './attempt.ts'
+import { askNode, type Slot, toStatus, toUnsent } from './attempt.ts'
 import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
 import type { Confirmation } from './confirmation.ts'
 import { toDeprecatedProgress, toTimeLeft } from './deprecated.ts'
 import type { PushOptions, PushSettings } from './options.ts'
 import { type EncodedMessage, encodeMessage } from './prepare.ts'
-import { isProofRefused, isProofTaken, prepareProver, toProofHint, toWaitUntilMs } from './proof.ts'
-import type { PushAttempt, PushResult } from './result.ts'
-
-/** A prover without `prepare` gets several messages at a time if it is faster than this, in milliseconds. */
-const QUICK_PROOF_MS = 1_000
+import { isProofRefused, isProofTaken, prepareProver, toWaitUntilMs } from './proof.ts'
+import type { PushResult } from './result.ts'
 
 /** What a push is doing. With `redundancy`, it has one state for each node that must accept the message. */
 type State =
@@ -60,8 +56,6 @@ export class Push {
   /** Comes when a node has published the message, and ends all pauses. */
   readonly #published = new Deadline()
   readonly #log: AttemptLog
-  /** Nodes that failed before there was a network or a connection. */
-  readonly #failures: PushAttempt[] = []
   /** Given back when the push ends, in case it has not used them. */
   readonly #turns: Turn[] = []
   #state: State = { name: 'queued' }
@@ -76,8 +70,6 @@ export class Push {
   #stampedAfter = 0
   #isRestamped = false
   #isProofRenewed = false
-  /** Why the message is, or may be, too old for stores. */
-  #tooOld: Error | undefined
 
   /** @throws {@link InvalidArgumentError} for an invalid signal or timeout */
   constructor(
@@ -131,7 +123,7 @@ export class Push {
       this.#release()
       this.#settings.queue.count(-1)
     }
-    return this.#toResult(error)
+    return log.toResult(this.#message, this.#confirmation?.stored, error)
   }
 
   /** Goes from state to state, until one node has accepted the message or nothing is left to try. */
@@ -150,7 +142,9 @@ export class Push {
   #step(state: Exclude<State, { name: 'done' }>): State | Promise<State> {
     switch (state.name) {
       case 'queued':
-        return this.#queue()
+        return this.#settings.queue
+          .enter(this.#deadline, this.#draft.payload.length, () => this.#candidates)
+          .then(() => ({ name: 'connecting' }))
       case 'connecting':
         return this.#connect(state.hasPaused)
       case 'proving':
@@ -201,15 +195,6 @@ export class Push {
     throw error
   }
 
-  async #queue(): Promise<State> {
-    const { choosing, passing, paceOf } = this.#settings.queue
-    const mayPass =
-      choosing.isFull &&
-      this.#candidates.some((peer) => paceOf(peer).letsPass(this.#draft.payload.length))
-    await (mayPass ? passing : choosing).enter(this.#deadline)
-    return { name: 'connecting' }
-  }
-
   async #connect(hasPaused: boolean | undefined): Promise<State> {
     const peers = this.#peers
     const { proof, sender } = this.#options
@@ -249,7 +234,7 @@ export class Push {
     }
     const peer = log.next(candidates)
     const tooOld = peer && !this.#mayRestamp && this.#message?.checkAge()
-    this.#tooOld ??= tooOld || undefined
+    this.#log.tooOld ??= tooOld || undefined
     if (peer === undefined || tooOld) {
       return DONE
     }
@@ -295,9 +280,8 @@ export class Push {
         throw error
       }
       if (!waiting.aborted) {
-        this.#log.ended.push(
-          toUnsent({ peerId: peer.peerId, error: error as Error }, this.#settings.now())
-        )
+        const failure = { peerId: peer.peerId, error: error as Error }
+        this.#log.ended.push(toUnsent(failure, this.#settings.now()))
       }
       return undefined
     } finally {
@@ -317,7 +301,7 @@ export class Push {
     const message = (await this.#encoding) as EncodedMessage
     const tooOld = message.checkAge()
     if (tooOld !== undefined) {
-      this.#tooOld ??= tooOld
+      this.#log.tooOld ??= tooOld
       slot.turn.cancel()
       return DONE
     }
@@ -347,38 +331,23 @@ export class Push {
 
   /** Gives the message a timestamp and a proof, and lets the next push go on. */
   async #encode(): Promise<EncodedMessage> {
-    const { queue, clock } = this.#settings
     const deadline = this.#deadline
-    const isProving = queue.proving.has(deadline)
-    const [last = Infinity, before = 0] = queue.proofsMs // The first proof may include a warm-up.
+    const network = this.#network as NetworkConfig
+    const encode = (): Promise<EncodedMessage> =>
+      encodeMessage(this.#draft, network, this.#options, this.#settings, deadline)
+    const { queue } = this.#settings
     if (
-      isProving &&
-      queue.provedAtMs > this.#startedAtMs &&
-      1.5 * Math.min(last, before) >= this.#timeLeftMs()
+      this.#needsProver &&
+      this.#message === undefined &&
+      queue.proofMsSince(this.#startedAtMs) >= this.#timeLeftMs()
     ) {
       const message = 'the push has no time left for a proof'
       throw Object.assign(new TimeoutError('push', this.#timeoutMs), { message })
     }
-    if (last < QUICK_PROOF_MS && this.#options.proof?.prepare === undefined) {
-      queue.proving.leave(deadline)
-    }
-    const startedAtMs = clock.now()
-    const network = this.#network as NetworkConfig
     this.#stampedAfter = this.#log.ended.length
-    const message = await encodeMessage(
-      this.#draft,
-      network,
-      this.#options,
-      this.#settings,
-      deadline
-    )
-    if (isProving) {
-      queue.provedAtMs = clock.now()
-      queue.proofsMs = [queue.provedAtMs - startedAtMs, ...queue.proofsMs.slice(0, 1)]
-      queue.proving.renew()
-    }
+    const message = await queue.prove(deadline, this.#options.proof, encode)
     deadline.throwIfAborted()
-    this.#leaveQueue()
+    queue.leave(deadline)
     this.#message = message
     report(this.#options.onProgress, { type: 'light-push:prepared', detail: message.info })
     report(this.#options.onProgress, toDeprecatedProgress(message.info))
@@ -427,7 +396,7 @@ export class Push {
       log.ended.push(ended)
       this.#settings.queue.report(ended)
       if (ended.status !== 'failed' && !this.#published.aborted) {
-        this.#tooOld = message.checkArrival(ended)
+        this.#log.tooOld = message.checkArrival(ended)
       }
       report(onProgress, { type: 'light-push:attempted', detail: ended })
       return ended
@@ -484,15 +453,8 @@ export class Push {
       : Math.max(pace.retryAfterMs, Math.min(peer.retryAfterMs ?? 0, maxBackoffMs))
   }
 
-  #leaveQueue(): void {
-    const { choosing, passing, proving } = this.#settings.queue
-    for (const line of [choosing, passing, proving]) {
-      line.leave(this.#deadline)
-    }
-  }
-
   #release(): void {
-    this.#leaveQueue()
+    this.#settings.queue.leave(this.#deadline)
     this.#log.waiting.clear()
     this.#turns.splice(0).forEach((turn) => turn.cancel())
   }
@@ -505,27 +467,6 @@ export class Push {
     } else if (this.#state.name !== 'queued' && this.#network === undefined) {
       failures = this.#peers.candidates().map(({ peerId }) => ({ peerId, error: error as Error }))
     }
-    const { now, clock } = this.#settings
-    const startedAtMs = Math.round(now() - (clock.now() - this.#startedAtMs))
-    this.#failures.push(...failures.map((failure) => toUnsent(failure, startedAtMs)))
-  }
-
-  #toResult(ending: unknown): PushResult {
-    const { ended } = this.#log
-    const stored = this.#confirmation?.stored
-    const status = stored === true ? 'published' : toStatus(ended)
-    const counts = ended.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
-    const isPublished = status === 'published'
-    const hint = isPublished ? undefined : toProofHint(ended, this.#message?.hasProof === true)
-    const tooOld = stored === true ? undefined : this.#tooOld
-    const error = ending ?? tooOld ?? (isPublished ? undefined : toCause(ended))
-    return {
-      status,
-      ...this.#message?.info,
-      ...(counts.length > 0 && { relayPeerCount: Math.max(...counts) }),
-      ...(stored !== undefined && status !== 'failed' && { stored }),
-      attempts: [...this.#failures, ...ended],
-      ...definedOnly({ error, hint, waitingUntilMs: toWaitUntilMs(error) })
-    }
+    this.#log.addUnsent(failures)
   }
 }

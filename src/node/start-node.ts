@@ -49,7 +49,7 @@ import { keepPeersInMemory } from './peer-store.ts'
 import { Reconnector } from './reconnect.ts'
 import { type ClosingWebSockets, closingWebSockets } from './websockets.ts'
 
-/** Streams that a service node may open at a time. Some open one for each message. Each buffers 256 KiB until it is read. */
+/** Streams that a service node may open at a time. Some open one for each message. Each buffers about one frame. */
 const MAX_INBOUND_STREAMS = 512
 
 const TIMINGS = ['pingIntervalMs', 'pingTimeoutMs', 'minRedialMs', 'maxRedialMs'] as const

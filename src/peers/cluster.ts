@@ -1,7 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { ClusterMismatchError, ProtocolViolationError, UnsupportedError } from '../errors.ts'
-import type { Deadline } from '../lib/deadline.ts'
-import { withDeadline } from '../lib/deadline.ts'
+import { type Deadline, withDeadline } from '../lib/deadline.ts'
 import { assertNetworkConfig, formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
 import type { Logger } from '../options.ts'
 import {

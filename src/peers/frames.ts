@@ -6,7 +6,7 @@ import {
   ProtocolViolationError,
   UnsupportedError
 } from '../errors.ts'
-import { delay, until, withSignals } from '../lib/deadline.ts'
+import { Deadline, delay, until } from '../lib/deadline.ts'
 import type { Transfer } from './link.ts'
 
 /** A varint of four bytes reaches 256 MiB; no protocol here has larger frames. */
@@ -44,7 +44,7 @@ export function readLength(bytes: Uint8Array, maxBytes: number): FrameLength | u
     length += (byte & 0x7f) * 2 ** (7 * prefixBytes++)
     const isLast = byte <= 0x7f
     if (length > maxBytes || (!isLast && prefixBytes === MAX_LENGTH_BYTES)) {
-      throw createTooLongError(maxBytes)
+      throw new LimitExceededError(`the peer sent more than ${maxBytes} bytes`, maxBytes)
     }
     if (isLast) {
       return { length, prefixBytes }
@@ -61,11 +61,6 @@ export function encodeLength(length: number): Uint8Array {
     bytes.push((rest & 0x7f) | 0x80)
   }
   return Uint8Array.of(...bytes, rest)
-}
-
-/** The error for a peer that sends a longer frame than it may. */
-export function createTooLongError(maxBytes: number): LimitExceededError {
-  return new LimitExceededError(`the peer sent more than ${maxBytes} bytes`, maxBytes)
 }
 
 /**
@@ -151,6 +146,8 @@ export interface Frames {
   readonly sentBytes: number
   /** Bytes read, length prefixes included. */
   readonly receivedBytes: number
+  /** The length of the frame that is arriving, or 0 until it is known. Throws as {@link readLength}. */
+  readonly nextBytes: number
   /**
    * Reads the next frame. Returns undefined if the peer closed the stream after the last one.
    *
@@ -166,7 +163,7 @@ export interface Frames {
    *
    * @throws {@link UnsupportedError} or {@link ConnectionError} if the stream is broken, or the signal's own reason
    */
-  write(body: Uint8Array, signal: AbortSignal): Promise<void>
+  write(body: Uint8Array, signal: AbortSignal, transfer?: Transfer): Promise<void>
   /** Closes the stream and stops reading. Never rejects. */
   close(signal: AbortSignal): Promise<void>
   /**
@@ -190,10 +187,15 @@ export type FrameStream = WritableStream &
  * Reads and writes the frames of a stream. Buffers little more than one frame: beyond that, the stream is paused.
  *
  * @param maxBytes - longest frame that is read; a function if that can grow
+ * @param firstBytes - how much may be written at once in the beginning
  */
-export function createFrames(stream: FrameStream, maxBytes: number | (() => number)): Frames {
+export function createFrames(
+  stream: FrameStream,
+  maxBytes: number | (() => number),
+  firstBytes = 0
+): Frames {
   const limit = typeof maxBytes === 'number' ? () => maxBytes : maxBytes
-  const writer = new PacedWriter(stream)
+  const writer = new PacedWriter(stream, firstBytes)
   // Unread bytes are those from `start` to `end`. They are copied, because a peer may send a frame byte by byte.
   let bytes = new Uint8Array(0)
   let start = 0
@@ -254,6 +256,10 @@ export function createFrames(stream: FrameStream, maxBytes: number | (() => numb
     start += sizeBytes
     receivedBytes += sizeBytes
     const frame = bytes.slice(start - length, start) // a copy, so that the frame does not keep the whole buffer alive
+    if (start === end) {
+      bytes = new Uint8Array(0) // An idle stream needs no buffer.
+      start = end = 0
+    }
     if (!isFull() && stream.readStatus === 'paused') {
       // `resume()` dispatches what has arrived and then tells the muxer to continue, even if the stream was paused meanwhile.
       isResuming = true
@@ -274,6 +280,9 @@ export function createFrames(stream: FrameStream, maxBytes: number | (() => numb
     get receivedBytes() {
       return receivedBytes
     },
+    get nextBytes() {
+      return readLength(bytes.subarray(start, end), limit())?.length ?? 0
+    },
     take,
     abort,
 
@@ -283,20 +292,23 @@ export function createFrames(stream: FrameStream, maxBytes: number | (() => numb
         if (frame !== undefined) {
           return frame
         }
-        if (isBroken() || (stream.readableEnded && end > start)) {
+        if (isBroken()) {
           throw toStreamError(failure)
+        }
+        if (stream.readableEnded && end > start) {
+          throw new ConnectionError('the stream ended before a whole frame')
         }
         if (stream.readableEnded) {
           return undefined
         }
         const { promise } = changed
-        await withSignals([signal], () => promise)
+        await new Deadline([signal]).run(() => promise)
       }
     },
 
-    async write(body, signal) {
+    async write(body, signal, transfer) {
       try {
-        await writer.write(body, signal)
+        await writer.write(body, signal, transfer)
       } catch (cause) {
         signal.throwIfAborted()
         throw toStreamError(failure ?? cause)

@@ -1,11 +1,9 @@
 import type { Connection, Stream } from '@libp2p/interface'
-import { lpStream } from '@libp2p/utils'
-import { hasErrorCode } from '../errors.ts'
+import { ConnectionError, hasErrorCode } from '../errors.ts'
 import { monotonicNow } from '../lib/clock.ts'
-import type { Deadline } from '../lib/deadline.ts'
-import { withSignals } from '../lib/deadline.ts'
+import { type Deadline, withSignals } from '../lib/deadline.ts'
 import { type OptimisticStreams, optimisticStreamsOf, reportRequest } from './connection-hooks.ts'
-import { createTooLongError, PacedWriter, readLength } from './frames.ts'
+import { createFrames, type Frames } from './frames.ts'
 import { linkOf, type Transfer } from './link.ts'
 import type { DeliveryState, PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
 import { openSpareStream, takeSpareStream } from './spare-streams.ts'
@@ -13,7 +11,6 @@ import {
   createUnsupportedError,
   discardStream,
   failStream,
-  nameOf,
   openStream,
   releaseStream,
   withTypedErrors
@@ -31,9 +28,6 @@ const MAX_TRIES = 3
 
 /** How much of a request leaves at once: less than the receive window of any node, more than the default size limit of a message. */
 const UNPACED_BYTES = 192 * 1024
-
-/** How many bytes may be buffered beyond one frame. */
-const BUFFER_MARGIN_BYTES = 64 * 1024
 
 /**
  * Sends a request and reads the response. Connections and streams often turn out to be dead only when they are used. A request
@@ -110,11 +104,10 @@ async function exchangeOptimistically(
   request: PeerRequest,
   deadline: Deadline
 ): Promise<PeerResponse> {
-  const { signal } = deadline
   const onAgreed = (): void => request.onDelivery?.('accepted')
   for (const protocol of optimistic.sortProtocols(request.protocols)) {
-    const { stream, state } = await withTypedErrors(connection, [protocol], signal, () =>
-      optimistic.open(protocol, signal, onAgreed)
+    const { stream, state } = await withTypedErrors(connection, [protocol], deadline.signal, () =>
+      optimistic.open(protocol, deadline.signal, onAgreed)
     )
     try {
       return await exchangeOnStream(connection, stream, 'new', request, deadline)
@@ -123,11 +116,11 @@ async function exchangeOptimistically(
       if (negotiation === 'unsent' || negotiation === 'unread' || negotiation === 'refused') {
         request.onDelivery?.('not-sent')
       }
-      const isTimeout = hasErrorCode(signal.reason, 'ERR_TIMEOUT')
-      if (negotiation === 'pending' && (!signal.aborted || isTimeout)) {
+      const isTimeout = hasErrorCode(deadline.reason, 'ERR_TIMEOUT')
+      if (negotiation === 'pending' && (!deadline.aborted || isTimeout)) {
         optimistic.disable() // the node may not support optimistic negotiation
       }
-      if (negotiation !== 'refused' || signal.aborted) {
+      if (negotiation !== 'refused' || deadline.aborted) {
         throw error
       }
     }
@@ -148,11 +141,10 @@ async function exchangeOnStream(
   request: PeerRequest,
   deadline: Deadline
 ): Promise<PeerResponse> {
-  const { signal } = deadline
   let body: Uint8Array
   try {
     body = request.encode(stream.protocol)
-    signal.throwIfAborted() // in the same turn as the first write
+    deadline.throwIfAborted() // in the same turn as the first write
     request.onDelivery?.(state === 'negotiated' ? 'accepted' : 'sent')
   } catch (error) {
     discardStream(stream)
@@ -165,28 +157,26 @@ async function exchangeOnStream(
   // Only a sign of life earns the long wait for a large response. On other streams, the negotiation gives it.
   const isAlive = state === 'negotiated' || (request.isContinued === true && link.isFlowing)
   const needsPing = isLarge && state === 'spare' && !isAlive
-  let responseBytes = 0
-  let refusal: unknown
   const run = async (transfer: Transfer): Promise<Uint8Array<ArrayBuffer>> => {
-    const onLength = (length: number): void => {
-      responseBytes = length
-    }
-    const frames = lpStream(stream, frameLimits(maxResponseBytes, onLength))
+    const frames = createFrames(stream, maxResponseBytes, UNPACED_BYTES)
     stream.addEventListener('message', ({ data }) => {
       transfer.receive(data.byteLength)
       try {
-        onReceive?.(transfer.receivedBytes, responseBytes, transfer.receivingMs)
+        onReceive?.(transfer.receivedBytes, frames.nextBytes, transfer.receivingMs)
       } catch (error) {
-        refusal = error
-        discardStream(stream)
+        deadline.abort(error)
       }
     })
     if (needsPing) {
       link.ping()
     }
-    write(stream, body, transfer)
+    // If writing fails, reading fails too.
+    frames
+      .write(body, deadline.signal, transfer)
+      .then(() => stream.close())
+      .catch(() => undefined)
     reportRequest(connection, state === 'new' || needsPing)
-    const bytes = await readFrame(frames, maxResponseBytes, signal)
+    const bytes = await readFrame(frames, deadline.signal)
     turn?.measure(body.length + bytes.length, monotonicNow() - startedAtMs, transfer.isSlow)
     return bytes
   }
@@ -195,7 +185,7 @@ async function exchangeOnStream(
     await releaseStream(connection, stream)
     return { protocol: stream.protocol, bytes }
   } catch (error) {
-    throw failStream(stream, refusal ?? error, signal)
+    throw failStream(stream, error, deadline.signal)
   }
 }
 
@@ -211,61 +201,18 @@ export async function answer(
   signal: AbortSignal
 ): Promise<void> {
   try {
-    const frames = lpStream(stream, frameLimits(maxRequestBytes))
-    const response = respond(await readFrame(frames, maxRequestBytes, signal))
-    await withSignals([signal], async () => {
-      await frames.write(response)
-      await stream.close()
-    })
+    const frames = createFrames(stream, maxRequestBytes)
+    const response = respond(await readFrame(frames, signal))
+    await withSignals([signal], () => frames.write(response, signal).then(() => stream.close()))
   } catch (error) {
     throw failStream(stream, error, signal)
   }
 }
 
-/**
- * Writes the request and closes our side. If that fails, reading the response fails too. It takes no signal, which would
- * leave listeners behind: resetting the stream ends it.
- */
-function write(stream: Stream, body: Uint8Array, transfer: Transfer): void {
-  new PacedWriter(stream, UNPACED_BYTES)
-    .write(body, undefined, transfer)
-    .then(() => stream.close())
-    .catch((error: unknown) => stream.log.trace('the request broke - %e', error))
-}
-
-type Frames = ReturnType<typeof lpStream<Stream>>
-
-async function readFrame(
-  frames: Frames,
-  maxBytes: number,
-  signal: AbortSignal
-): Promise<Uint8Array<ArrayBuffer>> {
-  try {
-    return (await frames.read({ signal })).subarray() as Uint8Array<ArrayBuffer>
-  } catch (error) {
-    if (/^InvalidDataLength|^StreamBufferError/.test(nameOf(error))) {
-      throw createTooLongError(maxBytes)
-    }
-    throw error
+async function readFrame(frames: Frames, signal: AbortSignal): Promise<Uint8Array<ArrayBuffer>> {
+  const frame = await frames.read(signal)
+  if (frame === undefined) {
+    throw new ConnectionError('the stream ended before a whole frame')
   }
-}
-
-/** Buffers little more than one frame, so that a node that keeps sending is cut off. */
-function frameLimits(
-  maxBytes: number,
-  onLength?: (length: number) => void
-): Parameters<typeof lpStream>[1] {
-  return {
-    maxDataLength: maxBytes,
-    maxLengthLength: Infinity, // readLength has its own limit, and the right error
-    maxBufferSize: maxBytes + BUFFER_MARGIN_BYTES,
-    lengthDecoder: (bytes) => {
-      const read = readLength(bytes.subarray(), maxBytes)
-      if (read === undefined) {
-        throw new RangeError('incomplete') // makes lpStream wait for more
-      }
-      onLength?.(read.length)
-      return read.length
-    }
-  }
+  return frame as Uint8Array<ArrayBuffer>
 }

@@ -1,11 +1,6 @@
 // Opens and ends streams, and converts libp2p's errors to ours.
 import type { Connection, Stream } from '@libp2p/interface'
-import {
-  ConnectionError,
-  isWakuLightError,
-  UnsupportedError,
-  type WakuLightError
-} from '../errors.ts'
+import { ConnectionError, isWakuLightError, UnsupportedError } from '../errors.ts'
 
 /** How many answered streams a node may keep open. Beyond that, the oldest is reset. */
 export const MAX_LINGERING_STREAMS = 8
@@ -78,23 +73,14 @@ export function discardStream(stream: Stream): void {
 
 /** Resets the stream and returns the error to throw. */
 export function failStream(stream: Stream, error: unknown, signal: AbortSignal): unknown {
-  const typed = toTypedError(error)
+  const typed = isWakuLightError(error)
+    ? error
+    : new ConnectionError('the stream broke', { cause: error })
   stream.abort(typed)
   return signal.aborted ? signal.reason : typed
 }
 
-function toTypedError(error: unknown): WakuLightError {
-  if (isWakuLightError(error)) {
-    return error
-  }
-  const isShort = nameOf(error) === 'UnexpectedEOFError'
-  return new ConnectionError(
-    isShort ? 'the stream ended before a whole frame' : 'the stream broke',
-    { cause: error }
-  )
-}
-
 /** libp2p's errors can only be told apart by name. */
-export function nameOf(error: unknown): string {
+function nameOf(error: unknown): string {
   return error instanceof Error ? error.name : ''
 }
