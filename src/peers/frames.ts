@@ -2,6 +2,7 @@ import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import {
   ConnectionError,
+  isWakuLightError,
   LimitExceededError,
   ProtocolViolationError,
   UnsupportedError
@@ -341,7 +342,10 @@ export function createFrames(
 }
 
 /** Converts the error of a stream. A node refuses a protocol only after the first write if negotiation is optimistic. */
-function toStreamError(cause: unknown): ConnectionError | UnsupportedError {
+function toStreamError(cause: unknown): Error {
+  if (isWakuLightError(cause)) {
+    return cause
+  }
   return cause instanceof Error && cause.name === 'UnsupportedProtocolError'
     ? new UnsupportedError('the peer does not speak the protocol', { cause })
     : new ConnectionError('the stream broke', { cause })
