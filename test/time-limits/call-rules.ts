@@ -1,0 +1,144 @@
+// The rules about when a call ends.
+import {
+  type Call,
+  type Exchange,
+  endOf,
+  isLarge,
+  type Records,
+  toSeconds,
+  type Violation
+} from './records.ts'
+
+/** Allows for round trips, and for a client that looks at the link only from time to time. */
+const SLACK_MS = 2_000
+
+/** The longest silent attempt: a store request has 15 s, a push and a dial have 10 s. */
+const ATTEMPT_MS = 15_000
+
+/** The longest time in which a dead link goes unnoticed, and the longest pause after a refusal or a failed dial. */
+const NOTICE_MS = 60_000
+const PAUSE_MS = 30_000
+
+/** No call times out while its work or its queue moves, unless nodes refuse it. No limit runs out early. */
+export function* findEarlyTimeouts(records: Records): Generator<Violation> {
+  for (const call of records.calls) {
+    const { startedAtMs, endedAtMs: toMs = Infinity, limitMs, outcome } = call
+    if (outcome?.kind !== 'timeout') {
+      continue
+    }
+    const fromMs = toMs - limitMs
+    const text = `${describe(call)} timed out`
+    const moving = findMoving(records, call, fromMs, toMs)
+    if (fromMs < startedAtMs - 100) {
+      yield {
+        rule: '5 early limit',
+        text: `${text} after ${toSeconds(toMs - startedAtMs)}`,
+        fromMs,
+        toMs
+      }
+    } else if (moving !== undefined) {
+      const at = toSeconds(moving.sentAtMs - records.startMs)
+      yield {
+        rule: '1 timeout',
+        text: `${text}, although the request of ${at} moved`,
+        fromMs,
+        toMs
+      }
+    }
+  }
+}
+
+/** Finds a request that must have renewed the limit of a call in this period. */
+function findMoving(
+  records: Records,
+  call: Call,
+  fromMs: number,
+  toMs: number
+): Exchange | undefined {
+  const recent = records.exchanges.filter(
+    (one) =>
+      call.services.includes(one.service) && one.sentAtMs < toMs && endOf(one) > fromMs - PAUSE_MS
+  )
+  if (recent.some(({ refusedBy }) => refusedBy !== undefined)) {
+    return undefined
+  }
+  const own = recent.filter((one) => isOwn(one, call))
+  const earlier = records.calls.slice(0, call.id)
+  const isAhead = (one: Exchange): boolean =>
+    earlier.some((other) => isOwn(one, other) && endOf(one) <= (other.endedAtMs ?? Infinity))
+  const hasSucceeded = ({ status, answeredAtMs = Infinity }: Exchange): boolean =>
+    status === 200 && answeredAtMs > fromMs + SLACK_MS && answeredAtMs < toMs
+  const isUnderWay = (one: Exchange): boolean =>
+    one.sentAtMs < toMs - SLACK_MS && endOf(one) > toMs && one.socket.crawledAtMs < one.sentAtMs
+  // The call may have waited at a dead node, whose queue does not move when that of another node does.
+  const mayWaitElsewhere = records.sockets.some(
+    ({ diedAtMs = Infinity, closedAtMs = Infinity }) =>
+      records.nodeCount > 1 && diedAtMs < toMs && closedAtMs > fromMs
+  )
+  // A channel also polls and reads pages for reasons of its own.
+  const isWork = (one: Exchange): boolean => call.name !== 'flush' || one.service === 'push'
+  return (
+    own.find((one) => isWork(one) && (hasSucceeded(one) || isUnderWay(one))) ??
+    recent.find((one) => !mayWaitElsewhere && isWork(one) && isAhead(one) && hasSucceeded(one))
+  )
+}
+
+/** A call succeeds if the link is alive, nobody refuses anything, and the clock is right. */
+export function* findNeedlessFailures({ calls, incidents, steps }: Records): Generator<Violation> {
+  for (const call of calls) {
+    const { startedAtMs: fromMs, endedAtMs: toMs = Infinity, outcome } = call
+    const isDisturbed = incidents.some(
+      ({ atMs, untilMs = -Infinity }) => atMs <= toMs && untilMs + NOTICE_MS + PAUSE_MS > fromMs
+    )
+    // Stores drop the messages of a wrong clock. Reading does not depend on the clock.
+    const mayBeDropped = call.services.includes('push') && steps.some((atMs) => atMs <= toMs)
+    const hasFailed = outcome?.kind === 'failed' || outcome?.kind === 'timeout'
+    if (hasFailed && !isDisturbed && !mayBeDropped) {
+      yield { rule: '1 failure', text: `${describe(call)} failed without a fault`, fromMs, toMs }
+    }
+  }
+}
+
+/** Once nothing moves, a call ends within its limit and one attempt that began before the limit ran out. */
+export function* findEndlessCalls(records: Records): Generator<Violation> {
+  for (const call of records.calls) {
+    const { startedAtMs, endedAtMs: toMs = records.endMs } = call
+    // Whatever may have moved the call counts: its service, and large transfers, which it may have to wait for.
+    const moves = records.exchanges
+      .filter((one) => one.refusedBy === undefined && one.sentAtMs < toMs)
+      .filter((one) => isLarge(one) || (call.services.includes(one.service) && one.status === 200))
+      .filter((one) => endOf(one) > one.sentAtMs)
+      .sort((a, b) => a.sentAtMs - b.sentAtMs)
+    let fromMs = startedAtMs
+    for (const move of moves) {
+      if (move.sentAtMs > findLatestEnd(records, call, fromMs)) {
+        break
+      }
+      fromMs = Math.max(fromMs, endOf(move))
+    }
+    const latestMs = findLatestEnd(records, call, fromMs)
+    if (toMs > latestMs) {
+      const text = `${describe(call)} ran for ${toSeconds(toMs - fromMs)} after the last movement, instead of ${toSeconds(latestMs - fromMs)} at most`
+      yield { rule: '2 endless', text, fromMs, toMs }
+    }
+  }
+}
+
+function findLatestEnd({ exchanges }: Records, call: Call, movedAtMs: number): number {
+  const dueAtMs = movedAtMs + call.limitMs
+  // An attempt on a dead link lasts until that is noticed, which has a rule of its own.
+  const attempts = exchanges
+    .filter((one) => call.services.includes(one.service) && one.sentAtMs <= dueAtMs + SLACK_MS)
+    .map(({ answeredAtMs, socket: { closedAtMs = Infinity, diedAtMs = Infinity } }) =>
+      answeredAtMs === undefined ? Math.min(closedAtMs, diedAtMs + NOTICE_MS) : answeredAtMs
+    )
+  return Math.max(dueAtMs + ATTEMPT_MS, ...attempts) + SLACK_MS
+}
+
+export function isOwn({ app, message }: Exchange, call: Call): boolean {
+  return app === call.app && (call.payload === undefined || call.payload.tag === message?.tag)
+}
+
+export function describe({ name, app, payload }: Call): string {
+  return payload === undefined ? `${name} ${app}` : `push ${payload.tag} (${payload.bytes} B)`
+}

@@ -1,0 +1,87 @@
+// The rules about when the client gives a connection up.
+import {
+  type Exchange,
+  endOf,
+  isLarge,
+  LARGE_BYTES,
+  type Records,
+  type SocketRecord,
+  toSeconds,
+  type Violation
+} from './records.ts'
+
+/** From this speed on, a link counts as fast, in kbit/s. */
+const FAST_KBIT = 240
+
+/** A client cannot tell whether a link died just before or just after something, if less than this lies between. */
+const BLUR_MS = 1_000
+
+/** Allows for the rounding of timers. */
+const SLACK_MS = 50
+
+/** A dead link is noticed within the time that docs/slow-links.md states. */
+export function* findUnnoticedDeaths(records: Records): Generator<Violation> {
+  for (const socket of records.sockets) {
+    const { diedAtMs: fromMs, establishedAtMs, closedAtMs: toMs = records.endMs } = socket
+    if (fromMs === undefined || establishedAtMs === undefined) {
+      continue
+    }
+    const exchanges = records.exchanges.filter((one) => one.socket === socket)
+    const [situation, limitMs] = findRow(socket, fromMs, exchanges)
+    if (toMs - fromMs > limitMs + SLACK_MS) {
+      const text = `socket ${socket.id} died ${situation}, and was kept for ${toSeconds(toMs - fromMs)} instead of ${toSeconds(limitMs)}`
+      yield { rule: `3 unnoticed death ${situation}`, text, fromMs, toMs }
+    }
+  }
+}
+
+/** Returns the row of the guide's table, and its time from the death on. */
+function findRow(socket: SocketRecord, diedAtMs: number, exchanges: Exchange[]): [string, number] {
+  const running = exchanges.filter(
+    ({ service, sentAtMs, answeredAtMs = Infinity }) =>
+      service !== 'live' && sentAtMs < diedAtMs + BLUR_MS && answeredAtMs > diedAtMs - BLUR_MS
+  )
+  if (running.some(({ isPage }) => isPage)) {
+    return ['during a page of history', 60_000]
+  }
+  if (running.some(isUpload)) {
+    const measured = exchanges.findLast((one) => isUpload(one) && one.answeredAtMs !== undefined)
+    const kbit = measured && (8 * measured.requestBytes) / (endOf(measured) - measured.sentAtMs)
+    return Math.min(kbit ?? 0, socket.kbitAtDeath ?? 0) >= FAST_KBIT
+      ? ['during an upload on a fast link', 30_000]
+      : ['during a first or slow upload', 60_000]
+  }
+  const request = exchanges.find(
+    ({ service, sentAtMs }) => service !== 'live' && sentAtMs >= diedAtMs
+  )
+  const requestMs = (request?.sentAtMs ?? Infinity) - diedAtMs + 6_000
+  return socket.movedAtMs < diedAtMs - BLUR_MS && requestMs < 20_000
+    ? ['before a request', requestMs]
+    : ['while idle or before a short answer', 20_000]
+}
+
+/** A link that is alive is not taken for dead while requests run, however slow it becomes. */
+export function* findNeedlessCloses({ sockets, exchanges }: Records): Generator<Violation> {
+  for (const socket of sockets) {
+    const { diedAtMs, closedAtMs: toMs, crawledAtMs } = socket
+    if (toMs === undefined || diedAtMs !== undefined) {
+      continue
+    }
+    const running = exchanges.filter(
+      (one) => one.socket === socket && one.answeredAtMs === undefined
+    )
+    const requests = running.filter(({ service }) => service !== 'live')
+    const fromMs = Math.min(...requests.map(({ sentAtMs }) => sentAtMs))
+    // The guide makes no promise for large live messages, or for less than 3 kB a second, as when three sockets share 50 kbit/s.
+    const isExcepted =
+      running.some((one) => one.service === 'live' && isLarge(one)) || crawledAtMs >= fromMs
+    if (requests.length > 0 && !isExcepted) {
+      const text = `socket ${socket.id} was alive, and was closed with ${requests.length} requests running`
+      yield { rule: '4 taken for dead', text, fromMs, toMs }
+    }
+  }
+}
+
+function isUpload({ requestBytes }: Exchange): boolean {
+  return requestBytes >= LARGE_BYTES
+}

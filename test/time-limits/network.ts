@@ -1,0 +1,229 @@
+import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { messageHash, toHex, type WakuMessage } from 'waku-light/message'
+import {
+  decodeFilterSubscribeRequest,
+  decodeLightPushRequest,
+  decodeStoreQueryRequest,
+  decodeWakuMessage,
+  encodeFilterSubscribeResponse,
+  encodeLightPushResponse,
+  encodeMessagePush,
+  encodeStoreQueryResponse,
+  encodeWakuMessage,
+  LIGHT_PUSH_3_PROTOCOL,
+  STORE_QUERY_3_PROTOCOL
+} from 'waku-light/wire'
+import { Archive } from '../helpers/archive.ts'
+import { Link, type Socket } from './link.ts'
+import { type Answer, CLUSTER_ID, NodeConnection, type Request } from './node-connection.ts'
+import { type Exchange, LARGE_BYTES, type Refusal, type Service } from './records.ts'
+
+export const NETWORK = { clusterId: CLUSTER_ID, shardCount: 1, shards: [0] }
+export const PUBSUB_TOPIC = `/waku/2/rs/${CLUSTER_ID}/0`
+
+/** A payload starts with a tag of this length, by which the rules know it. */
+export const TAG_BYTES = 12
+
+/** Stores drop a message whose timestamp is further off than this. */
+const MAX_SKEW_MS = 20_000
+
+const KEYS = await Promise.all(
+  [1, 2, 3].map((value) => generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(value)))
+)
+
+/** A period in which a node refuses requests. */
+export interface Restriction {
+  readonly node: number
+  readonly service: Service
+  /** `count`: 429 above `perTenSeconds`; `bytes`: 429 for large requests; `forbidden`: 403. */
+  readonly by: Refusal
+  readonly perTenSeconds: number
+  readonly untilMs: number
+}
+
+type Verdict = Pick<Exchange, 'status' | 'refusedBy'>
+
+/** Up to three service nodes that relay to each other at once, and so have the same history. */
+export class Network {
+  readonly archive = new Archive()
+  readonly exchanges: Exchange[] = []
+  readonly restrictions: Restriction[] = []
+  readonly addresses = KEYS.map(
+    (key, node) =>
+      `/ip4/127.0.0.1/tcp/${Link.FIRST_PORT + node}/ws/p2p/${peerIdFromPrivateKey(key).toString()}`
+  )
+  readonly #connections: NodeConnection[] = []
+  readonly #now: () => number
+  readonly #maxFrameBytes: number
+
+  /** @param now - the true time, which the device's clock may not show */
+  constructor(now: () => number, maxFrameBytes: number) {
+    this.#now = now
+    this.#maxFrameBytes = maxFrameBytes
+  }
+
+  readonly accept = (socket: Socket): NodeConnection => {
+    const connection = new NodeConnection(socket, {
+      privateKey: KEYS[socket.record.node]!,
+      maxFrameBytes: this.#maxFrameBytes,
+      serve: (request) => this.#serve(request)
+    })
+    this.#connections.push(connection)
+    return connection
+  }
+
+  /** Publishes a message of somebody else. A message from the past only goes into the history. Returns its hash. */
+  publish(contentTopic: string, payload: Uint8Array<ArrayBuffer>, ageMs = 0): Uint8Array {
+    const message = { contentTopic, payload, timestamp: BigInt(this.#now() - ageMs) * 1_000_000n }
+    const { hash } = this.archive.add(message, PUBSUB_TOPIC)
+    if (ageMs === 0) {
+      this.#relay(message)
+    }
+    return Buffer.from(hash, 'hex')
+  }
+
+  #serve(request: Request): Answer {
+    switch (request.protocol) {
+      case LIGHT_PUSH_3_PROTOCOL:
+        return this.#servePush(request)
+      case STORE_QUERY_3_PROTOCOL:
+        return this.#serveStore(request)
+      default:
+        return this.#serveFilter(request)
+    }
+  }
+
+  #servePush(request: Request): Answer {
+    const { requestId, message: encoded } = decodeLightPushRequest(request.bytes)
+    const message = decodeWakuMessage(encoded)
+    const { contentTopic, payload, timestamp = 0n } = message
+    const verdict = this.#judge(request, 'push')
+    const isInTime = Math.abs(Number(timestamp / 1_000_000n) - this.#now()) <= MAX_SKEW_MS
+    const isStored = verdict.status === 200 && isInTime
+    const hash = isStored
+      ? this.archive.add(message, PUBSUB_TOPIC).hash
+      : toHex(messageHash(PUBSUB_TOPIC, { ...message, payload: payload.subarray(0, TAG_BYTES) }))
+    if (verdict.status === 200) {
+      this.#relay(message)
+    }
+    const tag = Buffer.from(payload.subarray(0, TAG_BYTES)).toString().trim()
+    return this.#record(
+      request,
+      encodeLightPushResponse({ requestId, statusCode: toCode(verdict), relayPeerCount: 3 }),
+      {
+        ...verdict,
+        service: 'push',
+        app: appOf(contentTopic),
+        message: { tag, hash, timestamp, isStored }
+      }
+    )
+  }
+
+  #serveStore(request: Request): Answer {
+    const query = decodeStoreQueryRequest(request.bytes, 1000)
+    const verdict = this.#judge(request, 'store')
+    const hashes = new Set(query.messageHashes.map(toHex))
+    const contentTopic =
+      query.contentTopics[0] ??
+      this.archive.rows.find(({ hash }) => hashes.has(hash))?.message.contentTopic
+    const { requestId, includeData: isPage } = query
+    return this.#record(
+      request,
+      verdict.status === 200
+        ? this.archive.answer(request.protocol, request.bytes)
+        : encodeStoreQueryResponse({ requestId, statusCode: toCode(verdict), messages: [] }),
+      { ...verdict, service: 'store', app: appOf(contentTopic), isPage }
+    )
+  }
+
+  #serveFilter(request: Request): Answer {
+    const { requestId, type, contentTopics } = decodeFilterSubscribeRequest(request.bytes)
+    const { topics } = request.connection
+    let verdict = this.#judge(request, 'filter')
+    if (verdict.status === 200 && type === 'subscribe') {
+      for (const topic of contentTopics) {
+        topics.add(topic)
+      }
+    } else if (verdict.status === 200 && topics.size === 0) {
+      verdict = { status: 404 }
+    } else if (verdict.status === 200 && type !== 'ping') {
+      for (const topic of type === 'unsubscribe' ? contentTopics : [...topics]) {
+        topics.delete(topic)
+      }
+    }
+    return this.#record(
+      request,
+      encodeFilterSubscribeResponse({ requestId, statusCode: toCode(verdict) }),
+      { ...verdict, service: 'filter', app: appOf(contentTopics[0]) }
+    )
+  }
+
+  #judge({ connection: { socket }, bytes }: Request, service: Service): Verdict {
+    if (!socket.isAlive) {
+      return { status: 'lost' }
+    }
+    const nowMs = performance.now()
+    const { node } = socket.record
+    const countRecent = (): number =>
+      this.exchanges.filter(
+        (one) =>
+          one.socket.node === node &&
+          one.service === service &&
+          one.status === 200 &&
+          (one.answeredAtMs ?? one.sentAtMs) > nowMs - 10_000
+      ).length
+    const refusedBy = this.restrictions.find(
+      (one) =>
+        one.node === node &&
+        one.service === service &&
+        nowMs < one.untilMs &&
+        (one.by !== 'bytes' || bytes.length >= LARGE_BYTES) &&
+        (one.by !== 'count' || countRecent() >= one.perTenSeconds)
+    )?.by
+    return {
+      status: refusedBy === undefined ? 200 : refusedBy === 'forbidden' ? 403 : 429,
+      refusedBy
+    }
+  }
+
+  #relay(message: WakuMessage): void {
+    for (const connection of this.#connections) {
+      if (connection.socket.isAlive && connection.topics.has(message.contentTopic)) {
+        connection.relay(
+          this.#record(
+            { connection, bytes: new Uint8Array(), sentAtMs: performance.now() },
+            encodeMessagePush({ message: encodeWakuMessage(message), pubsubTopic: PUBSUB_TOPIC }),
+            { status: 200, service: 'live', app: appOf(message.contentTopic) }
+          )
+        )
+      }
+    }
+  }
+
+  #record(
+    request: Omit<Request, 'protocol'>,
+    bytes: Uint8Array,
+    facts: Pick<Exchange, 'status' | 'service' | 'app'> & Partial<Exchange>
+  ): Answer {
+    const exchange = {
+      socket: request.connection.socket.record,
+      sentAtMs: request.sentAtMs,
+      requestBytes: request.bytes.length,
+      answerBytes: bytes.length,
+      isPage: false,
+      ...facts
+    }
+    this.exchanges.push(exchange)
+    return { bytes, exchange }
+  }
+}
+
+/** The answer to a lost request goes nowhere, so its code does not matter. */
+function toCode({ status }: Verdict): number {
+  return status === 'lost' ? 500 : status
+}
+
+function appOf(contentTopic: string | undefined): string | undefined {
+  return contentTopic?.split('/')[1]
+}

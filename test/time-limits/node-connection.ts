@@ -1,0 +1,156 @@
+import { noise } from '@chainsafe/libp2p-noise'
+import { yamux } from '@chainsafe/libp2p-yamux'
+import type { PrivateKey, Stream, StreamMuxer, Upgrader } from '@libp2p/interface'
+import { handle, select } from '@libp2p/multistream-select'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { AbstractMultiaddrConnection, lpStream, type SendResult } from '@libp2p/utils'
+import { multiaddr } from '@multiformats/multiaddr'
+import { Uint8ArrayList } from 'uint8arraylist'
+import {
+  encodeMetadata,
+  FILTER_PUSH_PROTOCOL,
+  FILTER_SUBSCRIBE_PROTOCOL,
+  LIGHT_PUSH_3_PROTOCOL,
+  METADATA_PROTOCOL,
+  STORE_QUERY_3_PROTOCOL
+} from 'waku-light/wire'
+import { createSilentLogger } from '../../src/node/mini/silent-logger.ts'
+import { encodeLength } from '../../src/peers/frames.ts'
+import type { NodeEnd, Socket } from './link.ts'
+import type { Exchange } from './records.ts'
+
+export const CLUSTER_ID = 66
+
+const IDENTIFY_PROTOCOL = '/ipfs/id/1.0.0'
+const PROTOCOLS = [
+  IDENTIFY_PROTOCOL,
+  METADATA_PROTOCOL,
+  LIGHT_PUSH_3_PROTOCOL,
+  STORE_QUERY_3_PROTOCOL,
+  FILTER_SUBSCRIBE_PROTOCOL
+]
+
+/** An identify message that lists the protocols, in field 3. */
+const IDENTITY = Uint8Array.from(PROTOCOLS.flatMap((id) => [26, id.length, ...Buffer.from(id)]))
+
+const log = createSilentLogger()
+
+export interface Request {
+  readonly connection: NodeConnection
+  readonly protocol: string
+  readonly bytes: Uint8Array
+  readonly sentAtMs: number
+}
+
+export interface Answer {
+  readonly bytes: Uint8Array
+  readonly exchange?: Exchange
+}
+
+export interface NodeConnectionInit {
+  readonly privateKey: PrivateKey
+  /** The largest websocket message that the node sends. */
+  readonly maxFrameBytes: number
+  readonly serve: (request: Request) => Answer
+}
+
+/** A node's end of a socket, with the real noise and yamux. Passes requests on, and notes when their answers have arrived. */
+export class NodeConnection extends AbstractMultiaddrConnection implements NodeEnd {
+  readonly socket: Socket
+  /** The content topics that the client has subscribed to. The node forgets them with the connection. */
+  readonly topics = new Set<string>()
+  readonly #init: NodeConnectionInit
+  #muxer: StreamMuxer | undefined
+  /** When the client sent the latest message that has arrived. */
+  #sentAtMs = 0
+
+  constructor(socket: Socket, init: NodeConnectionInit) {
+    super({ log, direction: 'inbound', remoteAddr: multiaddr('/ip4/127.0.0.1/tcp/1/ws') })
+    this.socket = socket
+    this.#init = init
+    this.#upgrade().catch((error: Error) => this.abort(error))
+  }
+
+  receive(data: Uint8Array, sentAtMs: number): void {
+    this.#sentAtMs = sentAtMs
+    this.onData(data)
+  }
+
+  /** Sends a live message. */
+  relay(answer: Answer): void {
+    const send = async (muxer: StreamMuxer): Promise<void> => {
+      const stream = await muxer.createStream()
+      await select(stream, FILTER_PUSH_PROTOCOL)
+      await this.#send(stream, answer)
+    }
+    if (this.#muxer !== undefined) {
+      send(this.#muxer).catch(() => undefined) // Nodes do not repeat a push.
+    }
+  }
+
+  sendData(data: Uint8ArrayList): SendResult {
+    const bytes = data.subarray()
+    for (let start = 0; start < bytes.length; start += this.#init.maxFrameBytes) {
+      this.socket.answer(bytes.subarray(start, start + this.#init.maxFrameBytes))
+    }
+    return { sentBytes: bytes.length, canSendMore: true }
+  }
+
+  // The node never closes or pauses a connection by itself.
+  sendReset(): void {}
+  sendPause(): void {}
+  sendResume(): void {}
+  async sendClose(): Promise<void> {}
+
+  async #upgrade(): Promise<void> {
+    const { privateKey } = this.#init
+    const muxers = yamux({ enableKeepAlive: false })()
+    const encrypter = noise()({
+      privateKey,
+      peerId: peerIdFromPrivateKey(privateKey),
+      logger: { forComponent: () => log },
+      upgrader: {
+        getStreamMuxers: () => new Map([[muxers.protocol, muxers]])
+      } as unknown as Upgrader
+    })
+    await handle(this, encrypter.protocol)
+    const { connection, streamMuxer } = await encrypter.secureInbound(this)
+    if (streamMuxer === undefined) {
+      await handle(connection, muxers.protocol)
+    }
+    this.#muxer = muxers.createStreamMuxer(connection)
+    this.#muxer.addEventListener('stream', ({ detail: stream }) => {
+      this.#serve(stream).catch((error: Error) => stream.abort(error))
+    })
+    if (this.socket.isAlive) {
+      this.socket.record.establishedAtMs = performance.now()
+    }
+  }
+
+  async #serve(stream: Stream): Promise<void> {
+    const protocol = await handle(stream, PROTOCOLS)
+    if (protocol === IDENTIFY_PROTOCOL) {
+      return await this.#send(stream, { bytes: IDENTITY })
+    }
+    const bytes = (await lpStream(stream).read()).subarray()
+    await this.#send(
+      stream,
+      protocol === METADATA_PROTOCOL
+        ? { bytes: encodeMetadata({ clusterId: CLUSTER_ID, shards: [0] }) }
+        : this.#init.serve({ connection: this, protocol, bytes, sentAtMs: this.#sentAtMs })
+    )
+  }
+
+  async #send(stream: Stream, { bytes, exchange }: Answer): Promise<void> {
+    const mark = (): void =>
+      this.socket.afterAnswers(() => exchange && (exchange.answeredAtMs ??= performance.now()))
+    stream.send(new Uint8ArrayList(encodeLength(bytes.length), bytes))
+    if (stream.writeBufferLength === 0) {
+      mark()
+    }
+    // A longer answer waits for room in the client's window, or until the client resets the stream.
+    const reset = new Promise((resolve) => stream.addEventListener('close', resolve))
+    await Promise.race([stream.close(), reset]).catch(() => undefined)
+    mark()
+  }
+}

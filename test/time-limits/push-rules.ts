@@ -1,0 +1,106 @@
+// The rules about what becomes of pushed messages.
+import { describe, isOwn } from './call-rules.ts'
+import {
+  type Call,
+  type Exchange,
+  endOf,
+  LARGE_BYTES,
+  type Records,
+  toSeconds,
+  type Violation
+} from './records.ts'
+
+/** How long a small message may wait while the link is idle. */
+const MAX_IDLE_MS = 3_000
+
+/** Each push that is published, and not reported as late, is stored. None is stored twice. */
+export function* findWrongCounts(records: Records): Generator<Violation> {
+  const pushes = records.calls.filter(({ payload }) => payload !== undefined)
+  for (const [tag, calls] of Map.groupBy(pushes, ({ payload }) => payload?.tag)) {
+    const sent = records.exchanges.filter(({ message }) => message?.tag === tag)
+    const stored = new Set(sent.flatMap(({ message }) => (message?.isStored ? message.hash : [])))
+      .size
+    const published = calls.filter(({ outcome }) => outcome?.kind === 'ok').length
+    const { fromMs, toMs } = spanOf(calls, records)
+    // A client cannot know that its clock is wrong.
+    const mayBeDropped =
+      records.steps.filter((atMs) => atMs <= toMs).length > 0 && sent.some(isDropped)
+    if (stored > calls.length || (stored < published && !mayBeDropped)) {
+      const text = `of ${calls.length} pushes of ${tag}, ${published} were published and ${stored} stored`
+      yield { rule: '6 count', text, fromMs, toMs }
+    }
+  }
+}
+
+/** Pushes that are started in order at one node are stored in order. */
+export function* findWrongOrders(records: Records): Generator<Violation> {
+  const pushes = records.calls.filter(({ payload }) => payload?.tag.endsWith('same') === false)
+  for (const calls of Map.groupBy(pushes, ({ payload }) => payload?.burst).values()) {
+    const { fromMs, toMs } = spanOf(calls, records)
+    if (records.steps.some((atMs) => atMs >= fromMs && atMs <= toMs)) {
+      continue // Stores sort by the timestamp.
+    }
+    const sent = calls.map((call) => records.exchanges.filter((one) => isOwn(one, call)))
+    if (new Set(sent.flat().map(({ socket }) => socket.node)).size > 1) {
+      continue
+    }
+    // A message that was refused or lost may get a new timestamp, after later ones have passed it.
+    const stored = sent
+      .filter((attempts) => new Set(attempts.map(({ message }) => message?.timestamp)).size === 1)
+      .flatMap((attempts) => attempts.find(({ message }) => message?.isStored)?.message ?? [])
+    const swapped = stored.find(
+      ({ timestamp }, index) => timestamp <= (stored[index - 1]?.timestamp ?? 0n)
+    )
+    if (swapped !== undefined) {
+      const text = `${swapped.tag} is not stored after the push before it`
+      yield { rule: '6 order', text, fromMs, toMs }
+    }
+  }
+}
+
+/** A small message does not wait because a node has refused a large one. */
+export function* findHeldUpMessages(records: Records): Generator<Violation> {
+  for (const call of records.calls) {
+    const { payload, startedAtMs: fromMs, endedAtMs = records.endMs } = call
+    if (payload === undefined || payload.bytes >= LARGE_BYTES) {
+      continue
+    }
+    const toMs = records.exchanges.find((one) => isOwn(one, call))?.sentAtMs ?? endedAtMs
+    const before = records.exchanges.filter(({ sentAtMs }) => sentAtMs < toMs)
+    const refusals = before.flatMap(
+      ({ service, refusedBy }) => (service === 'push' && refusedBy) || []
+    )
+    const isOnlyReason =
+      refusals.length > 0 &&
+      refusals.every((by) => by === 'bytes') &&
+      !records.incidents.some(
+        ({ kind, atMs }) => atMs <= toMs && (kind === 'death' || kind === 'sleep')
+      )
+    const idleMs = isOnlyReason ? countIdleMs(before, fromMs, toMs) : 0
+    if (idleMs > MAX_IDLE_MS) {
+      const text = `${describe(call)} waited for ${toSeconds(idleMs)} on an idle link`
+      yield { rule: '6 held up', text, fromMs: fromMs - 10_000, toMs }
+    }
+  }
+}
+
+function countIdleMs(exchanges: Exchange[], fromMs: number, toMs: number): number {
+  let idleMs = 0
+  let busyUntilMs = fromMs
+  for (const exchange of exchanges.toSorted((a, b) => a.sentAtMs - b.sentAtMs)) {
+    idleMs += Math.max(0, exchange.sentAtMs - busyUntilMs)
+    busyUntilMs = Math.max(busyUntilMs, endOf(exchange))
+  }
+  return idleMs + Math.max(0, toMs - busyUntilMs)
+}
+
+function isDropped({ status, message }: Exchange): boolean {
+  return status === 200 && message?.isStored === false
+}
+
+function spanOf(calls: Call[], { endMs }: Records): { fromMs: number; toMs: number } {
+  return {
+    fromMs: Math.min(...calls.map(({ startedAtMs }) => startedAtMs)),
+    toMs: Math.max(...calls.map(({ endedAtMs = endMs }) => endedAtMs))
+  }
+}

@@ -1,0 +1,32 @@
+import { findEarlyTimeouts, findEndlessCalls, findNeedlessFailures } from './call-rules.ts'
+import { findNeedlessCloses, findUnnoticedDeaths } from './link-rules.ts'
+import { findHeldUpMessages, findWrongCounts, findWrongOrders } from './push-rules.ts'
+import type { Records, Violation } from './records.ts'
+
+/** Calls, subscriptions, outboxes and channels work again after the faults, whatever happened to the clock. */
+function findLastingDamage({ broken, startMs, endMs }: Records): Violation[] {
+  return broken.map((name) => ({
+    rule: '5 no recovery',
+    text: `${name} does not work after the faults`,
+    fromMs: startMs,
+    toMs: endMs
+  }))
+}
+
+const RULES = [
+  findEarlyTimeouts,
+  findNeedlessFailures,
+  findEndlessCalls,
+  findUnnoticedDeaths,
+  findNeedlessCloses,
+  findLastingDamage,
+  findWrongCounts,
+  findWrongOrders,
+  findHeldUpMessages
+]
+
+/** Returns the first violation of each rule that a run has broken. */
+export function findViolations(records: Records): Violation[] {
+  const all = RULES.flatMap((find) => [...find(records)])
+  return all.filter(({ rule }, index) => all.findIndex((one) => one.rule === rule) === index)
+}
