@@ -1,31 +1,20 @@
-import { bytes, type Channel, openChannel } from 'waku-light/channel'
-import { hasErrorCode } from 'waku-light/errors'
+import { createMemoryArchive } from 'waku-light/archive'
+import { bytes, openChannel } from 'waku-light/channel'
 import { downloadFile, uploadFile } from 'waku-light/files'
-import { FilterClient, type FilterSubscription } from 'waku-light/filter'
-import { LightPushClient, type PushResult } from 'waku-light/light-push'
+import { FilterClient } from 'waku-light/filter'
+import { LightPushClient } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
-import { createOutbox, isFinished, memoryStorage, type Outbox } from 'waku-light/outbox'
+import { createOutbox, isFinished, memoryStorage } from 'waku-light/outbox'
 import { StoreClient } from 'waku-light/store'
+import { createSync } from 'waku-light/sync'
 import { collect } from '../helpers/collect.ts'
 import { type Network, TAG_BYTES } from './network.ts'
+import { CALLS, OK, toOutcome, toPushOutcome } from './outcomes.ts'
 import type { Call, Outcome } from './records.ts'
 import type { Action } from './scenario.ts'
 
-/** The default limit of each call, as the guides state it, and the services that it needs. */
-const CALLS = {
-  push: { limitMs: 30_000, services: ['push'] },
-  query: { limitMs: 30_000, services: ['store'] },
-  last: { limitMs: 30_000, services: ['store'] },
-  has: { limitMs: 30_000, services: ['store'] },
-  lookup: { limitMs: 30_000, services: ['store'] },
-  subscribe: { limitMs: 10_000, services: ['filter'] },
-  uploadFile: { limitMs: 120_000, services: ['push', 'store'] },
-  downloadFile: { limitMs: 120_000, services: ['store'] },
-  flush: { limitMs: 60_000, services: ['push', 'store'] },
-  loadOlder: { limitMs: 30_000, services: ['store'] }
-} as const
-
-const OK: Outcome = { kind: 'ok' }
+/** Older than any error of the clock. */
+const HISTORY_AGE_MS = 7_200_000
 
 /** A file that the nodes have. */
 export interface StoredFile {
@@ -48,8 +37,9 @@ export class App {
   readonly #network: Network
   readonly #files: StoredFile[]
   readonly #clients: { readonly lightPush: LightPushClient; readonly store: StoreClient }
-  readonly #opened: (FilterSubscription | Outbox | Channel<Uint8Array>)[] = []
+  readonly #opened: { close(): Promise<void> }[] = []
   #apps = 0
+  #hasSync = false
 
   constructor(node: LightNode, network: Network, files: readonly StoredFile[]) {
     this.#node = node
@@ -75,6 +65,9 @@ export class App {
         return await this.#enqueue(action.sizes)
       case 'channel':
         return await this.#chat(action.sizes)
+      case 'sync':
+        // A light node can have only one sync.
+        return await (this.#hasSync ? this.#read('lookup', action.sizes) : this.#sync(action.sizes))
       default:
         return await this.#read(action.kind, action.sizes)
     }
@@ -113,6 +106,23 @@ export class App {
     await this.#call(name, app, async () => {
       const { length } = await read()
       return length === sizes.length ? OK : { kind: 'failed', text: `${length} of ${sizes.length}` }
+    })
+  }
+
+  async #sync(sizes: number[]): Promise<void> {
+    this.#hasSync = true
+    const app = this.#nextApp()
+    this.#addHistory(app, sizes)
+    const sync = await createSync(
+      { node: this.#node, archive: createMemoryArchive(), store: this.#clients.store },
+      { contentTopics: [topicOf(app)], rangeMs: 2 * HISTORY_AGE_MS, automatic: false }
+    )
+    this.#opened.push(sync)
+    await this.#call('syncNow', app, async () => {
+      const { outcome, received } = await sync.syncNow()
+      return received === sizes.length
+        ? OK
+        : { kind: 'failed', text: `${outcome}, ${received} of ${sizes.length}` }
     })
   }
 
@@ -210,7 +220,7 @@ export class App {
 
   #addHistory(app: string, sizes: number[]): Uint8Array[] {
     return sizes.map((size, index) =>
-      this.#network.publish(topicOf(app), createPayload('', size), 7_200_000 + 1_000 * index)
+      this.#network.publish(topicOf(app), createPayload('', size), HISTORY_AGE_MS + 1_000 * index)
     )
   }
 
@@ -241,26 +251,4 @@ function createPayload(tag: string, size: number): Uint8Array<ArrayBuffer> {
   const payload = new Uint8Array(size)
   payload.set(Buffer.from(tag.padEnd(TAG_BYTES)))
   return payload
-}
-
-function toPushOutcome({ status, error }: PushResult): Outcome {
-  if (error === undefined) {
-    return status === 'published' ? OK : { kind: 'failed', text: status }
-  }
-  const { kind, text } = toOutcome(error, CALLS.push.limitMs)
-  return { kind, text: `${status}, ${text}` }
-}
-
-function toOutcome(error: unknown, limitMs: number): Outcome {
-  const text = String(error)
-  const causes = hasErrorCode(error, 'ERR_NO_USABLE_PEER')
-    ? error.failures.map((failure) => failure.error)
-    : [error]
-  // Attempts and dials have limits of their own, and report them in the same way.
-  const isOwnLimit = (cause: unknown): boolean =>
-    hasErrorCode(cause, 'ERR_TIMEOUT') && cause.timeoutMs === limitMs
-  if (causes.length > 0 && causes.every(isOwnLimit)) {
-    return { kind: 'timeout', text }
-  }
-  return { kind: hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') ? 'late' : 'failed', text }
 }

@@ -1,6 +1,7 @@
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { messageHash, toHex, type WakuMessage } from 'waku-light/message'
+import { SyncIndex, SyncSession } from 'waku-light/sync'
 import {
   decodeFilterSubscribeRequest,
   decodeLightPushRequest,
@@ -12,6 +13,7 @@ import {
   encodeStoreQueryResponse,
   encodeWakuMessage,
   LIGHT_PUSH_3_PROTOCOL,
+  RECONCILIATION_PROTOCOL,
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
@@ -89,6 +91,8 @@ export class Network {
         return this.#servePush(request)
       case STORE_QUERY_3_PROTOCOL:
         return this.#serveStore(request)
+      case RECONCILIATION_PROTOCOL:
+        return this.#serveSync(request, this.#createSession())
       default:
         return this.#serveFilter(request)
     }
@@ -159,6 +163,35 @@ export class Network {
     )
   }
 
+  /** The node transfers nothing, so the client fetches what it lacks from the store. */
+  #serveSync(request: Request, session: SyncSession): Answer {
+    const { reply, outcome } = session.process(request.bytes)
+    const next = (later: Request): Answer => this.#serveSync(later, session)
+    const facts = {
+      ...this.#judge(request, 'sync'),
+      service: 'sync',
+      app: undefined,
+      isPage: true
+    } as const
+    return {
+      ...this.#record(request, reply, facts),
+      next: outcome === undefined ? next : undefined
+    }
+  }
+
+  #createSession(): SyncSession {
+    const index = new SyncIndex()
+    for (const {
+      hash,
+      pubsubTopic,
+      message: { timestamp = 0n, contentTopic }
+    } of this.archive.rows) {
+      index.insert({ timestamp, hash: Buffer.from(hash, 'hex') }, { pubsubTopic, contentTopic })
+    }
+    const filter = { pubsubTopics: [], contentTopics: [] }
+    return new SyncSession({ index, filter, window: { timeStart: 0n, timeEnd: 2n ** 62n } })
+  }
+
   #judge({ connection: { socket }, bytes }: Request, service: Service): Verdict {
     if (!socket.isAlive) {
       return { status: 'lost' }
@@ -203,14 +236,14 @@ export class Network {
 
   #record(
     request: Omit<Request, 'protocol'>,
-    bytes: Uint8Array,
+    bytes: Uint8Array | undefined,
     facts: Pick<Exchange, 'status' | 'service' | 'app'> & Partial<Exchange>
   ): Answer {
     const exchange = {
       socket: request.connection.socket.record,
       sentAtMs: request.sentAtMs,
       requestBytes: request.bytes.length,
-      answerBytes: bytes.length,
+      answerBytes: bytes?.length ?? 0,
       isPage: false,
       ...facts
     }

@@ -12,7 +12,9 @@ import {
   FILTER_SUBSCRIBE_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL,
   METADATA_PROTOCOL,
-  STORE_QUERY_3_PROTOCOL
+  RECONCILIATION_PROTOCOL,
+  STORE_QUERY_3_PROTOCOL,
+  TRANSFER_PROTOCOL
 } from 'waku-light/wire'
 import { createSilentLogger } from '../../src/node/mini/silent-logger.ts'
 import { encodeLength } from '../../src/peers/frames.ts'
@@ -27,11 +29,15 @@ const PROTOCOLS = [
   METADATA_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL,
   STORE_QUERY_3_PROTOCOL,
-  FILTER_SUBSCRIBE_PROTOCOL
+  FILTER_SUBSCRIBE_PROTOCOL,
+  RECONCILIATION_PROTOCOL,
+  TRANSFER_PROTOCOL
 ]
 
 /** An identify message that lists the protocols, in field 3. */
 const IDENTITY = Uint8Array.from(PROTOCOLS.flatMap((id) => [26, id.length, ...Buffer.from(id)]))
+
+const METADATA: Answer = { bytes: encodeMetadata({ clusterId: CLUSTER_ID, shards: [0] }) }
 
 const log = createSilentLogger()
 
@@ -43,8 +49,11 @@ export interface Request {
 }
 
 export interface Answer {
-  readonly bytes: Uint8Array
+  /** Undefined if the node only closes the stream. */
+  readonly bytes: Uint8Array | undefined
   readonly exchange?: Exchange
+  /** Answers the next frame of the stream, if one is due. */
+  readonly next?: ((request: Request) => Answer) | undefined
 }
 
 export interface NodeConnectionInit {
@@ -132,25 +141,30 @@ export class NodeConnection extends AbstractMultiaddrConnection implements NodeE
     if (protocol === IDENTIFY_PROTOCOL) {
       return await this.#send(stream, { bytes: IDENTITY })
     }
-    const bytes = (await lpStream(stream).read()).subarray()
-    await this.#send(
-      stream,
-      protocol === METADATA_PROTOCOL
-        ? { bytes: encodeMetadata({ clusterId: CLUSTER_ID, shards: [0] }) }
-        : this.#init.serve({ connection: this, protocol, bytes, sentAtMs: this.#sentAtMs })
-    )
+    const frames = lpStream(stream)
+    let serve: Answer['next'] = protocol === METADATA_PROTOCOL ? () => METADATA : this.#init.serve
+    while (serve !== undefined) {
+      const bytes = (await frames.read()).subarray()
+      const answer: Answer = serve({ connection: this, protocol, bytes, sentAtMs: this.#sentAtMs })
+      await this.#send(stream, answer)
+      serve = answer.next
+    }
   }
 
-  async #send(stream: Stream, { bytes, exchange }: Answer): Promise<void> {
+  async #send(stream: Stream, { bytes, exchange, next }: Answer): Promise<void> {
     const mark = (): void =>
       this.socket.afterAnswers(() => exchange && (exchange.answeredAtMs ??= performance.now()))
-    stream.send(new Uint8ArrayList(encodeLength(bytes.length), bytes))
+    if (bytes !== undefined) {
+      stream.send(new Uint8ArrayList(encodeLength(bytes.length), bytes))
+    }
     if (stream.writeBufferLength === 0) {
       mark()
     }
-    // A longer answer waits for room in the client's window, or until the client resets the stream.
-    const reset = new Promise((resolve) => stream.addEventListener('close', resolve))
-    await Promise.race([stream.close(), reset]).catch(() => undefined)
-    mark()
+    if (next === undefined) {
+      // A longer answer waits for room in the client's window, or until the client resets the stream.
+      const reset = new Promise((resolve) => stream.addEventListener('close', resolve))
+      await Promise.race([stream.close(), reset]).catch(() => undefined)
+      mark()
+    }
   }
 }

@@ -7,7 +7,7 @@ export const LARGE_BYTES = 16_384
 export const MIN_BYTES_PER_MS = 3
 
 /** `live`: the node pushes a message to a subscriber. */
-export type Service = 'push' | 'store' | 'filter' | 'live'
+export type Service = 'push' | 'store' | 'filter' | 'sync' | 'live'
 
 /** One websocket, as the link saw it. */
 export interface SocketRecord {

@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000
 /** Something that the app does. `sizes` has the bytes of each message or file. */
 export type Action =
   | { kind: 'push'; sizes: number[]; hasOwnClients: boolean; isRepeated: boolean }
-  | { kind: 'query' | 'last' | 'has' | 'lookup'; sizes: number[] }
+  | { kind: 'query' | 'last' | 'has' | 'lookup' | 'sync'; sizes: number[] }
   | { kind: 'subscribe' | 'upload' | 'outbox' | 'channel'; sizes: number[] }
   | { kind: 'download'; count: number }
 
@@ -123,6 +123,7 @@ function drawAction(random: Random): Action {
       ),
     () => ({ kind: random.pick(['query', 'last']), sizes: history() }),
     () => ({ kind: random.pick(['has', 'lookup']), sizes: history() }),
+    () => ({ kind: 'sync', sizes: history() }),
     () => ({ kind: 'subscribe', sizes: some(4, random.pick([small, small, mixed])) }),
     () => ({ kind: 'subscribe', sizes: [] }),
     () => ({ kind: 'upload', sizes: some(3, () => random.integer(1_000, 700_000)) }),
