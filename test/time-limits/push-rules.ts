@@ -40,7 +40,12 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     if (records.steps.some((atMs) => atMs >= fromMs && atMs <= toMs)) {
       continue // Stores sort by the timestamp.
     }
-    const sent = calls.map((call) => records.exchanges.filter((one) => isOwn(one, call)))
+    // Once a node refuses messages for their size, smaller ones pass those that wait.
+    const mayPass = records.exchanges.some(
+      ({ refusedBy, sentAtMs }) => refusedBy === 'bytes' && sentAtMs <= toMs
+    )
+    const ordered = calls.filter(({ payload }) => !mayPass || payload!.bytes < LARGE_BYTES)
+    const sent = ordered.map((call) => records.exchanges.filter((one) => isOwn(one, call)))
     if (new Set(sent.flat().map(({ socket }) => socket.node)).size > 1) {
       continue
     }

@@ -11,6 +11,9 @@ const MAX_WORK_MS = 3_600_000
 /** A dead link takes up to 60 s to notice, and the next dial may be 30 s away. */
 const RECOVERY_MS = 100_000
 
+/** A node that has refused a subscription again and again is left alone for this long. */
+const REFUSED_SUBSCRIPTION_MS = 300_000
+
 export interface Run {
   readonly scenario: Scenario
   readonly records: Records
@@ -71,7 +74,10 @@ async function recover(world: World, app: App): Promise<string[]> {
   link.kbit = Math.max(link.kbit, 1_000) // An outbox may still have a lot to send.
   let waiting = app.watched
   const check = (): boolean => (waiting = waiting.filter((one) => !one.works())).length === 0
-  await world.passUntil(check, RECOVERY_MS, 5_000)
+  const wasRefused = world.network.exchanges.some(
+    (one) => one.service === 'filter' && one.refusedBy
+  )
+  await world.passUntil(check, wasRefused ? REFUSED_SUBSCRIPTION_MS : RECOVERY_MS, 5_000)
 
   const { length } = app.calls
   const acting = Promise.all([
