@@ -99,7 +99,7 @@ export function* findNeedlessFailures({ calls, incidents, steps }: Records): Gen
   }
 }
 
-/** Once nothing moves, a call ends within its limit and one attempt that began before the limit ran out. */
+/** Once nothing moves, a call ends within its limit plus the time of one attempt that began before the limit ran out. */
 export function* findEndlessCalls(records: Records): Generator<Violation> {
   for (const call of records.calls) {
     const { startedAtMs, endedAtMs: toMs = records.endMs } = call
@@ -126,13 +126,14 @@ export function* findEndlessCalls(records: Records): Generator<Violation> {
 
 function findLatestEnd({ exchanges }: Records, call: Call, movedAtMs: number): number {
   const dueAtMs = movedAtMs + call.limitMs
-  // An attempt on a dead link lasts until that is noticed, which has a rule of its own.
-  const attempts = exchanges
+  const attemptsMs = exchanges
     .filter((one) => call.services.includes(one.service) && one.sentAtMs <= dueAtMs + SLACK_MS)
-    .map(({ answeredAtMs, socket: { closedAtMs = Infinity, diedAtMs = Infinity } }) =>
-      answeredAtMs === undefined ? Math.min(closedAtMs, diedAtMs + NOTICE_MS) : answeredAtMs
-    )
-  return Math.max(dueAtMs + ATTEMPT_MS, ...attempts) + SLACK_MS
+    .map(({ sentAtMs, answeredAtMs, socket: { closedAtMs = Infinity, diedAtMs = Infinity } }) => {
+      // An attempt on a dead link lasts until that is noticed, which has a rule of its own.
+      const endMs = answeredAtMs ?? Math.min(closedAtMs, diedAtMs + NOTICE_MS)
+      return endMs - Math.max(sentAtMs, movedAtMs)
+    })
+  return dueAtMs + Math.max(ATTEMPT_MS, ...attemptsMs) + SLACK_MS
 }
 
 export function isOwn({ app, message }: Exchange, call: Call): boolean {

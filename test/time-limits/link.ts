@@ -105,9 +105,7 @@ export class Socket extends EventTarget {
     const data = new Uint8Array(bytes)
     const sentAtMs = performance.now()
     const receive = (): void => this.#nodeEnd?.receive(data, sentAtMs)
-    if (this.record.diedAtMs !== undefined) {
-      this.record.wroteInVainAtMs ??= sentAtMs
-    }
+
     this.#link.up.send(this, { restBytes: data.length, deliver: receive, lose: receive })
   }
 

@@ -20,8 +20,7 @@ export interface SocketRecord {
   kbitAtDeath?: number
   /** When the client closed it. */
   closedAtMs?: number
-  /** When the client first wrote to the dead socket. */
-  wroteInVainAtMs?: number
+
   /** When bytes last moved. */
   movedAtMs: number
   /** When its share of the link was last below {@link MIN_BYTES_PER_MS}. */

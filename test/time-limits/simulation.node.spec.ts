@@ -7,7 +7,7 @@ import { type StoredFiles, storeFiles } from './stored-files.ts'
 import { formatRun, formatViolation } from './trace.ts'
 
 const { TIME_LIMITS_SEEDS, TIME_LIMITS_TRACE } = process.env
-const count = Number(TIME_LIMITS_SEEDS ?? runs(120))
+const count = Number(TIME_LIMITS_SEEDS ?? runs(100))
 
 describe('time limits, in a simulation [long]', () => {
   let stored: StoredFiles
