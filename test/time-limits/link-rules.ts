@@ -19,6 +19,11 @@ const BLUR_MS = 1_000
 /** Allows for the rounding of timers. */
 const SLACK_MS = 50
 
+/** A row of the guide's table, with its time from the death on. */
+type Row = readonly [situation: string, limitMs: number]
+
+const PAGE_ROW: Row = ['during a page of history', 60_000]
+
 /** A dead link is noticed within the time that docs/slow-links.md states. */
 export function* findUnnoticedDeaths(records: Records): Generator<Violation> {
   for (const socket of records.sockets) {
@@ -27,7 +32,13 @@ export function* findUnnoticedDeaths(records: Records): Generator<Violation> {
       continue
     }
     const exchanges = records.exchanges.filter((one) => one.socket === socket)
-    const [situation, limitMs] = findRow(socket, fromMs, exchanges)
+    // After the comparison, a client cannot know whether the node is transferring messages, which are as large as a page.
+    const isSyncing =
+      exchanges.some(({ service, sentAtMs }) => service === 'sync' && sentAtMs < fromMs) &&
+      records.calls.some(
+        ({ name, endedAtMs = Infinity }) => name === 'syncNow' && endedAtMs > fromMs
+      )
+    const [situation, limitMs] = isSyncing ? PAGE_ROW : findRow(socket, fromMs, exchanges)
     if (toMs - fromMs > limitMs + SLACK_MS) {
       const text = `socket ${socket.id} died ${situation}, and was kept for ${toSeconds(toMs - fromMs)} instead of ${toSeconds(limitMs)}`
       yield { rule: `3 unnoticed death ${situation}`, text, fromMs, toMs }
@@ -35,14 +46,13 @@ export function* findUnnoticedDeaths(records: Records): Generator<Violation> {
   }
 }
 
-/** Returns the row of the guide's table, and its time from the death on. */
-function findRow(socket: SocketRecord, diedAtMs: number, exchanges: Exchange[]): [string, number] {
+function findRow(socket: SocketRecord, diedAtMs: number, exchanges: Exchange[]): Row {
   const running = exchanges.filter(
     ({ service, sentAtMs, answeredAtMs = Infinity }) =>
       service !== 'live' && sentAtMs < diedAtMs + BLUR_MS && answeredAtMs > diedAtMs - BLUR_MS
   )
   if (running.some(({ isPage }) => isPage)) {
-    return ['during a page of history', 60_000]
+    return PAGE_ROW
   }
   if (running.some(isUpload)) {
     const measured = exchanges.findLast((one) => isUpload(one) && one.answeredAtMs !== undefined)

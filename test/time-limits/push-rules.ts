@@ -46,7 +46,13 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     )
     const ordered = calls.filter(({ payload }) => !mayPass || payload!.bytes < LARGE_BYTES)
     const sent = ordered.map((call) => records.exchanges.filter((one) => isOwn(one, call)))
-    if (new Set(sent.flat().map(({ socket }) => socket.node)).size > 1) {
+    // No node sees that a push has waited for a node that was dead.
+    const mayHaveMoved =
+      records.nodeCount > 1 &&
+      records.sockets.some(
+        ({ diedAtMs = Infinity, closedAtMs = Infinity }) => diedAtMs <= toMs && closedAtMs >= fromMs
+      )
+    if (mayHaveMoved || new Set(sent.flat().map(({ socket }) => socket.node)).size > 1) {
       continue
     }
     // A message that was refused or lost may get a new timestamp, after later ones have passed it.
