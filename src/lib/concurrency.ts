@@ -108,6 +108,10 @@ export class SharedTask<T> {
     this.#task = task
   }
 
+  get isRunning(): boolean {
+    return this.#callers.size > 0
+  }
+
   /**
    * Starts the task if it is not running, and waits for its result.
    *
@@ -130,7 +134,7 @@ export class SharedTask<T> {
 
   /** Aborts the current run and starts the task again for the callers that wait. */
   restart(): void {
-    if (this.#callers.size === 0) {
+    if (!this.isRunning) {
       return
     }
     this.#run?.abort()

@@ -20,6 +20,9 @@ export interface Work {
   movedAtMs(cutoffMs: number): number
 }
 
+/** How often a deadline that only an allowance holds off looks again, since a refusal ends that. In milliseconds. */
+const RECHECK_MS = 500
+
 // A public call takes only a signal, and so does a component that an app brings. This leads from the signal back to its deadline.
 const OWNER: unique symbol = /* @__PURE__ */ Symbol()
 
@@ -29,7 +32,7 @@ type OwnedSignal = AbortSignal & { [OWNER]?: Deadline }
  * The end of a call, or of one of its steps. It comes when a caller ends, or when the time is up.
  *
  * A default time limit counts from the last useful work of the call, of its steps, or of what it follows. An allowance holds it off too,
- * but only that of a request which began in time: so requests that fail, one after the other, cannot keep a call alive.
+ * but only that of a request which began in time, and of its first repetition: requests that keep failing cannot keep a call alive.
  */
 export class Deadline implements Work {
   aborted = false
@@ -94,7 +97,7 @@ export class Deadline implements Work {
 
   /** When the time is up, unless something moves before. */
   get dueAtMs(): number {
-    return this.#dueAtMs(this.#dueAtMs(-Infinity))
+    return this.#dueAtMs(this.#dueAtMs(this.#dueAtMs(-Infinity)))
   }
 
   movedAtMs(cutoffMs: number): number {
@@ -202,9 +205,11 @@ export class Deadline implements Work {
   /** Work sets no timer. The deadline looks at it only when the time seems to be up. */
   #expireAt(atMs: number, inMs: number, operation: string): void {
     this.#cancel = after(inMs, () => {
-      const { dueAtMs } = this
-      if (dueAtMs > atMs) {
-        this.#expireAt(dueAtMs, dueAtMs - monotonicNow(), operation)
+      const nowMs = Math.max(atMs, monotonicNow())
+      if (this.dueAtMs > nowMs) {
+        const waitMs = Math.max(RECHECK_MS, this.#dueAtMs(-Infinity) - nowMs)
+        const nextMs = Math.min(this.dueAtMs - nowMs, waitMs)
+        this.#expireAt(nowMs + nextMs, nextMs, operation)
       } else {
         this.abort(new TimeoutError(operation, this.#timeoutMs))
       }

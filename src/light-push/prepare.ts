@@ -5,6 +5,7 @@ import type { Deadline } from '../lib/deadline.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../lib/time.ts'
 import { assertMessage, messageHash, type WakuMessage } from '../message/message.ts'
 import { type NetworkConfig, parseContentTopic, toPubsubTopic } from '../message/topics.ts'
+import { LARGE_BYTES } from '../peers/link.ts'
 import { encodeWakuMessage } from '../wire/message.ts'
 import type { LightPushComponents, OutgoingMessage, PushOptions, PushSettings } from './options.ts'
 import { assertProver } from './proof.ts'
@@ -144,7 +145,8 @@ export async function encodeMessage(
       chosen === undefined && status === 'published'
         ? settings.clock.now() - stampedAtMs
         : durationMs
-    return ms > MAX_ARRIVAL_MS && !message.ephemeral
+    const mayBeLink = status === 'published' || message.payload.length >= LARGE_BYTES
+    return ms > MAX_ARRIVAL_MS && mayBeLink && !message.ephemeral
       ? new LimitExceededError(
           `the link may be too slow for this message: sending it took ${Math.round(ms / 1000)} s, and stores drop one that arrives after 20 s`,
           MAX_ARRIVAL_MS

@@ -1,6 +1,6 @@
 import { monotonicNow } from '../lib/clock.ts'
-import { Semaphore } from '../lib/concurrency.ts'
-import type { Deadline } from '../lib/deadline.ts'
+import { Semaphore, SharedTask } from '../lib/concurrency.ts'
+import { type Deadline, delay } from '../lib/deadline.ts'
 import { createPaces, type PaceOf } from '../peers/pace.ts'
 import type { Clock } from '../peers/rate-limit.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
@@ -28,10 +28,13 @@ export class PushQueue {
   /** Nodes that could not be reached since there was last no push. */
   readonly #unreachable = new Set<string>()
   readonly #now: () => number
+  readonly #pause: SharedTask<void>
+  #pauseMs = 0
   #pushes = 0
 
   constructor(clock?: Clock) {
     this.paceOf = createPaces(clock)
+    this.#pause = new SharedTask((signal) => (clock?.sleep ?? delay)(this.#pauseMs, signal))
     this.#now = clock?.now ?? monotonicNow
   }
 
@@ -48,6 +51,20 @@ export class PushQueue {
     const mayPass =
       this.#choosing.isFull && candidates().some((peer) => this.paceOf(peer).letsPass(bytes))
     return (mayPass ? this.#passing : this.#choosing).enter(push)
+  }
+
+  /** True while pushes pause because no node could be reached. */
+  get isPausing(): boolean {
+    return this.#pause.isRunning
+  }
+
+  /** Waits for the end of the pause, or begins one. All pushes share it, so that they keep their order. A pause of 0 ends it. */
+  pause(pauseMs: number, signal: AbortSignal): Promise<void> {
+    this.#pauseMs = pauseMs
+    if (pauseMs === 0) {
+      this.#pause.restart()
+    }
+    return this.#pause.join(signal)
   }
 
   /** Lets the next push go on. Safe to call again. */

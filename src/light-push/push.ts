@@ -23,6 +23,8 @@ type State =
   | { readonly name: 'queued' }
   /** Waits for the network and a connection. */
   | { readonly name: 'connecting'; readonly hasPaused?: boolean }
+  /** Pauses with all other pushes, because no node could be reached. */
+  | { readonly name: 'redialing'; readonly pauseMs: number }
   /** Waits for the prover to be free and ready. */
   | { readonly name: 'proving' }
   /** Picks the next node, a pause, or the end. */
@@ -38,6 +40,7 @@ type State =
   | { readonly name: 'checking'; readonly hasPaused: true }
   | { readonly name: 'done' }
 
+const CONNECTING: State = { name: 'connecting' }
 const DONE: State = { name: 'done' }
 
 /** One call of {@link LightPushClient.push}. Nothing else changes its state. */
@@ -142,9 +145,11 @@ export class Push {
   #step(state: Exclude<State, { name: 'done' }>): State | Promise<State> {
     switch (state.name) {
       case 'queued':
+        return this.#queue()
+      case 'redialing':
         return this.#settings.queue
-          .enter(this.#deadline, this.#draft.payload.length, () => this.#candidates)
-          .then(() => ({ name: 'connecting' }))
+          .pause(state.pauseMs, this.#deadline.signal)
+          .then(() => CONNECTING)
       case 'connecting':
         return this.#connect(state.hasPaused)
       case 'proving':
@@ -183,7 +188,8 @@ export class Push {
         pauseMs < this.#timeLeftMs()
       ) {
         this.#addFailuresOf(error)
-        return { name: 'pausing', pauseMs, next: { name: 'connecting' } }
+        this.#reportPause(pauseMs)
+        return { name: 'redialing', pauseMs }
       }
     } else if (waitUntilMs !== undefined && this.#options.sender === undefined) {
       const pauseMs = Math.max(this.#settings.minBackoffMs, waitUntilMs - this.#settings.now())
@@ -193,6 +199,14 @@ export class Push {
       }
     }
     throw error
+  }
+
+  async #queue(): Promise<State> {
+    const { queue } = this.#settings
+    await queue.enter(this.#deadline, this.#draft.payload.length, () => this.#candidates)
+    return queue.isPausing
+      ? { name: 'redialing', pauseMs: this.#peers.isConnected ? 0 : 1 }
+      : CONNECTING
   }
 
   async #connect(hasPaused: boolean | undefined): Promise<State> {
@@ -372,7 +386,7 @@ export class Push {
     )
     // After a success elsewhere, "unknown" often means that the node has the message already.
     const isKnown = this.#published.aborted && this.#log.at(slot.peer).some(isUnknown)
-    return isPublished || isKnown ? DONE : { name: 'connecting' }
+    return isPublished || isKnown ? DONE : CONNECTING
   }
 
   /**

@@ -18,7 +18,7 @@ const FRAME_MS = 15_000
  * An upload is allowed the time that it needs at a quarter of the measured speed, but at least at this speed, in bytes per millisecond.
  * With the timeout of the ping, the largest usual message gets 28 s: enough if the link falls to 50 kbit/s.
  */
-const MAX_ASSUMED_BYTES_PER_MS = 6.7
+const FAST_BYTES_PER_MS = 6.7
 
 /** From this size on, the link decides how long a transfer takes, and not the round trip. */
 export const LARGE_BYTES = 16_384
@@ -83,10 +83,11 @@ export class Link {
   #largestBytes = 0
   /** The speed that an upload is assumed to have. */
   #bytesPerMs = MIN_BYTES_PER_MS
-  /** When the answers have arrived that nobody waits for any more. */
-  #abandonedAtMs = 0
-  /** A transfer that was given up before the node was heard, as in a page that was frozen. Its answer may still come. */
-  #unheard: Transfer | undefined
+  /** When the node last gave a sign of life, and how many there have been. */
+  #aliveAtMs = 0
+  #signs = 0
+  /** The largest transfer that was given up since the last ping was answered. Its answer may still come. */
+  #abandoned: Transfer | undefined
   #ping: Ping | undefined
   /** Of the fastest ping; 0 until one is answered. */
   #roundTripMs = 0
@@ -111,9 +112,12 @@ export class Link {
 
   /** Until when the answer to the current ping may be stuck behind other bytes. */
   get busyUntilMs(): number {
-    const frames = Array.from(this.#transfers, ({ frameAtMs }) => frameAtMs)
-    const { downloadedAtMs = 0 } = this.#ping ?? {}
-    return Math.max(this.#uploadingUntilMs, downloadedAtMs, this.#abandonedAtMs, ...frames)
+    const frames = [...this.#transfers, this.#abandoned].map((transfer) =>
+      transfer !== undefined && transfer.signsBefore < this.#signs
+        ? this.#aliveAtMs + this.#frameMs(transfer)
+        : 0
+    )
+    return Math.max(this.#uploadingUntilMs, this.#ping?.downloadedAtMs ?? 0, ...frames)
   }
 
   /** Until when the bytes that were sent, before the current ping if there is one, may be on their way without any answer. */
@@ -124,7 +128,7 @@ export class Link {
   }
 
   /** How long the node's next frame may take, in milliseconds. A node may push an upload back to a subscriber before it answers. */
-  frameMs({ isLarge, sentBytes }: Transfer): number {
+  #frameMs({ isLarge, sentBytes }: Transfer): number {
     return isLarge ? LARGE_FRAME_MS : Math.max(FRAME_MS, sentBytes / this.#bytesPerMs)
   }
 
@@ -134,15 +138,13 @@ export class Link {
     if (this.#ping !== undefined) {
       this.#ping.downloadedAtMs = allowFor(bytes, this.#ping.downloadedAtMs)
     }
-    for (const transfer of this.#transfers) {
-      if (transfer.frameAtMs === 0) {
-        transfer.expectFrame() // The node is there, so it may be sending now.
-      }
-    }
-    if (this.#unheard !== undefined) {
-      this.#unheard.expectFrame()
-      this.#abandon(this.#unheard)
-    }
+    this.markAlive()
+  }
+
+  /** Records that the node is there, so that it may begin to send a frame now. */
+  markAlive(): void {
+    this.#aliveAtMs = monotonicNow()
+    this.#signs++
   }
 
   /** Pings the node unless a ping is on its way. */
@@ -155,7 +157,7 @@ export class Link {
     const onAnswer = (): void => {
       this.#roundTripMs = Math.min(this.#roundTripMs || MAX_ROUND_TRIP_MS, monotonicNow() - atMs)
       this.#ping = undefined
-      this.#abandonedAtMs = 0
+      this.#abandoned = undefined
       this.#confirm(sentBytes)
       this.onPing?.()
     }
@@ -172,10 +174,9 @@ export class Link {
     run: (transfer: Transfer) => Promise<T>,
     { isLarge = false, isAlive = false }: Expectation
   ): Promise<T> {
-    const transfer = new Transfer(this, deadline)
-    transfer.isLarge = isLarge
+    const transfer = new Transfer(this, deadline, isLarge, this.#signs)
     if (isAlive) {
-      transfer.expectFrame()
+      this.markAlive()
     }
     const check = (): void => {
       cancel = after(CHECK_MS, check)
@@ -186,11 +187,13 @@ export class Link {
     try {
       return await run(transfer)
     } catch (error) {
-      if (transfer.frameAtMs > 0) {
-        this.#abandon(transfer)
-      } else {
-        this.#unheard = transfer
+      if (
+        this.#abandoned === undefined ||
+        this.#frameMs(transfer) > this.#frameMs(this.#abandoned)
+      ) {
+        this.#abandoned = transfer
       }
+      this.ping() // Its answer ends that allowance.
       throw error
     } finally {
       cancel()
@@ -198,20 +201,11 @@ export class Link {
       if (transfer.receivedBytes > 0) {
         if (transfer.sentBytes >= LARGE_BYTES) {
           const measured = transfer.backlogBytes / (monotonicNow() - transfer.sentAtMs)
-          this.#bytesPerMs = Math.min(
-            MAX_ASSUMED_BYTES_PER_MS,
-            Math.max(MIN_BYTES_PER_MS, measured / 4)
-          )
+          this.#bytesPerMs = Math.min(FAST_BYTES_PER_MS, Math.max(MIN_BYTES_PER_MS, measured / 4))
         }
         this.#confirm(transfer.position)
       }
     }
-  }
-
-  #abandon({ frameAtMs }: Transfer): void {
-    this.#unheard = undefined
-    this.#abandonedAtMs = Math.max(this.#abandonedAtMs, frameAtMs)
-    this.ping() // Its answer ends that allowance.
   }
 
   /** Counts bytes of a transfer that are about to be sent. */
@@ -233,15 +227,10 @@ export class Link {
 
   /** Records that the node has received everything up to a position. */
   #confirm(position: number): void {
-    const nowMs = monotonicNow()
-    for (const transfer of this.#transfers) {
-      if (transfer.position > this.#arrivedBytes && transfer.position <= position) {
-        transfer.expectFrame() // The node may push a message back before it answers.
-      }
-    }
+    this.markAlive()
     this.#arrivedBytes = Math.max(this.#arrivedBytes, position)
     const restMs = (this.#sentBytes - this.#arrivedBytes) / MIN_BYTES_PER_MS
-    this.#uploadedAtMs = Math.min(this.#uploadedAtMs, nowMs + restMs)
+    this.#uploadedAtMs = Math.min(this.#uploadedAtMs, monotonicNow() + restMs)
   }
 
   #check(transfer: Transfer): void {
@@ -264,10 +253,10 @@ export class Link {
 export class Transfer {
   /** The number of bytes that the link had sent after the last of this transfer. */
   position = 0
-  /** When the node's next frame has arrived at the latest; 0 while nothing shows that the node is there. */
-  frameAtMs = 0
   /** True if the node may send a large frame. */
-  isLarge = false
+  readonly isLarge: boolean
+  /** The link's signs of life when the transfer began. Only a later one shows that the node may be answering. */
+  readonly signsBefore: number
   sentBytes = 0
   sentAtMs = 0
   /** How many bytes were on their way when this transfer had sent its last. */
@@ -284,7 +273,9 @@ export class Transfer {
   /** Until when the received bytes are ahead of the lowest rate. */
   #downloadedAtMs: number | undefined
 
-  constructor(link: Link, deadline: Deadline) {
+  constructor(link: Link, deadline: Deadline, isLarge: boolean, signsBefore: number) {
+    this.isLarge = isLarge
+    this.signsBefore = signsBefore
     this.#link = link
     this.#deadline = deadline
   }
@@ -309,15 +300,10 @@ export class Transfer {
     this.receivingMs = nowMs - this.#receivedAtMs
     if (this.#downloadedAtMs > nowMs + PING_PAUSE_MS) {
       this.#movedAtMs = nowMs
-      this.expectFrame()
+      this.#link.markAlive()
       this.isSlow ||= this.receivingMs > PING_PAUSE_MS
       this.#deadline.renew()
     }
-  }
-
-  /** Allows for a frame that the node may begin to send now. */
-  expectFrame(): void {
-    this.frameAtMs = monotonicNow() + this.#link.frameMs(this)
   }
 
   /** Holds off the deadline, because the link is busy. */

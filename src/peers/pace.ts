@@ -1,6 +1,6 @@
 import { hasErrorCode, LimitExceededError } from '../errors.ts'
 import { monotonicNow, toMonotonic } from '../lib/clock.ts'
-import { type Caller, Deadline, delay, type Work } from '../lib/deadline.ts'
+import { type Caller, Deadline, delay } from '../lib/deadline.ts'
 import { isRateLimit } from '../lib/verdict.ts'
 import { LARGE_BYTES } from './link.ts'
 import { type Clock, RateLimit } from './rate-limit.ts'
@@ -72,7 +72,7 @@ export function takePlace(): number {
  * The queue of requests to one node for one service. Lets a request start when the node's rate limit allows it, and the link has
  * room for its bytes. The work of the requests ahead counts for those that wait.
  */
-export class Pace implements Work {
+export class Pace {
   /** What the link has carried when it last held a request up, or more recently, in bytes per millisecond. */
   bytesPerMs = Infinity
   readonly #maxRunning: number
@@ -87,7 +87,8 @@ export class Pace implements Work {
   #bestBytesPerMs = FIRST_BYTES_PER_MS
   /** The smallest request that the node has refused since it began to, or 0 if that says nothing. */
   #refusedBytes = 0
-  #movedAtMs = -Infinity
+  /** The last useful work of the requests that have ended. */
+  #workedAtMs = -Infinity
   #renewedAtMs = -Infinity
 
   constructor(maxRunning: number, maxWaiting: number, clock?: Partial<Clock>) {
@@ -126,9 +127,9 @@ export class Pace implements Work {
     return 2 * bytes < this.#refusedBytes
   }
 
-  movedAtMs(cutoffMs: number): number {
+  #movedAtMs(cutoffMs: number): number {
     const times = Array.from(this.#running.values(), (one) => one.deadline?.movedAtMs(cutoffMs))
-    return Math.max(this.#movedAtMs, ...times.filter((atMs) => atMs !== undefined))
+    return Math.max(this.#workedAtMs, ...times.filter((atMs) => atMs !== undefined))
   }
 
   /**
@@ -147,7 +148,10 @@ export class Pace implements Work {
     if (queue.length >= this.#maxWaiting) {
       throw new LimitExceededError('too many tasks are waiting', this.#maxWaiting)
     }
-    const deadline = new Deadline([caller]).follow(this)
+    const deadline = new Deadline([caller])
+    // It must not keep the allowance of a request that the node may still refuse.
+    const isWaiting = (): boolean => request.deadline === deadline && !deadline.aborted
+    deadline.follow({ movedAtMs: (ms) => this.#movedAtMs(isWaiting() ? ms : -Infinity) })
     const turn = Promise.withResolvers<Turn>()
     Object.assign(request, { deadline, turn })
     queue.splice(queue.findLastIndex((other) => other.place <= place) + 1, 0, request)
@@ -275,10 +279,7 @@ export class Pace implements Work {
       cancel: () => {
         request.deadline?.close()
         if (this.#running.delete(turn)) {
-          this.#movedAtMs = Math.max(
-            this.#movedAtMs,
-            request.deadline?.movedAtMs(-Infinity) ?? -Infinity
-          )
+          this.#keepWork(request.deadline)
           this.#runningBytes -= bytes
           this.#admit()
         }
@@ -292,6 +293,15 @@ export class Pace implements Work {
     this.#running.set(turn, request)
     this.#runningBytes += bytes
     return turn
+  }
+
+  /** Leaves the work of a request to those that wait, and its allowance too if the node has not answered. */
+  #keepWork(deadline: Deadline | undefined): void {
+    const workedAtMs = deadline?.movedAtMs(-Infinity) ?? -Infinity
+    this.#workedAtMs = Math.max(this.#workedAtMs, workedAtMs)
+    if (deadline !== undefined && deadline.movedAtMs(Infinity) > workedAtMs) {
+      this.#queue.forEach((waiting) => waiting.deadline?.allow())
+    }
   }
 
   /** A request that is refused again and again stays ahead, so the success of those that pass it does not keep it alive. */

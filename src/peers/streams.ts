@@ -73,9 +73,11 @@ export function discardStream(stream: Stream): void {
 
 /** Resets the stream and returns the error to throw. */
 export function failStream(stream: Stream, error: unknown, signal: AbortSignal): unknown {
-  const typed = isWakuLightError(error)
-    ? error
-    : new ConnectionError('the stream broke', { cause: error })
+  // A refusal during a request may be that of the muxer, and says nothing about the node's services.
+  const typed =
+    isWakuLightError(error) && error.code !== 'ERR_UNSUPPORTED'
+      ? error
+      : new ConnectionError('the stream broke', { cause: error })
   stream.abort(typed)
   return signal.aborted ? signal.reason : typed
 }
