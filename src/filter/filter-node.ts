@@ -49,7 +49,7 @@ export function keyOf({ pubsubTopic, contentTopic }: Topic): string {
 }
 
 /** Backoff settings, and the clock and timers, which tests replace. */
-export interface FilterPlatform extends PauseSettings {
+export interface FilterPlatform extends Partial<PauseSettings> {
   /** The clock of all times in a {@link FilterNode}, in milliseconds. It never goes back. */
   readonly now: () => number
   /** Milliseconds since the Unix epoch. */
@@ -232,13 +232,13 @@ export class FilterNode {
   }
 
   async #run(): Promise<void> {
-    const { signal, now, sleep, onChange } = this.#init
+    const { signal, now, onChange } = this.#init
     this.#isIdle = false
     while (!signal.aborted && (this.#wanted.size > 0 || this.held.size > 0)) {
       const { waking } = this.#pauses
       const pauseMs = this.#nextRequestAtMs() - now()
       if (pauseMs > 0) {
-        await sleep(pauseMs, waking).catch(() => undefined) // rejects when woken early
+        await this.#pauses.wait(pauseMs, waking)
         continue
       }
       try {

@@ -1,6 +1,6 @@
 import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
 import { monotonicNowWithSleep, wallNow } from '../lib/clock.ts'
-import { delay, until, withDeadline } from '../lib/deadline.ts'
+import { until, withDeadline } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toPubsubTopic } from '../message/topics.ts'
 import { FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
@@ -28,12 +28,8 @@ export function createSubscribe(
   platform?: Partial<FilterPlatform>
 ): Subscribe {
   components.filterHost.receiver ??= new FilterNodes(components, {
-    minBackoffMs: 1_000,
-    maxBackoffMs: 60_000,
     now: monotonicNowWithSleep,
     wallNow: platform?.now ?? wallNow,
-    random: Math.random,
-    sleep: delay,
     ...platform
   })
   const nodes = components.filterHost.receiver as FilterNodes // set here and nowhere else

@@ -1,4 +1,4 @@
-import { withSignals } from './deadline.ts'
+import { delay, withSignals } from './deadline.ts'
 
 /** How the pause between attempts grows. */
 export interface Backoff {
@@ -31,8 +31,10 @@ export class Pauses {
   readonly #settings: PauseSettings
   #waking = new AbortController()
 
-  constructor(settings: PauseSettings) {
-    this.#settings = settings
+  /** By default, pauses grow from a second to a minute, with jitter. */
+  constructor(settings?: Partial<PauseSettings>) {
+    const backoff = { minBackoffMs: 1_000, maxBackoffMs: 60_000, random: Math.random }
+    this.#settings = { ...backoff, sleep: delay, ...settings }
   }
 
   /** See {@link backoffMs}. */
@@ -51,16 +53,37 @@ export class Pauses {
    * @returns true if `waking` was aborted
    * @throws the signal's own reason
    */
-  async wait(ms: number, waking: AbortSignal | undefined, signal: AbortSignal): Promise<boolean> {
+  async wait(ms: number, waking: AbortSignal | undefined, signal?: AbortSignal): Promise<boolean> {
     try {
       await withSignals([signal, waking], (inner) => this.#settings.sleep(ms, inner))
       return false
     } catch (error) {
-      signal.throwIfAborted()
+      signal?.throwIfAborted()
       if (waking?.aborted !== true) {
         throw error
       }
       return true
+    }
+  }
+
+  /**
+   * Repeats an attempt until it succeeds.
+   *
+   * @param onFailure - throws to give up. It may return a pause that replaces the back-off, in milliseconds
+   * @throws the signal's own reason, or what `onFailure` throws
+   */
+  async retry<T>(
+    attempt: () => Promise<T>,
+    signal: AbortSignal,
+    onFailure?: (error: unknown) => number | undefined
+  ): Promise<T> {
+    for (let failures = 0; ; failures++) {
+      const { waking } = this
+      try {
+        return await attempt()
+      } catch (error) {
+        await this.wait(onFailure?.(error) ?? this.backoffMs(failures), waking, signal)
+      }
     }
   }
 

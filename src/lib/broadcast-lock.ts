@@ -1,6 +1,7 @@
+import { Pauses } from './backoff.ts'
 import { createRequestId } from './bytes.ts'
 import { wallNow } from './clock.ts'
-import { delay, withSignals } from './deadline.ts'
+import { withSignals } from './deadline.ts'
 import { LOCK_LOST, type TabLocks } from './locks.ts'
 
 /** How long other tabs have to answer. */
@@ -45,18 +46,14 @@ export async function requestBroadcastLock<T>(
       changed.abort()
     }
   }
-  const pause = async (ms: number): Promise<void> => {
-    await withSignals([signal, changed.signal], (ended) => delay(ms, ended)).catch(() =>
-      signal?.throwIfAborted()
-    )
-  }
+  const pauses = new Pauses()
   try {
     for (;;) {
       // A tab that takes over outranks the holder. Any other ranks below all earlier claims.
       claim = [steal || missed === MAX_MISSED ? Math.max(wallNow(), highest + 1) : -wallNow(), id]
       changed = new AbortController()
       tabs.postMessage(claim)
-      await pause(ANSWER_MS)
+      await pauses.wait(ANSWER_MS, changed.signal, signal)
       if (!changed.signal.aborted) {
         return await withSignals([changed.signal], () => callback(name))
       }
@@ -64,7 +61,7 @@ export async function requestBroadcastLock<T>(
       for (missed = 0; missed < MAX_MISSED && !changed.signal.aborted; ) {
         missed++
         tabs.postMessage('ping')
-        await pause(PING_INTERVAL_MS)
+        await pauses.wait(PING_INTERVAL_MS, changed.signal, signal)
       }
     }
   } finally {

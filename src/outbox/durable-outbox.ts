@@ -183,7 +183,7 @@ export class DurableOutbox {
   async #close(): Promise<void> {
     this.#closing.abort(new ClosedError('the outbox'))
     const stopping = this.#sending.then(() => this.#components.storage.close())
-    const timeout = this.#settings.sleep(CLOSE_TIMEOUT_MS, this.#ended.signal)
+    const timeout = this.#pauses.wait(CLOSE_TIMEOUT_MS, this.#ended.signal)
     await Promise.race([stopping, timeout]).catch(() => {})
     this.#ended.abort()
     this.#channel?.close()

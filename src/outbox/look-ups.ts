@@ -68,10 +68,10 @@ export class LookUps {
   }
 
   async #gather(batch: readonly OutboxEntry[]): Promise<void> {
-    const { entries, settings, signal } = this.#session
+    const { entries, pauses, signal } = this.#session
     const count = entries.unfinished().length
     for (let ms = 0; count > FEW_ENTRIES && ms < MAX_GATHER_MS; ms += GATHER_MS) {
-      await settings.sleep(GATHER_MS, signal)
+      await pauses.wait(GATHER_MS, undefined, signal)
       // A message without an answer can only be repeated for a short time.
       const isUrgent = batch.some(({ state }) => state === 'sending')
       if (isUrgent || batch.length >= Math.min(BATCH_SIZE, entries.unfinished().length)) {

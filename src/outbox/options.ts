@@ -1,9 +1,9 @@
 import type { Archive } from '../archive/archive.ts'
 import { InvalidArgumentError } from '../errors.ts'
+import type { PauseSettings } from '../lib/backoff.ts'
 import { requestBroadcastLock } from '../lib/broadcast-lock.ts'
 import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
 import { wallNow } from '../lib/clock.ts'
-import { delay } from '../lib/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
 import type { Locks } from '../lib/locks.ts'
 import type { LightPushClient } from '../light-push/light-push-client.ts'
@@ -97,9 +97,7 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
 }
 
 /** Dependencies that tests replace. */
-export interface OutboxPlatform {
-  readonly random: () => number
-  readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
+export interface OutboxPlatform extends Partial<Pick<PauseSettings, 'random' | 'sleep'>> {
   /** What `clock` subtracts from the device's clock, if that is an estimate. */
   readonly skewMs: () => number
   readonly onClockChange?: typeof onClockChange | undefined
@@ -168,8 +166,6 @@ export function createSettings(
     maxMessageBytes: components.lightPush.maxMessageBytes ?? DEFAULT_MAX_MESSAGE_BYTES,
     maxUnordered: options.maxConcurrent === undefined ? MAX_UNORDERED : undefined,
     ...definedOnly(options),
-    random: Math.random,
-    sleep: delay,
     skewMs: () => 0,
     onClockChange: platform.sleep ? undefined : onClockChange, // Simulated time jumps all the time.
     createChannel: globalThis.BroadcastChannel && openChannel,

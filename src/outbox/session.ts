@@ -89,14 +89,7 @@ export async function saveEntry(
   entry: OutboxEntry,
   change: EntryChange
 ): Promise<OutboxEntry> {
-  const { pauses, lost } = session
-  for (let failures = 0; ; failures++) {
-    try {
-      return await writeEntry(session, entry, change)
-    } catch {
-      await pauses.wait(pauses.backoffMs(failures), pauses.waking, lost)
-    }
-  }
+  return await session.pauses.retry(() => writeEntry(session, entry, change), session.lost)
 }
 
 /** Saves the final state of an entry, and removes the oldest finished entries if there are too many. */

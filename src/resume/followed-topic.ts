@@ -180,23 +180,18 @@ export class FollowedTopic {
     onOnline(() => pauses.wake(), signal)
     const removeListener = node?.onConnectionChange?.(({ connected }) => connected && pauses.wake())
     const receive = (message: StoredMessage): void => this.#receive(message, signal)
+    const subscribe = async (): Promise<FilterSubscription> =>
+      await filter.subscribe({ contentTopics, pubsubTopic }, receive, { signal })
+    this.isSubscribing = true
     try {
-      for (let failures = 0; ; failures++) {
-        const { waking } = pauses
-        let pauseMs: number
-        this.isSubscribing = failures === 0
-        try {
-          return await filter.subscribe({ contentTopics, pubsubTopic }, receive, { signal })
-        } catch (error) {
-          const reason = isFatal(error) ? toPeerError(error, signal) : (error as Error)
-          this.#setError(store === undefined ? reason : this.#error)
-          pauseMs = judge(error) === 'login' ? REFUSAL_RETRY_MS : pauses.backoffMs(failures)
-        } finally {
-          this.isSubscribing = false
-        }
-        await pauses.wait(pauseMs, waking, signal)
-      }
+      return await pauses.retry(subscribe, signal, (error) => {
+        this.isSubscribing = false
+        const reason = isFatal(error) ? toPeerError(error, signal) : (error as Error)
+        this.#setError(store === undefined ? reason : this.#error)
+        return judge(error) === 'login' ? REFUSAL_RETRY_MS : undefined
+      })
     } finally {
+      this.isSubscribing = false
       removeListener?.()
     }
   }

@@ -189,5 +189,5 @@ export function toSettings(components: ResumeComponents, given: ResumeOptions): 
 
 /** Creates the pauses of a loop. */
 export function createPauses({ random, sleep, pause = sleep }: ResumeSettings): Pauses {
-  return new Pauses({ minBackoffMs: 1_000, maxBackoffMs: 60_000, random, sleep: pause })
+  return new Pauses({ random, sleep: pause })
 }

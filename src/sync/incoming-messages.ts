@@ -62,7 +62,7 @@ export class IncomingMessages {
     this.emit = emit
     this.#init = init
     this.#matches = filterMatcher(settings)
-    this.#pauses = new Pauses({ ...settings, minBackoffMs: 0 })
+    this.#pauses = new Pauses(settings)
   }
 
   /** Hashes of the missing messages. */

@@ -8,7 +8,7 @@ import {
   definedOnly
 } from '../lib/checks.ts'
 import { toMonotonic, wallNow } from '../lib/clock.ts'
-import { delay, withDeadline } from '../lib/deadline.ts'
+import { withDeadline } from '../lib/deadline.ts'
 import type { Locks } from '../lib/locks.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { warnAboutTopic } from '../message/topics.ts'
@@ -152,7 +152,7 @@ export interface SyncPlatform {
   readonly monotonicNow: () => number
   /** Returns a number from 0 to 1. */
   readonly random: () => number
-  readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
+  readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
   /** Without locks, every tab syncs. */
   readonly locks: Locks | undefined
   readonly visibility: PageVisibility | undefined
@@ -199,7 +199,6 @@ export function toSyncSettings(options: SyncOptions = {}, node?: SyncNode): Sync
     now: wallNow,
     monotonicNow: toMonotonic(platform?.now),
     random: Math.random,
-    sleep: delay,
     locks: globalThis.navigator?.locks,
     visibility: globalThis.document,
     ...platform

@@ -30,7 +30,7 @@ export class Scheduler {
     const { settings } = context
     this.#context = context
     this.#backoff = new PeerBackoff(settings)
-    this.#pauses = new Pauses({ ...settings, minBackoffMs: settings.intervalMs })
+    this.#pauses = new Pauses(settings)
   }
 
   /**

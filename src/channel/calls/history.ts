@@ -1,6 +1,6 @@
 import { MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
 import { LimitExceededError } from '../../errors.ts'
-import { backoffMs } from '../../lib/backoff.ts'
+import { Pauses } from '../../lib/backoff.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
@@ -16,7 +16,7 @@ import type { View } from '../view/view.ts'
 const MAX_EMPTY_REQUESTS = 5
 const MAX_REQUEST_MESSAGES = 1_000
 const LOAD_TIMEOUT_MS = 30_000
-const BACKOFF = { minBackoffMs: 1_000, maxBackoffMs: 10_000, random: (): number => Math.random() }
+const MAX_BACKOFF_MS = 10_000
 
 type Loaded = 'more' | 'end' | 'offline'
 
@@ -159,7 +159,7 @@ export class History<T> {
         .catch(stores.report)
       tabs.emit({ type: 'needs' })
       await this.#loadLacking(signal, Infinity)
-      await delay(BACKOFF.maxBackoffMs, signal)
+      await delay(MAX_BACKOFF_MS, signal)
       await until(tabs, () => this.error === undefined && this.#isLacking, signal)
     }
   }
@@ -183,17 +183,15 @@ export class History<T> {
     isFinal?: (error: unknown) => boolean
   ): Promise<unknown> {
     const endMs = monotonicNow() + patienceMs
-    for (let failures = 0; ; failures++) {
-      try {
-        const result = await request()
-        await this.#feed.update()
-        return result
-      } catch (error) {
-        if (monotonicNow() >= endMs || isFinal?.(error)) {
-          throw error
-        }
-        await delay(backoffMs(BACKOFF, failures), signal)
-      }
+    const attempt = async (): Promise<unknown> => {
+      const result = await request()
+      await this.#feed.update()
+      return result
     }
+    return await new Pauses({ maxBackoffMs: MAX_BACKOFF_MS }).retry(attempt, signal, (error) => {
+      if (monotonicNow() >= endMs || isFinal?.(error)) {
+        throw error
+      }
+    })
   }
 }

@@ -3,7 +3,7 @@ import { createSubscribe, type Subscribe } from '../../filter/subscribe.ts'
 import { Pauses } from '../../lib/backoff.ts'
 import { assertMethod } from '../../lib/checks.ts'
 import { wallNow } from '../../lib/clock.ts'
-import { delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
+import { until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { judge } from '../../lib/verdict.ts'
@@ -43,12 +43,7 @@ interface Clients {
 export class Connection implements LeaderWork {
   readonly #components: ConnectionComponents
   readonly #settings: ConnectionSettings
-  readonly #pauses = new Pauses({
-    minBackoffMs: 1_000,
-    maxBackoffMs: 60_000,
-    random: Math.random,
-    sleep: delay
-  })
+  readonly #pauses = new Pauses()
   readonly #changes = new Listeners<void>()
   readonly #nodeStates = new Listeners<NodeState>()
   readonly #following: Following

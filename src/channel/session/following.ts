@@ -1,6 +1,6 @@
 import { type Need, runRetention } from '../../archive/retention.ts'
 import { Pauses } from '../../lib/backoff.ts'
-import { delay, withSignals } from '../../lib/deadline.ts'
+import { withSignals } from '../../lib/deadline.ts'
 import type { StoreContext } from '../../resume/context.ts'
 import { createFollower, type Follower } from '../../resume/follower.ts'
 import type { ResumeOptions } from '../../resume/options.ts'
@@ -39,12 +39,7 @@ export class Following {
   readonly #settings: FollowingSettings
   readonly #needs: Needs
   readonly #onChange: () => void
-  readonly #pauses = new Pauses({
-    minBackoffMs: 0,
-    maxBackoffMs: 0,
-    random: Math.random,
-    sleep: delay
-  })
+  readonly #pauses = new Pauses()
   #topics: readonly Topic[] = []
 
   constructor(components: FollowingComponents, settings: FollowingSettings, onChange: () => void) {
@@ -130,11 +125,7 @@ export class Following {
         return await follower.loadOlder(topic, ...others)
       }
     }
-    const failed = new AbortController()
-    await Promise.all([
-      follower.run(signal).finally(() => failed.abort()),
-      this.#updateTopics(follower, AbortSignal.any([signal, failed.signal])).catch(() => {})
-    ])
+    await Promise.all([follower.run(signal), this.#updateTopics(follower, signal).catch(() => {})])
   }
 
   /** Keeps the follower on the topics that are open in any tab. */

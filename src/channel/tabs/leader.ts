@@ -1,4 +1,5 @@
-import { delay, withSignals } from '../../lib/deadline.ts'
+import { Pauses } from '../../lib/backoff.ts'
+import { delay } from '../../lib/deadline.ts'
 import { isHidden, onOnline } from '../../lib/listeners.ts'
 import { requestLock, type TabLocks } from '../../lib/locks.ts'
 
@@ -68,8 +69,8 @@ async function detectFrozenLeader(
   { ping, answers, storageMs }: ElectionInit,
   signal: AbortSignal
 ): Promise<void> {
-  let visible = new AbortController()
-  onOnline(() => visible.abort(), signal)
+  const pauses = new Pauses()
+  onOnline(() => pauses.wake(), signal)
   // The leader answers through the same storage. If that is slow, the tabs would otherwise take the lead from each other for ever.
   const maxMissed = (): number =>
     (isHidden() ? MAX_MISSED_WHILE_HIDDEN : MAX_MISSED) +
@@ -80,10 +81,7 @@ async function detectFrozenLeader(
     await delay(ANSWER_TIMEOUT_MS, signal)
     missed = answers() === before ? missed + 1 : 0
     if (missed === 0) {
-      visible = new AbortController()
-      await withSignals([signal, visible.signal], (ended) => delay(PING_INTERVAL_MS, ended)).catch(
-        () => signal.throwIfAborted()
-      )
+      await pauses.wait(PING_INTERVAL_MS, pauses.waking, signal)
     }
   }
 }
