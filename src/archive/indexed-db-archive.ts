@@ -9,6 +9,7 @@ import { Listeners, report } from '../lib/listeners.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import type { Archive, ArchiveCallOptions, ArchivedMessage, PutOptions } from './archive.ts'
+import { ArchiveListeners } from './archive-listeners.ts'
 import type { ArrivalEvent, Receipt } from './channel-archive.ts'
 import { fromChunk } from './chunk.ts'
 import {
@@ -158,8 +159,7 @@ function toStore(
   keeper: ReceiptKeeper | undefined
 ): ArchiveStore {
   const arrivals: ArchiveStore['arrivals'] = new Listeners()
-  const addListeners = new Listeners<readonly ArchivedMessage[]>()
-  const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
+  const listeners = new ArchiveListeners()
   const puts = new GroupCommit(commit)
   /**
    * Hashes that the last `has` saw confirmed, because a comparison confirms them next. That changes nothing unless they were removed and
@@ -170,8 +170,7 @@ function toStore(
 
   const release = (): void => {
     channel.close()
-    addListeners.clear()
-    confirmListeners.clear()
+    listeners.clear()
     arrivals.clear()
     connection.close().catch(() => {})
   }
@@ -211,8 +210,8 @@ function toStore(
       } satisfies Notice)
       const messages = added.flatMap(fromChunk).sort(compareMessages)
       announce(receipts, byTopic(messages))
-      notify(addListeners, messages)
-      notify(confirmListeners, confirmed)
+      listeners.added.emit(messages)
+      listeners.confirmed.emit(confirmed.toSorted(compareMessages))
     }
     return new Set(added.flatMap(({ hashes }) => hashes))
   }
@@ -229,18 +228,13 @@ function toStore(
     { added, confirmed, receipts }: Notice
   ): Promise<void> {
     announce(receipts)
-    if (addListeners.size > 0) {
-      notify(
-        addListeners,
-        (await readChunks(storeOf(database, 'chunks'), added)).flatMap(fromChunk)
-      )
+    if (listeners.added.size > 0) {
+      const chunks = await readChunks(storeOf(database, 'chunks'), added)
+      listeners.added.emit(chunks.flatMap(fromChunk).sort(compareMessages))
     }
-    if (confirmListeners.size > 0 && confirmed.length > 0) {
+    if (listeners.confirmed.size > 0 && confirmed.length > 0) {
       const messages = await readMessages(database, confirmed)
-      notify(
-        confirmListeners,
-        messages.filter((message) => message !== undefined)
-      )
+      listeners.confirmed.emit(messages.filter((one) => one !== undefined).sort(compareMessages))
     }
   }
 
@@ -291,27 +285,11 @@ function toStore(
     async setMark(key, value, options) {
       await putMany([], { ...options, marks: { [key]: value } })
     },
-    onAdd(listener) {
-      assertUsable()
-      return addListeners.add(listener)
-    },
-    onConfirm(listener) {
-      assertUsable()
-      return confirmListeners.add(listener)
-    },
+    ...listeners.toMethods(assertUsable),
     async close() {
       closing ??= puts.idle().then(() => ended.abort(new ClosedError('the archive')))
       await closing
     }
   }
   return { archive, runner, arrivals }
-}
-
-function notify(
-  listeners: Listeners<readonly ArchivedMessage[]>,
-  messages: readonly ArchivedMessage[]
-): void {
-  if (messages.length > 0) {
-    listeners.emit(messages.toSorted(compareMessages))
-  }
 }

@@ -1,6 +1,5 @@
 import { ClosedError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
-import { Listeners } from '../lib/listeners.ts'
 import { partitionPoint } from '../lib/partition-point.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
@@ -11,6 +10,7 @@ import type {
   ArchivePosition,
   Coverage
 } from './archive.ts'
+import { ArchiveListeners } from './archive-listeners.ts'
 import { addEarlierMethods, type EarlierArchiveMethods } from './deprecated.ts'
 import {
   cutCoverage,
@@ -50,8 +50,7 @@ export interface MemoryStore {
 
 /** @param admit - is asked whether to store each new message */
 export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean): MemoryStore {
-  const addListeners = new Listeners<readonly ArchivedMessage[]>()
-  const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
+  const listeners = new ArchiveListeners()
   const byHash = new Map<string, ArchivedMessage>()
   const marks = new Map<string, unknown>()
   let coverage = new Map<string, Coverage>()
@@ -136,12 +135,8 @@ export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean)
       for (const [key, value] of input.marks) {
         putValue(marks, key, value)
       }
-      if (entries.length > 0) {
-        addListeners.emit(entries)
-      }
-      if (confirmed.length > 0) {
-        confirmListeners.emit(confirmed)
-      }
+      listeners.added.emit(entries)
+      listeners.confirmed.emit(confirmed)
       return added
     },
     async has(hashes, options) {
@@ -185,18 +180,10 @@ export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean)
         putValue(marks, key, copy)
       }
     },
-    onAdd(listener) {
-      assertUsable()
-      return addListeners.add(listener)
-    },
-    onConfirm(listener) {
-      assertUsable()
-      return confirmListeners.add(listener)
-    },
+    ...listeners.toMethods(assertUsable),
     async close() {
       isClosed = true
-      addListeners.clear()
-      confirmListeners.clear()
+      listeners.clear()
       byHash.clear()
       marks.clear()
       coverage.clear()

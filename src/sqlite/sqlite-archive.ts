@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import type { ArchiveCallOptions, ArchivedMessage } from '../archive/archive.ts'
+import { ArchiveListeners } from '../archive/archive-listeners.ts'
 import type { ChannelArchive, ChannelArchiveInit, Receipt } from '../archive/channel-archive.ts'
 import { GroupCommit } from '../archive/group-commit.ts'
 import {
@@ -32,8 +33,7 @@ export function createSqliteArchive(
   file: SqliteFile,
   { identify }: ChannelArchiveInit
 ): ChannelArchive {
-  const addListeners = new Listeners<readonly ArchivedMessage[]>()
-  const confirmListeners = new Listeners<readonly ArchivedMessage[]>()
+  const listeners = new ArchiveListeners()
   const arrivals = new Listeners<[string, Receipt[]]>()
   let closing: Promise<void> | undefined
 
@@ -43,12 +43,8 @@ export function createSqliteArchive(
     for (const topic of byTopic(receipts)) {
       arrivals.emit(topic)
     }
-    if (added.length > 0) {
-      addListeners.emit(added)
-    }
-    if (confirmed.length > 0) {
-      confirmListeners.emit(confirmed)
-    }
+    listeners.added.emit(added)
+    listeners.confirmed.emit(confirmed)
     return new Set(added.map(({ messageHash }) => messageHash))
   })
 
@@ -104,14 +100,7 @@ export function createSqliteArchive(
     lastSeq: async (topic) => use().get<number>('last_seqs', topic) ?? 0,
     updateReceipts: async (...args) => use().change(() => updateReceipts(file, ...args)),
     scrub: async () => use().scrub(),
-    onAdd(listener) {
-      use()
-      return addListeners.add(listener)
-    },
-    onConfirm(listener) {
-      use()
-      return confirmListeners.add(listener)
-    },
+    ...listeners.toMethods(use),
     onArrival: (listener) => arrivals.add((event) => listener(...event)),
     async close() {
       closing ??= puts.idle().then(() => file.close())
