@@ -7,7 +7,7 @@ import { isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { type StoreContext, toQuery } from './context.ts'
 import type { Part } from './scope.ts'
-import { type NodeRequest } from './store-nodes.ts'
+import { type NodeRequest, reportAnswer } from './store-nodes.ts'
 
 /** Hashes in one look-up; more would take several requests. */
 const MAX_LOOKUP_HASHES = 99
@@ -104,7 +104,7 @@ export async function compare(
   parts: readonly Part[],
   request: NodeRequest
 ): Promise<ReadonlyMap<string, boolean>> {
-  const { store, updater, nodes, settings } = context
+  const { store, updater, settings } = context
   const query = toQuery(context, parts)
   const listed = new Map<string, boolean>()
   // A node that is new has no history, and another one may have more than can be kept.
@@ -113,7 +113,7 @@ export async function compare(
     .map((part) => ({ ...part, times: [] as bigint[] }))
   const direction = limited.length > 0 ? 'backward' : 'forward'
   const list = (messages: readonly { messageHash: Uint8Array }[], isAdded: boolean): void => {
-    nodes.heard(request)
+    reportAnswer(request)
     for (const { messageHash } of messages) {
       listed.set(toHex(messageHash), isAdded)
     }
@@ -147,7 +147,7 @@ export async function compare(
           }
         }
       }
-      nodes.heard(request)
+      reportAnswer(request)
       await fetchMissing(context, hashes, put, request)
       return listed
     } catch (error) {

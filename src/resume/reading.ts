@@ -3,7 +3,7 @@ import { earlier, isWithin, later } from '../lib/ranges.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { type StoreContext, toQuery } from './context.ts'
 import { NO_END, type Part, type Scope } from './scope.ts'
-import type { NodeRequest } from './store-nodes.ts'
+import { type NodeRequest, reportAnswer } from './store-nodes.ts'
 import type { Compared } from './updater.ts'
 
 /** A topic's share of a walk with others. Then it continues alone, so that it does not delay them. */
@@ -145,7 +145,7 @@ export async function read(
   request: NodeRequest,
   mustYield?: () => boolean
 ): Promise<void> {
-  const { store, time, updater, nodes } = context
+  const { store, time, updater } = context
   const isForward = direction === 'forward'
   let open = wanted.filter(({ from, to }) => from < to)
   if (open.length === 0) {
@@ -157,7 +157,7 @@ export async function read(
   /** Messages whose timestamp the next page may share. Stored again with that page, because they may have been pruned meanwhile. */
   let edge: readonly StoredMessage[] = []
   for await (const page of store.queryPages(toQuery(context, open), { direction, ...request })) {
-    nodes.heard(request)
+    reportAnswer(request)
     propagated = later(propagated, time.observe(page.messages))
     const isLast = page.completeness !== 'more'
     const passed = {

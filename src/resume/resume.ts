@@ -1,6 +1,6 @@
 import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
 import { assertInteger } from '../lib/checks.ts'
-import { delay, withDeadline, withSignals } from '../lib/deadline.ts'
+import { Deadline, delay, withDeadline } from '../lib/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
 import { requestLock } from '../lib/locks.ts'
 import type { TimeRange } from '../lib/ranges.ts'
@@ -159,21 +159,20 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
     Object.assign(this.#context.settings, upgradeFollowOptions(options, this.#settings))
     const { name, locks } = this.#context.settings
     const scope = `waku-light/resume/${name}/${this.#topic.scope.name}`
-    const stopped = signal ?? new AbortController().signal
     if (name !== undefined) {
       this.#state.joinTabs(scope)
     }
+    const following = new Deadline([signal])
     try {
-      return await withSignals([signal], (ended) =>
+      return await following.run(({ signal: ended }) =>
         requestLock(name === undefined ? undefined : locks, scope, { signal: ended }, async () => {
           this.#state.isFollowing = true
-          await this.observeFollow({ onProgress }, this.#state, stopped, () =>
-            this.#follow(stopped)
-          )
-          throw stopped.reason
+          await this.observeFollow({ onProgress }, this.#state, ended, () => this.#follow(ended))
+          throw ended.reason
         })
       )
     } finally {
+      following.abort() // Ends the other loops if one has failed.
       this.#state.set({ status: 'offline', clockSkewMs: this.#context.skew.ms })
       this.#state.leaveTabs()
     }
@@ -214,20 +213,14 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
     return this.#group
   }
 
-  async #follow(outer: AbortSignal): Promise<void> {
-    const ended = new AbortController()
-    const signal = AbortSignal.any([outer, ended.signal])
-    try {
-      await this.#context.updater.load(this.#topic.scope, signal)
-      const { gaps, checkedUntil } = this.#topic.state
-      this.#state.set({ status: 'offline', gaps, checkedUntil }) // The tab that followed before may have crashed.
-      await Promise.all([
-        this.#topic.listen(signal),
-        this.#group?.follow(signal),
-        delay(Infinity, signal)
-      ])
-    } finally {
-      ended.abort()
-    }
+  async #follow(signal: AbortSignal): Promise<void> {
+    await this.#context.updater.load(this.#topic.scope, signal)
+    const { gaps, checkedUntil } = this.#topic.state
+    this.#state.set({ status: 'offline', gaps, checkedUntil }) // The tab that followed before may have crashed.
+    await Promise.all([
+      this.#topic.listen(signal),
+      this.#group?.follow(signal),
+      delay(Infinity, signal)
+    ])
   }
 }

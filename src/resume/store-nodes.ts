@@ -24,8 +24,6 @@ export class StoreNodes {
   readonly refusals = new Map<string | undefined, { error: Error; untilMs: number }>()
   readonly #node: ResumeNode | undefined
   readonly #settings: ResumeSettings
-  /** The running requests whose node has not answered anything since they began. */
-  #unanswered = new Set<NodeRequest>()
   #onForbidden: (() => void) | undefined
 
   constructor(node: ResumeNode | undefined, settings: ResumeSettings) {
@@ -36,18 +34,8 @@ export class StoreNodes {
   /** The same nodes for one group of topics, since a node may forbid only some. */
   forGroup(onForbidden: (() => void) | undefined): StoreNodes {
     const nodes = new StoreNodes(this.#node, this.#settings)
-    nodes.#unanswered = this.#unanswered
     nodes.#onForbidden = onForbidden
     return nodes
-  }
-
-  /** Reports that a node has answered. */
-  heard({ peerId }: NodeRequest): void {
-    for (const request of this.#unanswered) {
-      if (request.peerId === peerId) {
-        this.#unanswered.delete(request)
-      }
-    }
   }
 
   /**
@@ -113,7 +101,6 @@ export class StoreNodes {
       throw refusal.error
     }
     const ended = new Deadline([outer])
-    const request = { peerId, signal: ended.signal }
     const limit = (ms: number, isOver: () => boolean): void => {
       this.#settings.sleep(ms, ended.signal).then(
         () => isOver() && ended.abort(new TimeoutError('resume', ms)),
@@ -122,11 +109,10 @@ export class StoreNodes {
     }
     limit(NODE_TIMEOUT_MS, () => true)
     if (isUrgent) {
-      this.#unanswered.add(request)
-      limit(SILENCE_MS, () => this.#unanswered.has(request) && ended.movedAtMs(Infinity) < 0)
+      limit(SILENCE_MS, () => ended.movedAtMs(Infinity) === -Infinity)
     }
     try {
-      return await ended.run(() => ask(request))
+      return await ended.run(({ signal }) => ask({ peerId, signal }))
     } catch (error) {
       if (judge(error) === 'login') {
         this.refusals.set(peerId, {
@@ -137,10 +123,16 @@ export class StoreNodes {
       }
       throw error
     } finally {
-      this.#unanswered.delete(request)
       ended.abort(outer.reason)
     }
   }
+}
+
+/** Counts an answer as work of its request. A store client that an app brings does not do that. */
+export function reportAnswer({ signal }: NodeRequest): void {
+  const step = new Deadline([signal])
+  step.renew()
+  step.close()
 }
 
 /** Says why no node could be asked. If all forbid it, that is the error. */
