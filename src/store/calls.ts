@@ -2,7 +2,6 @@
 
 import { toHex } from '../lib/bytes.ts'
 import { wallNow } from '../lib/clock.ts'
-import { delay } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { createPaces } from '../peers/pace.ts'
 import type { ServicePeers } from '../peers/service-peers.ts'
@@ -37,7 +36,6 @@ export function createContext(
 ): ClientContext {
   return {
     now: wallNow,
-    sleep: delay,
     ...platform,
     servicePeers,
     paceOf: createPaces(platform),

@@ -6,17 +6,18 @@ import {
   UnsupportedError
 } from '../errors.ts'
 import { monotonicNow } from '../lib/clock.ts'
+import type { HedgedAttempt } from '../lib/hedge.ts'
 import { report } from '../lib/listeners.ts'
 import { isNodeError, isRateLimit } from '../lib/verdict.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import type { LastDelivered, NodePosition, WalkPosition } from './position.ts'
 import type { StoreProtocol } from './protocol-version.ts'
-import { findVersion, type RequestContext, toProtocolIds } from './session.ts'
+import { findVersion, type RequestContext, type StoreSession, toProtocolIds } from './session.ts'
 
 export interface FailuresInit extends RequestContext {
   /** Resolves after a number of milliseconds; rejects when the signal is aborted. */
-  readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
+  readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
   /** Time limit for each page, including retries, in milliseconds. Undefined: the default, which starts again with progress. */
   readonly timeoutMs?: number | undefined
 }
@@ -52,6 +53,15 @@ export class Failures {
     }
     reportFault(this.#init, peer, error)
     report(this.#init.onProgress, { type: 'store:peer-failed', detail: failure })
+  }
+
+  /** Makes a request of a session one attempt of a hedged request, and records its failure. */
+  toAttempt<T>(session: StoreSession, ask: () => Promise<T>, call: AbortSignal): HedgedAttempt<T> {
+    return async (signal, claim) => {
+      session.signal = signal
+      session.onLargePage = claim
+      return await ask().catch((error: unknown) => void this.add(session.peer, error, call))
+    }
   }
 
   /** The errors of one node. */

@@ -107,17 +107,10 @@ async function lookUpBatch(
     const peers = init.servicePeers
       .candidates(toProtocolIds(protocols))
       .filter((peer) => init.peerId === undefined || hasId(peer, init.peerId))
-    const askNext: HedgedAttempt<StoredMessage[]> = async (inner, claim) => {
-      const peer = peers.shift() as ServicePeer
-      const session = new StoreSession(context, peer)
-      session.signal = inner
-      session.onLargePage = claim
-      try {
-        return await request(session, hashes, init.includeData)
-      } catch (error) {
-        failures.add(peer, error, signal)
-        return undefined
-      }
+    const askNext: HedgedAttempt<StoredMessage[]> = (...args) => {
+      const session = new StoreSession(context, peers.shift() as ServicePeer)
+      const ask = (): Promise<StoredMessage[]> => request(session, hashes, init.includeData)
+      return failures.toAttempt(session, ask, signal)(...args)
     }
     const askSecond: typeof askNext = (...args) => {
       mayAskSecond = false

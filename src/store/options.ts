@@ -88,5 +88,5 @@ export interface StorePlatform {
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number
   /** Resolves after a number of milliseconds; rejects when the signal is aborted. */
-  readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
+  readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
 }

@@ -181,20 +181,12 @@ class SerialWalk implements Walk<MessagePage> {
     signal: AbortSignal
   ): Promise<Answer | undefined> {
     const { servicePeers, protocols, sleep } = this.#init
-    const next = async (
-      asked: NodeWalk,
-      inner: AbortSignal,
-      claim: () => void
-    ): Promise<Answer | undefined> => {
-      asked.session.signal = inner
-      asked.session.onLargePage = claim
-      try {
+    const next = (asked: NodeWalk): HedgedAttempt<Answer> => {
+      const ask = async (): Promise<Answer> => {
         const { value } = (await asked.pages.next()) as IteratorYieldResult<NodePage>
         return { walk: asked, page: value }
-      } catch (error) {
-        failures.add(asked.peer, error, signal)
-        return undefined
       }
+      return failures.toAttempt(asked.session, ask, signal)
     }
     const askSecond: HedgedAttempt<Answer> = async (inner, claim) => {
       this.#mayAskSecond = false
@@ -204,19 +196,15 @@ class SerialWalk implements Walk<MessagePage> {
       } catch {
         return undefined
       }
-      return await next(second, inner, claim)
+      return await next(second)(inner, claim)
     }
     const hasSecond =
       this.#mayAskSecond && servicePeers.candidates(toProtocolIds(protocols)).length > 1
-    const answer = await hedge(
-      (...args) => next(walk, ...args),
-      hasSecond ? askSecond : undefined,
-      {
-        signal,
-        sleep,
-        isWeak: ({ page }) => page.messages.length === 0
-      }
-    )
+    const answer = await hedge(next(walk), hasSecond ? askSecond : undefined, {
+      signal,
+      sleep,
+      isWeak: ({ page }) => page.messages.length === 0
+    })
     this.#mayAskSecond &&= answer === undefined
     return answer
   }
