@@ -1,5 +1,5 @@
 import { hasErrorCode, LimitExceededError } from '../errors.ts'
-import { withSignals } from '../lib/deadline.ts'
+import { Deadline } from '../lib/deadline.ts'
 import { causeOf, judge } from '../lib/verdict.ts'
 import type { LookupOptions } from '../store/options.ts'
 import type { StoreProgress } from '../store/page.ts'
@@ -97,7 +97,7 @@ export class Finder {
       timeEnd: (times.at(-1) ?? 0n) + 1n
     }
     const answered = new Set<string>()
-    const flooded = new AbortController()
+    const flooded = new Deadline([this.#transfer.signal])
     // Two nodes may answer at once, and each part comes with a hash and its topics.
     let expectedBytes = 3 * sumBytes(parts)
     let failure: Error | undefined
@@ -117,7 +117,7 @@ export class Finder {
         }
       }
     }
-    await withSignals([this.#transfer.signal, flooded.signal], (signal) =>
+    await flooded.run(({ signal }) =>
       ask(parts, { signal, within, peerId, exceptPeerIds: [...lacking], onProgress }, (part) =>
         missing.delete(part)
       )

@@ -1,4 +1,4 @@
-import { every, monotonicNow } from '../lib/clock.ts'
+import { type Cancel, every, monotonicNow } from '../lib/clock.ts'
 import { toDate } from '../lib/time.ts'
 import { isFinished, type OutboxEntry } from './entry.ts'
 
@@ -7,21 +7,15 @@ const CHECK_INTERVAL_MS = 1_000
 const MIN_CHANGE_MS = 10_000
 
 /** Calls a listener within a second after a clock was set. On some devices, waking from sleep looks the same. */
-export function onClockChange(
-  clock: () => number,
-  listener: () => void,
-  signal: AbortSignal
-): void {
-  signal.throwIfAborted()
+export function onClockChange(clock: () => number, listener: () => void): Cancel {
   let knownMs = clock() - monotonicNow()
-  const cancel = every(CHECK_INTERVAL_MS, () => {
+  return every(CHECK_INTERVAL_MS, () => {
     const offsetMs = clock() - monotonicNow()
     if (Math.abs(offsetMs - knownMs) > MIN_CHANGE_MS) {
       knownMs = offsetMs
       listener()
     }
   })
-  signal.addEventListener('abort', cancel)
 }
 
 /** Whether store nodes may have dropped an entry's message for its timestamp, and the entry is still worth sending. */

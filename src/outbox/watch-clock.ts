@@ -1,3 +1,4 @@
+import type { Cancel } from '../lib/clock.ts'
 import { needsNewTimestamp } from './clock-changes.ts'
 import { isFinished } from './entry.ts'
 import type { OutboxSession } from './session.ts'
@@ -8,18 +9,17 @@ export function watchClock(
   listener: () => void
 ): void {
   const { clock, maxAgeMs } = settings
-  let watching: AbortController | undefined
+  let stop: Cancel | undefined
   const check = (): void => {
     const oldestMs = clock() - maxAgeMs
     if (
       signal.aborted ||
       !entries.list().some((entry) => !isFinished(entry) || needsNewTimestamp(entry, oldestMs))
     ) {
-      watching?.abort()
-      watching = undefined
-    } else if (watching === undefined) {
-      watching = new AbortController()
-      settings.onClockChange?.(clock, listener, watching.signal)
+      stop?.()
+      stop = undefined
+    } else {
+      stop ??= settings.onClockChange?.(clock, listener)
     }
   }
   signal.addEventListener('abort', check)

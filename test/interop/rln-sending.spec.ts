@@ -52,7 +52,7 @@ describe('sending with rate limit proofs', () => {
   async function openOutbox(prover: Prover): Promise<void> {
     outbox = await createOutbox(
       { lightPush, storage: memoryStorage() },
-      { proof: prover, clock: () => nowMs, platform: { onClockChange: () => {} } }
+      { proof: prover, clock: () => nowMs, platform: { onClockChange: undefined } }
     )
   }
 

@@ -73,7 +73,11 @@ for (const role of ['sends', 'does not send']) {
       it(`sends again at once when the clock is corrected after ${minutes} minutes`, async () => {
         const clock = wrongClock(world, 45_000)
         const { promise: noticed, resolve } = Promise.withResolvers<() => void>()
-        const platform = { onClockChange: (_: unknown, listener: () => void) => resolve(listener) }
+        const onClockChange = (_: unknown, listener: () => void) => {
+          resolve(listener)
+          return () => {}
+        }
+        const platform = { onClockChange }
         const outbox = await open({ confirm: 'stored', restamp: true, clock, platform })
         const { id } = await outbox.enqueue(text('one'))
         await world.clock.pass(minutes * 60_000)
@@ -104,17 +108,14 @@ for (const role of ['sends', 'does not send']) {
 
 describe('onClockChange', () => {
   it('notices that a clock was set back', async () => {
-    const ended = new AbortController()
     let offsetMs = 0
-    const noticed = new Promise((resolve) =>
-      onClockChange(
-        () => Date.now() + offsetMs,
-        () => resolve(offsetMs),
-        ended.signal
-      )
+    const { promise: noticed, resolve } = Promise.withResolvers<number>()
+    const stop = onClockChange(
+      () => Date.now() + offsetMs,
+      () => resolve(offsetMs)
     )
     offsetMs = -21_000
     expect(await noticed).to.equal(-21_000)
-    ended.abort()
+    stop()
   })
 })

@@ -4,11 +4,12 @@ import {
   MessageTooLargeError,
   NotStoredError
 } from '../../errors.ts'
+import { Pauses } from '../../lib/backoff.ts'
 import { copyBytes } from '../../lib/bytes.ts'
 import { isBytes } from '../../lib/checks.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
-import { delay, until, withDeadline } from '../../lib/deadline.ts'
+import { until, withDeadline } from '../../lib/deadline.ts'
 import { distinctTimes } from '../../lib/time.ts'
 import type { EncodedContent } from '../../message/codec.ts'
 import { createIdentity } from '../../message/identity.ts'
@@ -160,20 +161,17 @@ export class Sender<T> {
   ): Promise<OutboxEntry> {
     const { outbox, topic, settings, signal } = this.#context
     const options = { id, key, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered, signal }
-    for (;;) {
-      try {
-        return await outbox.enqueue(message, options)
-      } catch (error) {
-        if (
-          !mayWait ||
-          !hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') ||
-          outbox.list().every(isFinished)
-        ) {
-          throw error
-        }
-        await delay(FULL_OUTBOX_MS, signal)
+    const enqueue = (): Promise<OutboxEntry> => outbox.enqueue(message, options)
+    return await new Pauses().retry(enqueue, signal, (error) => {
+      if (
+        mayWait &&
+        hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') &&
+        !outbox.list().every(isFinished)
+      ) {
+        return FULL_OUTBOX_MS
       }
-    }
+      throw error
+    })
   }
 
   #entries(): OutboxEntry[] {

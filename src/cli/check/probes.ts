@@ -4,7 +4,7 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:ht
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { multiaddr } from '@multiformats/multiaddr'
-import { after } from '../../lib/clock.ts'
+import { Deadline } from '../../lib/deadline.ts'
 import { readStream } from '../read-stream.ts'
 
 /** Where a websocket address leads. */
@@ -117,16 +117,10 @@ async function guess<T>(
   signal: AbortSignal,
   probe: (signal: AbortSignal) => Promise<T>
 ): Promise<T | undefined> {
-  const ended = new AbortController()
-  const cancel = after(GUESS_MS, () => ended.abort())
-  try {
-    return await probe(AbortSignal.any([signal, ended.signal]))
-  } catch {
-    return undefined
-  } finally {
-    cancel()
-    ended.abort()
-  }
+  const deadline = Deadline.start('probe', { signal, timeoutMs: GUESS_MS }, GUESS_MS)
+  const found = await deadline.run(() => probe(deadline.signal)).catch(() => undefined)
+  deadline.abort() // closes the probe's sockets
+  return found
 }
 
 /** Finds out what a port speaks. */
