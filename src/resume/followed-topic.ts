@@ -1,6 +1,5 @@
 import type { FilterSubscription } from '../filter/options.ts'
 import type { Pauses } from '../lib/backoff.ts'
-import { delay } from '../lib/deadline.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
 import { addRange, later, type TimeRange } from '../lib/ranges.ts'
 import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
@@ -144,7 +143,7 @@ export class FollowedTopic {
     this.#setError(error)
   }
 
-  /** Subscribes, and stores pushed messages until the signal is aborted. Returns at once if the scope can only be polled. */
+  /** Subscribes, and stores pushed messages until the signal is aborted. Resolves once it has subscribed, or if it can only poll. */
   async listen(signal: AbortSignal): Promise<void> {
     const { filter, settings } = this.#context
     this.#checked = undefined
@@ -159,15 +158,17 @@ export class FollowedTopic {
     }
     this.#subscription = subscription
     const removeListener = subscription.onStateChange(update)
-    update()
-    try {
-      await delay(Infinity, signal)
-    } finally {
+    const close = (): void => {
       removeListener()
       this.#subscription = undefined
       this.#peerIds = []
       subscription.close().catch(() => {}) // Not awaited, because a node may not answer.
     }
+    if (signal.aborted) {
+      return close()
+    }
+    signal.addEventListener('abort', close)
+    update()
   }
 
   async #subscribe(
