@@ -3,6 +3,7 @@ import { ConnectionError, UnsupportedError } from 'waku-light/errors'
 import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import type { SyncProgress } from '../../src/sync/index.ts'
 import type { PageVisibility, SyncPlatform } from '../../src/sync/options.ts'
+import { toSyncSettings } from '../../src/sync/options.ts'
 import { PeerBackoff } from '../../src/sync/scheduler.ts'
 import { encodeSyncPayload } from '../../src/wire/sync.ts'
 import { FakeClock } from '../helpers/fake-clock.ts'
@@ -287,10 +288,12 @@ describe('PeerBackoff', () => {
 
   it('does not extend a pause if the clock is set back', () => {
     let nowMs = 1_000
-    const backoff = new PeerBackoff({ monotonicNow: () => nowMs, intervalMs: 10, maxBackoffMs: 45 })
+    const settings = toSyncSettings({ intervalMs: 10, platform: { now: () => nowMs } })
+    const backoff = new PeerBackoff(settings)
     backoff.recordFailure('peer', new ConnectionError('gone'))
-    expect(backoff.allows('peer')).to.equal(false)
     nowMs = 0
+    expect(backoff.allows('peer')).to.equal(false)
+    nowMs = 10
     expect(backoff.allows('peer')).to.equal(true)
   })
 
