@@ -34,6 +34,8 @@ const impure = [
   { object: 'performance', property: 'now', message: 'Pure folder: take the time as an argument.' }
 ]
 
+const CLOCK = 'Read the time and set timers through lib/clock.ts.'
+
 export default defineConfig(
   {
     ignores: [
@@ -87,9 +89,29 @@ export default defineConfig(
     }
   },
   {
+    files: ['src/**/*.ts'],
+    ignores: ['src/lib/clock.ts'],
+    rules: {
+      'no-restricted-syntax': [
+        'error',
+        ...shapeOfCode,
+        ...[
+          'Identifier[name=/^(setTimeout|setInterval|performance|hrtime)$/]',
+          'MemberExpression[object.name="Date"][property.name="now"]',
+          'MemberExpression[object.name="AbortSignal"][property.name="timeout"]',
+          'NewExpression[callee.name="Date"][arguments.length=0]'
+        ].map((selector) => ({ selector, message: CLOCK }))
+      ]
+    }
+  },
+  {
     files: ['src/message/**/*.ts', 'src/wire/**/*.ts', 'src/sync/engine/**/*.ts'],
     rules: {
       'no-restricted-properties': ['error', ...impure],
+      'no-restricted-imports': [
+        'error',
+        { patterns: [{ group: ['**/clock.ts'], message: 'Pure folder: no clock.' }] }
+      ],
       'no-restricted-globals': [
         'error',
         ...[

@@ -101,7 +101,7 @@ export class Semaphore implements Work {
 /** Runs a task once for all callers that want its result at the same time. Aborts it when the last of them gives up. */
 export class SharedTask<T> {
   readonly #task: (signal: AbortSignal) => Promise<T>
-  readonly #callers = new Set<PromiseWithResolvers<T>>()
+  readonly #callers = new Set<PromiseWithResolvers<T> & { readonly place: number }>()
   #run: Deadline | undefined
 
   constructor(task: (signal: AbortSignal) => Promise<T>) {
@@ -115,11 +115,12 @@ export class SharedTask<T> {
   /**
    * Starts the task if it is not running, and waits for its result.
    *
+   * @param place - callers get the result in this order
    * @throws what the task throws, or the signal's own reason
    */
-  async join(signal: AbortSignal): Promise<T> {
+  async join(signal: AbortSignal, place = 0): Promise<T> {
     signal.throwIfAborted()
-    const caller = Promise.withResolvers<T>()
+    const caller = { ...Promise.withResolvers<T>(), place }
     if (this.#callers.add(caller).size === 1) {
       this.restart()
     }
@@ -143,7 +144,9 @@ export class SharedTask<T> {
     const settle = (outcome: 'resolve' | 'reject') => (value: unknown) => {
       if (!run.aborted) {
         this.#run = undefined
-        this.#callers.forEach((caller) => caller[outcome](value as T))
+        for (const caller of [...this.#callers].sort((a, b) => a.place - b.place)) {
+          caller[outcome](value as T)
+        }
         this.#callers.clear()
       }
     }

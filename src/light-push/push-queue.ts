@@ -59,12 +59,12 @@ export class PushQueue {
   }
 
   /** Waits for the end of the pause, or begins one. All pushes share it, so that they keep their order. A pause of 0 ends it. */
-  pause(pauseMs: number, signal: AbortSignal): Promise<void> {
+  pause(pauseMs: number, place: number, signal: AbortSignal): Promise<void> {
     this.#pauseMs = pauseMs
     if (pauseMs === 0) {
       this.#pause.restart()
     }
-    return this.#pause.join(signal)
+    return this.#pause.join(signal, place)
   }
 
   /** Lets the next push go on. Safe to call again. */

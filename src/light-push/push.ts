@@ -37,10 +37,11 @@ type State =
   | { readonly name: 'sending'; readonly slot: Slot; readonly message: EncodedMessage }
   | { readonly name: 'pausing'; readonly pauseMs: number; readonly next: State }
   /** Asks a store node for a message that may have been sent, before it is sent again. */
-  | { readonly name: 'checking'; readonly hasPaused: true }
+  | { readonly name: 'checking' }
   | { readonly name: 'done' }
 
 const CONNECTING: State = { name: 'connecting' }
+const RECONNECTING: State = { name: 'connecting', hasPaused: true }
 const DONE: State = { name: 'done' }
 
 /** One call of {@link LightPushClient.push}. Nothing else changes its state. */
@@ -148,8 +149,8 @@ export class Push {
         return this.#queue()
       case 'redialing':
         return this.#settings.queue
-          .pause(state.pauseMs, this.#deadline.signal)
-          .then(() => CONNECTING)
+          .pause(state.pauseMs, this.#place, this.#deadline.signal)
+          .then(() => RECONNECTING)
       case 'connecting':
         return this.#connect(state.hasPaused)
       case 'proving':
@@ -188,8 +189,7 @@ export class Push {
         pauseMs < this.#timeLeftMs()
       ) {
         this.#addFailuresOf(error)
-        this.#reportPause(pauseMs)
-        return { name: 'redialing', pauseMs }
+        return this.#redial(pauseMs)
       }
     } else if (waitUntilMs !== undefined && this.#options.sender === undefined) {
       const pauseMs = Math.max(this.#settings.minBackoffMs, waitUntilMs - this.#settings.now())
@@ -261,8 +261,9 @@ export class Push {
       return DONE
     }
     if (mustPause) {
-      const name = attempts.some(isUnknown) ? 'checking' : 'connecting'
-      return { name: 'pausing', pauseMs, next: { name, hasPaused: true } }
+      const next: State = attempts.some(isUnknown) ? { name: 'checking' } : RECONNECTING
+      const isDown = next === RECONNECTING && this.#peers.isConnected === false
+      return isDown ? this.#redial(pauseMs) : { name: 'pausing', pauseMs, next }
     }
     log.waiting.add(peer)
     return { name: 'waiting', peer, hasPaused }
@@ -440,6 +441,11 @@ export class Push {
       .catch(() => this.#deadline.throwIfAborted())
   }
 
+  #redial(pauseMs: number): State {
+    this.#reportPause(pauseMs)
+    return { name: 'redialing', pauseMs }
+  }
+
   #reportPause(pauseMs: number): void {
     report(this.#options.onProgress, { type: 'light-push:pause', detail: { pauseMs } })
   }
@@ -451,7 +457,7 @@ export class Push {
       this.#log.ended,
       this.#deadline.signal
     )
-    return isStored ? DONE : { name: 'connecting', hasPaused: true }
+    return isStored ? DONE : RECONNECTING
   }
 
   get #candidates(): readonly ServicePeer[] {

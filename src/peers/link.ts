@@ -174,10 +174,7 @@ export class Link {
     run: (transfer: Transfer) => Promise<T>,
     { isLarge = false, isAlive = false }: Expectation
   ): Promise<T> {
-    const transfer = new Transfer(this, deadline, isLarge, this.#signs)
-    if (isAlive) {
-      this.markAlive()
-    }
+    const transfer = new Transfer(this, deadline, isLarge, isAlive ? -1 : this.#signs)
     const check = (): void => {
       cancel = after(CHECK_MS, check)
       this.#check(transfer)

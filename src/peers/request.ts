@@ -156,6 +156,9 @@ async function exchangeOnStream(
   const isLarge = request.isResponseLarge === true
   // Only a sign of life earns the long wait for a large response. On other streams, the negotiation gives it.
   const isAlive = state === 'negotiated' || (request.isContinued === true && link.isFlowing)
+  if (state === 'negotiated') {
+    link.markAlive()
+  }
   const needsPing = isLarge && state === 'spare' && !isAlive
   const run = async (transfer: Transfer): Promise<Uint8Array<ArrayBuffer>> => {
     const frames = createFrames(stream, maxResponseBytes, UNPACED_BYTES)

@@ -64,7 +64,7 @@ function findRow(socket: SocketRecord, diedAtMs: number, exchanges: Exchange[]):
   const request = exchanges.find(
     ({ service, sentAtMs }) => service !== 'live' && sentAtMs >= diedAtMs
   )
-  const requestMs = (request?.sentAtMs ?? Infinity) - diedAtMs + 6_000
+  const requestMs = (request?.sentAtMs ?? Infinity) - diedAtMs + 7_000
   return socket.movedAtMs < diedAtMs - BLUR_MS && requestMs < 20_000
     ? ['before a request', requestMs]
     : ['while idle or before a short answer', 20_000]

@@ -1,12 +1,13 @@
 // TIME_LIMITS_SEEDS=2000 runs that many seeds, from FC_SEED on. TIME_LIMITS_TRACE=1 prints all that happens in each.
 import { expect } from 'chai'
-import { runs, seed } from '../helpers/property.ts'
+import { runs } from '../helpers/property.ts'
 import { findViolations } from './rules.ts'
 import { simulate } from './simulation.ts'
 import { type StoredFiles, storeFiles } from './stored-files.ts'
 import { formatRun, formatViolation } from './trace.ts'
 
-const { TIME_LIMITS_SEEDS, TIME_LIMITS_TRACE } = process.env
+const { FC_SEED = 1, TIME_LIMITS_SEEDS, TIME_LIMITS_TRACE } = process.env
+const seed = Number(FC_SEED)
 const count = Number(TIME_LIMITS_SEEDS ?? runs(100))
 
 describe('time limits, in a simulation [long]', () => {
