@@ -1,5 +1,6 @@
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { compare } from 'uint8arrays/compare'
+import { equals } from 'uint8arrays/equals'
 import { InvalidArgumentError } from '../errors.ts'
 import { isBytes } from './checks.ts'
 
@@ -28,7 +29,7 @@ export const compareBytes: (a: Uint8Array, b: Uint8Array) => number = compare
 
 /** True if both are defined and hold the same bytes. */
 export function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
-  return a !== undefined && b !== undefined && compare(a, b) === 0
+  return a !== undefined && b !== undefined && equals(a, b)
 }
 
 /** Copies bytes that the caller may change later. Returns anything else unchanged, for validation to reject. */
@@ -41,6 +42,20 @@ const encoder = /* @__PURE__ */ new TextEncoder()
 /** Encodes text as UTF-8. */
 export function encodeText(text: string): Uint8Array<ArrayBuffer> {
   return encoder.encode(text)
+}
+
+/**
+ * Creates a function that calls `compute` only for another text than last time. Consecutive messages mostly have the same topics.
+ * Callers share the result, and must not change it.
+ */
+export function rememberLast<T>(compute: (text: string) => T): (text: string) => T {
+  let last: { readonly text: string; readonly result: T } | undefined
+  return (text) => {
+    if (last === undefined || last.text !== text) {
+      last = { text, result: compute(text) }
+    }
+    return last.result
+  }
 }
 
 /** Creates a random id of hexadecimal digits, two for each byte. */

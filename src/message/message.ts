@@ -1,6 +1,6 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { InvalidArgumentError, MessageTooLargeError } from '../errors.ts'
-import { encodeText } from '../lib/bytes.ts'
+import { encodeText, rememberLast } from '../lib/bytes.ts'
 import { assertInteger, assertObject, assertText, isBytes } from '../lib/checks.ts'
 
 /**
@@ -130,6 +130,11 @@ export interface HashedFields {
 /** Length of a message hash in bytes. */
 export const MESSAGE_HASH_BYTES = 32
 
+// For a small message, allocating these for each hash would take a third of the time.
+const encodePubsubTopic = /* @__PURE__ */ rememberLast(encodeText)
+const encodeContentTopic = /* @__PURE__ */ rememberLast(encodeText)
+const timestampBytes = /* @__PURE__ */ new Uint8Array(8)
+
 /**
  * Computes the deterministic message hash: SHA-256 over pubsub topic, payload, content topic, meta and timestamp (8 bytes,
  * big-endian, two's complement). `version`, `ephemeral` and the proof are not hashed.
@@ -140,15 +145,14 @@ export const MESSAGE_HASH_BYTES = 32
  * @see 14/WAKU2-MESSAGE, deterministic message hashing
  */
 export function messageHash(pubsubTopic: string, message: HashedFields): Uint8Array<ArrayBuffer> {
-  const timestamp = new Uint8Array(8)
-  new DataView(timestamp.buffer).setBigInt64(0, message.timestamp ?? 0n)
   const hash = sha256
     .create()
-    .update(encodeText(pubsubTopic))
+    .update(encodePubsubTopic(pubsubTopic))
     .update(message.payload)
-    .update(encodeText(message.contentTopic))
+    .update(encodeContentTopic(message.contentTopic))
   if (message.meta !== undefined) {
     hash.update(message.meta)
   }
-  return hash.update(timestamp).digest()
+  new DataView(timestampBytes.buffer).setBigInt64(0, message.timestamp ?? 0n)
+  return hash.update(timestampBytes).digest()
 }

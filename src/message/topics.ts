@@ -1,6 +1,6 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { InvalidArgumentError } from '../errors.ts'
-import { encodeText } from '../lib/bytes.ts'
+import { encodeText, rememberLast } from '../lib/bytes.ts'
 import { assertInteger, assertText } from '../lib/checks.ts'
 import { unwrap, warnOnce } from '../lib/input.ts'
 import { type CountedSharding, listShards, withShardList } from './deprecated.ts'
@@ -117,10 +117,12 @@ export function toShard(
       `has generation ${generation}, but only 0 is specified`
     )
   }
-  const digest = sha256(encodeText(application + version))
-  const number = new DataView(digest.buffer).getBigUint64(digest.length - 8)
-  return shards[Number(number % BigInt(shards.length))] as number
+  return shards[Number(hashToNumber(application + version) % BigInt(shards.length))] as number
 }
+
+const hashToNumber = /* @__PURE__ */ rememberLast((text) =>
+  new DataView(sha256(encodeText(text)).buffer).getBigUint64(24)
+)
 
 /** Formats the pubsub topic of a shard: `/waku/2/rs/{clusterId}/{shard}`. */
 export function formatPubsubTopic({ clusterId, shard }: Shard): string {

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { fromHex, toHex } from 'waku-light/message'
-import { compareBytes, encodeText } from '../../src/lib/bytes.ts'
+import { compareBytes, encodeText, rememberLast } from '../../src/lib/bytes.ts'
 
 describe('toHex and fromHex', () => {
   it('round-trip every byte', () => {
@@ -53,5 +53,14 @@ describe('compareBytes', () => {
 describe('encodeText', () => {
   it('encodes UTF-8', () => {
     expect(toHex(encodeText('aé😀'))).to.equal('61' + 'c3a9' + 'f09f9880')
+  })
+})
+
+describe('rememberLast', () => {
+  it('computes again only when the text changes', () => {
+    const computed: string[] = []
+    const count = rememberLast((text) => computed.push(text))
+    expect(['', '', 'a', 'a', ''].map(count)).to.deep.equal([1, 1, 2, 2, 3])
+    expect(computed).to.deep.equal(['', 'a', ''])
   })
 })
