@@ -87,14 +87,13 @@ export function readFields<T>(bytes: Uint8Array, fields: Fields, maxCount = DEFA
     if (field === undefined || wireType !== toWireType(field[1])) {
       return
     }
-    const [name, kind] = field
+    const [name, kind, isRepeated] = field
     const content = bytes.subarray(start, end)
     const value =
       typeof kind === 'function' ? readFields(content, kind(), maxCount) : readScalar(content, kind)
-    const list = message[name]
-    if (!Array.isArray(list)) {
+    if (!isRepeated) {
       message[name] = value
-    } else if (list.push(value) > maxCount) {
+    } else if ((message[name] as unknown[]).push(value) > maxCount) {
       throw new LimitExceededError(`${name} occurs more than ${maxCount} times`, maxCount)
     }
   })
