@@ -49,11 +49,13 @@ export function* mergeQueues(
   compare: (a: StoredMessage, b: StoredMessage) => number
 ): Generator<{ readonly message: StoredMessage; readonly holders: readonly MessageQueue[] }> {
   while (!queues.some(({ needsPage }) => needsPage)) {
-    const [first, ...others] = queues.flatMap(({ head }) => head ?? [])
-    if (first === undefined) {
+    const message = queues.reduce<StoredMessage | undefined>(
+      (first, { head }) => (first && (!head || compare(first, head) <= 0) ? first : head),
+      undefined
+    )
+    if (message === undefined) {
       return
     }
-    const message = others.reduce((a, b) => (compare(b, a) < 0 ? b : a), first)
     const holders = queues.filter(({ head }) => isSame(head?.messageHash, message.messageHash))
     for (const queue of holders) {
       queue.take()

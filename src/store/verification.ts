@@ -60,22 +60,28 @@ export interface VerifiedPage {
 
 export class RecentHashes {
   readonly #hashes = new Set<string>()
+  /** A new iterator would have to skip all deleted entries each time. */
+  readonly #oldest = this.#hashes.values()
 
   has(messageHash: Uint8Array): boolean {
-    return this.#hashes.has(toHex(messageHash))
+    return this.#hashes.has(toKey(messageHash))
   }
 
   /** Returns false if the hash was added before. */
   add(messageHash: Uint8Array): boolean {
     const { size } = this.#hashes
-    this.#hashes.add(toHex(messageHash))
+    this.#hashes.add(toKey(messageHash))
     if (this.#hashes.size > MAX_RECENT_HASHES) {
-      const [oldest = ''] = this.#hashes
-      this.#hashes.delete(oldest)
+      this.#hashes.delete(this.#oldest.next().value ?? '')
       return true
     }
     return this.#hashes.size > size
   }
+}
+
+/** Three times as fast as hexadecimal digits, or as spreading the bytes. */
+function toKey(messageHash: Uint8Array): string {
+  return Reflect.apply(String.fromCharCode, undefined, messageHash) as string
 }
 
 /** Verifies the pages of one request. Each message passes once, and in order. */

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { toHex } from 'waku-light/message'
 import { type MessagePage, STORE_BETA4, StoreClient, type StoreCriteria } from 'waku-light/store'
 import { encodeWakuMessage, STORE_BETA4_PROTOCOL } from 'waku-light/wire'
+import { RecentHashes } from '../../src/store/verification.ts'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failureOf, hashesOf, messageAt } from '../helpers/collect.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
@@ -371,5 +372,16 @@ describe('StoreClient, validation of responses', () => {
       new StoreClient(peers, { protocols: [STORE_BETA4] }).queryPages({})
     )
     expect(page && reasonsOf(page)).to.deep.equal(['undecodable'])
+  })
+})
+
+describe('RecentHashes', () => {
+  it('remembers the last 2,000 hashes', () => {
+    const hashAt = (index: number) => Uint8Array.of(...new Uint8Array(30), index >> 8, index)
+    const indexes = Array.from({ length: 7_000 }, (_, index) => index)
+    const recent = new RecentHashes()
+    expect(indexes.every((index) => recent.add(hashAt(index)))).to.equal(true)
+    expect(recent.add(hashAt(5_000))).to.equal(false)
+    expect(indexes.filter((index) => recent.has(hashAt(index)))).to.deep.equal(indexes.slice(5_000))
   })
 })
