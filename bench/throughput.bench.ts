@@ -1,13 +1,15 @@
 // Measures how many messages of 300 bytes per second are pushed and read, and the memory that
 // reading takes, compared with @waku/sdk at the same service node. Clients and node run in separate
-// processes. The rates depend on the machine, so compare the ratios.
-import { keepResults, packageVersion, printTable, type Row } from './lib/results.ts'
+// processes. The rates depend on the machine, so compare the ratios. With RUNS=3, the clients
+// take three turns each, and the table shows medians.
+import { keepResults, medians, packageVersion, printTable, type Row } from './lib/results.ts'
 import { runScript } from './lib/run-script.ts'
 
 const COUNT = Number(process.env.COUNT ?? 10_000)
+const RUNS = Number(process.env.RUNS ?? 1)
 const SDK = 'test/interop/js-waku/node_modules/@waku/sdk'
 
-interface Rates {
+type Rates = {
   /** One after the other. */
   readonly pushesPerSecond: number
   readonly pushesPerSecondAt32: number
@@ -25,15 +27,36 @@ interface Rates {
 }
 
 const sdkVersion = packageVersion(`${SDK}/package.json`)
-const rows: Row[] = []
-for (const client of sdkVersion === undefined ? ['waku-light'] : ['waku-light', '@waku/sdk']) {
-  rows.push({ client, ...(await measure(client)) })
+const ours: Rates[] = []
+const theirs: Rates[] = []
+const ratios: ReturnType<typeof compare>[] = []
+for (let run = 0; run < RUNS; run++) {
+  const light = await measure('waku-light')
+  ours.push(light)
+  if (sdkVersion !== undefined) {
+    const sdk = await measure('@waku/sdk')
+    theirs.push(sdk)
+    ratios.push(compare(light, sdk))
+  }
 }
-printTable(rows)
+const rows: Row[] = [{ client: 'waku-light', ...medians(ours) }]
 if (sdkVersion === undefined) {
   console.log('@waku/sdk is not installed: npm ci in test/interop/js-waku')
+} else {
+  rows.push({ client: '@waku/sdk', ...medians(theirs) }, { client: 'ratio', ...medians(ratios) })
 }
-keepResults('throughput', { count: COUNT, payloadBytes: 300 }, rows, { '@waku/sdk': sdkVersion })
+printTable(rows)
+keepResults('throughput', { count: COUNT, payloadBytes: 300, runs: RUNS }, rows, {
+  '@waku/sdk': sdkVersion
+})
+
+/** Divides the figures of waku-light by those of @waku/sdk. The goals are at most 0.2 and at least 1.3. */
+function compare(light: Rates, sdk: Rates) {
+  return {
+    pushCpuUs: light.pushCpuUs / sdk.pushCpuUs,
+    fastestMessagesPerSecond: light.fastestMessagesPerSecond / sdk.fastestMessagesPerSecond
+  }
+}
 
 /** Starts a new node for each client, so that neither reads the other's messages. */
 async function measure(client: string): Promise<Rates> {
