@@ -51,7 +51,7 @@ export class Deadline implements Work {
 
   /** Starts without a time limit. {@link Deadline.run} or {@link Deadline.close} must follow, unless there are no callers. */
   constructor(callers: readonly Caller[] = []) {
-    this.#callers = callers.flatMap((one) => (one ? ((one as OwnedSignal)[OWNER] ?? one) : []))
+    this.#callers = callers.filter((one) => !!one).map((one) => (one as OwnedSignal)[OWNER] ?? one)
     for (const caller of this.#callers) {
       if (caller instanceof Deadline) {
         caller.#steps.add(this)

@@ -382,7 +382,7 @@ export class Push {
     }
     const isPublished = await hedge(
       (signal) => this.#ask(slot, message, signal),
-      this.#mayAskSecond ? askSecond : undefined,
+      this.#mayAskSecond && this.#candidates.length > 1 ? askSecond : undefined,
       { signal: this.#deadline.signal }
     )
     // After a success elsewhere, "unknown" often means that the node has the message already.

@@ -1,6 +1,7 @@
 import { type MessageStream, UnsupportedProtocolError } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { ProtocolViolationError } from '../errors.ts'
+import { rememberLast } from '../lib/bytes.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import type { NegotiationState } from '../peers/connection-hooks.ts'
 import { encodeLength } from '../peers/frames.ts'
@@ -13,6 +14,7 @@ type ReceivingStream = MessageStream & { onData(data: Uint8Array | Uint8ArrayLis
 
 const HEADER = /* @__PURE__ */ toLine('/multistream/1.0.0')
 const REFUSAL = /* @__PURE__ */ encodeNegotiation('na')
+const encodeProposal = /* @__PURE__ */ rememberLast(encodeNegotiation)
 
 /** Encodes the negotiation of one protocol as its initiator sends it: the header of multistream-select and the protocol. */
 export function encodeNegotiation(protocol: string): Uint8Array<ArrayBuffer> {
@@ -58,7 +60,7 @@ export class Negotiation {
     protocol: string,
     onReply: (error: Error | undefined) => void
   ) {
-    this.#proposal = encodeNegotiation(protocol)
+    this.#proposal = encodeProposal(protocol)
     this.#stream = stream as ReceivingStream
     const { promise, resolve } = Promise.withResolvers<void>()
     this.ended = promise

@@ -257,6 +257,9 @@ export function rank(
   protocols: readonly string[],
   isConnected: (peer: Peer) => boolean
 ): readonly Peer[] {
+  if (peers.length < 2) {
+    return peers
+  }
   const costOf = (peer: Peer): number => {
     const { score, retryAfterMs } = peer.forService(protocols)
     const reachability = isConnected(peer) ? CONNECTED : Math.min(0, peer.dialScore.value)

@@ -47,7 +47,7 @@ export interface FetchedPage {
 /** Requests to one node. The first answer decides which version of the protocol the session uses. */
 export class StoreSession {
   /** The abort signal for subsequent requests. */
-  signal: AbortSignal = AbortSignal.abort()
+  signal: AbortSignal | undefined
   /** Called while a large page arrives. */
   onLargePage: (() => void) | undefined
   /** The peer id, or the address until the node has answered. */

@@ -99,7 +99,10 @@ export function* findNeedlessFailures({ calls, incidents, steps }: Records): Gen
   }
 }
 
-/** Once nothing moves, a call ends within its limit plus the time of one attempt that began before the limit ran out. */
+/**
+ * Once nothing moves, a call ends within its limit plus the time of one attempt that began before the limit ran out. If such an attempt
+ * gets no answer, the call has its limit once more, to try another connection.
+ */
 export function* findEndlessCalls(records: Records): Generator<Violation> {
   for (const call of records.calls) {
     const { startedAtMs, endedAtMs: toMs = records.endMs } = call
@@ -125,7 +128,13 @@ export function* findEndlessCalls(records: Records): Generator<Violation> {
 }
 
 function findLatestEnd({ exchanges }: Records, call: Call, movedAtMs: number): number {
-  const dueAtMs = movedAtMs + call.limitMs
+  const lostAtMs = exchanges
+    .filter((one) => call.services.includes(one.service) && one.answeredAtMs === undefined)
+    .filter(({ sentAtMs }) => sentAtMs <= movedAtMs + call.limitMs)
+    .map(({ socket: { closedAtMs = -Infinity, diedAtMs = -Infinity } }) =>
+      Math.min(closedAtMs, diedAtMs + NOTICE_MS)
+    )
+  const dueAtMs = Math.max(movedAtMs, ...lostAtMs) + call.limitMs
   const attemptsMs = exchanges
     .filter((one) => call.services.includes(one.service) && one.sentAtMs <= dueAtMs + SLACK_MS)
     .map(({ sentAtMs, answeredAtMs, socket: { closedAtMs = Infinity, diedAtMs = Infinity } }) => {
