@@ -1,7 +1,7 @@
 import type { Connection, StreamCloseEvent } from '@libp2p/interface'
 import { byteStream, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
-import { Deadline } from '../../src/lib/deadline.ts'
+import { Deadline, delay } from '../../src/lib/deadline.ts'
 import { answerPing, KeepAlive, PING_PROTOCOL } from '../../src/node/keep-alive.ts'
 import { linkOf, type Transfer } from '../../src/peers/link.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
@@ -161,6 +161,31 @@ describe('KeepAlive', () => {
     expect(first).to.equal(dead)
     await slow.aborted
     expect(performance.now() - startedAt).to.be.above(50_000)
+  })
+
+  it('waits for only one of many uploads on a link that was fast, long enough for 50 kbit/s', async () => {
+    const test = setUp(20_000, 5_000)
+    const answered = linkOf(test.connection).carry(
+      new Deadline(),
+      async (transfer) => {
+        transfer.send(150_000)
+        ;(await test.asked()).resolve()
+        await delay(100)
+        transfer.receive(20)
+      },
+      {}
+    )
+    await answered
+    test.hear()
+    for (let count = 0; count < 16; count++) {
+      test.request(150_000)
+    }
+    ;(await test.asked()).resolve()
+    await delay(1)
+    test.hear()
+    const diedAt = performance.now()
+    await test.aborted
+    expect(performance.now() - diedAt).to.be.within(25_000, 30_000)
   })
 
   it('stops when the connection closes', async () => {

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { RemoteStatusError } from '../../src/errors.ts'
+import { Deadline } from '../../src/lib/deadline.ts'
 import { Pace, type Ticket, type Turn } from '../../src/peers/pace.ts'
 import { FakeClock } from '../helpers/fake-clock.ts'
 import { caught } from '../node/helpers/caught.ts'
@@ -87,6 +88,20 @@ describe('Pace', () => {
     expect(pace.running).to.be.at.least(16)
     await finish(100_000)
     expect(pace.running).to.equal(1)
+  })
+
+  it("sends an app's own requests during a pause, but no more at a time than its limit", async () => {
+    const { pace, pass } = setUp()
+    const answered = Promise.withResolvers<void>()
+    pace.report(BUSY)
+    const sends = Array.from({ length: 40 }, () =>
+      pace.send(undefined, new Deadline(), () => answered.promise)
+    )
+    await pass()
+    expect([pace.sending, pace.waiting]).to.deep.equal([32, 8])
+    answered.resolve()
+    await Promise.all(sends)
+    expect([pace.running, pace.waiting]).to.deep.equal([0, 0])
   })
 
   it('lets later requests overtake one in the background, but not for ever', async () => {
