@@ -66,30 +66,31 @@ export class Pauses {
     }
   }
 
-  /**
-   * Repeats an attempt until it succeeds.
-   *
-   * @param onFailure - throws to give up. It may return a pause that replaces the back-off, in milliseconds
-   * @throws the signal's own reason, or what `onFailure` throws
-   */
-  async retry<T>(
-    attempt: () => Promise<T>,
-    signal: AbortSignal,
-    onFailure?: (error: unknown) => number | undefined
-  ): Promise<T> {
-    for (let failures = 0; ; failures++) {
-      const { waking } = this
-      try {
-        return await attempt()
-      } catch (error) {
-        await this.wait(onFailure?.(error) ?? this.backoffMs(failures), waking, signal)
-      }
-    }
-  }
-
   /** Ends all pauses. */
   wake(): void {
     this.#waking.abort()
     this.#waking = new AbortController()
+  }
+}
+
+/**
+ * Repeats an attempt until it succeeds.
+ *
+ * @param onFailure - throws to give up. It may return a pause that replaces the back-off, in milliseconds
+ * @throws the signal's own reason, or what `onFailure` throws
+ */
+export async function retry<T>(
+  pauses: Pauses,
+  attempt: () => Promise<T>,
+  signal: AbortSignal,
+  onFailure?: (error: unknown) => number | undefined
+): Promise<T> {
+  for (let failures = 0; ; failures++) {
+    const { waking } = pauses
+    try {
+      return await attempt()
+    } catch (error) {
+      await pauses.wait(onFailure?.(error) ?? pauses.backoffMs(failures), waking, signal)
+    }
   }
 }

@@ -1,5 +1,5 @@
 import { StorageError } from '../errors.ts'
-import type { Pauses } from '../lib/backoff.ts'
+import { type Pauses, retry } from '../lib/backoff.ts'
 import { definedOnly } from '../lib/checks.ts'
 import type { Semaphore } from '../lib/concurrency.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
@@ -89,7 +89,7 @@ export async function saveEntry(
   entry: OutboxEntry,
   change: EntryChange
 ): Promise<OutboxEntry> {
-  return await session.pauses.retry(() => writeEntry(session, entry, change), session.lost)
+  return await retry(session.pauses, () => writeEntry(session, entry, change), session.lost)
 }
 
 /** Saves the final state of an entry, and removes the oldest finished entries if there are too many. */

@@ -1,5 +1,5 @@
 import type { FilterSubscription } from '../filter/options.ts'
-import type { Pauses } from '../lib/backoff.ts'
+import { type Pauses, retry } from '../lib/backoff.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
 import { addRange, later, type TimeRange } from '../lib/ranges.ts'
 import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
@@ -185,7 +185,7 @@ export class FollowedTopic {
       await filter.subscribe({ contentTopics, pubsubTopic }, receive, { signal })
     this.isSubscribing = true
     try {
-      return await pauses.retry(subscribe, signal, (error) => {
+      return await retry(pauses, subscribe, signal, (error) => {
         this.isSubscribing = false
         const reason = isFatal(error) ? toPeerError(error, signal) : (error as Error)
         this.#setError(store === undefined ? reason : this.#error)

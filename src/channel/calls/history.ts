@@ -1,6 +1,6 @@
 import { MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
 import { LimitExceededError } from '../../errors.ts'
-import { Pauses } from '../../lib/backoff.ts'
+import { Pauses, retry } from '../../lib/backoff.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
@@ -188,7 +188,7 @@ export class History<T> {
       await this.#feed.update()
       return result
     }
-    return await new Pauses({ maxBackoffMs: MAX_BACKOFF_MS }).retry(attempt, signal, (error) => {
+    return await retry(new Pauses({ maxBackoffMs: MAX_BACKOFF_MS }), attempt, signal, (error) => {
       if (monotonicNow() >= endMs || isFinal?.(error)) {
         throw error
       }

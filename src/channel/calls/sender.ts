@@ -4,7 +4,7 @@ import {
   MessageTooLargeError,
   NotStoredError
 } from '../../errors.ts'
-import { Pauses } from '../../lib/backoff.ts'
+import { Pauses, retry } from '../../lib/backoff.ts'
 import { copyBytes } from '../../lib/bytes.ts'
 import { isBytes } from '../../lib/checks.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
@@ -162,7 +162,7 @@ export class Sender<T> {
     const { outbox, topic, settings, signal } = this.#context
     const options = { id, key, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered, signal }
     const enqueue = (): Promise<OutboxEntry> => outbox.enqueue(message, options)
-    return await new Pauses().retry(enqueue, signal, (error) => {
+    return await retry(new Pauses(), enqueue, signal, (error) => {
       if (
         mayWait &&
         hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') &&
