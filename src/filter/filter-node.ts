@@ -273,8 +273,11 @@ export class FilterNode {
     this.#isUnsure ||= type.startsWith('unsubscribe')
     const sinceAnswerMs = this.#init.now() - this.#answeredAtMs
     const error = await this.#request(type, topics, turn).finally(() => turn.cancel())
-    if (error?.statusCode === 429 && this.#rateLimits++ < MAX_RATE_LIMITS) {
-      return // the same request is sent again
+    if (error?.statusCode === 429) {
+      if (this.#rateLimits++ < MAX_RATE_LIMITS) {
+        return // the same request is sent again
+      }
+      throw error
     }
     const wasUnsure = this.#isUnsure
     this.#isUnsure = false

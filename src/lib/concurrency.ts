@@ -17,16 +17,6 @@ export class Semaphore implements Work {
     this.#maxWaiting = maxWaiting
   }
 
-  /** How many tasks are running. */
-  get running(): number {
-    return this.#running.size
-  }
-
-  /** How many tasks are waiting. */
-  get waiting(): number {
-    return this.#waiting.size
-  }
-
   get isFull(): boolean {
     return this.#running.size >= this.#limit
   }

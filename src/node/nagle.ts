@@ -1,6 +1,6 @@
 import type { Connection, StreamMuxer } from '@libp2p/interface'
 import { after, type Cancel, monotonicNow } from '../lib/clock.ts'
-import { onRequest } from '../peers/connection-hooks.ts'
+import { hooksOf } from '../peers/connection-hooks.ts'
 import { linkOf } from '../peers/link.ts'
 import { releaseStream } from '../peers/streams.ts'
 import { encodeListRequests } from './multistream.ts'
@@ -37,12 +37,12 @@ export function releaseAnswers(
     await stream.close()
     await releaseStream(connection, stream) // nobody needs the lists
   }
-  onRequest(connection, (isPreceded) => {
+  hooksOf(connection).onRequest = (isPreceded) => {
     const silentMs = monotonicNow() - linkOf(connection).heardAtMs
     if (isPreceded || silentMs < roundTripMs + DELAYED_ACK_MS) {
       timer ??= after(ANSWERED_AFTER_MS, () => {
         fillSegment().catch(() => undefined) // the connection broke
       })
     }
-  })
+  }
 }

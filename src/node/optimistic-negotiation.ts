@@ -17,10 +17,10 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { monotonicNowWithSleep } from '../lib/clock.ts'
 import { withDeadline, withSignals } from '../lib/deadline.ts'
 import {
+  hooksOf,
   MAX_SILENCE_MS,
   type OptimisticStream,
-  type OptimisticStreams,
-  setOptimisticStreams
+  type OptimisticStreams
 } from '../peers/connection-hooks.ts'
 import { encodeNegotiation, Negotiation, sharesPrefix } from './multistream.ts'
 import { releaseAnswers } from './nagle.ts'
@@ -148,7 +148,7 @@ export class OptimisticNegotiation {
     )
     const { muxer } = attempt
     if (muxer !== undefined) {
-      setOptimisticStreams(upgraded, muxer)
+      hooksOf(upgraded).optimisticStreams = muxer
       if (replyDelayMs() > NAGLE_MS) {
         releaseAnswers(upgraded, muxer.createStream, replyDelayMs())
       }

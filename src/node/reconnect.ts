@@ -9,7 +9,7 @@ import type { ManagedServicePeers, ServicePeer } from '../peers/service-peers.ts
 const STABLE_MS = 3_000
 
 /** Options of {@link Reconnector}. */
-export interface ReconnectorOptions extends PauseSettings {
+export interface ReconnectorOptions extends Partial<PauseSettings> {
   readonly peers: Pick<
     ManagedServicePeers,
     'connect' | 'find' | 'isSettled' | 'services' | 'refusals' | 'onChange'

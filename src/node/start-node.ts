@@ -10,7 +10,7 @@ import {
 } from '../errors.ts'
 import { definedOnly } from '../lib/checks.ts'
 import { after, MAX_TIMER_MS } from '../lib/clock.ts'
-import { assertTimeoutMs, delay, withDeadline, withSignals } from '../lib/deadline.ts'
+import { assertTimeoutMs, withDeadline, withSignals } from '../lib/deadline.ts'
 import { isOffline, Listeners, onOnline } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { CallOptions } from '../options.ts'
@@ -164,9 +164,7 @@ class StartedNode implements LightNode {
       peers: servicePeers,
       onChange: this.#reportState,
       minBackoffMs: timings.minRedialMs,
-      maxBackoffMs: timings.maxRedialMs,
-      random: Math.random,
-      sleep: delay
+      maxBackoffMs: timings.maxRedialMs
     })
     this.#reportedState = this.state
     const { signal } = this.#closing

@@ -1,6 +1,7 @@
 import { backoffMs } from '../lib/backoff.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { definedOnly } from '../lib/checks.ts'
+import type { Caller, Deadline } from '../lib/deadline.ts'
 import { MAX_ARRIVAL_MS } from '../lib/time.ts'
 import { judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
@@ -149,7 +150,7 @@ export class Delivery {
   ): Promise<SentMessage | false | 'no-answer' | 'forbidden'> {
     const { signal } = this.#session
     try {
-      const found = await this.#batches.find(entry, store)
+      const found = await this.#batches.find(entry, store, signal)
       this.#failedLookups = 0
       return found
     } catch (error) {
@@ -167,17 +168,20 @@ export class Delivery {
   async #send(entry: OutboxEntry, previous?: SentMessage): Promise<number | undefined> {
     const { semaphores, settings, signal } = this.#session
     const isOrdered = entry.ordered !== false
-    const push = async (): Promise<number | undefined> =>
-      previous && !isFresh(entry, settings) ? undefined : await this.#push(entry, previous)
-    const send = (): Promise<number | undefined> =>
-      semaphores[isOrdered ? 'ordered' : 'unordered'].run(push, signal)
-    return await (isOrdered && entry.sizeBytes >= LARGE_BYTES
-      ? semaphores.large.run(send, signal)
-      : send())
+    const push = async (turn: Deadline): Promise<number | undefined> =>
+      previous && !isFresh(entry, settings) ? undefined : await this.#push(entry, previous, turn)
+    const send = (caller: Caller): Promise<number | undefined> =>
+      semaphores[isOrdered ? 'ordered' : 'unordered'].run(push, caller)
+    const isLarge = isOrdered && entry.sizeBytes >= LARGE_BYTES
+    return await (isLarge ? semaphores.large.run(send, signal) : send(signal))
   }
 
-  async #push(entry: OutboxEntry, previous: SentMessage | undefined): Promise<number | undefined> {
-    const session = this.#session
+  async #push(
+    entry: OutboxEntry,
+    previous: SentMessage | undefined,
+    { signal }: Deadline
+  ): Promise<number | undefined> {
+    const session = { ...this.#session, signal }
     const message = await session.components.storage.message(entry.id)
     if (message === undefined) {
       return await this.#giveUp(entry, { reason: 'lost' })

@@ -1,7 +1,7 @@
 import { ClosedError, InvalidArgumentError } from '../errors.ts'
 import { Pauses } from '../lib/backoff.ts'
 import { Semaphore } from '../lib/concurrency.ts'
-import { withSignals } from '../lib/deadline.ts'
+import { type Work, withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
@@ -239,6 +239,15 @@ export class DurableOutbox {
       watchClock(session, () => this.#restamp())
       await this.#queues.idle()
     })
+  }
+
+  /** Returns the work on some entries, as far as this tab does it. */
+  workOn(ids: readonly string[]): Work {
+    const { deliveries } = this.#entries
+    return {
+      movedAtMs: (ms) =>
+        Math.max(...ids.map((id) => deliveries.get(id)?.movedAtMs(ms) ?? -Infinity))
+    }
   }
 
   #restamp(): void {

@@ -1,3 +1,4 @@
+import type { Deadline } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
 import type { NewEntry } from './enqueue.ts'
 import { isFinished, type OutboxChange, type OutboxEntry } from './entry.ts'
@@ -9,8 +10,8 @@ export class EntryList {
   readonly adding = new Set<NewEntry>()
   /** Ids of unfinished entries that {@link Outbox.retry} was called for. */
   readonly retried = new Set<string>()
-  /** Ends the running delivery of an entry, by its id. */
-  readonly deliveries = new Map<string, AbortController>()
+  /** The running deliveries, by the id of their entry. */
+  readonly deliveries = new Map<string, Deadline>()
   readonly #entries = new Map<string, OutboxEntry>()
 
   get(id: string): OutboxEntry | undefined {

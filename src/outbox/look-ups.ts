@@ -1,3 +1,4 @@
+import { Deadline } from '../lib/deadline.ts'
 import { findInStore } from '../light-push/look-up.ts'
 import type { PresenceStore } from '../light-push/options.ts'
 import type { OutboxEntry, SentMessage } from './entry.ts'
@@ -14,6 +15,7 @@ const MAX_GATHER_MS = 4_000
 
 interface Batch {
   readonly entries: OutboxEntry[]
+  readonly work: Deadline
   /** The messages that are stored. */
   readonly found: Promise<ReadonlySet<Uint8Array>>
 }
@@ -29,7 +31,11 @@ export class LookUps {
   }
 
   /** Returns the last message of an entry that a store node has, or false. Rejects if no node answers. */
-  async find(entry: OutboxEntry, store: PresenceStore): Promise<SentMessage | false> {
+  async find(
+    entry: OutboxEntry,
+    store: PresenceStore,
+    signal: AbortSignal
+  ): Promise<SentMessage | false> {
     const { sent } = entry
     const pushedTo = [...new Set(sent.flatMap(({ acceptedBy = [] }) => acceptedBy))]
     const last = sent.at(-1)
@@ -39,11 +45,17 @@ export class LookUps {
     let batch = this.#batches.get(key)
     if (batch === undefined) {
       const entries: OutboxEntry[] = []
-      batch = { entries, found: this.#ask(key, entries, pushedTo, store) }
+      const work = new Deadline([this.#session.signal])
+      batch = {
+        entries,
+        work,
+        found: work.run(() => this.#ask(key, entries, pushedTo, store, work))
+      }
       this.#batches.set(key, batch)
     }
     batch.entries.push(entry)
-    const found = await batch.found
+    batch.found.catch(() => {}) // Each entry may have stopped waiting.
+    const found = await new Deadline([signal]).follow(batch.work).run(() => batch.found)
     return sent.findLast(({ messageHash }) => found.has(messageHash)) ?? false
   }
 
@@ -51,11 +63,11 @@ export class LookUps {
     key: string,
     batch: readonly OutboxEntry[],
     pushedTo: readonly string[],
-    store: PresenceStore
+    store: PresenceStore,
+    work: Deadline
   ): Batch['found'] {
-    const { semaphores, signal } = this.#session
     await this.#gather(batch)
-    return await semaphores.ordered.run(() => {
+    return await this.#session.semaphores.ordered.run(({ signal }) => {
       this.#batches.delete(key)
       const topics = [...new Set(batch.map(({ contentTopic }) => contentTopic))]
       return findInStore(
@@ -64,7 +76,7 @@ export class LookUps {
         batch.flatMap(({ sent }) => sent),
         { pushedTo, signal, defaultTimeoutMs: TIMEOUT_MS }
       )
-    }, signal)
+    }, work)
   }
 
   async #gather(batch: readonly OutboxEntry[]): Promise<void> {

@@ -1,4 +1,4 @@
-import { delay, withSignals } from '../lib/deadline.ts'
+import { Deadline, delay } from '../lib/deadline.ts'
 import { Delivery } from './delivery.ts'
 import { isFinished, type OutboxEntry } from './entry.ts'
 import { LookUps } from './look-ups.ts'
@@ -62,21 +62,19 @@ export class TopicQueues {
       }
     }
     const { entries, signal, lost } = this.#session
-    const overruled = new AbortController()
+    const overruled = new Deadline()
+    const work = new Deadline([signal, overruled])
     const session = {
       ...this.#session,
-      signal: AbortSignal.any([signal, overruled.signal]),
+      signal: work.signal,
       lost: AbortSignal.any([lost, overruled.signal])
     }
     entries.deliveries.set(id, overruled)
     const delivery = Promise.resolve() // Otherwise a long queue of published entries would be one deep recursion.
-      .then(() =>
-        withSignals([overruled.signal], () =>
-          new Delivery(session, this.#lookUps, id, unblock).run()
-        )
-      )
+      .then(() => overruled.race(() => new Delivery(session, this.#lookUps, id, unblock).run()))
       .catch(() => {}) // It was overruled, or the session has ended.
       .then(() => {
+        work.close()
         if (entries.deliveries.get(id) === overruled) {
           entries.deliveries.delete(id)
         }

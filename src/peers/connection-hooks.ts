@@ -32,26 +32,19 @@ export interface OptimisticStreams {
   disable(): void
 }
 
-/** Called after a request was sent. `isPreceded`: the node sends something else before the response, such as the negotiation. */
-export type RequestListener = (isPreceded: boolean) => void
-
-/** State that the light node attaches to its connections. It stays empty if the app brings its own libp2p. */
+/** What the light node attaches to its connections. It stays empty if the app brings its own libp2p. */
 interface Hooks {
   optimisticStreams?: OptimisticStreams
-  readonly requestListeners: RequestListener[]
+  /** Called after a request was sent. `isPreceded`: the node sends something else before the response, such as the negotiation. */
+  onRequest?: (isPreceded?: boolean) => void
 }
 
 const HOOKS = /* @__PURE__ */ new WeakMap<Connection, Hooks>()
 
-function hooksOf(connection: Connection): Hooks {
-  const hooks = HOOKS.get(connection) ?? { requestListeners: [] }
+export function hooksOf(connection: Connection): Hooks {
+  const hooks = HOOKS.get(connection) ?? {}
   HOOKS.set(connection, hooks)
   return hooks
-}
-
-/** Attaches optimistic streams to a connection. */
-export function setOptimisticStreams(connection: Connection, streams: OptimisticStreams): void {
-  hooksOf(connection).optimisticStreams = streams
 }
 
 /** Returns the connection's optimistic streams, or undefined if requests must wait for the negotiation. */
@@ -65,16 +58,4 @@ export function watchTraffic(connection: Connection, wire: MessageStream): void 
   const link = linkOf(connection)
   link.hear(0)
   wire.addEventListener('message', ({ data }) => link.hear(data.byteLength))
-}
-
-/** Calls a listener after each request on a connection. */
-export function onRequest(connection: Connection, listener: RequestListener): void {
-  hooksOf(connection).requestListeners.push(listener)
-}
-
-/** Reports that a request was sent, which the peer should answer. */
-export function reportRequest(connection: Connection, isPreceded = false): void {
-  for (const listener of hooksOf(connection).requestListeners) {
-    listener(isPreceded)
-  }
 }

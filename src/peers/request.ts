@@ -2,7 +2,7 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode } from '../errors.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import { type Deadline, withSignals } from '../lib/deadline.ts'
-import { type OptimisticStreams, optimisticStreamsOf, reportRequest } from './connection-hooks.ts'
+import { hooksOf, type OptimisticStreams, optimisticStreamsOf } from './connection-hooks.ts'
 import { createFrames, type Frames } from './frames.ts'
 import { linkOf, type Transfer } from './link.ts'
 import type { DeliveryState, PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
@@ -178,7 +178,7 @@ async function exchangeOnStream(
       .write(body, deadline.signal, transfer)
       .then(() => stream.close())
       .catch(() => undefined)
-    reportRequest(connection, state === 'new' || needsPing)
+    hooksOf(connection).onRequest?.(state === 'new' || needsPing)
     const bytes = await readFrame(frames, deadline.signal)
     turn?.measure(body.length + bytes.length, monotonicNow() - startedAtMs, transfer.isSlow)
     return bytes

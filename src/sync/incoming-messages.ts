@@ -10,7 +10,6 @@ import type { SyncWindow } from './engine/sync-session.ts'
 import type { LocalIndex } from './local-index.ts'
 import type { SyncArchive, SyncSettings } from './options.ts'
 import type { Emit, SyncRejection } from './progress.ts'
-import { SESSION_STEP } from './watched-frames.ts'
 
 /** Where a message comes from. */
 export type Source = 'transfer' | 'store'
@@ -184,7 +183,9 @@ export class IncomingMessages {
         }
       }
     }
-    await waiting.run(() => link?.()?.carry(waiting, run, SESSION_STEP) ?? run())
+    await waiting.run(
+      () => link?.()?.carry(waiting, run, { isLarge: true, isAlive: true }) ?? run()
+    )
   }
 
   /**

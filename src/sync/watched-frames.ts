@@ -1,9 +1,6 @@
 import { Deadline } from '../lib/deadline.ts'
 import { createFrames, type FrameStream, type Frames } from '../peers/frames.ts'
-import type { Expectation, Link, Transfer } from '../peers/link.ts'
-
-/** A step of a session that is under way. */
-export const SESSION_STEP: Expectation = { isLarge: true, isAlive: true }
+import type { Link, Transfer } from '../peers/link.ts'
 
 /**
  * Like {@link createFrames}, but reads and writes hold off the time limit while the link is busy with them.
@@ -24,7 +21,8 @@ export function watchFrames(stream: FrameStream, maxBytes: number, link: Link | 
       return run(transfer)
     }
     return new Deadline([signal]).run(async (deadline) => {
-      const result = await link.carry(deadline, begin, SESSION_STEP)
+      const isAlive = frames.receivedBytes > 0 || link.isFlowing
+      const result = await link.carry(deadline, begin, { isLarge: true, isAlive })
       deadline.judge(true)
       return result
     })

@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import { expect } from 'chai'
 import { releaseAnswers } from '../../src/node/nagle.ts'
-import { reportRequest, watchTraffic } from '../../src/peers/connection-hooks.ts'
+import { hooksOf, watchTraffic } from '../../src/peers/connection-hooks.ts'
 import { MAX_LINGERING_STREAMS } from '../../src/peers/streams.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { closeMemoryConnections, connectInMemory, PROTOCOL } from './helpers/memory-connection.ts'
@@ -27,17 +27,17 @@ describe('releaseAnswers', () => {
 
   it('asks for lists of protocols after a request whose answer would wait', async () => {
     const { connection, received } = connect()
-    reportRequest(connection, true)
+    hooksOf(connection).onRequest?.(true)
     await waitFor('the last request for a list', () => received[0]?.length === 40)
     expect(received).to.deep.equal([`\x13/multistream/1.0.0\n${'\x03ls\n'.repeat(5)}`])
   })
 
   it('asks only if the stream is new or the node has just sent something', async () => {
     const quiet = connect()
-    reportRequest(quiet.connection)
+    hooksOf(quiet.connection).onRequest?.()
     const busy = connect()
     watchTraffic(busy.connection, new EventTarget() as Stream)
-    reportRequest(busy.connection)
+    hooksOf(busy.connection).onRequest?.()
     await waitFor('a request for lists', () => busy.received.length === 1)
     expect(quiet.received).to.deep.equal([])
   })
@@ -45,7 +45,7 @@ describe('releaseAnswers', () => {
   it('keeps few streams that the node does not end', async () => {
     const { connection, received, streams } = connect()
     for (let count = 1; count <= MAX_LINGERING_STREAMS + 3; count++) {
-      reportRequest(connection, true)
+      hooksOf(connection).onRequest?.(true)
       await waitFor('a request for lists', () => received.length === count)
     }
     await waitFor('the oldest streams to end', () => streams().ours <= MAX_LINGERING_STREAMS)

@@ -100,19 +100,25 @@ export class Sender<T> {
         ({ id, state, isCancelled }) =>
           !isCancelled && state !== 'stored' && this.#view.list.get(id)?.status !== 'stored'
       )
-    const countPending = (): number => missing().filter((entry) => !isFinished(entry)).length
-    try {
-      for (let pending = countPending(); isQueued && pending > 0; pending = countPending()) {
-        const ms = Math.max(1, Math.min(patienceMs, endMs - monotonicNow()))
-        await withDeadline('flush', { signal }, ms, (ended) =>
-          until(outbox, () => countPending() < pending, ended)
-        )
-      }
-    } catch {
-      signal.throwIfAborted()
-    } finally {
-      remove()
+    const limit = {
+      signal,
+      timeoutMs: timeoutMs < Infinity ? Math.max(1, endMs - monotonicNow()) : undefined
     }
+    let fewest = Infinity
+    await withDeadline('flush', limit, patienceMs, (deadline) => {
+      const isDone = (): boolean => {
+        const pending = missing().filter((entry) => !isFinished(entry))
+        const steps = pending.length + pending.filter(({ state }) => state !== 'published').length
+        if (steps < fewest) {
+          fewest = steps
+          deadline.renew()
+        }
+        return !isQueued || steps === 0
+      }
+      return until(outbox, isDone, deadline.follow(outbox.workOn([...entries.keys()])))
+    })
+      .catch(() => signal.throwIfAborted())
+      .finally(remove)
     await this.shown()
     const [first] = missing()
     if (first !== undefined || !isQueued) {

@@ -71,7 +71,7 @@ export class Reserve {
         return await task()
       }, signal)
     } finally {
-      if (this.#turns.running === 0) {
+      if (!this.#turns.isFull) {
         this.#releaseLock()
       }
     }
