@@ -149,9 +149,11 @@ export class Pace {
       throw new LimitExceededError('too many tasks are waiting', this.#maxWaiting)
     }
     const deadline = new Deadline([caller])
-    // It must not keep the allowance of a request that the node may still refuse.
+    // It must not keep the allowance of a request that the node may still refuse. A direct one may itself be part of a running one.
     const isWaiting = (): boolean => request.deadline === deadline && !deadline.aborted
-    deadline.follow({ movedAtMs: (ms) => this.#movedAtMs(isWaiting() ? ms : -Infinity) })
+    if (!request.isDirect) {
+      deadline.follow({ movedAtMs: (ms) => this.#movedAtMs(isWaiting() ? ms : -Infinity) })
+    }
     const turn = Promise.withResolvers<Turn>()
     Object.assign(request, { deadline, turn })
     queue.splice(queue.findLastIndex((other) => other.place <= place) + 1, 0, request)

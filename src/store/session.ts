@@ -75,13 +75,13 @@ export class StoreSession {
   async ask(query: PageQuery): Promise<RawPage> {
     const { servicePeers, paceOf, priority } = this.#context
     const maxBytes = Math.max(MAX_PAGE_BYTES, servicePeers.maxMessageBytes ?? 0) + OVERHEAD_BYTES
-    return await new Deadline([this.signal, this.#ended]).run(async (signal) => {
+    return await new Deadline([this.signal, this.#ended]).run(async (deadline) => {
       for (;;) {
         const bytes = (): number => (query.includeData ? this.#size.bytesOf(query.limit) : 0)
         const ticket = { bytes, isBackground: priority === 'low' }
-        const turn = await paceOf(this.peer).enter(ticket, signal)
+        const turn = await paceOf(this.peer).enter(ticket, deadline)
         try {
-          const page = await this.#request(query, maxBytes, turn, signal)
+          const page = await this.#request(query, maxBytes, turn, deadline)
           if (page !== undefined) {
             turn.end()
             return page
@@ -105,7 +105,7 @@ export class StoreSession {
     wanted: PageQuery,
     maxResponseBytes: number,
     turn: Turn,
-    signal: Deadline
+    deadline: Deadline
   ): Promise<RawPage | undefined> {
     const { servicePeers, requestTimeoutMs, onProgress } = this.#context
     const requestId = createRequestId(4)
@@ -143,7 +143,7 @@ export class StoreSession {
         }
       }
     }
-    const limit = { signal, timeoutMs: requestTimeoutMs }
+    const limit = { signal: deadline, timeoutMs: requestTimeoutMs }
     const response = await turn
       .run(Deadline.start('store query', limit, STORE_DEFAULTS.requestTimeoutMs), (inner) =>
         servicePeers.request(this.peer, request, inner)
@@ -152,7 +152,7 @@ export class StoreSession {
         const isTooLarge =
           hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === maxResponseBytes
         const isOverdue = hasErrorCode(error, 'ERR_TIMEOUT') && sentAtMs < Infinity
-        if (isTooLarge || isOverdue || (isSlow() && !signal.aborted)) {
+        if (isTooLarge || isOverdue || (isSlow() && !deadline.aborted)) {
           shrink()
         }
         if (!isTooLarge || !query.includeData || query.limit <= 1) {

@@ -104,6 +104,16 @@ describe('Pace', () => {
     expect([pace.running, pace.waiting]).to.deep.equal([0, 0])
   })
 
+  it("sends a request whose turn an app's wrapper has dropped, although others wait", async () => {
+    const { pace, turns, add, pass } = setUp()
+    add(20)
+    await pass()
+    const answer = turns[0]!.run(new Deadline(), (signal) =>
+      pace.send(undefined, new Deadline([signal]), async () => 'answer')
+    )
+    expect(await answer).to.equal('answer')
+  })
+
   it('lets later requests overtake one in the background, but not for ever', async () => {
     const { pace, pass } = setUp()
     const order: boolean[] = []
