@@ -61,6 +61,9 @@ interface Request extends Ticket {
   turn?: PromiseWithResolvers<Turn>
 }
 
+/** Goes first, because the running requests may be waiting for it: an app's wrapper can drop their turns. */
+const DIRECT = { isDirect: true, place: -1 }
+
 let places = 0
 
 /** Returns a place behind all that were taken before. */
@@ -176,7 +179,7 @@ export class Pace {
 
   /** Sends a request in the turn that it has, or else waits for one. */
   async send<T>(given: Turn | undefined, deadline: Deadline, send: () => Promise<T>): Promise<T> {
-    const turn = given?.pace === this ? given : await this.enter({ isDirect: true }, deadline)
+    const turn = given?.pace === this ? given : await this.enter(DIRECT, deadline)
     Object.assign(this.#running.get(turn) ?? {}, { isSent: true })
     return turn === given ? await send() : await turn.run(deadline, send).finally(turn.cancel)
   }
@@ -217,9 +220,7 @@ export class Pace {
     const queue = this.#queue
     while (queue.length > 0) {
       const isPaused = this.#limit.waitMs > 0
-      const index = queue.findIndex((one) =>
-        one.isDirect ? this.#hasRoom(one) : !isPaused || this.#passes(one)
-      )
+      const index = queue.findIndex((one) => !isPaused || this.#passes(one))
       const next = queue[index]
       if (next === undefined || !this.#hasRoom(next)) {
         if (isPaused) {
