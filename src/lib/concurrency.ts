@@ -115,7 +115,7 @@ export class SharedTask<T> {
       this.restart()
     }
     try {
-      return await new Deadline([signal]).run(() => caller.promise)
+      return await new Deadline([signal]).follow(this.#run as Deadline).run(() => caller.promise)
     } finally {
       if (this.#callers.delete(caller) && this.#callers.size === 0) {
         this.#run?.abort()
