@@ -78,9 +78,9 @@ export async function askNode(
     const { isRepeated = false, peerId } = response
     const answer = versionOf(response.protocol).decode(response.bytes, requestId, peerId)
     outcome = correctOutcome(answer, isRepeated, isRepeated || mayBeKnown())
-    const fault = canRetry(outcome) ? toStatusError(outcome, peerId) : undefined
-    turn.end(fault)
-    servicePeers.reportResult?.(peer, protocols, fault)
+    const refusal = outcome.status === 'published' ? undefined : toStatusError(outcome, peerId)
+    turn.end(refusal)
+    servicePeers.reportResult?.(peer, protocols, canRetry(outcome) ? refusal : undefined)
   } catch (reason) {
     error = reason
     turn.cancel()

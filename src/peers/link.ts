@@ -48,11 +48,20 @@ interface Pinging {
   ping?(): Promise<unknown>
 }
 
+/** Bytes that were sent without a break. */
+interface Upload {
+  readonly sinceMs: number
+  /** When all have arrived at the lowest rate. */
+  readonly untilMs: number
+  /** The size of the largest request among them. */
+  readonly largestBytes: number
+}
+
 /** A ping that has not been answered. All times in this file are monotonic. */
 interface Ping {
   readonly atMs: number
-  /** When the bytes that were sent before it have arrived. */
-  readonly uploadedAtMs: number
+  /** The bytes that were sent before it. */
+  readonly upload: Upload
   /** Until when the bytes that were received since explain its delay. */
   downloadedAtMs: number
 }
@@ -77,10 +86,7 @@ export class Link {
   readonly #transfers = new Set<Transfer>()
   #sentBytes = 0
   #arrivedBytes = 0
-  #uploadedAtMs = 0
-  /** When bytes were last sent while no others were on their way, and the size of the largest request since. */
-  #busySinceMs = 0
-  #largestBytes = 0
+  #upload: Upload = { sinceMs: 0, untilMs: 0, largestBytes: 0 }
   /** The speed that an upload is assumed to have. */
   #bytesPerMs = MIN_BYTES_PER_MS
   /** When the node last gave a sign of life, and how many there have been. */
@@ -122,9 +128,8 @@ export class Link {
 
   /** Until when the bytes that were sent, before the current ping if there is one, may be on their way without any answer. */
   get #uploadingUntilMs(): number {
-    const silentUntilMs =
-      Math.max(this.heardAtMs, this.#busySinceMs) + this.#largestBytes / this.#bytesPerMs
-    return Math.min(silentUntilMs, this.#ping?.uploadedAtMs ?? this.#uploadedAtMs)
+    const { sinceMs, untilMs, largestBytes } = this.#ping?.upload ?? this.#upload
+    return Math.min(untilMs, Math.max(this.heardAtMs, sinceMs) + largestBytes / this.#bytesPerMs)
   }
 
   /** How long the node's next frame may take, in milliseconds. A node may push an upload back to a subscriber before it answers. */
@@ -162,7 +167,7 @@ export class Link {
       this.onPing?.()
     }
     this.pingedAtMs = atMs
-    this.#ping = { atMs, uploadedAtMs: this.#uploadedAtMs, downloadedAtMs: atMs }
+    this.#ping = { atMs, upload: this.#upload, downloadedAtMs: atMs }
     // Yamux gets no signal: it would take an answer that comes after an abort for an attack, and end the connection.
     this.#muxer.ping().then(onAnswer, (error: Error) => this.onPing?.(error))
     this.onPing?.()
@@ -211,12 +216,10 @@ export class Link {
       this.ping() // It goes first, so that a dead connection is not mistaken for a slow upload.
     }
     const nowMs = monotonicNow()
-    if (this.#uploadedAtMs <= nowMs) {
-      this.#busySinceMs = nowMs
-      this.#largestBytes = 0
-    }
-    this.#uploadedAtMs = Math.max(this.#uploadedAtMs, nowMs) + bytes / MIN_BYTES_PER_MS
-    this.#largestBytes = Math.max(this.#largestBytes, transfer.sentBytes)
+    const isBusy = this.#upload.untilMs > nowMs
+    const before = isBusy ? this.#upload : { sinceMs: nowMs, untilMs: nowMs, largestBytes: 0 }
+    const largestBytes = Math.max(before.largestBytes, transfer.sentBytes)
+    this.#upload = { ...before, untilMs: before.untilMs + bytes / MIN_BYTES_PER_MS, largestBytes }
     this.#sentBytes += bytes
     transfer.position = this.#sentBytes
     transfer.backlogBytes = this.#sentBytes - this.#arrivedBytes
@@ -227,7 +230,8 @@ export class Link {
     this.markAlive()
     this.#arrivedBytes = Math.max(this.#arrivedBytes, position)
     const restMs = (this.#sentBytes - this.#arrivedBytes) / MIN_BYTES_PER_MS
-    this.#uploadedAtMs = Math.min(this.#uploadedAtMs, monotonicNow() + restMs)
+    const untilMs = Math.min(this.#upload.untilMs, monotonicNow() + restMs)
+    this.#upload = { ...this.#upload, untilMs }
   }
 
   #check(transfer: Transfer): void {

@@ -73,7 +73,7 @@ function findRow(socket: SocketRecord, diedAtMs: number, exchanges: Exchange[]):
 /** A link that is alive is not taken for dead while requests run, however slow it becomes. */
 export function* findNeedlessCloses({ sockets, exchanges }: Records): Generator<Violation> {
   for (const socket of sockets) {
-    const { diedAtMs, closedAtMs: toMs, crawledAtMs } = socket
+    const { diedAtMs, closedAtMs: toMs, sharedAtMs = -Infinity } = socket
     if (toMs === undefined || diedAtMs !== undefined) {
       continue
     }
@@ -82,9 +82,9 @@ export function* findNeedlessCloses({ sockets, exchanges }: Records): Generator<
     )
     const requests = running.filter(({ service }) => service !== 'live')
     const fromMs = Math.min(...requests.map(({ sentAtMs }) => sentAtMs))
-    // The guide makes no promise for large live messages, or for less than 3 kB a second, as when three sockets share 50 kbit/s.
+    // The guide makes no promise for large live messages, or for a connection that gets less than 50 kbit/s, as when two share that.
     const isExcepted =
-      running.some((one) => one.service === 'live' && isLarge(one)) || crawledAtMs >= fromMs
+      running.some((one) => one.service === 'live' && isLarge(one)) || sharedAtMs >= fromMs
     if (requests.length > 0 && !isExcepted) {
       const text = `socket ${socket.id} was alive, and was closed with ${requests.length} requests running`
       yield { rule: '4 taken for dead', text, fromMs, toMs }

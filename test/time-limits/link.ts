@@ -4,6 +4,9 @@ import { MIN_BYTES_PER_MS, type SocketRecord } from './records.ts'
 const TURN_MS = 40
 const SEGMENT_BYTES = 1_460
 
+/** 50 kbit/s. */
+const PAGE_BYTES_PER_MS = 6.25
+
 /** The request that opens a websocket, and its answer. */
 const UPGRADE_BYTES = 250
 
@@ -47,6 +50,9 @@ class Direction {
     const turnBytes = socket.isAlive ? Math.max(SEGMENT_BYTES, TURN_MS * bytesPerMs) : Infinity
     if (bytesPerMs / this.#queues.size < MIN_BYTES_PER_MS) {
       socket.record.crawledAtMs = performance.now()
+    }
+    if (bytesPerMs / this.#queues.size < PAGE_BYTES_PER_MS) {
+      socket.record.sharedAtMs = performance.now()
     }
     let bytes = 0
     for (let parcel = queue[0]; parcel !== undefined && bytes < turnBytes; parcel = queue[0]) {

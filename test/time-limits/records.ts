@@ -25,6 +25,8 @@ export interface SocketRecord {
   movedAtMs: number
   /** When its share of the link was last below {@link MIN_BYTES_PER_MS}. */
   crawledAtMs: number
+  /** When its share of the link was last below 50 kbit/s. */
+  sharedAtMs?: number
 }
 
 /** One request and its answer, as a node saw them. */
