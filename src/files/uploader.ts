@@ -13,7 +13,7 @@ import type { LightPushClient } from '../light-push/light-push-client.ts'
 import type { PushProgress } from '../light-push/options.ts'
 import type { RateLimitProver } from '../light-push/proof.ts'
 import type { PushAttempt, PushResult } from '../light-push/result.ts'
-import { messageSizeBytes } from '../message/message.ts'
+import { DEFAULT_MAX_MESSAGE_BYTES, messageSizeBytes } from '../message/message.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { type Ask, Finder } from './finder.ts'
 import { CIPHER_BYTES, encodeParts, MAX_PART_BYTES, MIN_PART_BYTES, type Part } from './parts.ts'
@@ -77,7 +77,7 @@ export class Uploader {
 
   /** @throws {@link LimitExceededError} if messages have no room for a part */
   constructor(init: UploaderInit) {
-    const { maxMessageBytes } = init.lightPush
+    const { maxMessageBytes = DEFAULT_MAX_MESSAGE_BYTES } = init.lightPush
     this.#init = init
     this.#contentTopic = toPartsTopic(init.place)
     this.#finder = new Finder(init.transfer, init.place)

@@ -2,6 +2,9 @@ import { ConnectionError, LimitExceededError } from '../errors.ts'
 import { after, type Cancel, monotonicNow } from './clock.ts'
 import { type Caller, Deadline, type Work } from './deadline.ts'
 
+/** How long a {@link Semaphore} keeps what it has found out about its running tasks, in milliseconds. */
+const ANSWER_MS = 50
+
 /** Limits how many tasks run at a time. Others wait in a queue, first come, first served. The work of running tasks counts for them too. */
 export class Semaphore implements Work {
   readonly #limit: number
@@ -10,6 +13,8 @@ export class Semaphore implements Work {
   readonly #running = new Set<Deadline>()
   /** The last useful work of the tasks that have ended. */
   #movedAtMs = -Infinity
+  readonly #answers = new Map<number, number>()
+  #askedAtMs = -Infinity
 
   /** Lets `limit` tasks run and `maxWaiting` tasks wait. */
   constructor(limit: number, maxWaiting: number) {
@@ -31,8 +36,18 @@ export class Semaphore implements Work {
     this.#movedAtMs = monotonicNow()
   }
 
+  /** Thousands of tasks may ask at once, so an answer is kept for a moment, for all that ask about the same second. */
   movedAtMs(cutoffMs: number): number {
-    return Math.max(this.#movedAtMs, ...Array.from(this.#running, (one) => one.movedAtMs(cutoffMs)))
+    if (monotonicNow() - this.#askedAtMs > ANSWER_MS) {
+      this.#askedAtMs = monotonicNow()
+      this.#answers.clear()
+    }
+    const roundedMs = Math.ceil(cutoffMs / 1_000) * 1_000
+    const atMs =
+      this.#answers.get(roundedMs) ??
+      Math.max(...Array.from(this.#running, (task) => task.movedAtMs(roundedMs)))
+    this.#answers.set(roundedMs, atMs)
+    return Math.max(this.#movedAtMs, atMs)
   }
 
   /**
@@ -73,8 +88,9 @@ export class Semaphore implements Work {
     }
   }
 
-  /** Passes the slot to the first waiting task, so that a new task cannot overtake it. Safe to call again. */
+  /** Passes the slot to the first waiting task, so that a new task cannot overtake it. Ends the wait of a task that has none. */
   leave(task: Deadline): void {
+    this.#waiting.get(task)?.()
     this.#waiting.delete(task)
     if (this.#running.delete(task)) {
       this.#movedAtMs = Math.max(this.#movedAtMs, task.movedAtMs(-Infinity))

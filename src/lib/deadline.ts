@@ -206,9 +206,9 @@ export class Deadline implements Work {
   #expireAt(atMs: number, inMs: number, operation: string): void {
     this.#cancel = after(inMs, () => {
       const nowMs = Math.max(atMs, monotonicNow())
-      if (this.dueAtMs > nowMs) {
-        const waitMs = Math.max(RECHECK_MS, this.#dueAtMs(-Infinity) - nowMs)
-        const nextMs = Math.min(this.dueAtMs - nowMs, waitMs)
+      const workMs = this.#dueAtMs(-Infinity) - nowMs
+      const nextMs = workMs > 0 ? workMs : Math.min(RECHECK_MS, this.dueAtMs - nowMs)
+      if (nextMs > 0) {
         this.#expireAt(nowMs + nextMs, nextMs, operation)
       } else {
         this.abort(new TimeoutError(operation, this.#timeoutMs))

@@ -42,9 +42,9 @@ export class LightPushClient {
     return 'LightPushClient'
   }
 
-  /** True unless a subclass has replaced `push`, and may drop a {@link Sender}. @internal */
-  get takesSender(): boolean {
-    return this.push === LightPushClient.prototype.push
+  /** Our own `push`. If an app has replaced it, a {@link Sender} may not get through. @internal */
+  get pushWithSender(): unknown {
+    return PUSH
   }
 
   /** The size limit of an encoded message, in bytes: the option of that name, or the network's limit. */
@@ -72,3 +72,5 @@ export class LightPushClient {
     return await new Push(servicePeers, settings, copyOptions(options), draft, confirmation).run()
   }
 }
+
+const PUSH: unknown = /* @__PURE__ */ (() => LightPushClient.prototype.push)()

@@ -9,6 +9,7 @@ import type { Clock } from '../peers/rate-limit.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
 import type { DeprecatedPushOptions, DeprecatedPushProgress } from './deprecated-types.ts'
 import type { RateLimitProver } from './proof.ts'
+import { ProofQueue } from './proof-queue.ts'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
 import { PushQueue, queueOf } from './push-queue.ts'
 import type { PreparedMessage, PushAttempt } from './result.ts'
@@ -169,6 +170,7 @@ export type PushSettings = LightPushPlatform & {
   /** For durations. */
   readonly clock: Clock
   readonly queue: PushQueue
+  readonly proofs: ProofQueue
 }
 
 /** Checks the arguments of {@link LightPushClient}, and fills in defaults. */
@@ -208,6 +210,7 @@ export function createSettings(
     createTimestamp: distinctTimes(now),
     given: options,
     clock,
+    proofs: new ProofQueue(clock.now),
     queue:
       (platform?.now ?? platform?.sleep) ? new PushQueue(clock) : queueOf(components.servicePeers),
     ...platform

@@ -1,41 +1,31 @@
 import { monotonicNow } from '../lib/clock.ts'
 import { Semaphore, SharedTask } from '../lib/concurrency.ts'
 import { type Deadline, delay } from '../lib/deadline.ts'
-import { createPaces, type PaceOf } from '../peers/pace.ts'
+import { createPaces, type PaceOf, takePlace } from '../peers/pace.ts'
 import type { Clock } from '../peers/rate-limit.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
-import type { RateLimitProver } from './proof.ts'
 import type { PushAttempt } from './result.ts'
 
 /** How many pushes look for a node at a time. The others choose later, when they know better which nodes are busy. */
 const MAX_CHOOSING = 16
 
-/** A prover without `prepare` gets several messages at a time if it is faster than this, in milliseconds. */
-const QUICK_PROOF_MS = 1_000
-
 /** What the pushes of one light node share before they have chosen a node. */
 export class PushQueue {
   readonly paceOf: PaceOf
   readonly #choosing = new Semaphore(MAX_CHOOSING, Infinity)
+  /** The sizes of the pushes that wait in that line. */
+  readonly #waiting = new Map<Deadline, number>()
   /** For small pushes, while large ones fill the other line and are refused. */
   readonly #passing = new Semaphore(MAX_CHOOSING, Infinity)
-  /** Keeps timestamps from ageing in the queue of a prover. */
-  readonly proving = new Semaphore(1, Infinity)
-  /** How long the last two proofs took, newest first, in milliseconds. */
-  #proofsMs: readonly number[] = []
-  /** When the last one was finished. */
-  #provedAtMs = -Infinity
   /** Nodes that could not be reached since there was last no push. */
   readonly #unreachable = new Set<string>()
-  readonly #now: () => number
-  readonly #pause: SharedTask<void>
-  #pauseMs = 0
+  readonly #pausing: SharedTask<void>
+  #pause = { ms: 0, untilMs: 0, place: 0 }
   #pushes = 0
 
   constructor(clock?: Clock) {
     this.paceOf = createPaces(clock)
-    this.#pause = new SharedTask((signal) => (clock?.sleep ?? delay)(this.#pauseMs, signal))
-    this.#now = clock?.now ?? monotonicNow
+    this.#pausing = new SharedTask((signal) => (clock?.sleep ?? delay)(this.#pause.ms, signal))
   }
 
   /** Counts a push that begins, or one that ends. */
@@ -47,57 +37,39 @@ export class PushQueue {
   }
 
   /** Waits until a push may look for a node. {@link PushQueue.leave} must follow. */
-  enter(push: Deadline, bytes: number, candidates: () => readonly ServicePeer[]): Promise<void> {
-    const mayPass =
-      this.#choosing.isFull && candidates().some((peer) => this.paceOf(peer).letsPass(bytes))
-    return (mayPass ? this.#passing : this.#choosing).enter(push)
-  }
-
-  /** True while pushes pause because no node could be reached. */
-  get isPausing(): boolean {
-    return this.#pause.isRunning
-  }
-
-  /** Waits for the end of the pause, or begins one. All pushes share it, so that they keep their order. A pause of 0 ends it. */
-  pause(pauseMs: number, place: number, signal: AbortSignal): Promise<void> {
-    this.#pauseMs = pauseMs
-    if (pauseMs === 0) {
-      this.#pause.restart()
+  async enter(
+    push: Deadline,
+    bytes: number,
+    candidates: () => readonly ServicePeer[]
+  ): Promise<void> {
+    if (!this.#choosing.isFull || !candidates().some((peer) => this.paceOf(peer).letsPass(bytes))) {
+      this.#waiting.set(push, bytes)
+      await this.#choosing.enter(push).finally(() => this.#waiting.delete(push))
     }
-    return this.#pause.join(signal, place)
+    if (!this.#choosing.has(push)) {
+      await this.#passing.enter(push)
+    }
   }
 
   /** Lets the next push go on. Safe to call again. */
   leave(push: Deadline): void {
-    for (const line of [this.#choosing, this.#passing, this.proving]) {
-      line.leave(push)
-    }
+    this.#choosing.leave(push)
+    this.#passing.leave(push)
   }
 
-  /** How long a proof may take, if one was finished since this time, in milliseconds. The first may include a warm-up. */
-  proofMsSince(sinceMs: number): number {
-    const [last = 0, before = 0] = this.#proofsMs
-    return this.#provedAtMs > sinceMs ? 1.5 * Math.min(last, before) : -Infinity
+  /** True if pushes pause because no node could be reached, and the push with this place was waiting when they began to. */
+  isPausedAt(place: number): boolean {
+    return this.#pausing.isRunning && place < this.#pause.place
   }
 
-  /** Encodes a message, and measures the time if the push has waited for the prover. */
-  async prove<T>(
-    push: Deadline,
-    prover: RateLimitProver | undefined,
-    encode: () => Promise<T>
-  ): Promise<T> {
-    if (!this.proving.has(push)) {
-      return await encode()
+  /** Pauses until the first of the pushes that pause wants to go on. They then do so together, and keep their order. */
+  pause(ms: number, place: number, signal: AbortSignal): Promise<void> {
+    const untilMs = monotonicNow() + ms
+    if (!this.#pausing.isRunning || untilMs < this.#pause.untilMs) {
+      this.#pause = { ms, untilMs, place: takePlace() }
+      this.#pausing.restart()
     }
-    if ((this.#proofsMs[0] ?? Infinity) < QUICK_PROOF_MS && prover?.prepare === undefined) {
-      this.proving.leave(push)
-    }
-    const startedAtMs = this.#now()
-    const message = await encode()
-    this.#provedAtMs = this.#now()
-    this.#proofsMs = [this.#provedAtMs - startedAtMs, ...this.#proofsMs.slice(0, 1)]
-    this.proving.renew()
-    return message
+    return this.#pausing.join(signal, place)
   }
 
   /** Leaves out dead nodes while a working one is only busy, because each push of a burst would lose time on them. */
@@ -107,11 +79,14 @@ export class PushQueue {
     return this.#pushes > 1 && isBusy ? working : peers
   }
 
-  report({ status, reason, peerId }: PushAttempt): void {
+  report(peer: ServicePeer, { status, reason, peerId }: PushAttempt): void {
+    const pace = this.paceOf(peer)
     if (reason === 'not-sent') {
       this.#unreachable.add(peerId)
     } else if (status === 'published') {
       this.#unreachable.delete(peerId)
+    } else if (pace.letsPass(0)) {
+      this.#waiting.forEach((bytes, push) => pace.letsPass(bytes) && this.#choosing.leave(push))
     }
   }
 }

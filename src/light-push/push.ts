@@ -202,11 +202,10 @@ export class Push {
   }
 
   async #queue(): Promise<State> {
-    const { queue } = this.#settings
+    const { queue, maxBackoffMs } = this.#settings
     await queue.enter(this.#deadline, this.#draft.payload.length, () => this.#candidates)
-    return queue.isPausing
-      ? { name: 'redialing', pauseMs: this.#peers.isConnected ? 0 : 1 }
-      : CONNECTING
+    const mustPause = queue.isPausedAt(this.#place) && this.#log.left > 1
+    return mustPause ? { name: 'redialing', pauseMs: maxBackoffMs } : CONNECTING
   }
 
   async #connect(hasPaused: boolean | undefined): Promise<State> {
@@ -222,7 +221,7 @@ export class Push {
     ) {
       await peers.connect?.(signal) // A proof uses up quota, sent or not, and a sender takes its message for sent.
     }
-    const isFirst = this.#message === undefined && !this.#settings.queue.proving.has(this.#deadline)
+    const isFirst = this.#message === undefined && !this.#settings.proofs.has(this.#deadline)
     return isFirst && this.#needsProver ? { name: 'proving' } : { name: 'choosing', hasPaused }
   }
 
@@ -235,7 +234,7 @@ export class Push {
   async #waitForProver(): Promise<State> {
     const { proof, sender = this.#settings } = this.#options
     this.#release()
-    await this.#settings.queue.proving.enter(this.#deadline)
+    await this.#settings.proofs.enter(this.#deadline)
     await prepareProver(proof, this.#deadline.signal, sender.now())
     return { name: 'choosing' }
   }
@@ -350,17 +349,17 @@ export class Push {
     const network = this.#network as NetworkConfig
     const encode = (): Promise<EncodedMessage> =>
       encodeMessage(this.#draft, network, this.#options, this.#settings, deadline)
-    const { queue } = this.#settings
+    const { queue, proofs } = this.#settings
     if (
       this.#needsProver &&
       this.#message === undefined &&
-      queue.proofMsSince(this.#startedAtMs) >= this.#timeLeftMs()
+      proofs.proofMsSince(this.#startedAtMs) >= this.#timeLeftMs()
     ) {
       const message = 'the push has no time left for a proof'
       throw Object.assign(new TimeoutError('push', this.#timeoutMs), { message })
     }
     this.#stampedAfter = this.#log.ended.length
-    const message = await queue.prove(deadline, this.#options.proof, encode)
+    const message = await proofs.prove(deadline, this.#options.proof, encode)
     deadline.throwIfAborted()
     queue.leave(deadline)
     this.#message = message
@@ -409,7 +408,7 @@ export class Push {
     }).then((ended) => {
       log.running.delete(peer)
       log.ended.push(ended)
-      this.#settings.queue.report(ended)
+      this.#settings.queue.report(peer, ended)
       if (ended.status !== 'failed' && !this.#published.aborted) {
         this.#log.tooOld = message.checkArrival(ended)
       }
@@ -475,6 +474,7 @@ export class Push {
 
   #release(): void {
     this.#settings.queue.leave(this.#deadline)
+    this.#settings.proofs.leave(this.#deadline)
     this.#log.waiting.clear()
     this.#turns.splice(0).forEach((turn) => turn.cancel())
   }

@@ -21,7 +21,7 @@ export interface OutboxComponents {
   readonly lightPush: Pick<LightPushClient, 'push'> & {
     readonly maxMessageBytes?: number | undefined
     /** @internal */
-    readonly takesSender?: boolean | undefined
+    readonly pushWithSender?: unknown
   }
   /**
    * Where entries are kept: {@link indexedDbStorage}, {@link memoryStorage}, or an adapter of your own. Do not share one between

@@ -87,7 +87,7 @@ export async function pushEntry(
     const { lightPush } = components
     return await lightPush.push(
       { ...message, timestamp },
-      lightPush.takesSender ? options : forOwnClient(options)
+      lightPush.push === lightPush.pushWithSender ? options : forOwnClient(options)
     )
   } catch (error) {
     signal.throwIfAborted()

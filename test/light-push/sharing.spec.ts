@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { ConnectionError } from 'waku-light/errors'
 import { LightPushClient } from 'waku-light/light-push'
 import { createOutbox, memoryStorage } from 'waku-light/outbox'
 import { decodeLightPushRequest, decodeWakuMessage } from 'waku-light/wire'
@@ -6,6 +7,8 @@ import { Pace } from '../../src/peers/pace.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers, type FakeRequest } from '../helpers/fake-peers.ts'
 import { push3Peer } from '../helpers/push-peers.ts'
+
+const platform = { locks: undefined, createChannel: undefined }
 
 const message = (bytes: number, room = 0) => ({
   contentTopic: `/app/1/room-${room}/plain`,
@@ -57,10 +60,54 @@ describe('pushes that share a node', () => {
     })
   }
 
+  it('let a small one pass that was queued before the first refusal', async () => {
+    const client = new LightPushClient(setUp().peers)
+    const large = Array.from({ length: 40 }, () => client.push(message(100_000)))
+    expect(await client.push(message(10), { timeoutMs: 500 })).to.include({ status: 'published' })
+    await Promise.all(large)
+  })
+
+  it("do not wait for another client's prover", async () => {
+    const { peers } = setUp()
+    const prepare = () => clock.sleep(45_000).then(() => undefined)
+    const proof = () => Uint8Array.of(1)
+    const slow = new LightPushClient(peers).push(message(1), {
+      proof: Object.assign(() => proof(), { prepare })
+    })
+    const { status } = await new LightPushClient(peers).push(message(2), { proof, timeoutMs: 500 })
+    expect(status).to.equal('published')
+    await slow
+  })
+
+  it("do not wait for another client's long pause after a failed dial", async () => {
+    const endMs = clock.nowMs + 2_000
+    const dial = () => (clock.nowMs < endMs ? Promise.reject(new ConnectionError('')) : undefined)
+    const peers = Object.assign(new FakePeers([{ ...push3Peer(), dial }]), { isConnected: false })
+    const patient = new LightPushClient(peers, { minBackoffMs: 20_000, maxBackoffMs: 20_000 })
+    const first = patient.push(message(1))
+    await clock.sleep(1_000)
+    const { status } = await new LightPushClient(peers).push(message(2), { timeoutMs: 6_000 })
+    expect(status).to.equal('published')
+    await first
+  })
+
+  it('are saved by an outbox even if a proxy passes on only the documented options', async () => {
+    const client = new LightPushClient(setUp().peers)
+    const push: typeof client.push = (outgoing, { proof, signal, pubsubTopic } = {}) =>
+      client.push(outgoing, { proof, signal, pubsubTopic })
+    const lightPush = new Proxy(client, {
+      get: (target, name) => (name === 'push' ? push : Reflect.get(target, name))
+    })
+    const outbox = await createOutbox({ lightPush, storage: memoryStorage() }, { platform })
+    const { id } = await outbox.enqueue(message(10))
+    await clock.sleep(500)
+    expect(outbox.get(id)?.sent).to.have.length(1)
+    await outbox.close()
+  })
+
   it("leave a place for an outbox's small message while those of many rooms are refused", async () => {
     const { peers, accepted } = setUp()
     const lightPush = new LightPushClient(peers)
-    const platform = { locks: undefined, createChannel: undefined }
     const outbox = await createOutbox({ lightPush, storage: memoryStorage() }, { platform })
     for (let room = 1; room <= 6; room++) {
       await outbox.enqueue(message(100_000, room))

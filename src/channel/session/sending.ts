@@ -21,11 +21,10 @@ export async function startSending(
   init: ConnectionSettings
 ): Promise<DurableOutbox> {
   checkClock(now)
+  const push: OutboxComponents['lightPush']['push'] = async (...args) =>
+    await connection.clients.lightPush.push(...args)
   const components: OutboxComponents = {
-    lightPush: {
-      takesSender: true,
-      push: async (...args) => await connection.clients.lightPush.push(...args)
-    },
+    lightPush: { push, pushWithSender: push },
     store: { has: async (...args) => await connection.clients.store.has(...args) },
     node: connection,
     archive: stores.archive,
