@@ -105,9 +105,11 @@ export class Deadline implements Work {
       this.#renewedAtMs,
       this.#startedAtMs < cutoffMs ? this.#allowedAtMs : -Infinity
     )
-    for (const work of [...this.#steps, ...this.#followed]) {
+    const add = (work: Work): void => {
       atMs = Math.max(atMs, work.movedAtMs(cutoffMs))
     }
+    this.#steps.forEach(add)
+    this.#followed.forEach(add)
     return atMs
   }
 
