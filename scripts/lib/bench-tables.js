@@ -31,6 +31,13 @@ const TABLES = {
       nextPage: 'the next page of history (ms)'
     }
   },
+  throughput: {
+    columns: {
+      client: 'client',
+      pushCpuUs: 'CPU time of a push (µs)',
+      fastestMessagesPerSecond: 'messages read a second'
+    }
+  },
   links: {
     shows: (row) => ['50', '1,600'].includes(row.kbitPerSecond) && !row.case.includes('channel'),
     columns: {

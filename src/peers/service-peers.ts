@@ -169,7 +169,7 @@ export interface RequestQueue {
   readonly service: string
   /** Running requests. */
   readonly running: number
-  /** Waiting requests, at most 4096; further ones reject with {@link LimitExceededError}. Of a client's new pushes, only the oldest 16 are counted. */
+  /** Waiting requests, at most 4096; further ones reject with {@link LimitExceededError}. Of the new pushes, only the oldest 16 are counted. */
   readonly waiting: number
 }
 
