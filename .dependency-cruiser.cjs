@@ -64,7 +64,10 @@ module.exports = {
       severity: 'error',
       comment: 'the command can do nothing that an app cannot',
       from: { path: '^src/cli/' },
-      to: { path: '^src/', pathNot: '^src/(cli/|lib/(clock|deadline)\\.ts$|errors\\.ts$|index\\.ts$|[^/]+/index\\.ts$)' }
+      to: {
+        path: '^src/',
+        pathNot: '^src/(cli/|lib/(clock|deadline)\\.ts$|errors\\.ts$|index\\.ts$|[^/]+/index\\.ts$)'
+      }
     },
     {
       name: 'generated-stays-in-wire',

@@ -20,7 +20,7 @@ const PIECE_BYTES = 32 * 1024
 const READ_AHEAD_BYTES = 64 * 1024
 
 /** The length prefix of a frame. */
-export interface FrameLength {
+interface FrameLength {
   /** Length of the frame, in bytes. */
   readonly length: number
   /** Length of the prefix itself. */
@@ -35,7 +35,7 @@ export interface FrameLength {
  * @throws {@link LimitExceededError} if the frame is longer than `maxBytes`, {@link ProtocolViolationError} if the varint has
  * needless bytes
  */
-export function readLength(bytes: Uint8Array, maxBytes: number): FrameLength | undefined {
+function readLength(bytes: Uint8Array, maxBytes: number): FrameLength | undefined {
   let length = 0
   let prefixBytes = 0
   for (const byte of bytes) {

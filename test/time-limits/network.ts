@@ -22,7 +22,7 @@ import { type Answer, CLUSTER_ID, NodeConnection, type Request } from './node-co
 import { type Exchange, LARGE_BYTES, type Refusal, type Service } from './records.ts'
 
 export const NETWORK = { clusterId: CLUSTER_ID, shardCount: 1, shards: [0] }
-export const PUBSUB_TOPIC = `/waku/2/rs/${CLUSTER_ID}/0`
+const PUBSUB_TOPIC = `/waku/2/rs/${CLUSTER_ID}/0`
 
 /** A payload starts with a tag of this length, by which the rules know it. */
 export const TAG_BYTES = 12

@@ -40,7 +40,7 @@ function readVarint(bytes: Uint8Array, start: number): [value: number, end: numb
   }
 }
 
-function encodeVarint(value: number): Uint8Array {
+export function encodeVarint(value: number): Uint8Array {
   const bytes: number[] = []
   for (let rest = value; bytes.length === 0 || rest > 0; rest = Math.floor(rest / 128)) {
     bytes.push((rest % 128) + (rest < 128 ? 0 : 128))

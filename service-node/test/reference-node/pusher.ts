@@ -1,7 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { FILTER_PUSH_PROTOCOL } from 'waku-light/wire'
-import { encodeLength } from '../../../src/peers/frames.ts'
 import type { Limits } from './limits.ts'
+import { encodeVarint } from './proto3.ts'
 
 type PushLimits = Pick<Limits, 'streams' | 'pushTimeoutMs' | 'pushQueueBytes'>
 
@@ -37,7 +37,7 @@ export class ReferencePusher {
 
   /** Resolves when the push is queued. Rejects if no stream could be opened. */
   async push(frame: Uint8Array): Promise<void> {
-    const bytes = Buffer.concat([encodeLength(frame.length), frame])
+    const bytes = Buffer.concat([encodeVarint(frame.length), frame])
     const push = { bytes, startedAtMs: this.#now() }
     const [negotiated] = [...this.#streams]
       .filter(({ stream }) => stream.remoteWriteStatus !== 'closed')
