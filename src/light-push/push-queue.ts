@@ -1,7 +1,7 @@
 import { monotonicNow } from '../lib/clock.ts'
 import { Semaphore, SharedTask } from '../lib/concurrency.ts'
 import { type Deadline, delay } from '../lib/deadline.ts'
-import { createPaces, type PaceOf, takePlace } from '../peers/pace.ts'
+import { createPaces, type Pace, type PaceOf, takePlace } from '../peers/pace.ts'
 import type { Clock } from '../peers/rate-limit.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import type { PushAttempt } from './result.ts'
@@ -15,12 +15,14 @@ export class PushQueue {
   readonly #choosing = new Semaphore(MAX_CHOOSING, Infinity)
   /** The sizes of the pushes that wait in that line. */
   readonly #waiting = new Map<Deadline, number>()
-  /** For small pushes, while large ones fill the other line and are refused. */
+  /** For small pushes, while a node refuses large ones, which may fill the other line. */
   readonly #passing = new Semaphore(MAX_CHOOSING, Infinity)
   /** Nodes that could not be reached since there was last no push. */
   readonly #unreachable = new Set<string>()
   readonly #pausing: SharedTask<void>
   #pause = { ms: 0, untilMs: 0, place: 0 }
+  /** Of the last node that has refused only large pushes. */
+  #refusing: Pace | undefined
   #pushes = 0
 
   constructor(clock?: Clock) {
@@ -37,12 +39,8 @@ export class PushQueue {
   }
 
   /** Waits until a push may look for a node. {@link PushQueue.leave} must follow. */
-  async enter(
-    push: Deadline,
-    bytes: number,
-    candidates: () => readonly ServicePeer[]
-  ): Promise<void> {
-    if (!this.#choosing.isFull || !candidates().some((peer) => this.paceOf(peer).letsPass(bytes))) {
+  async enter(push: Deadline, bytes: number): Promise<void> {
+    if (this.#refusing?.letsPass(bytes) !== true) {
       this.#waiting.set(push, bytes)
       await this.#choosing.enter(push).finally(() => this.#waiting.delete(push))
     }
@@ -86,6 +84,7 @@ export class PushQueue {
     } else if (status === 'published') {
       this.#unreachable.delete(peerId)
     } else if (pace.letsPass(0)) {
+      this.#refusing = pace
       this.#waiting.forEach((bytes, push) => pace.letsPass(bytes) && this.#choosing.leave(push))
     }
   }

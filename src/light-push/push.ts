@@ -203,7 +203,7 @@ export class Push {
 
   async #queue(): Promise<State> {
     const { queue, maxBackoffMs } = this.#settings
-    await queue.enter(this.#deadline, this.#draft.payload.length, () => this.#candidates)
+    await queue.enter(this.#deadline, this.#draft.payload.length)
     const mustPause = queue.isPausedAt(this.#place) && this.#log.left > 1
     return mustPause ? { name: 'redialing', pauseMs: maxBackoffMs } : CONNECTING
   }

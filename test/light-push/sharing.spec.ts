@@ -60,6 +60,16 @@ describe('pushes that share a node', () => {
     })
   }
 
+  it('keep the order of a burst of small ones while a large one is refused', async () => {
+    const { peers, accepted } = setUp()
+    const client = new LightPushClient(peers)
+    const large = client.push(message(100_000))
+    await clock.sleep(500)
+    const sizes = Array.from({ length: 50 }, (_, index) => index)
+    await Promise.all([large, ...sizes.map((bytes) => client.push(message(bytes)))])
+    expect(accepted.map(({ payload }) => payload.length)).to.deep.equal(sizes)
+  })
+
   it('let a small one pass that was queued before the first refusal', async () => {
     const client = new LightPushClient(setUp().peers)
     const large = Array.from({ length: 40 }, () => client.push(message(100_000)))
