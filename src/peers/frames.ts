@@ -181,7 +181,14 @@ export interface Frames {
 export type FrameStream = WritableStream &
   Pick<
     Stream,
-    'readStatus' | 'readableEnded' | 'pause' | 'resume' | 'close' | 'closeRead' | 'abort'
+    | 'readStatus'
+    | 'readBufferLength'
+    | 'readableEnded'
+    | 'pause'
+    | 'resume'
+    | 'close'
+    | 'closeRead'
+    | 'abort'
   >
 
 /**
@@ -288,6 +295,9 @@ export function createFrames(
     abort,
 
     async read(signal) {
+      if (stream.readBufferLength > 0) {
+        await Promise.resolve() // What came before our listener is dispatched in a microtask, even if the stream has ended.
+      }
       for (;;) {
         const frame = take()
         if (frame !== undefined) {

@@ -26,6 +26,27 @@ describe('createFrames', () => {
     expect(ours.sentBytes).to.equal(ours.receivedBytes)
   })
 
+  it('reads a frame that the negotiation has put back after the end of the stream', async () => {
+    const [a, b] = await streamPair()
+    const ended = new Promise((resolve) => a.addEventListener('end', resolve))
+    await Promise.all([b.close(), ended])
+    a.unshift(Uint8Array.of(1, 7))
+    const frames = createFrames(a, 10)
+    expect(await frames.read(signal)).to.deep.equal(Uint8Array.of(7))
+    expect(await frames.read(signal)).to.equal(undefined)
+  })
+
+  it('reads a frame that arrived before a reset', async () => {
+    const [a, b] = await streamPair()
+    const closed = new Promise((resolve) => a.addEventListener('close', resolve))
+    a.push(Uint8Array.of(1, 7))
+    b.abort(new Error('too many requests'))
+    await closed
+    const frames = createFrames(a, 10)
+    expect(await frames.read(signal)).to.deep.equal(Uint8Array.of(7))
+    expect(await caught(frames.read(signal))).to.have.property('code', 'ERR_CONNECTION')
+  })
+
   it('writes at most 32 kB in one turn of the event loop', async () => {
     const [a] = await streamPair()
     const sizes: number[] = []
