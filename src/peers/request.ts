@@ -206,6 +206,10 @@ export async function answer(
   try {
     const frames = createFrames(stream, maxRequestBytes)
     const response = respond(await readFrame(frames, signal))
+    // Nobody reads what follows, so a peer that keeps sending is cut off once the buffer is full.
+    const cutOff = (): unknown => stream.readStatus === 'paused' && frames.abort()
+    stream.addEventListener('message', cutOff)
+    cutOff()
     await withSignals([signal], () => frames.write(response, signal).then(() => stream.close()))
   } catch (error) {
     throw failStream(stream, error, signal)
