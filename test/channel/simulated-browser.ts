@@ -363,7 +363,7 @@ export function simulateGlobals(time: FakeClock, random: Random): () => void {
     }
     const step = tab?.throttleMs || 1
     const cancel = time.after(
-      Math.ceil((time.nowMs + ms) / step) * step - time.nowMs,
+      Math.ceil((time.nowMs + Math.ceil(ms)) / step) * step - time.nowMs,
       tab === undefined ? fire : () => tab.runTask(fire)
     )
     timer.clear = () => {

@@ -77,7 +77,7 @@ async function simulate(seed: number): Promise<string[]> {
       () => (follower = start()),
       () => (clockMs = random.pick([0, -MINUTE, 30 * SECOND, 24 * HOUR])),
       () => {
-        time.nowMs += 30 * SECOND
+        time.jump(30 * SECOND)
         sleptMs += 30 * SECOND
       }
     ])()
