@@ -93,12 +93,16 @@ export type {
 } from './peers/service-peers.ts'
 export {
   type Completeness,
+  type CountOptions,
   type FollowOptions,
   type FollowProgress,
+  type HistoryPage,
   type LastOptions,
   type LookupOptions,
   type MessagePage,
   type OrderKey,
+  type PageOptions,
+  type PageTarget,
   type RejectedEntry,
   type RejectionReason,
   STORE_BETA4,

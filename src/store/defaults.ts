@@ -4,6 +4,8 @@ export const STORE_DEFAULTS = {
   timeoutMs: 30_000,
   requestTimeoutMs: 15_000,
   pageLimit: 100,
+  /** Of {@link StoreClient.page}. */
+  size: 20,
   intervalMs: 3_000,
   overlapMs: 30_000,
   maxBackoffMs: 30_000

@@ -5,14 +5,18 @@
  */
 export type { StoredMessage } from '../message/message.ts'
 export type { SortKey } from '../message/order.ts'
+export type { PageTarget } from './anchor.ts'
 export type { StoreCriteria } from './criteria.ts'
 export { STORE_DEFAULTS } from './defaults.ts'
 export type { OrderKey, StoreGeneration, Walker } from './deprecated.ts'
 export type { FollowProgress } from './follow.ts'
+export type { HistoryPage } from './history-page.ts'
 export {
+  type CountOptions,
   type FollowOptions,
   type LastOptions,
   type LookupOptions,
+  type PageOptions,
   type PagesOptions,
   type StoreClientInit,
   type WalkOptions

@@ -1,4 +1,5 @@
 import type { CallOptions } from '../options.ts'
+import type { PageTarget } from './anchor.ts'
 import type { StoreCriteria } from './criteria.ts'
 import type { DeprecatedStoreInit } from './deprecated.ts'
 import type { FollowProgress } from './follow.ts'
@@ -49,6 +50,25 @@ export interface PagesOptions<Page extends MessagePage = MessagePage> extends Wa
 
 /** Options of {@link StoreClient.last}. */
 export type LastOptions = Omit<WalkOptions, 'direction' | 'position'>
+
+/** Options of {@link StoreClient.page}. Give at most one of `before`, `after` and `around`; without them, the page is the newest. */
+export interface PageOptions
+  extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId' | 'strategy'> {
+  /** The number of messages, 1 to 1000. @default 20 */
+  readonly size?: number | undefined
+  /** The page ends before this anchor, time or message. */
+  readonly before?: PageTarget | undefined
+  /** The page starts after this anchor or message, or at this time. */
+  readonly after?: PageTarget | undefined
+  /** Half of the page lies before this anchor, time or message. If history ends on one side, the other side fills the page. */
+  readonly around?: PageTarget | undefined
+}
+
+/** Options of {@link StoreClient.count}. */
+export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId'> {
+  /** Stop counting here. Each 100 messages take a request. @default Infinity */
+  readonly limit?: number | undefined
+}
 
 /** Options of {@link StoreClient.follow}. */
 export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position' | 'onProgress'> {

@@ -1,6 +1,6 @@
-import { fromString } from 'uint8arrays/from-string'
 import { toString as toText } from 'uint8arrays/to-string'
 import { InvalidArgumentError } from '../errors.ts'
+import { fromBase64, toBase64 } from '../lib/base64url.ts'
 import { compareBytes, encodeText, isSame } from '../lib/bytes.ts'
 import { unwrap } from '../lib/input.ts'
 import type { StoredMessage } from '../message/message.ts'
@@ -228,13 +228,4 @@ function toLast([time, tie, protocol, hashes, beyond]: NonNullable<
 
 function toBytes(text: Nullable<string>): Uint8Array<ArrayBuffer> | undefined {
   return typeof text === 'string' ? fromBase64(text) : undefined
-}
-
-/** Copies the bytes, because `toText` rejects arrays from another realm, such as encoded text in jsdom. */
-function toBase64(bytes: Uint8Array): string {
-  return toText(new Uint8Array(bytes), 'base64url')
-}
-
-function fromBase64(text: string): Uint8Array<ArrayBuffer> {
-  return new Uint8Array(fromString(text, 'base64url'))
 }

@@ -2,6 +2,7 @@ import { InvalidArgumentError } from '../errors.ts'
 import { assertInteger, assertKnownKeys, assertMethod, isBytes } from '../lib/checks.ts'
 import { assertTimeoutMs } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
+import { causeOf } from '../lib/verdict.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
 import { upgradePeers } from '../peers/deprecated.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
@@ -14,16 +15,20 @@ import {
   toPresence,
   toWalkInit
 } from './calls.ts'
+import { countMatches } from './count.ts'
 import { assertStoreKeys, digestCriteria, type StoreCriteria, toCriteria } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
+import { type HistoryPage, readHistoryPage } from './history-page.ts'
 import { lookUp } from './look-up.ts'
 import {
   CALL_OPTIONS,
+  type CountOptions,
   type FollowOptions,
   type LastOptions,
   type LookupOptions,
+  type PageOptions,
   type PagesOptions,
   type StoreClientInit,
   type WalkOptions
@@ -78,6 +83,53 @@ export class StoreClient {
   /** Keeps Vue from wrapping the client in a proxy, which cannot reach private fields. */
   get [Symbol.toStringTag](): string {
     return 'StoreClient'
+  }
+
+  /**
+   * Reads one page of history: the newest, or the one next to an anchor, a time or a message. It has `size` messages unless history ends.
+   * The call keeps no state, so you can repeat it after a failure.
+   *
+   * @throws {@link InvalidArgumentError} before any request, also for a damaged anchor
+   * @throws {@link NoUsablePeerError} if no node answers, or the node's own error if there is only one
+   * @throws the signal's own reason
+   *
+   * @example
+   * ```ts
+   * const page = await store.page({ contentTopics }, { size: 20 })
+   * if (page.older) await store.page({ contentTopics }, { size: 20, before: page.older })
+   * ```
+   */
+  async page(criteria: StoreCriteria, options: PageOptions = {}): Promise<HistoryPage> {
+    const { size = STORE_DEFAULTS.size, before, after, around, ...others } = options
+    assertKnownKeys(others, [...CALL_OPTIONS, 'strategy'])
+    assertInteger('size', size, 1, MAX_PAGE_LIMIT)
+    return await readHistoryPage({
+      ...options,
+      size,
+      criteria: toCriteria(criteria),
+      protocols: this.#context.protocols,
+      walk: (range, forward, pageLimit) =>
+        this.queryPages(range, {
+          ...others,
+          direction: forward ? 'forward' : 'backward',
+          pageLimit: Math.min(pageLimit, MAX_PAGE_LIMIT)
+        })
+    }).catch(throwCause)
+  }
+
+  /**
+   * Counts the matches that a node has. Transfers their hashes only.
+   *
+   * @returns the number of matches, or `limit` if there are at least that many
+   * @throws {@link UnsupportedError} if the node is too old to list hashes
+   * @throws the same errors as {@link page}
+   */
+  async count(criteria: StoreCriteria, options: CountOptions = {}): Promise<number> {
+    const { limit = Infinity, ...others } = options
+    assertKnownKeys(others, CALL_OPTIONS)
+    assertInteger('limit', limit === Infinity ? 1 : limit, 1)
+    const list: StoreClient['queryHashes'] = (range) => this.queryHashes(range, others)
+    return await countMatches(list, toCriteria(criteria), limit).catch(throwCause)
   }
 
   /** @deprecated Use `strategy` instead of `walker`. */
@@ -279,6 +331,11 @@ export class StoreClient {
     assertTimeoutMs(options.timeoutMs ?? STORE_DEFAULTS.timeoutMs)
     return lookUp(init, hashes)
   }
+}
+
+/** For calls that are simply made again: the position in the error would be of no use. */
+function throwCause(error: unknown): never {
+  throw causeOf(error)
 }
 
 function assertHashes(hashes: readonly unknown[]): void {
