@@ -55,7 +55,7 @@ export async function sendRequest(
       const response = await exchange(connection, { ...request, onDelivery }, deadline)
       // logos-delivery counts a stream as a request as soon as it is open.
       if (request.turn?.pace.isLimited !== true) {
-        openSpareStream(connection, response.protocol).catch(() => undefined)
+        openSpareStream(connection, request.protocols, response.protocol).catch(() => undefined)
       }
       await checked
       return { ...response, peerId: connection.remotePeer.toString(), isRepeated }

@@ -19,11 +19,25 @@ interface SpareStream {
 /** At most one for each connection and protocol. */
 const SPARE_STREAMS = /* @__PURE__ */ new WeakMap<Connection, Map<string, SpareStream>>()
 
+/** The protocols that a connection has passed over for a later one in the same request. */
+const REFUSED = /* @__PURE__ */ new WeakMap<Connection, ReadonlySet<string>>()
+
 /**
  * Opens a stream for the next request. The reference node delays the response on a new stream until the client has acknowledged
  * the negotiation. On a stream that was negotiated before, a request takes one round trip.
+ *
+ * @param offered - the protocols of the last request, of which the node took `protocol`
  */
-export async function openSpareStream(connection: Connection, protocol: string): Promise<void> {
+export async function openSpareStream(
+  connection: Connection,
+  offered: readonly string[],
+  protocol: string
+): Promise<void> {
+  const refused = [
+    ...(REFUSED.get(connection) ?? []),
+    ...offered.slice(0, offered.indexOf(protocol))
+  ]
+  REFUSED.set(connection, new Set(refused.filter((one) => one !== protocol)))
   const spares = SPARE_STREAMS.get(connection) ?? new Map<string, SpareStream>()
   SPARE_STREAMS.set(connection, spares)
   if (spares.has(protocol) || isSilent(connection)) {
@@ -57,13 +71,16 @@ export async function openSpareStream(connection: Connection, protocol: string):
   }
 }
 
-/** Returns a spare stream. Drops one on which the node has written, for example to report a rate limit. */
+/**
+ * Returns a spare stream of the version that a negotiation would choose; another client may have left one of an older version. Drops one on
+ * which the node has written, for example to report a rate limit.
+ */
 export function takeSpareStream(
   connection: Connection,
   protocols: readonly string[]
 ): Stream | undefined {
   const spares = SPARE_STREAMS.get(connection)
-  const protocol = protocols.find((candidate) => spares?.get(candidate)?.stream !== undefined) ?? ''
+  const protocol = protocols.find((candidate) => !REFUSED.get(connection)?.has(candidate)) ?? ''
   const stream = spares?.get(protocol)?.stream
   if (stream === undefined || isSilent(connection)) {
     return undefined

@@ -5,7 +5,12 @@ import type { LightNode } from '../../src/node/index.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { caught } from '../node/helpers/caught.ts'
 import { askEcho, BODY, closeLightNodes, startLightNode } from '../node/helpers/light-node.ts'
-import { echo, startScriptedNode, stopScriptedNodes } from '../node/helpers/scripted-node.ts'
+import {
+  ECHO_PROTOCOL,
+  echo,
+  startScriptedNode,
+  stopScriptedNodes
+} from '../node/helpers/scripted-node.ts'
 
 /**
  * Starts a node that handles its first streams with these handlers, in order, and echoes on all
@@ -44,6 +49,14 @@ describe('a spare stream', () => {
     expect((await askEcho(node)).bytes).to.deep.equal(BODY)
     expect(requests).to.deep.equal([0, 1])
     await waitFor('another spare stream', () => streams.length === 3)
+  })
+
+  it('is used only if the node has no version that the request prefers', async () => {
+    const { node, requests } = await start()
+    const older = { protocols: ['/unknown/2', ECHO_PROTOCOL] }
+    await askEcho(node, older)
+    await askEcho(node, older)
+    expect(requests).to.deep.equal([0, 2, 1])
   })
 
   it('is not used if the node has already written to it, for example a rate limit error', async () => {
