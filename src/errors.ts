@@ -212,11 +212,10 @@ export class NoUsablePeerError extends WakuLightError {
   readonly failures: readonly PeerFailure[]
 
   constructor(failures: readonly PeerFailure[]) {
-    const reasons = failures
-      .map(({ peerId, error }) =>
-        error.message.startsWith(peerId) ? error.message : `${peerId}: ${error.message}`
-      )
-      .join('; ')
+    const texts = failures.map(({ peerId, error }) =>
+      error.message.startsWith(peerId) ? error.message : `${peerId}: ${error.message}`
+    )
+    const reasons = [...new Set(texts)].join('; ') // A node may fail twice in the same way.
     super(
       failures.length === 0
         ? 'no service node is configured'

@@ -56,6 +56,7 @@ export {
   messageHash,
   type NetworkConfig,
   type TimeInput,
+  toDate,
   toHex,
   toPubsubTopic,
   type WakuMessage

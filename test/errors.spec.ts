@@ -162,7 +162,7 @@ describe('WakuLightError', () => {
     expect(new RemoteStatusError(silent).message).to.equal('service node answered 0')
     const failures = [{ peerId: 'p', error: new Error('gone') }]
     expect(new NoUsablePeerError(failures)).to.include({ failures })
-    expect(new NoUsablePeerError(failures).message).to.equal(
+    expect(new NoUsablePeerError([...failures, ...failures]).message).to.equal(
       'no service node could be used (p: gone)'
     )
   })

@@ -48,7 +48,7 @@ export class FilterClient {
    * @throws {@link InvalidArgumentError} if `servicePeers` or `filterHost` is missing
    */
   constructor(components: FilterComponents, { platform }: FilterClientInit = {}) {
-    assertMethod('components.servicePeers', components?.servicePeers, 'request')
+    assertMethod('components.servicePeers', components?.servicePeers, 'request', components)
     assertObject('components.filterHost', components.filterHost)
     this.#subscribe = createSubscribe(components, platform)
   }

@@ -54,11 +54,21 @@ export function assertText(parameter: string, value: unknown): asserts value is 
 /**
  * Checks a component by one of the methods that it must have.
  *
+ * @param given - what the caller has passed, if the component is a property of it
  * @throws {@link InvalidArgumentError} if the method is missing
  */
-export function assertMethod(parameter: string, value: unknown, method: string): void {
+export function assertMethod(
+  parameter: string,
+  value: unknown,
+  method: string,
+  given = value
+): void {
   if (typeof (value as Record<string, unknown> | null | undefined)?.[method] !== 'function') {
-    throw new InvalidArgumentError(parameter, `has no method ${method}`)
+    const problem =
+      tagOf(given) === '[object Promise]'
+        ? 'is not ready: you passed a promise. Did you forget await?'
+        : `has no method ${method}`
+    throw new InvalidArgumentError(parameter, problem)
   }
 }
 

@@ -178,7 +178,7 @@ export function toSettings(
   components: LightPushComponents,
   { platform, ...options }: LightPushClientInit
 ): PushSettings {
-  assertMethod('components.servicePeers', components?.servicePeers, 'request')
+  assertMethod('components.servicePeers', components?.servicePeers, 'request', components)
   assertKnownKeys(options, [...Object.keys(LIGHT_PUSH_DEFAULTS), 'protocols'])
   const settings = createSettings(components, options, platform)
   if (settings.protocols.length === 0) {

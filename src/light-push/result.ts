@@ -46,7 +46,7 @@ export interface PushAttempt extends PushOutcome {
   readonly startedAtMs: number
   readonly durationMs: number
   /** Why there was no response: an error of this package, or the reason of an abort. */
-  readonly error?: unknown
+  readonly error?: AbortSignal['reason']
   /** Whether another attempt at this node can help. */
   readonly retryHelps: boolean
 }
@@ -78,8 +78,10 @@ export interface PushResult extends Partial<PreparedMessage> {
   /**
    * Why the message was not published: the push timed out, was aborted, found no usable node, its message became too old to be stored,
    * or a node's answer. A published message has one if the push ended early, or if the link was so slow that stores may drop it.
+   *
+   * It is an `Error`, unless you abort the push with a reason that is none.
    */
-  readonly error?: unknown
+  readonly error?: AbortSignal['reason']
   /** The likely cause of a refusal, if the node's own text does not name it. */
   readonly hint?: string | undefined
   /** If the quota of rate limit proofs is used up: when there is a new one, in milliseconds since the Unix epoch. */

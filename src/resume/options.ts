@@ -156,7 +156,7 @@ export function toSettings(components: ResumeComponents, given: ResumeOptions): 
     assertMethod('components.filter', filter, 'subscribe')
   }
   if (node !== undefined) {
-    assertMethod('components.node.servicePeers', node.servicePeers, 'candidates')
+    assertMethod('components.node.servicePeers', node.servicePeers, 'candidates', node)
   }
   assertKnownKeys(options, [
     ...NUMBERS,

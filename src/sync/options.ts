@@ -243,6 +243,6 @@ export async function withReplyTimeout<T>(
 
 /** @throws {@link InvalidArgumentError} naming the component that is missing */
 export function assertComponents({ node, archive }: SyncComponents): void {
-  assertMethod('components.node.streamHost', node?.streamHost, 'handle')
+  assertMethod('components.node.streamHost', node?.streamHost, 'handle', node)
   assertMethod('components.archive', archive, 'walkKeys')
 }
