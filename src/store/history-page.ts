@@ -6,8 +6,8 @@ import type { Criteria } from './criteria.ts'
 import type { PageOptions } from './options.ts'
 import type { MessagePage, RejectedEntry } from './page.ts'
 import type { StoreProtocol } from './protocol-version.ts'
+import { MAX_TIME } from './request.ts'
 import { findVersion } from './session.ts'
-import { MAX_TIME } from './walk.ts'
 
 /**
  * A request asks for this many messages more than a page needs. Nodes are asked by time, so their answer starts with the anchor's own

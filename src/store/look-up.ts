@@ -135,31 +135,31 @@ async function request(
   hashes: readonly Hash[],
   includeData: boolean
 ): Promise<StoredMessage[]> {
-  const query = {
-    contentTopics: [],
-    forward: true,
-    limit: hashes.length, // the reference node's default is 20
-    includeData,
-    messageHashes: hashes
-  }
-  const missing = new Set(hashes.map(toHex))
+  const missing = new Map(hashes.map((hash) => [toHex(hash), hash]))
   const found: StoredMessage[] = []
-  for await (const { page } of session.pages(query)) {
-    const missingBefore = missing.size
+  // Asking again for what is missing needs no cursor, so each page can have another size.
+  for (;;) {
+    const query = {
+      contentTopics: [],
+      forward: true,
+      limit: missing.size, // the reference node's default is 20
+      includeData,
+      messageHashes: [...missing.values()]
+    }
+    const page = await session.ask(query)
     const requested = page.entries.filter(
       ({ messageHash }) => messageHash !== undefined && missing.delete(toHex(messageHash))
     )
     const { valid, rejected } = verifyEntries({ query }, requested)
     found.push(...valid)
     session.reportRejected(rejected)
-    if (missing.size === 0) {
-      break
+    if (missing.size === 0 || page.completeness !== 'more') {
+      return found.sort(compareMessages)
     }
-    if (page.completeness === 'more' && missing.size === missingBefore) {
+    if (missing.size === query.limit) {
       throw session.violation('no-progress', 'a page holds none of the requested messages')
     }
   }
-  return found.sort(compareMessages)
 }
 
 /** Searches history at nodes that cannot look up hashes. */

@@ -61,6 +61,11 @@ export function pageSizeAt(pace: Pace): PageSize {
   return size
 }
 
+/** True if a new page size is worth a request that repeats the last message. Small changes would come with every page. */
+export function isWorthResizing(current: number, fit: number, wanted: number): boolean {
+  return fit !== current && (fit === wanted || Math.max(fit / current, current / fit) >= 1.5)
+}
+
 /** What a node may have sent before it learns that a page is no longer wanted: the window of a stream. */
 const IN_FLIGHT_BYTES = 256 * 1024
 

@@ -17,6 +17,10 @@ const MAX_HASHES_PER_TIMESTAMP = 32
 export interface RequestPosition {
   /** The cursor of the current page; undefined for the first page. */
   readonly cursor?: Uint8Array<ArrayBuffer>
+  /** The page size that the cursor is valid with; undefined in tokens of version 1. */
+  readonly limit?: number
+  /** The time from which the node was asked, if that is not a bound of the criteria. */
+  readonly bound?: bigint
   /** Hash of the last message of that page that was delivered; undefined if none was. */
   readonly after?: Uint8Array<ArrayBuffer>
 }
@@ -27,8 +31,6 @@ export interface NodePosition {
   readonly protocol: string
   /** Digest of the requests that the criteria were split into. Cursors are valid for the same requests only. */
   readonly split: string
-  /** The time from which the node was asked, if that is not a bound of the criteria. */
-  readonly bound?: bigint
   readonly requests: readonly RequestPosition[]
 }
 
@@ -51,6 +53,8 @@ export interface WalkPosition {
   readonly digest: string
   readonly node?: NodePosition
   readonly last?: LastDelivered
+  /** Messages after `last` that were delivered too: their names of eight characters, and times that are not before theirs. */
+  readonly recent?: ReadonlyMap<string, bigint>
 }
 
 /**
@@ -107,9 +111,14 @@ export function wasDelivered(
   return (forward ? order <= 0 : order >= 0) || isAmong(last.beyond)
 }
 
-const VERSION = 1
+const VERSION = 2
 
-/** The JSON in a token. Undefined array elements become null. */
+const SECOND = 1_000_000_000n
+
+/**
+ * The JSON in a token. Undefined array elements become null. Version 1 has one `bound` for all requests, and ends before `limit` and
+ * `recent`. A word of `recent` is a name, then a time in seconds in base 36.
+ */
 type TokenContent = readonly [
   version: number,
   digest: string,
@@ -119,7 +128,12 @@ type TokenContent = readonly [
         protocol: string,
         split: string,
         bound: Nullable<string>,
-        requests: readonly (readonly [cursor: Nullable<string>, after: Nullable<string>])[]
+        requests: readonly (readonly [
+          cursor: Nullable<string>,
+          after: Nullable<string>,
+          limit?: Nullable<number>,
+          bound?: Nullable<string>
+        ])[]
       ]
     | null,
   last:
@@ -130,13 +144,14 @@ type TokenContent = readonly [
         hashes: Nullable<readonly string[]>,
         beyond?: Nullable<readonly string[]>
       ]
-    | null
+    | null,
+  recent?: string
 ]
 
 type Nullable<T> = T | null | undefined
 
 /** Encodes a position as an opaque token of URL-safe characters. */
-export function encodePosition({ digest, node, last }: WalkPosition): string {
+export function encodePosition({ digest, node, last, recent }: WalkPosition): string {
   const content: TokenContent = [
     VERSION,
     digest,
@@ -146,10 +161,12 @@ export function encodePosition({ digest, node, last }: WalkPosition): string {
           node.peerId,
           node.protocol,
           node.split,
-          node.bound?.toString(),
-          node.requests.map(({ cursor, after }) => [
+          null,
+          node.requests.map(({ cursor, after, limit, bound }) => [
             cursor && toBase64(cursor),
-            after && toBase64(after)
+            after && toBase64(after),
+            limit,
+            bound?.toString()
           ])
         ],
     last === undefined
@@ -160,7 +177,11 @@ export function encodePosition({ digest, node, last }: WalkPosition): string {
           last.protocol,
           last.hashes?.map(toBase64),
           last.beyond?.map(toBase64)
-        ]
+        ],
+    Array.from(
+      recent ?? [],
+      ([name, time]) => name + ((time + SECOND - 1n) / SECOND).toString(36)
+    ).join(' ')
   ]
   return toBase64(encodeText(JSON.stringify(content)))
 }
@@ -188,27 +209,33 @@ export function decodePosition(token: string, digest: string): WalkPosition {
 function parseToken(token: string): WalkPosition | undefined {
   try {
     // Anything that does not have this shape throws below, or its digest differs.
-    const [version, digest, node, last] = JSON.parse(
+    const [version, digest, node, last, recent = ''] = JSON.parse(
       toText(fromBase64(unwrap(token)))
     ) as TokenContent
-    return version === VERSION
-      ? { digest, node: node ? toNode(node) : undefined, last: last ? toLast(last) : undefined }
+    return version === 1 || version === VERSION
+      ? {
+          digest,
+          node: node ? toNode(node) : undefined,
+          last: last ? toLast(last) : undefined,
+          recent: toRecent(recent)
+        }
       : undefined
   } catch {
     return undefined
   }
 }
 
-function toNode([peerId, protocol, split, bound, requests]: NonNullable<
+function toNode([peerId, protocol, split, common, requests]: NonNullable<
   TokenContent[2]
 >): NodePosition {
   return {
     peerId,
     protocol,
     split,
-    bound: typeof bound === 'string' ? BigInt(bound) : undefined,
-    requests: requests.map(([cursor, after]) => ({
+    requests: requests.map(([cursor, after, limit, bound = common]) => ({
       cursor: toBytes(cursor),
+      limit: Number.isInteger(limit) ? (limit as number) : undefined,
+      bound: typeof bound === 'string' ? BigInt(bound) : undefined,
       after: toBytes(after)
     }))
   }
@@ -224,6 +251,14 @@ function toLast([time, tie, protocol, hashes, beyond]: NonNullable<
     hashes: hashes?.map(fromBase64),
     beyond: beyond?.map(fromBase64)
   }
+}
+
+function toRecent(words: string): WalkPosition['recent'] {
+  return new Map(
+    words
+      .match(/\S+/g)
+      ?.map((word) => [word.slice(0, 8), BigInt(parseInt(word.slice(8), 36)) * SECOND])
+  )
 }
 
 function toBytes(text: Nullable<string>): Uint8Array<ArrayBuffer> | undefined {

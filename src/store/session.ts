@@ -14,7 +14,7 @@ import type { PaceOf, Turn } from '../peers/pace.ts'
 import type { PeerRequest, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import type { RejectedEntry, StoreProgress } from './page.ts'
-import { isWorthSplitting, type PageSize, pageSizeAt } from './page-size.ts'
+import { isWorthResizing, isWorthSplitting, type PageSize, pageSizeAt } from './page-size.ts'
 import type { PageQuery, RawPage, StoreProtocol } from './protocol-version.ts'
 
 /** Room in an answer for hashes and topics. */
@@ -38,10 +38,11 @@ export interface RequestContext {
   readonly onProgress?: ((event: StoreProgress) => void) | undefined
 }
 
-/** A page, and the cursor it was requested with. */
+/** A page, and the cursor and limit it was requested with. */
 export interface FetchedPage {
   readonly page: RawPage
   readonly cursor: Uint8Array<ArrayBuffer> | undefined
+  readonly limit: number
 }
 
 /** Requests to one node. The first answer decides which version of the protocol the session uses. */
@@ -71,8 +72,16 @@ export class StoreSession {
     return this.#protocols[0] as StoreProtocol
   }
 
-  /** Requests one page, with fewer messages than the query's limit if they are too large for an answer or for the link. */
+  /** Requests a page without a cursor, with fewer messages than the query's limit if they are too large for an answer or for the link. */
   async ask(query: PageQuery): Promise<RawPage> {
+    return ((await this.#fetch(query, (fit) => fit)) as FetchedPage).page
+  }
+
+  /** @param choose - gets the number of messages that fit. Returns the limit to send, or undefined to send nothing */
+  async #fetch(
+    query: PageQuery,
+    choose: (fit: number) => number | undefined
+  ): Promise<FetchedPage | undefined> {
     const { servicePeers, paceOf, priority } = this.#context
     const maxBytes = Math.max(MAX_PAGE_BYTES, servicePeers.maxMessageBytes ?? 0) + OVERHEAD_BYTES
     return await new Deadline([this.signal, this.#ended]).run(async (deadline) => {
@@ -81,10 +90,14 @@ export class StoreSession {
         const ticket = { bytes, isBackground: priority === 'low' }
         const turn = await paceOf(this.peer).enter(ticket, deadline)
         try {
-          const page = await this.#request(query, maxBytes, turn, deadline)
+          const limit = choose(query.includeData ? this.#size.fit(query.limit) : query.limit)
+          if (limit === undefined) {
+            return undefined
+          }
+          const page = await this.#request({ ...query, limit }, maxBytes, turn, deadline)
           if (page !== undefined) {
             turn.end()
-            return page
+            return { page, cursor: query.cursor, limit }
           }
         } catch (error) {
           turn.end(error)
@@ -96,33 +109,24 @@ export class StoreSession {
     })
   }
 
-  #fit(query: PageQuery): PageQuery {
-    return query.includeData ? { ...query, limit: this.#size.fit(query.limit) } : query
-  }
-
   /** Returns undefined if the page is too large, and a smaller one can be requested. */
   async #request(
-    wanted: PageQuery,
+    query: PageQuery,
     maxResponseBytes: number,
     turn: Turn,
     deadline: Deadline
   ): Promise<RawPage | undefined> {
     const { servicePeers, requestTimeoutMs, onProgress } = this.#context
     const requestId = createRequestId(4)
-    let query = this.#fit(wanted)
     let sentAtMs = Infinity
     const isSlow = (): boolean => monotonicNow() - sentAtMs > SLOW_MS
-    const shrink = (): void => {
-      if (query.includeData) {
-        this.#size.shrink(query.limit)
-      }
-    }
+    const canShrink = query.includeData && query.limit > 1
+    const tooLarge = (): Error => new LimitExceededError('the page is too large', maxResponseBytes)
     const request: PeerRequest = {
       protocols: toProtocolIds(this.#protocols),
       encode: (protocol) => {
-        if (isSlow()) {
-          shrink() // The request is repeated.
-          query = this.#fit(wanted)
+        if (canShrink && isSlow()) {
+          throw tooLarge() // The request is being repeated.
         }
         sentAtMs = monotonicNow()
         return this.#find(protocol).encode(query, requestId)
@@ -139,7 +143,7 @@ export class StoreSession {
         if (query.limit > 1 && isWorthSplitting(bytes, totalBytes, ms)) {
           turn.measure(bytes, monotonicNow() - sentAtMs, true)
           this.#size.add(query.limit, totalBytes, 0)
-          throw new LimitExceededError('the page is too large', maxResponseBytes)
+          throw tooLarge()
         }
       }
     }
@@ -152,10 +156,10 @@ export class StoreSession {
         const isTooLarge =
           hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === maxResponseBytes
         const isOverdue = hasErrorCode(error, 'ERR_TIMEOUT') && sentAtMs < Infinity
-        if (isTooLarge || isOverdue || (isSlow() && !deadline.aborted)) {
-          shrink()
+        if (query.includeData && (isTooLarge || isOverdue || (isSlow() && !deadline.aborted))) {
+          this.#size.shrink(query.limit)
         }
-        if (!isTooLarge || !query.includeData || query.limit <= 1) {
+        if (!isTooLarge || !canShrink) {
           throw error
         }
       })
@@ -180,14 +184,35 @@ export class StoreSession {
   /**
    * Requests pages on demand. Comparing each cursor with one that was seen 2^n pages ago finds loops of any length
    * (Brent's algorithm).
+   *
+   * In store-query 3, a request with a cursor must equal the one before it (13/WAKU2-STORE). So the pages end early when they need
+   * another size, and the caller starts again without a cursor. Lists of hashes keep their size; older versions may change it.
+   *
+   * @param limit - of the request that the query's cursor came from
    */
-  async *pages(query: PageQuery): AsyncGenerator<FetchedPage> {
+  async *pages(
+    query: PageQuery,
+    limit: number | undefined,
+    mayGrow: () => boolean
+  ): AsyncGenerator<FetchedPage> {
     let { cursor } = query
+    const choose = (fit: number): number | undefined => {
+      if (cursor === undefined || limit === undefined || !this.version.looksUpHashes) {
+        return fit
+      }
+      const isChange = isWorthResizing(limit, fit, query.limit) && (fit < limit || mayGrow())
+      return isChange && this.version.strictOrder ? undefined : limit
+    }
     let remembered: Uint8Array | undefined
     let steps = 0
     for (let power = 1; ; ) {
-      const page = await this.ask({ ...query, cursor })
-      yield { page, cursor }
+      const fetched = await this.#fetch({ ...query, cursor }, choose)
+      if (fetched === undefined) {
+        return
+      }
+      const { page } = fetched
+      limit = fetched.limit
+      yield fetched
       if (page.completeness !== 'more') {
         return
       }

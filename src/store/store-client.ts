@@ -21,6 +21,7 @@ import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
 import { type HistoryPage, readHistoryPage } from './history-page.ts'
+import { lookBack } from './look-back.ts'
 import { lookUp } from './look-up.ts'
 import {
   CALL_OPTIONS,
@@ -72,7 +73,7 @@ export class StoreClient {
       throw new InvalidArgumentError('protocols', 'must not be empty')
     }
     assertTimeoutMs(requestTimeoutMs === undefined ? 1 : requestTimeoutMs, 'requestTimeoutMs')
-    assertMethod('components.servicePeers', components?.servicePeers, 'request')
+    assertMethod('components.servicePeers', components?.servicePeers, 'request', components)
     this.#context = {
       ...createContext(upgradePeers(components.servicePeers), platform),
       protocols: [...protocols],
@@ -104,8 +105,10 @@ export class StoreClient {
     assertKnownKeys(others, [...CALL_OPTIONS, 'strategy'])
     assertInteger('size', size, 1, MAX_PAGE_LIMIT)
     return await readHistoryPage({
-      ...options,
       size,
+      before,
+      after,
+      around,
       criteria: toCriteria(criteria),
       protocols: this.#context.protocols,
       walk: (range, forward, pageLimit) =>
@@ -311,12 +314,11 @@ export class StoreClient {
     assertPriority(options)
     const init = toWalkInit(context, checked, options, includeData)
     const digest = digestCriteria(checked, init.forward, includeData)
-    return (options.strategy?.begin ?? walk)({
-      ...init,
-      encodePosition,
-      position:
-        options.position === undefined ? { digest } : decodePosition(options.position, digest)
-    })
+    const position =
+      options.position === undefined ? { digest } : decodePosition(options.position, digest)
+    const begin = options.strategy?.begin ?? walk
+    const start = { ...init, encodePosition, position }
+    return init.forward && includeData ? lookBack({ begin }, start, context.now) : begin(start)
   }
 
   #lookUp(

@@ -153,10 +153,10 @@ class PageVerifier {
     this.#end = end
   }
 
-  verify({ page, cursor }: FetchedPage): VerifiedPage {
+  verify({ page, cursor, limit }: FetchedPage): VerifiedPage {
     const { entries } = page
     let { completeness } = page
-    const start = { cursor, after: this.#after }
+    const start = { cursor, limit, after: this.#after }
     this.#hasEntries ||= entries.length > 0
     const { valid, rejected } = verifyEntries(this.#expected, entries)
     const messages: StoredMessage[] = []
@@ -181,7 +181,7 @@ class PageVerifier {
     }
     if (completeness === 'more') {
       this.#assertProgress(entries.length - repeated, entries.length - rejected.length)
-      const end = { cursor: page.cursor, after: this.#after }
+      const end = { cursor: page.cursor, limit, after: this.#after }
       return { messages, rejected, completeness, start, end }
     }
     this.#assertFound()
@@ -193,7 +193,7 @@ class PageVerifier {
     ) {
       completeness = 'unverifiable'
     }
-    const end = { cursor, after: messages.at(-1)?.messageHash ?? start.after }
+    const end = { cursor, limit, after: messages.at(-1)?.messageHash ?? start.after }
     return { messages, rejected, completeness, start, end }
   }
 

@@ -1,4 +1,3 @@
-import { rawPipe } from 'it-pipe'
 import { hasErrorCode, IncompleteHistoryError } from '../errors.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
@@ -11,20 +10,12 @@ import { STORE_DEFAULTS } from './defaults.ts'
 import { canContinueByTime, chooseNode, Failures } from './failover.ts'
 import { MessageQueue, mergeQueues } from './merge.ts'
 import type { MessagePage, RejectedEntry } from './page.ts'
-import {
-  type NodePosition,
-  type RequestPosition,
-  toLastDelivered,
-  type WalkPosition
-} from './position.ts'
-import type { PageQuery } from './protocol-version.ts'
-import { type FetchedPage, findVersion, StoreSession, toProtocolIds } from './session.ts'
+import { type RequestPosition, toLastDelivered, type WalkPosition } from './position.ts'
+import { readRequest } from './request.ts'
+import { findVersion, StoreSession, toProtocolIds } from './session.ts'
 import { countServed, createUnservedError, hasAnyMessage } from './shards.ts'
 import type { WalkInit } from './strategy.ts'
-import { RecentHashes, type VerifiedPage, verifyPages } from './verification.ts'
-
-/** Largest time on the wire. */
-export const MAX_TIME = 2n ** 63n - 1n
+import { RecentHashes, type VerifiedPage } from './verification.ts'
 
 /** A walk through history. */
 export interface Walk<Page extends MessagePage> {
@@ -209,14 +200,14 @@ class SerialWalk implements Walk<MessagePage> {
     return answer
   }
 
-  #toPage({ page, walk: { session, node } }: Answer): MessagePage {
+  #toPage({ page, walk: { session, split } }: Answer): MessagePage {
     const { forward } = this.#init
     const { messages, rejected, completeness, requests } = page
     const { version, peerId } = session
     const { protocol } = version
     this.#position = {
       ...this.#position,
-      node: { ...node, peerId, protocol, requests },
+      node: { peerId, protocol, split, requests },
       last: toLastDelivered(messages, version, this.#position.last, forward)
     }
     if (!version.strictOrder) {
@@ -248,30 +239,24 @@ class SerialWalk implements Walk<MessagePage> {
     const { peer, node, ...choice } = chooseNode(choices, this.#position, failures)
     const { last } = this.#position
     const session = new StoreSession(this.#init, peer, choice.protocols)
-    const bound = node === undefined ? last?.time : node.bound
     const { strictOrder, filtersByTime } = session.version
     // If the order is not strict, the node's cursor and the hash of the last message are more exact than its time.
     const byHash = node !== undefined && !strictOrder
     const byTime = !byHash || (filtersByTime && last?.time !== 0n)
     const requests = subQueries.map((subQuery, index) => {
-      const { cursor, after } = node?.requests[index] ?? {}
-      const query = { ...toRange(this.#init, bound), ...subQuery, cursor }
+      const start = node?.requests[index] ?? { bound: last?.time }
       const delivered = {
         last: byTime ? last : undefined,
-        after: byHash ? after : undefined,
+        after: byHash ? start.after : undefined,
         recent: this.#recent
       }
-      return rawPipe(
-        () => session.pages(query),
-        (pages: AsyncIterable<FetchedPage>) =>
-          verifyPages(pages, session, { ...criteria, query, network }, delivered)
-      ) as AsyncGenerator<VerifiedPage>
+      return readRequest(this.#init, session, { subQuery, network, start, delivered })
     })
     return {
       peer,
       subQueries,
       session,
-      node: { split, bound },
+      split,
       pages: mergeRequests(session, requests, this.#init)
     }
   }
@@ -292,7 +277,7 @@ interface NodeWalk {
   readonly peer: ServicePeer
   readonly subQueries: readonly SubQuery[]
   readonly session: StoreSession
-  readonly node: Pick<NodePosition, 'split' | 'bound'>
+  readonly split: string
   readonly pages: AsyncGenerator<NodePage>
 }
 
@@ -368,20 +353,4 @@ function toRequestPosition({ start, end }: VerifiedPage, queue?: MessageQueue): 
     return end
   }
   return queue.taken === undefined ? start : { ...start, after: queue.taken.messageHash }
-}
-
-/** Builds the query for the time range of the criteria, or for the rest of it from `bound` on. */
-function toRange(
-  { criteria, forward, pageLimit, includeData }: WalkInit,
-  bound: bigint | undefined
-): Omit<PageQuery, 'cursor' | keyof SubQuery> {
-  const { timeStart, timeEnd } = criteria
-  return {
-    timeStart: forward ? (bound ?? timeStart) : timeStart,
-    timeEnd: forward || bound === undefined || bound === MAX_TIME ? timeEnd : bound + 1n,
-    forward,
-    limit: pageLimit,
-    includeData,
-    messageHashes: []
-  }
 }

@@ -10,6 +10,7 @@ import {
   encodeHistoryIndexBeta2,
   encodeHistoryResponse,
   encodeHistoryResponseBeta2,
+  encodeStoreQueryRequest,
   encodeStoreQueryResponse,
   encodeWakuMessage,
   encodeWakuMessageKeyValue,
@@ -97,6 +98,8 @@ export const inReceivedOrder: Order = (a, b) =>
 export class Archive {
   readonly rows: Stored[] = []
   readonly #hashes = new Set<string>()
+  /** For each store-query cursor that was given out, the requests that it answered. */
+  readonly #cursors = new Map<string, Set<string>>()
   /** Caches the sorted rows until a message is added. */
   #sorted: [Order, Stored[]][] = []
   maxPage: number
@@ -169,6 +172,13 @@ export class Archive {
         messages: []
       })
     }
+    // 13/WAKU2-STORE: a request with a cursor must equal the one before it.
+    const fields = toHex(
+      encodeStoreQueryRequest({ ...query, requestId: '', paginationCursor: undefined })
+    )
+    if (cursor !== undefined && this.#cursors.get(cursor)?.has(fields) === false) {
+      throw new Error('the request has changed under its cursor')
+    }
     const asked = new Set(messageHashes.map(toHex))
     const filter = { ...query, from: query.timeStart, to: query.timeEnd }
     const matching = this.#matching(filter, inHashOrder).filter(
@@ -179,6 +189,12 @@ export class Archive {
       limit: query.paginationLimit,
       isBeyond: (row) => at === undefined || inHashOrder(row, at) * (forward ? 1 : -1) > 0
     })
+    if (more && final) {
+      this.#cursors.set(
+        final.hash,
+        (this.#cursors.get(final.hash) ?? new Set<string>()).add(fields)
+      )
+    }
     return encodeStoreQueryResponse({
       requestId,
       statusCode: 200,

@@ -67,7 +67,7 @@ describe('StoreClient.lookup', () => {
     }
   })
 
-  it('follows the cursor if the node sends smaller pages', async () => {
+  it('asks for the rest if the node sends smaller pages', async () => {
     const peers = new FakePeers([archivePeer(filled({ maxPage: 20 }))])
     const client = new StoreClient(peers)
     expect(await collect(client.lookup(hashes.slice(0, 50)))).to.have.length(50)

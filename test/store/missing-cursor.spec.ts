@@ -21,8 +21,9 @@ function holding(...indexes: number[]): FakePeer {
 describe('StoreClient.queryPages, if the node has lost the last delivered message', () => {
   it('continues by time', async () => {
     const criteria = { contentTopics: [CONTENT_TOPIC] }
-    const before = new StoreClient(new FakePeers([holding(0, 1, 2)]))
-    const position = (await collect(before.queryPages(criteria))).at(-1)?.position
+    // The last page of messages 0 to 2, as a token of version 1. It names the last message by its hash.
+    const position =
+      'WzEsIjE1YTMxZTQ5OTAyNThjYmYiLFsicGVlciIsIi92YWMvd2FrdS9zdG9yZS8yLjAuMC1iZXRhNCIsIjVjOTBjYWZlZDQ1ZTY1YjgiLG51bGwsW1tudWxsLCJmVUxYVXlrelk0UWU2OFhHendBNkppenUtbXpyMmNYQXRaZXg1WWhiSnRBIl1dXSxbIjEwMDIiLCJpZUR6djFXVy1XWXF5UFBSVXdsbFI0QVlvdVIxUjFTSWg0LWk3elRNNDZnIiwiL3ZhYy93YWt1L3N0b3JlLzIuMC4wLWJldGE0IixbImZVTFhVeWt6WTRRZTY4WEd6d0E2Sml6dS1tenIyY1hBdFpleDVZaGJKdEEiXSxudWxsXV0'
     const peers = new FakePeers([holding(0, 1, 3)])
     const pages = await collect(new StoreClient(peers).queryPages(criteria, { position }))
     expect(pages.flatMap((page) => hashesOf(page.messages))).to.deep.equal(hashes.slice(3))

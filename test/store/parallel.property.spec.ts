@@ -1,6 +1,8 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { parallel, StoreClient, type StoreProgress } from 'waku-light/store'
+import { toHex } from 'waku-light/message'
+import { parallel, StoreClient } from 'waku-light/store'
+import { decodeStoreQueryResponse } from 'waku-light/wire'
 import { Archive, inHashOrder } from '../helpers/archive.ts'
 import { hashesOf, messageAt } from '../helpers/collect.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
@@ -42,6 +44,8 @@ describe(`parallel, with random timestamps (seed ${seed})`, () => {
         archive.add(messageAt(time, `${index}`), PUBSUB_TOPIC)
       }
       const peer = archivePeer(archive)
+      // The first request after a split repeats messages, which are dropped at once.
+      const received = new Set<string>()
       const peers = new FakePeers([
         {
           ...peer,
@@ -50,11 +54,11 @@ describe(`parallel, with random timestamps (seed ${seed})`, () => {
             for (let hop = hops[request.index % hops.length] ?? 0; hop > 0; hop--) {
               await Promise.resolve()
             }
+            decodeStoreQueryResponse(bytes, 100).messages.forEach((one) => received.add(toHex(one)))
             return bytes
           }
         }
       ])
-      let held = 0
       const found: string[] = []
       const pages = new StoreClient(peers).queryPages(
         {
@@ -63,16 +67,12 @@ describe(`parallel, with random timestamps (seed ${seed})`, () => {
         },
         {
           direction: forward ? 'forward' : 'backward',
-          strategy: parallel(walks),
-          onProgress: (event: StoreProgress) => {
-            held += event.type === 'store:page' ? event.detail.count : 0
-          }
+          strategy: parallel(walks)
         }
       )
       for await (const { messages } of pages) {
-        held -= messages.length
-        expect(held).to.be.at.most(walks * maxPage)
         found.push(...(forward ? hashesOf(messages) : hashesOf(messages).reverse()))
+        expect(received.size - found.length).to.be.at.most(walks * maxPage)
       }
       const sign = forward ? 1 : -1
       const rows = [...archive.rows].sort((a, b) => inHashOrder(a, b) * sign)

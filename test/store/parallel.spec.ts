@@ -1,17 +1,21 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
+import { toHex } from 'waku-light/message'
 import {
   type MessagePage,
   parallel,
   StoreClient,
-  type StoreProgress,
   type WalkOptions,
   type WalkStrategy
 } from 'waku-light/store'
-import { decodeStoreQueryRequest, STORE_BETA4_PROTOCOL } from 'waku-light/wire'
+import {
+  decodeStoreQueryRequest,
+  decodeStoreQueryResponse,
+  STORE_BETA4_PROTOCOL
+} from 'waku-light/wire'
 import { Archive, inHashOrder } from '../helpers/archive.ts'
 import { collect, failure, failureOf, hashesOf, messageAt } from '../helpers/collect.ts'
-import { FakePeers, never } from '../helpers/fake-peers.ts'
+import { FakePeers, type FakeRequest, never } from '../helpers/fake-peers.ts'
 import { isLong } from '../helpers/property.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { countedSignal } from '../node/helpers/caught.ts'
@@ -37,7 +41,8 @@ const GOALS = {
   random: { rounds: 13, requests: 90 },
   'of day and night': { rounds: 21, requests: 90 },
   clumps: { rounds: 17, requests: 100 },
-  pushes: { rounds: 14, requests: 96 },
+  // A range that is split starts without its cursor, and reads up to 16 messages of one timestamp again.
+  pushes: { rounds: 16, requests: 98 },
   bursts: { rounds: 18, requests: 130 },
   'short bursts': { rounds: 34, requests: 136 }
 }
@@ -164,23 +169,27 @@ describe('parallel', () => {
     for (const shape of isLong ? (['random', 'clumps', 'bursts'] as const) : SHAPE_NAMES) {
       const rounds = new Rounds()
       const archive = archiveOf(SHAPES[shape].slice(0, 200))
-      const peers = new FakePeers([rounds.slow(archivePeer(archive))])
-      let held = 0
-      let most = 0
-      const onProgress = (event: StoreProgress): void => {
-        held += event.type === 'store:page' ? event.detail.count : 0
+      // The first request after a split repeats a message.
+      const received = new Set<string>()
+      const answer = ({ protocol, bytes }: FakeRequest): Uint8Array => {
+        const response = archive.answer(protocol, bytes)
+        decodeStoreQueryResponse(response, 100).messages.forEach((one) => received.add(toHex(one)))
+        return response
       }
-      const options = { strategy: parallel(5), onProgress }
+      const peers = new FakePeers([rounds.slow({ ...archivePeer(archive), answer })])
+      let delivered = 0
+      let most = 0
+      const options = { strategy: parallel(5) }
       for await (const { messages } of new StoreClient(peers).queryPages(CRITERIA, options)) {
-        held -= messages.length
+        delivered += messages.length
         await settle(4)
         expect(peers.pending).to.equal(0)
-        most = Math.max(most, held)
+        most = Math.max(most, received.size - delivered)
         const asked = peers.requests.length
         await settle(4)
         expect(peers.requests).to.have.length(asked)
       }
-      expect(held).to.equal(0)
+      expect(delivered).to.equal(received.size)
       expect(most).to.be.within(60, 100)
     }
   })

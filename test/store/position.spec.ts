@@ -68,12 +68,37 @@ describe('MessagePage.position', () => {
     const client = new StoreClient(peers)
     const { position } = await firstPage(client)
     expect(position).to.match(/^[\w-]+$/)
-    const rest = await collect(new StoreClient(peers).queryPages(CRITERIA, { position }))
+    const rest = await collect(
+      new StoreClient(peers).queryPages(CRITERIA, { position, pageLimit: 2 })
+    )
     expect(textsOf(rest)).to.deep.equal(['2', '3', '4', '5'])
     expect(
       peers.requests.slice(1).map((request) => query(request).paginationCursor?.length)
-    ).to.deep.equal([32])
+    ).to.deep.equal([32, 32])
     expect(query(peers.requests[1] as FakeRequest).timeStart).to.equal(undefined)
+  })
+
+  it('resumes without the cursor if the page limit is another', async () => {
+    const peers = new FakePeers([archivePeer(filled())])
+    const { position } = await firstPage(new StoreClient(peers))
+    const rest = await collect(new StoreClient(peers).queryPages(CRITERIA, { position }))
+    expect(textsOf(rest)).to.deep.equal(['2', '3', '4', '5'])
+    const [asked, ...others] = peers.requests.slice(1).map(query)
+    expect([asked?.paginationCursor, asked?.timeStart, others]).to.deep.equal([
+      undefined,
+      1001n,
+      []
+    ])
+  })
+
+  it('resumes with the cursor and the time bound of a token of version 1', async () => {
+    const position =
+      'WzEsIjE1YTMxZTQ5OTAyNThjYmYiLFsidHdvIiwiL3ZhYy93YWt1L3N0b3JlLXF1ZXJ5LzMuMC4wIiwiNWM5MGNhZmVkNDVlNjViOCIsIjEwMDEiLFtbIldyZWo4eEVvaWNCV3RjSmN0X2ZQOGVWY0JKZjUxbXpWQVdFcEsyX1d4NzQiLG51bGxdXV0sWyIxMDAyIiwiV3Jlajh4RW9pY0JXdGNKY3RfZlA4ZVZjQkpmNTFtelZBV0VwSzJfV3g3NCIsIi92YWMvd2FrdS9zdG9yZS1xdWVyeS8zLjAuMCIsWyJXcmVqOHhFb2ljQld0Y0pjdF9mUDhlVmNCSmY1MW16VkFXRXBLMl9XeDc0Il0sbnVsbF1d'
+    const peers = new FakePeers([archivePeer(filled(), 'two')])
+    const rest = await collect(new StoreClient(peers).queryPages(CRITERIA, { position }))
+    expect(textsOf(rest)).to.deep.equal(['3', '4', '5'])
+    const asked = query(peers.requests[0] as FakeRequest)
+    expect([asked.paginationCursor?.length, asked.timeStart]).to.deep.equal([32, 1001n])
   })
 
   it('resumes at another node by time, without the cursor [ST-4]', async () => {
@@ -152,7 +177,7 @@ describe('MessagePage.position', () => {
       `${position}AAAA`,
       encode(null),
       encode([]),
-      encode([2, 'digest', null, null]),
+      encode([3, 'digest', null, null]),
       encode([1, 'digest', 5, null]),
       5,
       null,
@@ -274,7 +299,9 @@ describe('StoreClient, if a node fails during a walk', () => {
       })
       expect(messages).to.have.length(2)
       const before = peers.requests.length
-      const rest = await collect(client.queryPages(CRITERIA, { position: error.position }))
+      const rest = await collect(
+        new StoreClient(peers).queryPages(CRITERIA, { position: error.position, pageLimit: 2 })
+      )
       expect(textsOf(rest)).to.deep.equal(['2', '3', '4', '5'])
       expect(query(peers.requests[before] as FakeRequest).paginationCursor).to.have.length(32)
     }

@@ -3,9 +3,10 @@ import { assertInteger } from '../../lib/checks.ts'
 import type { ServicePeers } from '../../peers/service-peers.ts'
 import type { MessagePage } from '../page.ts'
 import { decodePosition, encodePosition, type WalkPosition } from '../position.ts'
+import { MAX_TIME } from '../request.ts'
 import { withCandidates } from '../session.ts'
 import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
-import { MAX_TIME, readPages, type Walk, walk } from '../walk.ts'
+import { readPages, type Walk, walk } from '../walk.ts'
 
 /** Largest number of parallel requests. */
 const MAX_WALKS = 32
@@ -184,8 +185,9 @@ class ParallelWalk implements Walk<MessagePage> {
     const isLong = this.#lengthOf(range) > length * (ahead + SPLIT_FACTOR)
     const offset = BigInt(isLong ? length * ahead : length)
     const boundary = this.#init.forward ? near + offset : near - offset
-    const farther = toTimeRange({ digest: start.digest }, boundary, far, density)
-    this.#ranges.splice(index, 1, toTimeRange(start, near, boundary, density), farther)
+    const { digest, last } = start // A cursor is valid with the old bounds only.
+    const farther = toTimeRange({ digest }, boundary, far, density)
+    this.#ranges.splice(index, 1, toTimeRange({ digest, last }, near, boundary, density), farther)
     if (isLong && this.#hasRoomAt(index + 1)) {
       this.#request(farther)
     }

@@ -76,7 +76,7 @@ export interface SourceLack {
 
 /** A page of the merged history of several nodes. `completeness` does not consider dropped nodes. */
 export interface SourcesPage extends MessagePage {
-  /** The messages of this page that each node lacked. */
+  /** The messages of this page that each node lacked. After a `position`, it can repeat some from shortly before it. */
   readonly lacks: readonly SourceLack[]
   /** All nodes that were asked so far, including dropped ones. */
   readonly sources: readonly SourceState[]

@@ -1,0 +1,130 @@
+import { hasErrorCode, IncompleteHistoryError } from '../errors.ts'
+import { toBase64 } from '../lib/base64url.ts'
+import { fromMilliseconds, MAX_ARRIVAL } from '../lib/time.ts'
+import type { StoredMessage } from '../message/message.ts'
+import type { MessagePage } from './page.ts'
+import { decodePosition, encodePosition, type WalkPosition } from './position.ts'
+import { findVersion } from './session.ts'
+import type { WalkInit, WalkStrategy } from './strategy.ts'
+
+/** How far back a message can still appear. It may reach a node 20 s late, and our clock or the newest message may be 20 s ahead. */
+const WINDOW = 2n * MAX_ARRIVAL
+
+/** Largest number of messages that a position remembers. If the window has more, the position looks back less far. */
+const MAX_RECENT = 1_000
+
+/** The last page looks back by up to this many messages even if our clock says that they are old, since the clock may be wrong. */
+const MIN_RECENT = 32
+
+/**
+ * Makes the positions of a forward walk look back. A message can reach a node after newer ones were read, so a position stays before the
+ * time in which that can still happen, and names the messages that were delivered since. A walk that starts there leaves those out.
+ */
+export function lookBack(
+  { begin }: WalkStrategy,
+  init: WalkInit,
+  now: () => number
+): AsyncGenerator<MessagePage> {
+  const { recent, ...start } = init.position
+  const pages = begin({ ...init, position: start })
+  return (async function* () {
+    const window = new LateWindow(init, start, new Map(recent), now)
+    try {
+      for await (const page of pages) {
+        const messages = window.add(page)
+        const isLast = page.completeness !== 'more'
+        if (isLast || messages.length + page.rejected.length > 0) {
+          yield { ...page, messages, position: window.toToken(page.position, isLast) }
+        }
+      }
+    } catch (error) {
+      throw hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')
+        ? new IncompleteHistoryError(window.toToken(error.position, false), error.cause)
+        : error
+    }
+  })()
+}
+
+class LateWindow {
+  readonly #init: WalkInit
+  readonly #start: WalkPosition
+  readonly #now: () => number
+  /** Earlier walks delivered these, and this one has not met them yet. */
+  readonly #carried: Map<string, bigint>
+  /** The last messages that this walk has met, in order. */
+  readonly #passed: { readonly messageHash: Uint8Array; readonly time: bigint }[] = []
+  /** Messages before this time had all arrived when the walk began. */
+  readonly #settled: bigint
+  /** No position may go back before this time: the criteria exclude those messages, or they are forgotten. */
+  #floor: bigint
+
+  constructor(
+    init: WalkInit,
+    start: WalkPosition,
+    carried: Map<string, bigint>,
+    now: () => number
+  ) {
+    this.#init = init
+    this.#start = start
+    this.#carried = carried
+    this.#now = now
+    this.#settled = fromMilliseconds(now()) - WINDOW
+    this.#floor = max(init.criteria.timeStart ?? 1n, 1n)
+  }
+
+  /** Records a page. Returns its messages that were not delivered before. */
+  add({ messages, protocol }: MessagePage): readonly StoredMessage[] {
+    const { filtersByTime, strictOrder } = findVersion(this.#init.protocols, protocol) ?? {}
+    if (!filtersByTime) {
+      return messages
+    }
+    const carried = this.#carried
+    const fresh = messages.filter(({ messageHash, timestamp }) => {
+      // Older nodes find a message without a timestamp by the time of its arrival, which is not after now.
+      const time = timestamp || (strictOrder ? 0n : fromMilliseconds(this.#now()))
+      this.#passed.push({ messageHash, time })
+      return carried.size === 0 || !carried.delete(toName(messageHash))
+    })
+    for (const { time } of this.#passed.splice(
+      0,
+      this.#passed.length + carried.size - MAX_RECENT
+    )) {
+      this.#floor = max(this.#floor, time + 1n)
+    }
+    return fresh
+  }
+
+  /** Moves a position of the walk back to where a message may still appear. */
+  toToken(token: string, isLast: boolean): string {
+    let position = decodePosition(token, this.#start.digest)
+    const { digest, last } = position
+    if (!last || !findVersion(this.#init.protocols, last.protocol)?.filtersByTime) {
+      return token
+    }
+    const nearEnd = max(last.time - WINDOW, (this.#passed.at(-MIN_RECENT - 1)?.time ?? 0n) + 1n)
+    const time = max(this.#floor, isLast && nearEnd < this.#settled ? nearEnd : this.#settled)
+    if (time <= last.time) {
+      // What was delivered before the start is unknown.
+      position =
+        time <= (this.#start.last?.time ?? 0n)
+          ? this.#start
+          : { digest, last: { time, tie: new Uint8Array(), protocol: last.protocol, hashes: [] } }
+    }
+    const recent = new Map([...this.#carried].filter(([, at]) => at >= (position.last?.time ?? 0n)))
+    for (const message of this.#passed) {
+      if (message.time >= time) {
+        recent.set(toName(message.messageHash), message.time)
+      }
+    }
+    return encodePosition({ ...position, recent })
+  }
+}
+
+/** 48 bits of a hash. With 1,000 names, one late message in 280 billion is taken for another. */
+function toName(messageHash: Uint8Array): string {
+  return toBase64(messageHash.subarray(0, 6))
+}
+
+function max(a: bigint, b: bigint): bigint {
+  return a > b ? a : b
+}

@@ -1,0 +1,67 @@
+import { rawPipe } from 'it-pipe'
+import type { NetworkConfig } from '../message/topics.ts'
+import type { SubQuery } from './criteria.ts'
+import { type RequestPosition, toLastDelivered } from './position.ts'
+import type { PageQuery } from './protocol-version.ts'
+import type { FetchedPage, StoreSession } from './session.ts'
+import type { WalkInit } from './strategy.ts'
+import { type Delivered, type VerifiedPage, verifyPages } from './verification.ts'
+
+/** Largest time on the wire. */
+export const MAX_TIME = 2n ** 63n - 1n
+
+/** One of the requests that the criteria of a walk are split into. */
+export interface RequestInit {
+  readonly subQuery: SubQuery
+  readonly network: NetworkConfig
+  readonly start: RequestPosition
+  readonly delivered: Delivered
+}
+
+/**
+ * Reads the pages of one request at one node. A cursor is valid with the page size that it came from only, so pages of a new size start
+ * without one, at the time of the last message.
+ */
+export async function* readRequest(
+  walk: WalkInit,
+  session: StoreSession,
+  { subQuery, network, start, delivered }: RequestInit
+): AsyncGenerator<VerifiedPage> {
+  let { last } = delivered
+  for (;;) {
+    const { cursor, limit, bound } = start
+    const query = { ...toRange(walk, bound), ...subQuery, cursor }
+    const known = { ...delivered, last }
+    // Among equal timestamps, starting again goes back. If pages could also grow there, it might never end.
+    const mayGrow = (): boolean => last?.time !== bound
+    const pages = rawPipe(
+      () => session.pages(query, limit, mayGrow),
+      (fetched: AsyncIterable<FetchedPage>) =>
+        verifyPages(fetched, session, { ...walk.criteria, query, network }, known)
+    ) as AsyncGenerator<VerifiedPage>
+    for await (const page of pages) {
+      last = toLastDelivered(page.messages, session.version, last, walk.forward)
+      yield { ...page, start: { ...page.start, bound }, end: { ...page.end, bound } }
+      if (page.completeness !== 'more') {
+        return
+      }
+    }
+    start = { bound: last?.time }
+  }
+}
+
+/** Builds the query for the time range of the criteria, or for the rest of it from `bound` on. */
+function toRange(
+  { criteria, forward, pageLimit, includeData }: WalkInit,
+  bound: bigint | undefined
+): Omit<PageQuery, 'cursor' | keyof SubQuery> {
+  const { timeStart, timeEnd } = criteria
+  return {
+    timeStart: forward ? (bound ?? timeStart) : timeStart,
+    timeEnd: forward || bound === undefined || bound === MAX_TIME ? timeEnd : bound + 1n,
+    forward,
+    limit: pageLimit,
+    includeData,
+    messageHashes: []
+  }
+}
