@@ -1,12 +1,28 @@
-import type { noise } from '@chainsafe/libp2p-noise'
+import { type ICryptoInterface, pureJsCrypto } from '@chainsafe/libp2p-noise'
 import type { PrivateKey } from '@libp2p/interface'
 import { UnsupportedError } from '../errors.ts'
 
 /**
- * Faster cryptography for noise, and for the node's key. Undefined in Node, whose own is fast. Bundlers for browsers replace this
+ * Other cryptography for noise, and for the node's key. Undefined in Node, whose own is fast. Bundlers for browsers replace this
  * file by `crypto.browser.ts` (see `browser` in package.json).
  */
-export const noiseCrypto: NonNullable<Parameters<typeof noise>[0]>['crypto'] = undefined
+export const noiseCrypto: ICryptoInterface | undefined = /* @__PURE__ */ chooseNoiseCrypto()
+
+/**
+ * Returns ciphers in JavaScript if `node:crypto` lacks ChaCha20-Poly1305, as in Bun. Noise would use that for frames from 1,200 bytes
+ * on, so the connection would open, and end at the first larger message.
+ */
+export function chooseNoiseCrypto(): ICryptoInterface | undefined {
+  try {
+    // An import would fail in bundlers that take this file for a page.
+    const { createCipheriv } = process.getBuiltinModule('node:crypto')
+    const [key, nonce] = [new Uint8Array(32), new Uint8Array(12)]
+    createCipheriv('chacha20-poly1305', key, nonce, { authTagLength: 16 })
+    return undefined
+  } catch {
+    return pureJsCrypto
+  }
+}
 
 /** See {@link noiseCrypto}. */
 export const generatePrivateKey: (() => Promise<PrivateKey | undefined>) | undefined = undefined
