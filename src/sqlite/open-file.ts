@@ -76,7 +76,11 @@ export async function openNow(
 /** Takes both locks of a file, and leaves a transaction open. Throws the errors of SQLite and of the system as they are. */
 export async function connect(path: string): Promise<LockedDatabase> {
   const sqlite = await import('node:sqlite').catch((cause: unknown) => {
-    throw new StorageError('unavailable', 'sqliteStorage needs Node 22.13 or newer', { cause })
+    throw new StorageError(
+      'unavailable',
+      'sqliteStorage needs node:sqlite: Node 22.13 or newer, Bun 1.4 or newer, or Deno',
+      { cause }
+    )
   })
   if (!existsSync(path)) {
     writeFileSync(path, '', { flag: 'a', mode: 0o600 })

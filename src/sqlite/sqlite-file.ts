@@ -3,6 +3,7 @@ import { Deserializer, Serializer } from 'node:v8'
 import { ClosedError, hasErrorCode, StorageError } from '../errors.ts'
 import { toFileError } from './file-errors.ts'
 import type { LogGuard } from './log-guard.ts'
+import { decodeV8, encodeV8 } from './v8-format.ts'
 
 /** This mark says that an earlier release has deleted records without overwriting them. */
 export const UNSCRUBBED = 'waku-light/sqlite/unscrubbed'
@@ -170,15 +171,35 @@ export class SqliteFile {
   }
 }
 
+let hasV8: boolean | undefined
+
+/** Whether `node:v8` has the format of our files. Bun has another engine, and its classes throw. */
+function usesV8(): boolean {
+  try {
+    hasV8 ??= decodeNatively(encodeV8(true)) === true && encodeNatively(true)[0] === 0xff
+  } catch {
+    hasV8 = false
+  }
+  return hasV8
+}
+
 /** Keeps what IndexedDB keeps. Unlike with `v8.serialize`, bytes come back in buffers of their own. */
 export function encode(value: unknown): Uint8Array {
+  return usesV8() ? encodeNatively(value) : encodeV8(value)
+}
+
+function decode(bytes: Uint8Array): unknown {
+  return usesV8() ? decodeNatively(bytes) : decodeV8(bytes)
+}
+
+function encodeNatively(value: unknown): Uint8Array {
   const serializer = new Serializer()
   serializer.writeHeader()
   serializer.writeValue(value)
   return serializer.releaseBuffer()
 }
 
-function decode(bytes: Uint8Array): unknown {
+function decodeNatively(bytes: Uint8Array): unknown {
   const deserializer = new Deserializer(bytes)
   deserializer.readHeader()
   return deserializer.readValue()

@@ -32,7 +32,7 @@ export interface SqliteStorage extends ChannelStorage {
 /**
  * Keeps the messages of channels in an SQLite file, with those that wait to be sent and the positions of consumers. The channels of
  * one process can share a file. In a second process, `openChannel` rejects with a {@link StorageError} whose reason is `blocked`.
- * Needs Node 22.13. Some versions of Node warn that their SQLite is experimental.
+ * Needs Node 22.13, Bun 1.4 or Deno. Some versions of Node warn that their SQLite is experimental.
  *
  * Do not read or copy the file from the process that uses it, because the system then drops SQLite's lock. On Linux, a second lock still
  * keeps other bots out, but not other containers, earlier releases or tools such as `sqlite3`. If one of those gets in, the next write
