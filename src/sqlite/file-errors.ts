@@ -23,6 +23,13 @@ export function toFileError(cause: unknown, path: string): WakuLightError {
 
 /** Whether an error says that somebody else holds the lock of SQLite, or that of `lockFile`. */
 export function isBusy(error: unknown): boolean {
-  const { errcode = 0, code } = error as { errcode?: number; code?: string }
-  return (errcode & 0xff) === SQLITE_BUSY || code === 'EADDRINUSE'
+  const {
+    errcode = 0,
+    code,
+    message
+  } = error as { errcode?: number; code?: string; message?: string }
+  // Deno leaves out `errcode` in some calls.
+  return (
+    (errcode & 0xff) === SQLITE_BUSY || code === 'EADDRINUSE' || message === 'database is locked'
+  )
 }

@@ -3,8 +3,11 @@ import { statSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { isBusy } from './file-errors.ts'
 
-/** The size of `sun_path`. Versions of Node differ in how they pad a shorter name. */
-const SOCKET_NAME_BYTES = 108
+/**
+ * The lock has a name of each length. The first is the size of `sun_path`, because versions of Node differ in how they pad a shorter
+ * name. Bun refuses that size, and meets the other runtimes at the second.
+ */
+const SOCKET_NAME_BYTES = [108, 107]
 
 /** Identifies a file under all its names. Does not open it, so the lock of SQLite stays. */
 export function toFileId(path: string): string {
@@ -24,7 +27,24 @@ export async function lockFile(id: string): Promise<() => void> {
   if (process.platform !== 'linux') {
     return () => {}
   }
-  const path = `\0waku-light/sqlite/${id}`.padEnd(SOCKET_NAME_BYTES, '.')
+  const releases: (() => void)[] = []
+  const unlock = (): void => {
+    for (const release of releases) {
+      release()
+    }
+  }
+  try {
+    for (const length of SOCKET_NAME_BYTES) {
+      releases.push(await holdName(`\0waku-light/sqlite/${id}`.padEnd(length, '.')))
+    }
+  } catch (error) {
+    unlock()
+    throw error
+  }
+  return unlock
+}
+
+async function holdName(path: string): Promise<() => void> {
   const server = createServer({ pauseOnConnect: true }, (socket) => socket.destroy()).unref()
   server.on('error', () => {}) // A failed `accept` must not end the process.
   try {
@@ -34,7 +54,7 @@ export async function lockFile(id: string): Promise<() => void> {
     if (isBusy(error)) {
       throw error
     }
-    // A sandbox forbids the socket. The lock of SQLite remains.
+    // A sandbox forbids the socket, or the runtime refuses the name. The lock of SQLite remains.
   }
   return () => void server.close()
 }
