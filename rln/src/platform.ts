@@ -55,10 +55,10 @@ export function createCounterStore(
       try {
         return changeAndClose(new sqlite.DatabaseSync(path), key, change)
       } catch (cause) {
-        if (
-          (cause as { errcode?: number }).errcode !== SQLITE_BUSY ||
-          attempts === MAX_LOCK_ATTEMPTS
-        ) {
+        const isBusy =
+          (cause as { errcode?: number }).errcode === SQLITE_BUSY ||
+          messageOf(cause) === 'database is locked' // Deno gives no `errcode` here.
+        if (!isBusy || attempts === MAX_LOCK_ATTEMPTS) {
           throw new Error(`${path}: ${messageOf(cause)}`, { cause })
         }
       }
