@@ -52,6 +52,10 @@ const GIT_URL = `git+${new URL('../..', import.meta.url).href.slice(0, -1)}`
 const TARBALL = '"$PROJECT"/waku-light-[0-9]*.tgz'
 const PNPM = '"$PROJECT"/node_modules/.bin/pnpm'
 
+const NODE_22 = 'node_modules/node22/bin/node'
+const DENO = 'node_modules/.bin/deno run --allow-all'
+const BUN = 'node_modules/.bin/bun run'
+
 /** What CI runs. */
 const SELECTION: readonly Setup[] = [
   { name: 'Vite', command: VITE, page: 'out/vite/page.js' },
@@ -70,6 +74,13 @@ const SELECTION: readonly Setup[] = [
   { name: 'Node 22, require', command: 'node_modules/node22/bin/node main.cjs' },
   { name: 'Deno', command: 'npx deno run --allow-all main.js' },
   { name: 'Bun', command: 'npx bun run main.js' },
+  withLargeMessages('Node 24', process.execPath),
+  withLargeMessages('Node 22', NODE_22),
+  withLargeMessages('Deno', DENO),
+  withLargeMessages('Bun', BUN),
+  withSqlite('Node 22', NODE_22),
+  withSqlite('Deno', DENO),
+  withSqlite('Bun', BUN),
   { name: 'Vue', command: FRAMEWORKS, page: 'out/frameworks/vue.js' },
   { name: 'Svelte', command: FRAMEWORKS, page: 'out/frameworks/svelte.js' },
   inEmptyProject('npm, from git', `npm install "${GIT_URL}"`),
@@ -187,6 +198,24 @@ function typeCheck(version: string): Setup {
     name: `TypeScript ${version}`,
     command: `node node_modules/typescript${version}/bin/tsc --noEmit -p . && echo "$NAME"`
   }
+}
+
+function withLargeMessages(name: string, runtime: string): Setup {
+  return {
+    name: `${name}, with 100 kB through each entry point`,
+    command: `RUNTIME="${runtime}" ${runtime} entry-points.js`
+  }
+}
+
+/** Starts a bot three times on one file, the second time in Node 24. Each runtime must keep the other out meanwhile. */
+function withSqlite(name: string, runtime: string): Setup {
+  const steps = [
+    `OTHER_RUNTIME="${process.execPath}" ${runtime} bot.js 1`,
+    `OTHER_RUNTIME="${runtime}" ${process.execPath} bot.js 2`,
+    `${runtime} bot.js 3`,
+    'echo "$NAME"'
+  ]
+  return { name: `${name} and Node 24, in turns on one SQLite file`, command: steps.join(' && ') }
 }
 
 function inVitest(name: string, flags: string): Setup {

@@ -1,4 +1,6 @@
+import { createLightNode } from 'waku-light/node'
 import { run } from './app.js'
+import { transfer } from './transfer.js'
 
 globalThis.onmessage = answer
 globalThis.onconnect = ({ ports: [port] }) => {
@@ -7,6 +9,9 @@ globalThis.onconnect = ({ ports: [port] }) => {
 
 function answer(event) {
   const [port] = event.ports
-  const answered = run(...event.data).then((text) => port.postMessage(text))
+  const answered = transfer(createLightNode, ...event.data)
+    .then(() => run(...event.data))
+    .catch(String)
+    .then((text) => port.postMessage(text))
   event.waitUntil?.(answered) // browsers end a service worker that seems to have nothing to do
 }
