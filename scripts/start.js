@@ -54,8 +54,9 @@ try {
   console.log(styleText('green', `\nAll ${MESSAGE_COUNT} messages arrived.`))
   if (once) process.exit()
 
-  const [chatUrl, textUrl, inboxUrl] = await step('build and serve the example pages', () =>
-    Promise.all(['chat', 'shared-text', 'inbox'].map(servePage))
+  const [chatUrl, textUrl, inboxUrl, historyUrl] = await step(
+    'build and serve the example pages',
+    () => Promise.all(['chat', 'shared-text', 'inbox', 'history'].map(servePage))
   )
   console.log(
     '\nOpen both links to chat with yourself, through different nodes. Press Ctrl-C to stop. The nodes forget all messages then.\n'
@@ -68,6 +69,8 @@ try {
   printLink(textUrl, { name, node: readAddress })
   console.log('Or open a support inbox, which shows the link for its visitors:\n')
   printLink(inboxUrl, { node: pushAddress })
+  console.log(`Or page through the ${MESSAGE_COUNT} messages from above:\n`)
+  printLink(historyUrl, { topic: contentTopic, node: readAddress })
   console.log(
     `Or start a bot that answers in the room "bots":\n\n  npx node examples/bot.ts ${readAddress}\n`
   )

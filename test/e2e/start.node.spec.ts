@@ -49,7 +49,7 @@ describe('npm start [slow]', () => {
       rmSync(join(cwd, 'examples'), { recursive: true })
 
       const links = output.match(/http:\S+/g) ?? []
-      expect(links).to.have.length(5)
+      expect(links).to.have.length(6)
       for (const link of links) {
         const [, script = ''] = /src="(.+?)"/.exec(await (await fetch(link)).text()) ?? []
         const response = await fetch(new URL(script, link))

@@ -1,0 +1,200 @@
+import { lpStream } from '@libp2p/utils'
+import { expect } from 'chai'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import type { PreviewServer } from 'vite'
+import { LIGHT_PUSH_3 } from 'waku-light/light-push'
+import { STORE_BETA4_PROTOCOL, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
+import type { ServiceNodeOptions } from 'waku-light-service-node'
+import { Archive } from '../helpers/archive.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
+import { startHistoryNode, TOPIC, texts } from '../helpers/history-node.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+import { startScriptedNode } from '../node/helpers/scripted-node.ts'
+import { serveExample } from './serve-example.ts'
+
+describe('the history viewer [slow]', () => {
+  const cleanups: (() => unknown)[] = []
+  let server: PreviewServer
+  let browser: Browser
+  let page: Page
+  let errors: Error[]
+
+  before(async () => {
+    server = await serveExample('history')
+    browser = await chromium.launch(chromiumOptions())
+  })
+  after(async () => {
+    await browser?.close()
+    await server?.close()
+  })
+  beforeEach(async () => {
+    errors = []
+    page = await browser.newPage({ timezoneId: 'UTC' })
+    page.setDefaultTimeout(150_000)
+    page.on('pageerror', (error) => errors.push(error))
+  })
+  afterEach(async () => {
+    await page.close()
+    for (const cleanup of cleanups.splice(0)) await cleanup()
+    expect(errors).to.deep.equal([])
+  })
+
+  const visit = (query: string) => page.goto(`${server.resolvedUrls?.local[0]}?${query}`)
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  const says = (text: string) => page.getByText(text).waitFor()
+  const read = () =>
+    page.locator('li').evaluateAll((items) => items.map((item) => item.lastChild?.textContent))
+  const shows = (wanted: string[]) =>
+    waitFor(wanted.join(), async () => (await read()).join() === wanted.join())
+
+  async function open(count: number, options?: ServiceNodeOptions) {
+    const node = await startHistoryNode(count, options)
+    cleanups.push(() => node.close())
+    await visit(`node=${node.address}`)
+    return node
+  }
+
+  /** Opens a node that has one store protocol, and waits for `beforeAnswer`. */
+  async function openScripted(protocol: string, count: number, beforeAnswer?: () => unknown) {
+    const archive = new Archive()
+    for (const [index, text] of texts(0, count).entries()) {
+      const timestamp = BigInt(Date.UTC(2026, 0, 1, 0, index)) * 1_000_000n
+      const payload = new TextEncoder().encode(text)
+      archive.add({ contentTopic: TOPIC, payload, timestamp }, '/waku/2/rs/66/0')
+    }
+    const node = await startScriptedNode({ clusterId: 66, shards: [0] })
+    cleanups.push(() => node.stop())
+    await node.libp2p.handle(protocol, async (stream) => {
+      const frames = lpStream(stream)
+      const request = await frames.read()
+      await beforeAnswer?.()
+      await frames.write(archive.answer(protocol, request.subarray()))
+      await stream.close()
+    })
+    await visit(`node=${node.address}`)
+    return node
+  }
+
+  async function send(text: string) {
+    await page.getByLabel('Message', { exact: true }).fill(text)
+    await button('Send').dblclick()
+  }
+
+  it('turns pages, jumps to a date, and shows the same page after a reload', async () => {
+    const node = await open(25)
+    await shows(texts(15, 25))
+    await says('Messages: 25')
+    expect(await button('Newer').isDisabled()).to.equal(true)
+    for (const [name, from, to] of [
+      ['Older', 5, 15],
+      ['Older', 0, 5],
+      ['Newer', 5, 15],
+      ['Newest', 15, 25]
+    ] as const) {
+      await button(name).click()
+      await shows(texts(from, to))
+      await page.reload()
+      await shows(texts(from, to))
+      expect(await button('Older').isDisabled()).to.equal(from === 0)
+    }
+    await page.getByLabel('Date').fill(new Date(node.timeOf(8)).toISOString().slice(0, 16))
+    await button('Jump').click()
+    await shows(texts(3, 13))
+    await node.add(25, 26)
+    await page.reload()
+    await says('Messages: 26')
+    expect(await read()).to.deep.equal(texts(3, 13))
+  })
+
+  it('starts an empty history with a message, which is sent once and stays text', async () => {
+    await open(0)
+    await says('There are no messages here.')
+    await send('<b>hello</b>')
+    await says('Messages: 1')
+    await send('again')
+    await says('Messages: 2')
+    expect(await read()).to.deep.equal(['<b>hello</b>', 'again'])
+  })
+
+  it('keeps the text of a message that the node refuses', async () => {
+    let isRefusing = false
+    await open(0, { authorize: ({ action }) => action !== 'push' || !isRefusing })
+    isRefusing = true
+    await send('hello')
+    await says('Your message was not sent.')
+    expect(await page.locator('#send input').inputValue()).to.equal('hello')
+  })
+
+  it('warns of a message that the node took without an answer', async () => {
+    const node = await openScripted(STORE_QUERY_3_PROTOCOL, 0)
+    await node.libp2p.handle(LIGHT_PUSH_3.protocol, async (stream) => {
+      await lpStream(stream).read()
+      await stream.close()
+    })
+    await page.reload()
+    await send('hello')
+    await says('Your message may have been sent.')
+    expect(await page.locator('#send input').inputValue()).to.equal('hello')
+  })
+
+  it('says that the node is away, and takes the same click later', async () => {
+    const node = await open(15)
+    await says('Messages: 15')
+    await node.stop()
+    await button('Older').click()
+    await says('Cannot read from the node.')
+    expect(await read()).to.deep.equal(texts(5, 15))
+    await node.start()
+    await button('Older').click()
+    await shows(texts(0, 5))
+    expect(await page.getByRole('status').textContent()).to.equal('')
+  })
+
+  it('offers a way on from a damaged link, and from one without a node', async () => {
+    const { address } = await open(3)
+    await visit(`node=${address}&after=${'A'.repeat(63)}`)
+    await says('This link is damaged.')
+    await button('Newest').click()
+    await shows(texts(0, 3))
+    expect(page.url()).not.to.contain('after=')
+
+    await visit('')
+    await page.getByLabel('Address').fill(address)
+    await button('Open').click()
+    await shows(texts(0, 3))
+  })
+
+  it('shows the page of the last click, even if an earlier one is answered later', async () => {
+    const late = Promise.withResolvers<void>()
+    let holdsNext = false
+    await openScripted(STORE_QUERY_3_PROTOCOL, 40, async () => {
+      if (!holdsNext) return
+      holdsNext = false
+      await late.promise
+    })
+    await says('Messages: 40')
+    await button('Older').click()
+    await shows(texts(20, 30))
+    holdsNext = true
+    await button('Older').click()
+    await waitFor('the request for older messages', () => !holdsNext)
+    await button('Newer').click()
+    await shows(texts(30, 40))
+    late.resolve()
+    await page.waitForTimeout(500) // nothing must happen, so there is nothing to wait for
+    expect(await read()).to.deep.equal(texts(30, 40))
+    expect(await page.getByRole('status').textContent()).to.equal('')
+  })
+
+  it('stops counting at a thousand', async () => {
+    await openScripted(STORE_QUERY_3_PROTOCOL, 1_001)
+    expect(await page.getByText('Messages:').textContent()).to.equal('Messages: 1,000+')
+  })
+
+  it('turns pages at a node that is too old to count', async () => {
+    await openScripted(STORE_BETA4_PROTOCOL, 15)
+    await says('This node is too old to count')
+    await button('Older').click()
+    await shows(texts(0, 5))
+  })
+})
