@@ -237,7 +237,8 @@ async function isStored(
  * The refusal of a node that serves other shards is left out, because the SDK does not ask such a node.
  */
 function toResult(session: Session, result: PushResult, isFound = false): LightPushSDKResult {
-  const { attempts, error, hint, waitingUntilMs } = result
+  const { attempts, hint, waitingUntilMs } = result
+  const error: unknown = result.error
   const answers = new Map(
     ['failed', 'unknown', 'published']
       .flatMap((status) => attempts.filter((one) => one.status === status))

@@ -115,6 +115,7 @@ export function describePush({ attempts, error, hint }: PushResult): string {
     last?.reason === 'not-relayed'
       ? 'the node has no relay peer on this shard; connect it to one, or start a single node with --standalone'
       : hint
-  const reason = error ?? last?.error ?? last?.statusDesc ?? last?.reason ?? 'no node was asked'
+  const reason: unknown =
+    error ?? last?.error ?? last?.statusDesc ?? last?.reason ?? 'no node was asked'
   return `${describeError(reason)}${advice ? ` (${advice})` : ''}`
 }

@@ -202,7 +202,8 @@ export class Uploader {
         { signal: transfer.signal, pubsubTopic, proof, sender, maxAttempts, onProgress }
       )
       transfer.signal.throwIfAborted()
-      const { status, error, attempts, waitingUntilMs } = result
+      const { status, attempts, waitingUntilMs } = result
+      const error: unknown = result.error
       const isLate = hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === MAX_ARRIVAL_MS
       const isSure = status === 'published' && !isLate
       if (

@@ -25,7 +25,8 @@ export class ProofRounds {
   #wasted = 0
 
   judge(result: PushResult, prover: RateLimitProver | undefined, nowMs: number): Verdict {
-    const { status, attempts, error, waitingUntilMs } = result
+    const { status, attempts, waitingUntilMs } = result
+    const error: unknown = result.error
     this.#late = prover && isProvedTooLate(result) ? this.#late + 1 : 0
     if (waitingUntilMs !== undefined) {
       return { isHopeless: false, pauseMs: waitingUntilMs - nowMs }

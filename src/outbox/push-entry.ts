@@ -179,7 +179,7 @@ function toDetails({ status, attempts, error, hint, waitingUntilMs }: PushResult
   }
   const deciding = attempts.filter((attempt) => attempt.status === status)
   const last = deciding.findLast(namesProof) ?? deciding.at(-1)
-  const detail = last?.statusDesc ?? (error instanceof Error ? error.message : error)
+  const detail: unknown = last?.statusDesc ?? (error instanceof Error ? error.message : error)
   // A prover that could not renew its proof knows more than the hint.
   const cause =
     error instanceof Error && !isWakuLightError(error)
