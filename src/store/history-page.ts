@@ -10,10 +10,10 @@ import { MAX_TIME } from './request.ts'
 import { findVersion } from './session.ts'
 
 /**
- * A request asks for this many messages more than a page needs. Nodes are asked by time, so their answer starts with the anchor's own
- * message and its neighbours, and one message beyond the page shows that history goes on.
+ * A request asks for this many more messages at the far end of a page, to show that history goes on, and again at its anchor: nodes are
+ * asked by time, so their answer starts with the anchor's own message and those that share its timestamp.
  */
-const SPARE_MESSAGES = 10
+const SPARE_MESSAGES = 5
 
 /** A page of {@link StoreClient.page}. Its anchors are strings of 64 URL-safe characters that you can store. */
 export interface HistoryPage {
@@ -68,7 +68,8 @@ export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPag
     const sign = forward ? 1 : -1
     const found: StoredMessage[] = []
     const range = place ? toRange(criteria, place, forward) : criteria
-    for await (const page of range ? init.walk(range, forward, count + SPARE_MESSAGES) : []) {
+    const pageLimit = count + SPARE_MESSAGES * (place ? 2 : 1)
+    for await (const page of range ? init.walk(range, forward, pageLimit) : []) {
       const { strictOrder, filtersByTime } = findVersion(init.protocols, page.protocol) ?? {}
       let reached: StoredMessage | undefined
       rejected.push(...page.rejected)

@@ -18,7 +18,7 @@ const ROUND_TRIP_MS = 300
 const README_ADDRESS = "'/ip4/127.0.0.1/tcp/8100/ws'"
 const END = 'the program has ended'
 
-/** How long a history needs on its link. At 1,600 kbit/s, it must fit into the 50 messages that a channel shows at first. */
+/** How long a history needs on its link. At 1,600 kbit/s, it must fit into the 50 messages that both programs show. */
 const HISTORY_SECONDS = isLong ? 32 : 15
 /** A history has ten messages, or as many more as it takes to stay below this size. */
 const MAX_PAYLOAD_BYTES = 140_000
