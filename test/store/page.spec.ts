@@ -48,6 +48,13 @@ describe('StoreClient.page', () => {
     }
   })
 
+  it('downloads at most ten messages more than it returns', async () => {
+    const { store, peers } = setUp(200)
+    await store.page(CRITERIA, { size: 50, before: (await store.page(CRITERIA)).older })
+    const queries = peers.requests.map(({ bytes }) => decodeStoreQueryRequest(bytes, 10))
+    expect(queries.map(({ paginationLimit }) => Number(paginationLimit))).to.deep.equal([25, 60])
+  })
+
   it('fills a page that is larger than those of the node', async () => {
     const page = await setUp(1_100).store.page(CRITERIA, { size: 1_000 })
     expect(textsOf(page)[0]).to.equal('100')
