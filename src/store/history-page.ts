@@ -27,7 +27,7 @@ export interface HistoryPage {
   readonly start: string
   /** The anchor after the last message, even if there are no newer ones. Pass it as `after` to ask what has come since. */
   readonly end: string
-  /** `unverifiable`: the node may have more than this page says, since it would answer in the same way if it had failed. */
+  /** `unverifiable`: the node may have more than this page says, since it would answer in the same way if it had failed or lacked a shard. */
   readonly completeness: 'complete' | 'unverifiable'
   /** Entries that the node sent for this page or its surroundings, and that cannot be delivered. */
   readonly rejected: readonly RejectedEntry[]
@@ -73,6 +73,9 @@ export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPag
       const { strictOrder, filtersByTime } = findVersion(init.protocols, page.protocol) ?? {}
       let reached: StoredMessage | undefined
       rejected.push(...page.rejected)
+      if (page.isUnverifiable) {
+        completeness = 'unverifiable'
+      }
       for (const message of forward ? page.messages : page.messages.toReversed()) {
         if (!message.timestamp && filtersByTime && !strictOrder) {
           // Such a node files it under its time of arrival, which it does not send.
@@ -137,7 +140,7 @@ function toRange(criteria: Criteria, { timestamp }: Place, forward: boolean): Cr
     const end = timestamp > 0n ? timestamp + 1n : 2n
     timeEnd = end <= (timeEnd ?? MAX_TIME) ? end : timeEnd
   }
-  return (timeStart ?? -MAX_TIME) < (timeEnd ?? MAX_TIME)
+  return timeEnd === undefined || (timeStart ?? -MAX_TIME) < timeEnd
     ? { ...criteria, timeStart, timeEnd }
     : undefined
 }

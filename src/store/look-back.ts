@@ -29,12 +29,16 @@ export function lookBack(
   const pages = begin({ ...init, position: start })
   return (async function* () {
     const window = new LateWindow(init, start, new Map(recent), now)
+    let rejected: MessagePage['rejected'] = []
     try {
       for await (const page of pages) {
         const messages = window.add(page)
         const isLast = page.completeness !== 'more'
-        if (isLast || messages.length + page.rejected.length > 0) {
-          yield { ...page, messages, position: window.toToken(page.position, isLast) }
+        rejected = [...rejected, ...page.rejected]
+        // In the window, only a new message moves the position. A reader of single pages would never get past a page without one.
+        if (isLast || messages.length > 0 || (rejected.length > 0 && !window.isReached)) {
+          yield { ...page, messages, rejected, position: window.toToken(page.position, isLast) }
+          rejected = []
         }
       }
     } catch (error) {
@@ -52,7 +56,8 @@ class LateWindow {
   /** Earlier walks delivered these, and this one has not met them yet. */
   readonly #carried: Map<string, bigint>
   /** The last messages that this walk has met, in order. */
-  readonly #passed: { readonly messageHash: Uint8Array; readonly time: bigint }[] = []
+  readonly #passed: { readonly messageHash: Uint8Array; readonly time: bigint; name?: string }[] =
+    []
   /** Messages before this time had all arrived when the walk began. */
   readonly #settled: bigint
   /** No position may go back before this time: the criteria exclude those messages, or they are forgotten. */
@@ -69,7 +74,23 @@ class LateWindow {
     this.#carried = carried
     this.#now = now
     this.#settled = fromMilliseconds(now()) - WINDOW
-    this.#floor = max(init.criteria.timeStart ?? 1n, 1n)
+    // Older nodes file a message without a timestamp under its arrival, so only `recent` tells what came before such a start.
+    const { last } = start
+    const isUnknown =
+      carried.size === 0 &&
+      last?.time === 0n &&
+      !findVersion(init.protocols, last.protocol)?.strictOrder
+    this.#floor = max(init.criteria.timeStart ?? 1n, isUnknown ? this.#latestArrival() : 1n)
+  }
+
+  /** True if the walk is in the time that positions look back to. */
+  get isReached(): boolean {
+    return this.#carried.size > 0 || (this.#passed.at(-1)?.time ?? 0n) >= this.#settled
+  }
+
+  /** No message has reached a node after this time, even if our clock is behind. */
+  #latestArrival(): bigint {
+    return fromMilliseconds(this.#now()) + MAX_ARRIVAL
   }
 
   /** Records a page. Returns its messages that were not delivered before. */
@@ -80,8 +101,8 @@ class LateWindow {
     }
     const carried = this.#carried
     const fresh = messages.filter(({ messageHash, timestamp }) => {
-      // Older nodes find a message without a timestamp by the time of its arrival, which is not after now.
-      const time = timestamp || (strictOrder ? 0n : fromMilliseconds(this.#now()))
+      // Older nodes find a message without a timestamp by the time of its arrival.
+      const time = timestamp || (strictOrder ? 0n : this.#latestArrival())
       this.#passed.push({ messageHash, time })
       return carried.size === 0 || !carried.delete(toName(messageHash))
     })
@@ -113,7 +134,7 @@ class LateWindow {
     const recent = new Map([...this.#carried].filter(([, at]) => at >= (position.last?.time ?? 0n)))
     for (const message of this.#passed) {
       if (message.time >= time) {
-        recent.set(toName(message.messageHash), message.time)
+        recent.set((message.name ??= toName(message.messageHash)), message.time)
       }
     }
     return encodePosition({ ...position, recent })

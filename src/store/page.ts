@@ -34,6 +34,12 @@ export interface MessagePage {
   readonly position: string
   /** `more` on every page except the last. */
   readonly completeness: Completeness
+  /**
+   * Set before the last page, once it is known that the walk will end as `unverifiable`.
+   *
+   * @internal
+   */
+  readonly isUnverifiable?: true
   /** The node that sent the page. */
   readonly peerId: string
   /** The protocol id that was used. */

@@ -132,7 +132,7 @@ export class StoreClient {
     assertKnownKeys(others, CALL_OPTIONS)
     assertInteger('limit', limit === Infinity ? 1 : limit, 1)
     const list: StoreClient['queryHashes'] = (range) => this.queryHashes(range, others)
-    return await countMatches(list, toCriteria(criteria), limit).catch(throwCause)
+    return await countMatches(list, toCriteria(criteria), limit)
   }
 
   /** @deprecated Use `strategy` instead of `walker`. */

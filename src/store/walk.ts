@@ -221,6 +221,7 @@ class SerialWalk implements Walk<MessagePage> {
       rejected,
       position: this.#init.encodePosition(this.#position),
       completeness,
+      ...(page.isUnverifiable && { isUnverifiable: true }),
       peerId,
       protocol
     }
@@ -298,6 +299,7 @@ function isUnserved({ walk: { peer, subQueries }, page }: Answer, network: Netwo
 
 /** The next messages of a node, and how far each request got. */
 interface NodePage extends Pick<VerifiedPage, 'messages' | 'rejected' | 'completeness'> {
+  readonly isUnverifiable: boolean
   readonly requests: readonly RequestPosition[]
 }
 
@@ -332,12 +334,13 @@ async function* mergeRequests(
           break
         }
       }
-      const isVerified = pages.every(({ completeness }) => completeness === 'complete')
+      const isVerified = pages.every(({ completeness }) => completeness !== 'unverifiable')
       const isDone = queues.every((queue) => queue.isDone)
       yield {
         messages,
         rejected: rejected.flat(),
         completeness: isDone ? (isVerified ? 'complete' : 'unverifiable') : 'more',
+        isUnverifiable: !isVerified && !isDone,
         requests: pages.map((page, index) => toRequestPosition(page, queues[index]))
       }
     }

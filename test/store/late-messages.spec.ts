@@ -12,6 +12,7 @@ import {
   sources,
   type WalkOptions
 } from 'waku-light/store'
+import { fromBase64, toBase64 } from '../../src/lib/base64url.ts'
 import { Archive } from '../helpers/archive.ts'
 import { messageAt } from '../helpers/collect.ts'
 import { type FakePeer, FakePeers, NETWORK } from '../helpers/fake-peers.ts'
@@ -164,5 +165,55 @@ describe(`a position, if messages reach the node late (seed ${seed}) [long]`, ()
     for (let pages = 0; pages < 14; pages++) await world.readOn({}, () => false)
     expect(world.position).to.have.length.below(21_000)
     world.expectEachOnce()
+  })
+})
+
+describe('a position that looks back', () => {
+  it('takes a reader of single pages past an altered message', async () => {
+    const world = new World()
+    for (let index = 60; index > 0; index--) world.arrive(BigInt(index))
+    world.archive.rows[3]?.message.payload.fill(0)
+    const now = (): number => Number(BASE / 1_000_000n)
+    const store = new StoreClient(new FakePeers(world.peers), { platform: { now } })
+    const sizes: number[] = []
+    let position: string | undefined
+    while (sizes.length < 3) {
+      for await (const page of store.queryPages(world.criteria, { position, pageLimit: 20 })) {
+        position = page.position
+        sizes.push(page.messages.length)
+        break
+      }
+    }
+    expect(sizes).to.deep.equal([19, 20, 20])
+  })
+
+  it('repeats no message without a timestamp at beta4 if the clock is behind', async () => {
+    const world = new World()
+    world.peers = [archivePeer(world.archive, 'old', [STORE_BETA4.protocol])]
+    world.clockError = -15n * SECOND
+    world.arrive(0n, 0, null)
+    await world.readOn()
+    world.clockError = 0n
+    world.now += 30n * SECOND
+    world.arrive()
+    await world.readOn()
+    await world.readOn()
+    expect(world.got).to.deep.equal(world.sent)
+  })
+
+  it('repeats nothing after a token of version 1 that ends at a message without a timestamp', async () => {
+    const world = new World()
+    world.peers = [archivePeer(world.archive, 'old', [STORE_BETA4.protocol])]
+    world.arrive(10n * SECOND)
+    world.arrive(0n, 0, null)
+    await world.readOn()
+    const token = new TextDecoder().decode(fromBase64(world.position as string))
+    const [, digest, node, last] = JSON.parse(token) as unknown[]
+    world.position = toBase64(new TextEncoder().encode(JSON.stringify([1, digest, node, last])))
+    world.now += SECOND
+    world.arrive()
+    await world.readOn()
+    await world.readOn()
+    expect(world.got).to.deep.equal(world.sent)
   })
 })

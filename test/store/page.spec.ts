@@ -1,12 +1,12 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
-import { fromHex } from 'waku-light/message'
+import { fromHex, toPubsubTopic } from 'waku-light/message'
 import { type HistoryPage, STORE_BETA4, StoreClient } from 'waku-light/store'
 import { STORE_BETA2 } from 'waku-light/store/beta2'
 import { decodeStoreQueryRequest, STORE_BETA4_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
 import { failure, failureOf, messageAt } from '../helpers/collect.ts'
-import { FakePeers } from '../helpers/fake-peers.ts'
+import { type FakePeer, FakePeers, NETWORK } from '../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { BASE } from './random-walks.ts'
 
@@ -146,6 +146,21 @@ describe('StoreClient.page', () => {
     expect((await store.page(CRITERIA)).completeness).to.equal('unverifiable')
   })
 
+  it('does not call a page complete if the node does not serve one of its shards', async () => {
+    const contentTopics = [CONTENT_TOPIC, '/toychat/2/a/proto']
+    expect(toPubsubTopic(contentTopics[1] as string, NETWORK)).not.to.equal(PUBSUB_TOPIC)
+    const peer = { ...archivePeer(setUp(100).archive), shards: [Number(PUBSUB_TOPIC.at(-1))] }
+    const store = new StoreClient(new FakePeers([peer]))
+    expect((await store.page({ contentTopics })).completeness).to.equal('unverifiable')
+    expect((await store.page(CRITERIA)).completeness).to.equal('complete')
+  })
+
+  it('goes on among messages with the largest timestamp', async () => {
+    const { store } = setUp(5, () => 2n ** 63n - 1n)
+    const { end } = await store.page(CRITERIA, { size: 2, after: 0n })
+    expect((await store.page(CRITERIA, { after: end })).messages).to.have.length(3)
+  })
+
   it('puts a message without a timestamp first, or lists it as rejected if the node files it by its arrival', async () => {
     const { archive, peers, store } = setUp(2)
     archive.add(messageAt(undefined, 'untimed'), PUBSUB_TOPIC, BASE + 1n)
@@ -167,11 +182,27 @@ describe('StoreClient.count', () => {
     expect(queries.map(({ includeData }) => includeData)).to.deep.equal([false, false])
   })
 
+  it('counts again at another node if the first one goes away', async () => {
+    const { archive } = setUp(450)
+    let answers = 0
+    const dying: FakePeer = {
+      ...archivePeer(archive, 'dying'),
+      answer({ protocol, bytes }) {
+        if (++answers > 2) throw new ConnectionError('gone')
+        return archive.answer(protocol, bytes)
+      }
+    }
+    const store = new StoreClient(new FakePeers([dying, archivePeer(archive, 'other')]))
+    expect(await store.count(CRITERIA)).to.equal(450)
+  })
+
   it('refuses a wrong limit, and a node that cannot list hashes', async () => {
     for (const limit of [0, -1, 1.5, NaN]) {
       await failureOf('ERR_INVALID_ARGUMENT', () => setUp(1).store.count(CRITERIA, { limit }))
     }
-    const old = new FakePeers([archivePeer(new Archive(), 'old', [STORE_BETA4_PROTOCOL])])
-    await failureOf('ERR_UNSUPPORTED', () => new StoreClient(old).count(CRITERIA))
+    for (const ids of [['a'], ['a', 'b']]) {
+      const old = ids.map((id) => archivePeer(new Archive(), id, [STORE_BETA4_PROTOCOL]))
+      await failureOf('ERR_UNSUPPORTED', () => new StoreClient(new FakePeers(old)).count(CRITERIA))
+    }
   })
 })
