@@ -25,6 +25,8 @@ export interface RetentionLimits {
   readonly maxAgeMs: number
   /** Of all payloads together. */
   readonly maxBytes?: number | undefined
+  /** @default {@link MAX_NEEDED_MESSAGES} */
+  readonly maxNeeded?: number | undefined
 }
 
 /** Messages that a reader needs, and that stay although a limit is passed. */
@@ -82,7 +84,7 @@ export interface RetentionPlan {
  */
 export function planRetention(
   receipts: readonly Receipt[],
-  { maxMessages, maxAgeMs, maxBytes = Infinity }: RetentionLimits,
+  { maxMessages, maxAgeMs, maxBytes = Infinity, maxNeeded = MAX_NEEDED_MESSAGES }: RetentionLimits,
   needs: readonly Need[],
   nowMs: number,
   localMs = nowMs
@@ -129,7 +131,7 @@ export function planRetention(
   )
   const sparedJunk = new Set(junk)
   shrink(sparedJunk, [], Math.min(maxBytes, sparedBytes), toBytes)
-  shrink(sparedJunk, [], MAX_NEEDED_MESSAGES / 2, () => 1)
+  shrink(sparedJunk, [], maxNeeded / 2, () => 1)
   junk.forEach((receipt) => sparedJunk.has(receipt) || dropped.add(receipt))
 
   const topics = byTopic(kept.filter((receipt) => !dropped.has(receipt) && !refused.has(receipt)))
@@ -145,10 +147,7 @@ export function planRetention(
       all,
       (receipt) => receipt === firstShown || isNeeded(receipt) || isUntried(receipt)
     )
-    const ceiling = Math.max(
-      MAX_NEEDED_MESSAGES,
-      all.filter((receipt) => fitting.has(receipt)).length
-    )
+    const ceiling = Math.max(maxNeeded, all.filter((receipt) => fitting.has(receipt)).length)
     const count = Math.max(Math.min(excess, unneeded), all.length - ceiling)
     return { topic, all, count, unneeded }
   })

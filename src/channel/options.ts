@@ -18,6 +18,7 @@ import { parseContentTopic, warnAboutTopic } from '../message/topics.ts'
 import type { LightNode } from '../node/light-node.ts'
 import type { OutboxOptions } from '../outbox/options.ts'
 import type { ResumeOptions } from '../resume/options.ts'
+import { LIMITS, type Limits } from './session/limits.ts'
 import { type SessionInit, type Sessions, tabSessions } from './session/session.ts'
 import { type ChannelStorage, openStorage } from './session/stores.ts'
 import { createBroadcastLocks } from './tabs/broadcast-locks.ts'
@@ -114,6 +115,7 @@ export interface ChannelPlatform {
   readonly sessions: Sessions
   readonly locks: TabLocks | undefined
   readonly resume: Partial<ResumeOptions>
+  readonly limits: Limits
   readonly openStorage: SessionInit['openStorage']
 }
 
@@ -166,6 +168,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     sessions: tabSessions,
     locks: typeof storage === 'string' ? findLocks(storage) : undefined,
     resume: {},
+    limits: LIMITS,
     openStorage,
     ...platform
   } as ChannelSettings<T>

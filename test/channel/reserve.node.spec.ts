@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { StorageFullError } from 'waku-light/errors'
+import { LIMITS } from '../../src/channel/session/limits.ts'
 import { openStorage, openStores } from '../../src/channel/session/stores.ts'
 import { stored } from '../archive/messages.ts'
 import { Random } from '../fuzz/random.ts'
@@ -138,7 +139,7 @@ describe('removing messages from a full disk', () => {
 describe('a storage that has room again', () => {
   it('does not save the messages that were discarded while it waited for its turn', async () => {
     const ending = new AbortController()
-    const init = { name: 'memory', locks: undefined, openStorage }
+    const init = { name: 'memory', locks: undefined, openStorage, limits: LIMITS }
     const stores = await openStores(init, ending)
     const deleted = Promise.withResolvers<void>()
     const deleting = stores.reserve.inTurn(() => deleted.promise, ending.signal)

@@ -8,6 +8,7 @@ import type { OpenTopics } from '../tabs/open-topics.ts'
 import type { LeaderState, TabEvent } from '../tabs/tab-messages.ts'
 import { OVERFLOW, type Topic, toKey } from '../topics.ts'
 import { createIntake } from './intake.ts'
+import type { Limits } from './limits.ts'
 import { Needs } from './needs.ts'
 import type { Stores } from './stores.ts'
 
@@ -19,6 +20,7 @@ export interface FollowingSettings extends Pick<ResumeOptions, 'clock'> {
   readonly maxAgeMs: number
   readonly maxBytes: number
   readonly resume: Partial<ResumeOptions>
+  readonly limits: Limits
 }
 
 export interface FollowingComponents {
@@ -46,7 +48,7 @@ export class Following {
     const { stores } = components
     this.#components = components
     this.#settings = settings
-    this.#needs = new Needs(stores.archive, components.topics)
+    this.#needs = new Needs(stores.archive, components.topics, settings.limits)
     this.#onChange = onChange
     stores.changes.add(() => {
       if (stores.error === undefined) {
@@ -86,7 +88,14 @@ export class Following {
     }
     await runRetention(
       stores.archive,
-      { ...this.#settings, now, needs, onOverflow, onPruned },
+      {
+        ...this.#settings,
+        maxNeeded: this.#settings.limits.maxNeeded,
+        now,
+        needs,
+        onOverflow,
+        onPruned
+      },
       signal
     )
   }

@@ -1,6 +1,6 @@
 import { selectReceipts } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
-import { MAX_NEEDED_MESSAGES, type Need, sizeOf, toSparedBytes } from '../../archive/retention.ts'
+import { type Need, sizeOf, toSparedBytes } from '../../archive/retention.ts'
 import { wallNow } from '../../lib/clock.ts'
 import { earlier, type TimeRange } from '../../lib/ranges.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
@@ -8,9 +8,8 @@ import type { FollowedNeed } from '../../resume/follower.ts'
 import { type Backlog, NO_END, Scope } from '../../resume/scope.ts'
 import type { OpenTopics } from '../tabs/open-topics.ts'
 import { NEEDS, type Topic, toKey, toNeedKey, USED } from '../topics.ts'
+import { LIMITS, type Limits } from './limits.ts'
 
-/** Fetching pauses while this many messages wait for a consumer. The rest of the ceiling is room for the newest ones. */
-const MAX_WAITING = MAX_NEEDED_MESSAGES / 2
 /** A consumer that has not moved for this long holds up no other. */
 const ABANDONED_MS = 600_000
 /** The size of the waiting messages is estimated from this many of the last arrivals. */
@@ -20,8 +19,6 @@ const MIN_STEP = 20
 const DAY_MS = 86_400_000
 /** Nothing is spared for a consumer or a whole history that has not been in use for this long. */
 const UNUSED_MS = 90 * DAY_MS
-/** A first visit fetches about this many messages. If they do not fill its first page, the channel asks for more. */
-const FIRST_COUNT = 200
 
 /** The saved position of a consumer. */
 export interface Position extends Topic {
@@ -45,12 +42,14 @@ export interface Position extends Topic {
 export class Needs {
   readonly #archive: ChannelArchive
   readonly #open: OpenTopics
+  readonly #limits: Limits
   /** Content topics that have not been pruned since {@link Needs.allowRefetch}. */
   readonly #refetchable = new Set<string>()
 
-  constructor(archive: ChannelArchive, open: OpenTopics) {
+  constructor(archive: ChannelArchive, open: OpenTopics, limits: Limits = LIMITS) {
     this.#archive = archive
     this.#open = open
+    this.#limits = limits
   }
 
   /** What retention has to spare. */
@@ -84,11 +83,11 @@ export class Needs {
       const topic = { contentTopic, pubsubTopic }
       const needs = lasting.get(key)
       if (needs === undefined) {
-        return { ...topic, maxMessages, firstCount: FIRST_COUNT }
+        return { ...topic, maxMessages, firstCount: this.#limits.firstCount }
       }
       const positions = needs.filter(isPosition)
       if (positions.length === 0) {
-        return { ...topic, maxMessages: Math.max(maxMessages, MAX_NEEDED_MESSAGES) }
+        return { ...topic, maxMessages: Math.max(maxMessages, this.#limits.maxNeeded) }
       }
       const since = positions.map(({ fetchSince = NO_END }) => fetchSince).reduce(earlier)
       // All topics share the spared bytes, and retention takes from the largest.
@@ -133,7 +132,9 @@ export class Needs {
   /** @param bytes - fetching pauses while about this much waits */
   #toBacklog(topic: Topic, since: bigint, maxMessages: number, bytes: number): Backlog {
     const { contentTopic } = topic
-    let maxWaiting = MAX_WAITING
+    // Fetching pauses at half of the ceiling. The rest is room for the newest messages.
+    const ceiling = this.#limits.maxNeeded / 2
+    let maxWaiting = ceiling
     return {
       since,
       step: Math.max(MIN_STEP, bytes / 2 / DEFAULT_MAX_MESSAGE_BYTES),
@@ -144,7 +145,7 @@ export class Needs {
         const last = await this.#archive.lastSeq(contentTopic)
         const afterSeq = Math.max(0, last - SAMPLE_RECEIPTS)
         const sample = await this.#archive.receipts({ contentTopic, afterSeq })
-        maxWaiting = Math.min(MAX_WAITING, (bytes * sample.length) / sizeOf(sample) || Infinity)
+        maxWaiting = Math.min(ceiling, (bytes * sample.length) / sizeOf(sample) || Infinity)
         return maxWaiting - last + (await this.#countHandled(topic))
       }
     }

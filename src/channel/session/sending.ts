@@ -36,6 +36,8 @@ export async function startSending(
       confirm: 'stored',
       restamp: true,
       maxAgeMs: MAX_WAITING_MS,
+      maxEntries: init.limits.maxEntries,
+      maxFinished: init.limits.maxFinished,
       maxMessageBytes: Infinity, // Channels check the limit of the network.
       clock: now,
       proof: init.proof

@@ -12,6 +12,7 @@ import { replayId } from '../../message/identity.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { indexedDbStorage } from '../../outbox/indexed-db-storage.ts'
 import { memoryStorage, type OutboxStorage } from '../../outbox/storage.ts'
+import type { Limits } from './limits.ts'
 import { Reserve } from './reserve.ts'
 
 const SECRET = 'waku-light/channel/secret'
@@ -20,8 +21,6 @@ const PROBE = 'waku-light/channel/probe'
 /** A full disk may still take a few bytes. */
 const PROBE_BYTES = 65_536
 const RETRY_MS = 2_000
-/** How many messages wait in memory for a failed storage. Earlier ones are fetched from a store node again. */
-const MAX_UNSAVED = 100
 
 /** A place for the data of channels other than IndexedDB, as `sqliteStorage` returns it. */
 export interface ChannelStorage {
@@ -77,6 +76,7 @@ export interface StoresInit {
   readonly name: string
   readonly locks: TabLocks | undefined
   readonly openStorage: typeof openStorage
+  readonly limits: Limits
 }
 
 /** The archive and the outbox storage of this tab. Notices when they fail, work again, or were emptied by the browser. */
@@ -128,7 +128,7 @@ export class Stores {
   /** Saves messages as soon as the storage works again. */
   saveLater(messages: readonly StoredMessage[]): void {
     if (messages.length > 0) {
-      this.#unsaved = [...this.#unsaved, ...messages].slice(-MAX_UNSAVED)
+      this.#unsaved = [...this.#unsaved, ...messages].slice(-this.#init.limits.maxUnsaved)
     }
   }
 
