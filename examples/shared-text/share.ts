@@ -35,8 +35,9 @@ export async function share(doc: Y.Doc, topic: string, init: Options): Promise<C
   /** Sends the whole document if a newcomer could not build it from the recent messages. */
   async function sendSnapshot(recent = new Y.Doc()): Promise<void> {
     await channel.synced()
-    for (const { data, sentAt, reason } of channel.messages) {
-      if (!reason && Date.now() - sentAt.getTime() < keptMs) apply(recent, data)
+    for (const { data, sentAt, status, reason } of channel.messages) {
+      if ((!reason || status === 'sending') && Date.now() - sentAt.getTime() < keptMs)
+        apply(recent, data)
     }
     for (const update of unsent) apply(recent, update)
     const isWhole = Y.equalSnapshots(Y.snapshot(recent), Y.snapshot(doc))

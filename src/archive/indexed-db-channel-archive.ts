@@ -20,14 +20,17 @@ const RESERVE_BYTES = 262_144
 /**
  * Opens the archive of channels in IndexedDB.
  *
+ * @param mustExist - rejects with the reason `lost` instead of creating it
  * @throws {@link StorageError} or {@link StorageFullError}
  */
 export async function openChannelArchive(
   name: string,
-  { identify, onLost }: ChannelArchiveInit
+  { identify, onLost }: ChannelArchiveInit,
+  mustExist = false
 ): Promise<ChannelArchive> {
   const { archive, runner, arrivals } = await openArchiveStore(name, {
-    survives: ['cleared'],
+    survives: mustExist ? [] : ['cleared'],
+    shouldExist: mustExist,
     onLost,
     prepare: (database) => addMissingReceipts(database, identify),
     keeper: {

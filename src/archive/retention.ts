@@ -113,6 +113,7 @@ export async function applyRetention(
   for (const step of inSteps(plan.forgotten, signal)) {
     await archive.updateReceipts(step, () => undefined)
   }
+  await archive.scrub?.() // Also if nothing has gone now: an earlier run may have ended before this.
   const removed = new Set([...plan.dropped, ...plan.pruned])
   const left = receipts.filter((receipt) => isKept(receipt) && !removed.has(receipt))
   return {

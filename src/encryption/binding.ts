@@ -27,8 +27,17 @@ export function createBinding(parameters: Uint8Array): Uint8Array {
  */
 export function assertBinding({ padding, isCanonical }: Envelope, parameters: Uint8Array): void {
   const binding = skipStamp(padding).subarray(0, BINDING_BYTES)
-  const isBound = isSame(binding.subarray(0, PREFIX_BYTES), PREFIX)
-  if (isBound && !(isCanonical && isSame(binding, createBinding(parameters)))) {
+  if (isBinding(binding) && !(isCanonical && isSame(binding, createBinding(parameters)))) {
     throw new DecryptionError('somebody has encrypted the message again')
   }
+}
+
+/** Returns the padding after the stamp and the binding, as far as it has them. */
+export function skipBinding(padding: Uint8Array): Uint8Array {
+  const rest = skipStamp(padding)
+  return rest.subarray(isBinding(rest) ? BINDING_BYTES : 0)
+}
+
+function isBinding(bytes: Uint8Array): boolean {
+  return isSame(bytes.subarray(0, PREFIX_BYTES), PREFIX)
 }

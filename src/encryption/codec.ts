@@ -2,8 +2,9 @@ import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { DecryptionError, UnsupportedError } from '../errors.ts'
 import { copyBytes, encodeText, isSame, toHex } from '../lib/bytes.ts'
-import { assertMethod, assertObject } from '../lib/checks.ts'
+import { assertMethod, assertObject, definedOnly } from '../lib/checks.ts'
 import type { Codec, EncodedContent } from '../message/codec.ts'
+import { joinKeyId, toReaderId } from '../message/key-id.ts'
 import {
   assertDecryptOptions,
   assertEncryptOptions,
@@ -13,6 +14,7 @@ import {
   sealEnvelope
 } from './encryption.ts'
 import { assertPublicKey } from './keys.ts'
+import { readLifetime } from './lifetime.ts'
 import { readStamp } from './stamp.ts'
 
 /** Keys of a room, which everybody with `key` can read. */
@@ -84,7 +86,10 @@ export function encrypted<T>(
   const readingKeys = copyKeys(reading)
   const writingKeys = writing && copyKeys(writing)
   return {
-    keyId: toHex(sha256(encodeText(JSON.stringify([codec.keyId, readingKeys, writingKeys])))),
+    keyId: joinKeyId(
+      hash([toReaderId(codec.keyId), readingKeys.key ?? readingKeys.privateKey, authors]),
+      hash([codec.keyId, writingKeys])
+    ),
     async encode(data, context) {
       if (writingKeys === undefined) {
         throw new UnsupportedError(
@@ -105,9 +110,13 @@ export function encrypted<T>(
       }
       const writtenAt = readStamp(padding, atCall.contentTopic)
       const { data } = await codec.decode({ ...atCall, payload, version: 0 })
-      return writtenAt === undefined ? { data, signer } : { data, signer, writtenAt }
+      return { data, signer, ...definedOnly({ writtenAt, ephemeral: readLifetime(padding) }) }
     }
   }
+}
+
+function hash(values: readonly unknown[]): string {
+  return toHex(sha256(encodeText(JSON.stringify(values))).subarray(0, 16))
 }
 
 function copyKeys(keys: EncryptOptions & DecryptOptions): EncryptOptions & DecryptOptions {

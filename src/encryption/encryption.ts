@@ -21,6 +21,7 @@ import {
   MAX_PAYLOAD_BYTES
 } from './envelope.ts'
 import { assertKey, assertPrivateKey, assertPublicKey, assertWebCrypto } from './keys.ts'
+import { createLifetime } from './lifetime.ts'
 import { createStamp } from './stamp.ts'
 
 /** `WakuMessage.version` of encrypted payloads. */
@@ -69,7 +70,7 @@ export async function encrypt(
   return await sealEnvelope(payload, options)
 }
 
-/** Like {@link encrypt}. With a context, the padding states the topic and the time of writing. Reads its arguments at once. */
+/** Like {@link encrypt}. With a context, the padding states the topic, the time of writing, and whether the message is ephemeral. Reads its arguments at once. */
 export async function sealEnvelope(
   payload: Uint8Array,
   options: EncryptOptions,
@@ -86,11 +87,12 @@ export async function sealEnvelope(
   }
   // `texts.map(codec.encode)` passes an index as the context.
   const stamp = typeof context === 'object' ? createStamp(context) : new Uint8Array()
+  const lifetime = createLifetime(context?.ephemeral)
   const createPlain: CreatePlain = (parameters) =>
     encodeEnvelope(
       payload,
       signingKey,
-      signingKey ? concatBytes(stamp, createBinding(parameters)) : stamp
+      concatBytes(stamp, signingKey ? createBinding(parameters) : new Uint8Array(), lifetime)
     )
   const encrypted =
     key === undefined

@@ -21,6 +21,8 @@ export interface DatabaseOptions {
   readonly upgrade: (open: IDBOpenDBRequest, oldVersion: number) => unknown
   /** Limits the wait for the database, but not a migration. @default 10000 */
   readonly timeoutMs?: number | undefined
+  /** A database that is not there counts as `cleared`. */
+  readonly shouldExist?: boolean | undefined
   /** After these losses, the database starts again empty. After any other, every operation rejects. */
   readonly survives?: readonly Loss[] | undefined
   readonly onLost?: ((error: StorageError, loss: Loss) => void) | undefined
@@ -36,12 +38,13 @@ export class Database {
   readonly #guard = new FreezeGuard()
   #opening: Promise<IDBDatabase> | undefined
   /** If a database that should exist is new, it was cleared. */
-  #shouldExist = false
+  #shouldExist: boolean
   #lost: StorageError | undefined
 
   constructor(name: string, options: DatabaseOptions) {
     this.#name = name
     this.#options = options
+    this.#shouldExist = options.shouldExist === true
   }
 
   /**

@@ -12,6 +12,8 @@ export interface EncodeContext {
   readonly contentTopic: string
   /** When the user wrote the message, in nanoseconds. It may be sent much later. */
   readonly writtenAt: bigint
+  /** Whether the message is sent without being stored. */
+  readonly ephemeral?: boolean | undefined
   /** A larger payload cannot be sent, so the codec may refuse it before doing expensive work. */
   readonly maxPayloadBytes?: number | undefined
 }
@@ -30,11 +32,16 @@ export interface DecodedContent<T> {
   readonly signer?: Uint8Array | undefined
   /** The time of writing in nanoseconds, if the payload states it in a way that a replay cannot change. */
   readonly writtenAt?: bigint | undefined
+  /** Whether the author sent it as ephemeral, if the payload states that. A channel refuses a copy with another flag. */
+  readonly ephemeral?: boolean | undefined
 }
 
 /** Turns the data of an app into payloads, and back. Both methods may be asynchronous. */
 export interface Codec<T> {
-  /** Is the same for codecs with the same keys, and reveals none. `useChannel` opens another channel when it changes. */
+  /**
+   * Is the same for codecs with the same keys, and reveals none. `useChannel` opens another channel when it changes, and channels on one
+   * topic count their unread messages separately if it differs.
+   */
   readonly keyId?: string | undefined
   /** Throws if the data cannot be sent. A codec that wraps another one should pass `context` on. */
   encode(data: T, context?: EncodeContext): EncodedContent | Promise<EncodedContent>

@@ -1,4 +1,5 @@
 import { isRetryable, type OutboxEntry } from './entry.ts'
+import { toUnrelayed } from './push-entry.ts'
 import { changeEntry } from './session.ts'
 import type { OutboxStorage } from './storage.ts'
 
@@ -11,6 +12,11 @@ export function toRetried(entry: OutboxEntry, nowMs: number): OutboxEntry {
     isRetried: true,
     finishedAtMs: undefined
   })
+}
+
+/** Returns the last revision of a finished entry whose message a store node turns out to have. */
+export function toConfirmed(entry: OutboxEntry): OutboxEntry {
+  return changeEntry(entry, { ...toUnrelayed(entry), state: 'stored' })
 }
 
 /**

@@ -10,6 +10,7 @@ import type { StoredMessage } from '../message/message.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import { chooseCorrection } from './corrections.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
+import { findExcess } from './limits.ts'
 import type { LookUps } from './look-ups.ts'
 import type { OutboxSettings } from './options.ts'
 import { ProofRounds } from './proof-rounds.ts'
@@ -117,6 +118,10 @@ export class Delivery {
       (this.#session.entries.retried.delete(entry.id) && entry.restamp) || entry.isRetried
     if (last === undefined || isRetried) {
       return await this.#send({ ...entry, isRetried })
+    }
+    const isUnanswered = state === 'published' && typeof found === 'string'
+    if (isUnanswered && findExcess(this.#session.entries.unfinished(), 'published', settings)) {
+      return await this.#giveUp(entry, { reason: 'unconfirmed' })
     }
     if (found === 'forbidden') {
       return REFUSAL_RETRY_MS

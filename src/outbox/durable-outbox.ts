@@ -5,10 +5,10 @@ import { type Work, withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
-import { cancelEntry, toRetried } from './app-changes.ts'
+import { cancelEntry, toConfirmed, toRetried } from './app-changes.ts'
 import { needsNewTimestamp } from './clock-changes.ts'
 import { upgradeEntry } from './deprecated.ts'
-import { assertCapacity, type EnqueueOptions, toEntry } from './enqueue.ts'
+import { type EnqueueOptions, toEntry } from './enqueue.ts'
 import {
   isFinished,
   isRetryable,
@@ -17,6 +17,7 @@ import {
   type OutboxMessage
 } from './entry.ts'
 import { EntryList } from './entry-list.ts'
+import { findExcess } from './limits.ts'
 import { type OutboxComponents, type OutboxSettings, type TabChannel } from './options.ts'
 import { changeEntry, type OutboxSession } from './session.ts'
 import { TopicQueues } from './topic-queues.ts'
@@ -79,10 +80,17 @@ export class DurableOutbox {
   }
 
   async enqueue(given: OutboxMessage, options: EnqueueOptions = {}): Promise<OutboxEntry> {
+    return await withSignals([this.#closing.signal, options?.signal], () =>
+      this.add(given, options)
+    )
+  }
+
+  /** For channels: like {@link enqueue}, but waits for the storage whatever happens. So if it rejects, nothing is sent. */
+  async add(given: OutboxMessage, options: EnqueueOptions): Promise<OutboxEntry> {
     this.#closing.signal.throwIfAborted()
     const checked = toEntry(given, options, this.#settings, this.#components)
     const { id, key, fingerprint } = checked.entry
-    const added = this.#entries.get(id) ?? (await this.#add(checked, options.signal))
+    const added = this.#entries.get(id) ?? (await this.#add(checked))
     if (added.fingerprint !== fingerprint && (key === undefined || added.key !== key)) {
       throw new InvalidArgumentError('id', 'belongs to a different message')
     }
@@ -119,12 +127,24 @@ export class DurableOutbox {
       this.#onNotified([RETRY, id])
       this.#notifyTabs([RETRY, id])
     } else if (isRetryable(entry)) {
-      await withSignals([this.#closing.signal], async () => {
-        await this.#components.storage.put(toRetried(entry, this.#settings.clock()), false)
-        this.#notifyTabs([id])
-        await this.#reload(id)
-      })
+      await this.#replace(toRetried(entry, this.#settings.clock()))
     }
+  }
+
+  /** For channels: notes that a store node has the message of an entry that was given up. */
+  async confirm(id: string): Promise<void> {
+    const entry = this.#entries.get(id)
+    if (entry !== undefined && isRetryable(entry)) {
+      await this.#replace(toConfirmed(entry))
+    }
+  }
+
+  async #replace(entry: OutboxEntry): Promise<void> {
+    await withSignals([this.#closing.signal], async () => {
+      await this.#components.storage.put(entry, entry.state === 'stored')
+      this.#notifyTabs([entry.id])
+      await this.#reload(entry.id)
+    })
   }
 
   /** For channels; see {@link cancelEntry}. In the tab that sends, it also ends a running attempt. */
@@ -225,7 +245,8 @@ export class DurableOutbox {
       semaphores: {
         ordered,
         large: new Semaphore(Math.max(1, maxConcurrent - 1), Infinity),
-        unordered: maxUnordered ? new Semaphore(maxUnordered, Infinity) : ordered
+        unordered: maxUnordered ? new Semaphore(maxUnordered, Infinity) : ordered,
+        forgetting: new Semaphore(1, Infinity)
       },
       nextTimestamp: distinctTimes(this.#settings.clock),
       notifyTabs: (ids) => this.#notifyTabs(ids),
@@ -260,28 +281,26 @@ export class DurableOutbox {
     this.#pauses.wake()
   }
 
-  async #add(
-    { entry, message, key }: ReturnType<typeof toEntry>,
-    signal?: AbortSignal
-  ): Promise<OutboxEntry> {
+  async #add({ entry, message, key }: ReturnType<typeof toEntry>): Promise<OutboxEntry> {
+    const { adding } = this.#entries
     const others = this.#entries.unfinished().filter((other) => !key || other.key !== key.name)
-    assertCapacity([...others, entry], this.#settings)
-    this.#entries.adding.add(entry)
-    try {
-      return await withSignals([this.#closing.signal, signal], async () => {
-        const added = await this.#components.storage.add(entry, message, key)
-        this.#entries.adding.delete(entry) // A listener may enqueue the next one, and would count this one twice.
-        if (!isFinished(added)) {
-          this.#added =
-            added.fingerprint === entry.fingerprint ? { entry: added, message } : undefined
-          this.#update(added)
-          this.#notifyTabs([added.id])
-        }
-        return upgradeEntry(added)
-      })
-    } finally {
-      this.#entries.adding.delete(entry)
+    const excess = findExcess([...others, entry], 'unsent', this.#settings)
+    if (excess !== undefined) {
+      throw excess
     }
+    adding.add(entry)
+    let added: OutboxEntry
+    try {
+      added = await this.#components.storage.add(entry, message, key)
+    } finally {
+      adding.delete(entry) // A listener may enqueue the next one, and would count this one twice.
+    }
+    if (!isFinished(added)) {
+      this.#added = added.fingerprint === entry.fingerprint ? { entry: added, message } : undefined
+      this.#update(added)
+      this.#notifyTabs([added.id])
+    }
+    return upgradeEntry(added)
   }
 
   /** Tells other tabs which entries have changed. An empty list means {@link retryNow}. */

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
+import { InvalidArgumentError } from '../errors.ts'
 import { copyBytes, createRequestId, toHex } from '../lib/bytes.ts'
 import { assertKnownKeys, assertObject, assertText, definedOnly } from '../lib/checks.ts'
 import { fromMilliseconds } from '../lib/time.ts'
@@ -104,19 +104,6 @@ export function toEntry(
     sent: []
   })
   return { entry, message, key }
-}
-
-/** Throws {@link LimitExceededError} if there are too many unfinished entries, or if they are too large. */
-export function assertCapacity(
-  unfinished: readonly NewEntry[],
-  { maxEntries, maxBytes }: OutboxSettings
-): void {
-  if (unfinished.length > maxEntries) {
-    throw new LimitExceededError(`the outbox is limited to ${maxEntries} entries`, maxEntries)
-  }
-  if (unfinished.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > maxBytes) {
-    throw new LimitExceededError(`the outbox is limited to ${maxBytes} bytes`, maxBytes)
-  }
 }
 
 function copyMessage(given: OutboxMessage): WakuMessage {

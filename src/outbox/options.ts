@@ -13,7 +13,7 @@ import type { LightNode } from '../node/light-node.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { onClockChange } from './clock-changes.ts'
 import type { DeprecatedOutboxOptions } from './deprecated-types.ts'
-import type { OutboxConfirmation } from './entry.ts'
+import type { OutboxConfirmation, OutboxEntry } from './entry.ts'
 import type { OutboxStorage } from './storage.ts'
 
 /** Dependencies of {@link createOutbox}. */
@@ -74,15 +74,21 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    *   again when the clock is set, and after pauses that grow from 15 s to ten minutes.
    */
   readonly proof?: RateLimitProver | undefined
-  /** Limit of unfinished entries. @default 1000 */
+  /**
+   * Limit of entries that wait to be published. As many again may wait for a store node that does not answer; further ones end as
+   * `published` with the reason `unconfirmed`. @default 1000
+   */
   readonly maxEntries?: number | undefined
-  /** Limit of unfinished messages, in bytes. @default 16777216, 16 MiB */
+  /** Like `maxEntries` and `maxFinished`, for the size of the messages that are kept, in bytes. @default 16777216, 16 MiB */
   readonly maxBytes?: number | undefined
   /** Limit of one encoded message, in bytes. @default the limit of the light push client, which follows the network */
   readonly maxMessageBytes?: number | undefined
   /** How long an entry is retried, in milliseconds. @default 86400000, one day */
   readonly maxAgeMs?: number | undefined
-  /** How many finished entries to remember. Their ids are still recognised by {@link Outbox.enqueue}. @default 1000 */
+  /**
+   * How many finished entries to remember of each kind: delivered, unconfirmed, and those that need a retry. Their ids are still
+   * recognised by {@link Outbox.enqueue}. A warning says when one of the last kind is forgotten. @default 1000
+   */
   readonly maxFinished?: number | undefined
   /** Limit of concurrent requests. @default 4, and 64 more for entries with `ordered: false` */
   readonly maxConcurrent?: number | undefined
@@ -101,6 +107,8 @@ export interface OutboxPlatform extends Partial<Pick<PauseSettings, 'random' | '
   /** What `clock` subtracts from the device's clock, if that is an estimate. */
   readonly skewMs: () => number
   readonly onClockChange?: typeof onClockChange | undefined
+  /** Gets the undelivered entries that have passed their limit. They stay if it rejects. */
+  readonly beforeForget?: (entries: readonly OutboxEntry[]) => Promise<void>
   /** Lets only one tab send. Undefined if no other tab can share the storage. */
   readonly locks: Locks | undefined
   /** Opens a channel to the other tabs. */
@@ -142,6 +150,16 @@ export function toSettings(
       (components.storage.scope.startsWith('indexed-db') && globalThis.BroadcastChannel
         ? { request: requestBroadcastLock }
         : undefined),
+    async beforeForget(entries) {
+      if (
+        options.maxFinished !== 0 &&
+        entries.some(({ state, reason }) => state !== 'published' || reason !== 'unconfirmed')
+      ) {
+        warnOnce(
+          'the outbox forgets undelivered entries, because they exceed maxFinished or maxBytes'
+        )
+      }
+    },
     ...platform
   })
   const maxFinished = settings.maxFinished === 0 ? 1 : settings.maxFinished // 0 is valid here.

@@ -4,6 +4,7 @@ import { definedOnly } from '../lib/checks.ts'
 import type { Semaphore } from '../lib/concurrency.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
+import { forgetOldest } from './limits.ts'
 import type { OutboxComponents, OutboxSettings } from './options.ts'
 
 /** A change to an entry. Omitted details of the last attempt are deleted. */
@@ -43,7 +44,7 @@ export interface OutboxSession {
   readonly entries: EntryList
   readonly pauses: Pauses
   /** Limit the concurrent requests. Look-ups count as ordered. Large messages leave a place for small ones, which a node may still take. */
-  readonly semaphores: Readonly<Record<'ordered' | 'unordered' | 'large', Semaphore>>
+  readonly semaphores: Readonly<Record<'ordered' | 'unordered' | 'large' | 'forgetting', Semaphore>>
   /** Returns a timestamp that no other message has. */
   readonly nextTimestamp: () => bigint
   /** Reports changed entries to other tabs. */
@@ -98,22 +99,6 @@ export async function finishEntry(
   entry: OutboxEntry,
   change: EntryChange
 ): Promise<undefined> {
-  const { components, settings, entries, notifyTabs } = session
-  await saveEntry(session, entry, { ...change, finishedAtMs: settings.clock() })
-  let [count, bytes] = [0, 0]
-  const ids: string[] = []
-  for (const other of entries.finished().reverse()) {
-    count++
-    bytes += isRetryable(other) ? other.sizeBytes : 0
-    if (count > settings.maxFinished || bytes > settings.maxBytes) {
-      ids.push(other.id)
-    }
-  }
-  if (ids.length > 0) {
-    await components.storage.remove(ids)
-    for (const id of ids) {
-      entries.delete(id)
-    }
-    notifyTabs(ids)
-  }
+  await saveEntry(session, entry, { ...change, finishedAtMs: session.settings.clock() })
+  await session.semaphores.forgetting.run(() => forgetOldest(session), undefined)
 }

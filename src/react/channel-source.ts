@@ -1,9 +1,12 @@
 import { openChannel } from '../channel/calls/channel.ts'
+import { reopenChannel } from '../channel/calls/reopen.ts'
+import { isLost } from '../channel/calls/visit-storage.ts'
 import type { ChannelOptions } from '../channel/options.ts'
 import type { Channel, ChannelStatus, SendOptions } from '../channel/types.ts'
 import type { ChannelMessage } from '../channel/view/message-list.ts'
-import { InvalidArgumentError } from '../errors.ts'
-import { timeoutSignal } from '../lib/clock.ts'
+import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
+import { backoffMs } from '../lib/backoff.ts'
+import { after, type Cancel, timeoutSignal } from '../lib/clock.ts'
 import { until } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
 
@@ -13,11 +16,11 @@ export interface ChannelState<T> {
   readonly messages: readonly ChannelMessage<T>[]
   /** `offline` until the channel is open. */
   readonly status: ChannelStatus
-  /** Why the channel could not be opened, or else {@link ChannelStatus.error}. */
+  /** Why the channel could not be opened, or else {@link ChannelStatus.error}. If the storage has failed, the hook keeps trying. */
   readonly error: Error | undefined
   /**
    * Like {@link Channel.send}, but waits until the channel is open, and encodes the data then. Always sends to its own topic, also if the
-   * component has moved to another one or is gone. Stays the same function until the topic or the options change.
+   * component has moved to another one or is gone, unless the topic or the storage was deleted. Stays the same function until the topic or the options change.
    */
   readonly send: (data: T, options?: SendOptions) => Promise<string>
   /** For all other calls. Undefined until it is open. The hook closes it. */
@@ -33,6 +36,7 @@ export interface ChannelSource<T> {
 
 /** How long a channel outlives its component to send what is left. */
 const FLUSH_MS = 5_000
+const RETRIES = { minBackoffMs: 1_000, maxBackoffMs: 30_000 }
 
 const CLOSED_STATUS: ChannelStatus = {
   connection: 'offline',
@@ -60,43 +64,72 @@ export function createChannelSource<T>(
   }
   let state = closed
   let opening: Promise<Channel<T>> | undefined
+  /** The channel that was last closed. A later `send` belongs to the same data. */
+  let last: { readonly opening: Promise<Channel<T>>; readonly closed: Promise<void> } | undefined
   let users = 0
   let waitingSends = 0
+  let failures = 0
+  let cancelRetry: Cancel | undefined
 
-  function open(topic: string, settings: ChannelOptions<T>): Promise<Channel<T>> {
-    const attempt = openChannel(topic, settings)
+  async function openNext(topic: string, settings: ChannelOptions<T>): Promise<Channel<T>> {
+    const before = listeners.size === 0 ? last : undefined
+    if (before === undefined) {
+      return await openChannel(topic, settings)
+    }
+    const channel = await before.opening.catch((error: unknown) => {
+      if (isLost(error)) {
+        throw error
+      }
+    })
+    return await (channel
+      ? reopenChannel(topic, settings, channel, before.closed)
+      : openChannel(topic, settings))
+  }
+
+  function open(): void {
+    if (opening !== undefined || contentTopic === undefined || options === undefined) {
+      return
+    }
+    const attempt = openNext(contentTopic, options)
     const show = (changes: Partial<ChannelState<T>>): void => {
       if (opening === attempt) {
         state = { ...closed, ...changes }
         listeners.emit()
       }
     }
+    opening = attempt
+    cancelRetry?.()
     attempt.then(
       (channel) => {
         const update = (): void => {
           const { messages, status } = channel
           show({ messages, status, error: status.error, channel })
         }
+        failures = 0
         channel.onChange(update)
         update()
       },
-      (error: Error) => show({ error, status: { ...CLOSED_STATUS, error } })
+      (error: Error) => {
+        show({ error, status: { ...CLOSED_STATUS, error } })
+        if (opening === attempt && mayPass(error)) {
+          opening = undefined
+          cancelRetry = after(backoffMs(RETRIES, failures++), open)
+        }
+      }
     )
-    return attempt
   }
 
   function acquire(): void {
     users++
-    if (contentTopic !== undefined && options !== undefined) {
-      opening ??= open(contentTopic, options)
-    }
+    open()
   }
 
   /** Waits for React's next effect: strict mode then keeps the channel, and the next topic takes over the connection of the storage. */
   function release(): void {
     queueMicrotask(() => {
       if (--users === 0) {
-        opening?.then(close).catch(() => {}) // It was never open.
+        cancelRetry?.()
+        last = opening ? { opening, closed: opening.then(close).catch(() => {}) } : last
         opening = undefined
         state = closed
       }
@@ -146,4 +179,12 @@ export function createChannelSource<T>(
     getState: () => state,
     getClosedState: () => closed
   }
+}
+
+/** Whether opening may work later. After a logout, it must not. */
+function mayPass(error: Error): boolean {
+  return (
+    hasErrorCode(error, 'ERR_STORAGE_FULL') ||
+    (hasErrorCode(error, 'ERR_STORAGE') && ['blocked', 'failed'].includes(error.reason))
+  )
 }

@@ -2,9 +2,12 @@ import {
   addRange,
   cutRanges,
   intersectRanges,
+  later,
+  spanRanges,
   subtractRanges,
   type TimeRange
 } from '../lib/ranges.ts'
+import { fromMilliseconds, MAX_ARRIVAL } from '../lib/time.ts'
 import { compare, toBatches } from './comparing.ts'
 import type { StoreContext } from './context.ts'
 import type { Part, Scope } from './scope.ts'
@@ -65,6 +68,36 @@ export async function compareUnsettled(
   await context.nodes.askAll((request) => compareAll(context, parts, request), true, signal)
 }
 
+/** Asks again about recent times that rest on one node's word. Store sync may have filled a hole of that node since. */
+export async function repeatUnverified(
+  context: StoreContext,
+  scopes: readonly Scope[],
+  signal: AbortSignal
+): Promise<void> {
+  const recent = [toRecent(context)]
+  const parts = scopes.flatMap((scope) => {
+    scope.comparedBefore = scope.compared
+    // One request for many short outages, but none that reaches into a gap.
+    const spans = intersectRanges(scope.compared, recent).flatMap((range) => {
+      const unverified = intersectRanges(scope.unverified, [range])
+      return unverified.length > 0 ? spanRanges(unverified) : []
+    })
+    return toParts(scope, spans)
+  })
+  if (parts.length > 0) {
+    await context.nodes.askAll((request) => compareAll(context, parts, request), false, signal)
+  }
+}
+
+/** The timestamps that a message can have if it is published by now, and may still reach a store node. */
+function toRecent({ settings, skew, time }: StoreContext): TimeRange {
+  const nowMs = settings.clock() - (skew.ms ?? 0)
+  return {
+    from: later(time.final, fromMilliseconds(Math.max(0, nowMs - settings.lateArrivalMs))),
+    to: later(time.newest, fromMilliseconds(nowMs)) + MAX_ARRIVAL
+  }
+}
+
 /** Compares a batch with each node that has not answered for it yet. Records it, and returns true, if all have now. */
 async function crossCheck(
   context: StoreContext,
@@ -77,6 +110,7 @@ async function crossCheck(
   const old = [{ from: 0n, to: time.final }]
   /** Without what has been pruned and read again in the meantime. */
   const valid = (part: Part): readonly TimeRange[] => part.scope.noted(part)
+  let answers = 0
   const ask = async (request: NodeRequest): Promise<void> => {
     const { peerId } = request
     const parts = batch.flatMap((part) => {
@@ -84,6 +118,7 @@ async function crossCheck(
       return toParts(part.scope, subtractRanges(valid(part), done))
     })
     await compareAll(context, parts, request)
+    answers++
     for (const part of batch) {
       const { scope } = part
       const asked = intersectRanges(
@@ -100,6 +135,10 @@ async function crossCheck(
   try {
     const isComplete = await nodes.askAll(ask, attempt === 'first', signal)
     const isDone = isComplete || attempt === 'last'
+    const recent = toRecent(context)
+    // One node's word is not enough while it can still get messages from others.
+    const verified = (part: Part): readonly TimeRange[] =>
+      subtractRanges(valid(part), answers > 1 || goal === 'settled' ? [] : [recent])
     if (isDone) {
       await updater.put(batch, [], signal, (coverage, part) => {
         const settled = goal === 'settled' ? valid(part) : []
@@ -107,14 +146,16 @@ async function crossCheck(
           coverage && {
             ...coverage,
             settled: intersectRanges(settled.reduce(addRange, coverage.settled), coverage.compared),
-            unverified: subtractRanges(coverage.unverified ?? [], valid(part))
+            unverified: subtractRanges(coverage.unverified ?? [], verified(part))
           }
         )
       })
     }
     for (const part of batch) {
       part.scope.note('tried', valid(part))
-      part.scope.forget(isDone ? valid(part) : [], ['tail'])
+      // The absence has ended, even if a node has failed.
+      const ended = isDone ? verified(part) : cutRanges(valid(part), recent.to)
+      part.scope.forget(ended, ['tail'])
       context.onChange(part.scope)
     }
     return isComplete

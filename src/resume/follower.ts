@@ -9,7 +9,7 @@ import {
   type ResumeSettings,
   withDefaults
 } from './options.ts'
-import { type Backlog, Scope, toScopeName } from './scope.ts'
+import { type Backlog, NO_END, Scope, toScopeName } from './scope.ts'
 import { shareCalls } from './shared-calls.ts'
 import { isSame, type ResumeState } from './state.ts'
 import { TopicGroup } from './topic-group.ts'
@@ -31,6 +31,8 @@ export interface FollowedNeed extends Topic {
   readonly maxMessages: number
   /** The first fill ends after about this many messages. The rest of its window is no gap, unless this limit is lifted. */
   readonly firstCount?: number | undefined
+  /** See {@link Scope.openedAt}. */
+  readonly openedAt?: bigint | undefined
   readonly backlog?: Backlog | undefined
 }
 
@@ -42,6 +44,8 @@ export interface FollowerState extends ResumeState {
   readonly completeSince: bigint | undefined
   /** The first fill has left out the time before this. 0 if it has left out nothing. */
   readonly skippedUntil?: bigint | undefined
+  /** See {@link Scope.keptSince}. */
+  readonly keptSince?: bigint | undefined
   /** Pushes may have been missed, and asking a store node for them has neither ended nor failed. */
   readonly isCatchingUp?: boolean | undefined
   /** What was read from one node, while the others are asked about it. */
@@ -107,13 +111,21 @@ export function createFollower(
       return
     }
     const { state: shared, scope, wasAbsent, interruptions } = entry.topic
-    const { readSince, completeSince, skippedUntil, untried } = scope
+    const { readSince, completeSince, skippedUntil, keptSince, untried } = scope
     if (shared.error !== undefined && shared.error !== entry.error) {
       entry.error = shared.error
       entry.failedAt = interruptions
     }
     const isCatchingUp = wasAbsent && entry.failedAt !== interruptions
-    const state = { ...shared, readSince, completeSince, skippedUntil, isCatchingUp, untried }
+    const state = {
+      ...shared,
+      readSince,
+      completeSince,
+      skippedUntil,
+      keptSince,
+      isCatchingUp,
+      untried
+    }
     if (entry.state === undefined || !isSame(state, entry.state)) {
       entry.state = state
       isChanged = true
@@ -243,12 +255,12 @@ export function createFollower(
       entries.forEach((entry, name) => names.has(name) || remove(entry))
       for (const wanted of isStopped ? [] : topics) {
         const { topic, home } = entries.get(toName(wanted)) ?? add(wanted)
-        const { maxMessages, firstCount = Infinity, backlog } = wanted
+        const { maxMessages, firstCount = Infinity, openedAt = NO_END, backlog } = wanted
         const { scope } = topic
         if (maxMessages > scope.maxMessages || firstCount > scope.firstCount) {
           home.group.wake()
         }
-        Object.assign(scope, { maxMessages, firstCount, backlog })
+        Object.assign(scope, { maxMessages, firstCount, openedAt, backlog })
       }
     },
     stateOf: (topic) => entries.get(toName(topic))?.state,

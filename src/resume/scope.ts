@@ -16,7 +16,7 @@ export const NO_END = 0x8000_0000_0000_0000n
 
 /** The coverage as resume saves it. */
 export interface SavedCoverage extends Coverage {
-  /** Ranges in which we were not listening, and that have not been compared with all store nodes yet. */
+  /** Ranges in which we were not listening, until all store nodes have been asked. If there is only one, until they are settled. */
   readonly unverified?: readonly TimeRange[] | undefined
   /**
    * For a topic with a {@link Backlog}: what has ever passed through the archive. Pruning does not cut it, so its gaps are filled
@@ -72,6 +72,8 @@ export class Scope {
    * are dated after the local clock.
    */
   firstCount = Infinity
+  /** What was published since this time is owed to the reader, so the first fill leaves none of it out. */
+  openedAt = NO_END
   /** The value of `maxMessages` that the newest range is known to have reached. */
   reachedLimit: number | undefined
   /** A gap was read lately. Its messages may still turn out to be undecodable, which makes room for more. */
@@ -143,8 +145,13 @@ export class Scope {
   /** The first fill has left out the time before this. 0 if it has left out nothing. */
   get skippedUntil(): bigint {
     const { since = 0n, firstFrom = 0n } = this.coverage ?? {}
-    const to = earlier(firstFrom, this.compared[0]?.from ?? 0n)
+    const to = [firstFrom, this.compared[0]?.from ?? 0n, this.openedAt].reduce(earlier)
     return this.firstCount < Infinity && since < to ? to : 0n
+  }
+
+  /** The archive lacks messages from before this time, although that is no gap. */
+  get keptSince(): bigint {
+    return later(this.saved?.since ?? 0n, this.skippedUntil)
   }
 
   /** Ranges that are wanted, and have not been compared with any node, oldest first. */

@@ -3,7 +3,7 @@ import { Semaphore } from '../lib/concurrency.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { compareTails, type ListedKey, toBatches } from './comparing.ts'
 import { type StoreContext, toBackground } from './context.ts'
-import { compareUnsettled, settle, verify } from './cross-check.ts'
+import { compareUnsettled, repeatUnverified, settle, verify } from './cross-check.ts'
 import type { FollowedTopic } from './followed-topic.ts'
 import { createPauses } from './options.ts'
 import { catchUp, fillGaps, needsFilling, readOlder } from './reading.ts'
@@ -13,6 +13,8 @@ import { type NodeRequest, toPeerError } from './store-nodes.ts'
 /** Time before the work on older messages is retried after a node has failed. */
 const RETRY_MS = 60_000
 const MAX_SETTLE_RETRIES = 10
+/** logos-delivery syncs its store every five minutes. */
+const REPEAT_MS = 300_000
 
 /** Decides when the store nodes are asked about some topics of one shard, which share their requests. */
 export class TopicGroup {
@@ -154,6 +156,7 @@ export class TopicGroup {
     const settled = new WeakSet<Scope>()
     let { waking } = this.#older
     let settleAtMs = -Infinity
+    let repeatAtMs = monotonicNow() + REPEAT_MS
     for (let retries = 0; ; ) {
       const isWoken = await this.#older.wait(Math.min(RETRY_MS, settleMs), waking, signal)
       waking = this.#older.waking
@@ -167,6 +170,11 @@ export class TopicGroup {
       await this.#fillGaps(scopes, signal).catch(tolerate)
       await this.verify(signal, context).catch(tolerate)
       await verify(context, scopes, 'again', signal).catch(tolerate)
+      if (monotonicNow() >= repeatAtMs) {
+        await repeatUnverified(context, scopes, signal).then(() => {
+          repeatAtMs = monotonicNow() + REPEAT_MS
+        }, tolerate)
+      }
       const isDue = monotonicNow() >= settleAtMs
       const due = scopes.filter((scope) => isDue || !settled.has(scope))
       if (due.length > 0) {

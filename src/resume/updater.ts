@@ -60,7 +60,7 @@ export class ArchiveUpdater {
         return coverage
       }
       const {
-        since = to - this.#window,
+        since = earlier(to, scope.openedAt) - this.#window,
         compared = [],
         settled = [],
         unverified = [],

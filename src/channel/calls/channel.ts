@@ -28,11 +28,15 @@ import type { ChannelMessage } from '../view/message-list.ts'
 import { View } from '../view/view.ts'
 import { consume } from './consumer.ts'
 import { receiveEphemeral } from './ephemeral.ts'
+import { flush } from './flush.ts'
 import { History } from './history.ts'
 import { iterateNews } from './iterate-news.ts'
 import { cancelMessage, removeMessage } from './removing.ts'
 import { Sender } from './sender.ts'
 import { isSameStatus, toStatus } from './status.ts'
+
+/** How long `close` waits for a message that is being saved. */
+const SAVING_MS = 3_000
 
 /**
  * Opens a channel. Resolves when the messages in this browser are loaded, without waiting for the network.
@@ -65,6 +69,11 @@ export async function openChannel<T>(
     await channel.close()
     throw error
   }
+}
+
+/** Returns when the topic of a channel was first opened in its storage. That changes if either is deleted. */
+export function openedAtOf(channel: Channel<unknown>): bigint {
+  return OpenChannel.openedAtOf(channel as OpenChannel<unknown>)
 }
 
 /** The public face of a channel: checks arguments, passes each call to the part that does the work, and ends them all. */
@@ -106,6 +115,10 @@ class OpenChannel<T> implements Channel<T> {
     this.#status = toStatus(context, this.#view, this.#feed, undefined)
     const ephemeral = receiveEphemeral(context)
     this.onEphemeral = (listener) => ephemeral.add(listener)
+  }
+
+  static openedAtOf(channel: OpenChannel<unknown>): bigint {
+    return channel.#feed.unread.openedAt
   }
 
   /** Keeps Vue from wrapping the channel in a proxy, through which private fields cannot be read. */
@@ -172,9 +185,9 @@ class OpenChannel<T> implements Channel<T> {
   }
 
   async flush(options: WaitOptions = {}): Promise<void> {
-    const { timeoutMs, patienceMs } = toWaitSettings(options)
+    const limits = toWaitSettings(options)
     await withSignals([options.signal, this.#closing.signal], (signal) =>
-      this.#sender.flush(signal, timeoutMs, patienceMs)
+      flush(this.#context, this.#view, this.#sender, { ...limits, signal })
     )
   }
 
@@ -252,6 +265,10 @@ class OpenChannel<T> implements Channel<T> {
       warnOnce(error.message)
     }
     this.#end(this.#view.list.messages, error)
+    // Other tabs have to hear of a message that is being saved.
+    await withDeadline('close', {}, SAVING_MS, (ended) => this.#sender.queued(ended)).catch(
+      () => {}
+    )
     await this.#session.leave()
   }
 

@@ -12,7 +12,7 @@ import { wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { delay, until } from '../../lib/deadline.ts'
 import { keepLock } from '../../lib/locks.ts'
-import { earlier } from '../../lib/ranges.ts'
+import { earlier, later } from '../../lib/ranges.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { compareMessages } from '../../message/order.ts'
 import { RESUME_DEFAULTS } from '../../resume/options.ts'
@@ -25,6 +25,7 @@ import { type ChannelMessage, fromCopy } from '../view/message-list.ts'
 import { Backlog } from './backlog.ts'
 import { runHandler } from './handlers.ts'
 import { createHold } from './hold.ts'
+import { wantPruned } from './want-pruned.ts'
 
 /** How often to look whether messages still have to wait for older ones. */
 const HOLD_MS = 10_000
@@ -201,6 +202,7 @@ async function load<T>(
     for (const numbers = new Set(kept.map(({ seq }) => seq)); numbers.has(removedUntil); ) {
       removedUntil--
     }
+    await wantPruned(context, later(fetchSince, skipBefore))
     return {
       position: {
         ...topic,

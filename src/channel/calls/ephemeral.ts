@@ -26,7 +26,9 @@ export function receiveEphemeral<T>({
   const seen: string[] = []
   const receive = async (message: StoredMessage): Promise<void> => {
     const copy = toCopy({ ...message, timestamp: fromMilliseconds(now()) }, stores.secret)
-    const content = seen.includes(copy.replayId) ? undefined : await decoder.decode(message)
+    const content = seen.includes(copy.replayId)
+      ? undefined
+      : await decoder.decode(message, undefined, true)
     if (content !== undefined && !signal.aborted) {
       seen.push(copy.replayId)
       seen.splice(0, seen.length - MAX_EPHEMERAL)

@@ -26,8 +26,8 @@ export async function runHandler(
   }
 }
 
-/** Starts a send on any channel. It may wait for room in the outbox if a consumer can be slowed down by that. */
-export function runSend<T>(tab: Sessions, send: (mayWait: boolean) => Promise<T>): Promise<T> {
+/** Starts a send on any channel. It is told whether a consumer would be slowed down if it waits for room in the outbox. */
+export function runSend<T>(tab: Sessions, send: (isInHandler: boolean) => Promise<T>): Promise<T> {
   const handlers = [...(running.get(tab) ?? [])]
   const sending = send(handlers.length > 0)
   for (const sends of handlers) {

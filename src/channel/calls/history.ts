@@ -3,7 +3,7 @@ import { LimitExceededError } from '../../errors.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
-import { delay, until, withDeadline } from '../../lib/deadline.ts'
+import { type Changing, delay, until, withDeadline } from '../../lib/deadline.ts'
 import { judge } from '../../lib/verdict.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import type { ChannelContext } from '../context.ts'
@@ -86,6 +86,14 @@ export class History<T> {
     }
   }
 
+  /** Reports when the leader's state or the feed has changed. */
+  readonly #changes: Changing = {
+    onChange: (listener) => {
+      const removers = [this.#context.tabs, this.#feed].map((one) => one.onChange(listener))
+      return () => removers.forEach((remove) => remove())
+    }
+  }
+
   get #state(): FollowerState | undefined {
     return this.#context.tabs.state.topics[this.#context.key]
   }
@@ -160,7 +168,7 @@ export class History<T> {
       tabs.emit({ type: 'needs' })
       await this.#loadLacking(signal, Infinity)
       await delay(MAX_BACKOFF_MS, signal)
-      await until(tabs, () => this.error === undefined && this.#isLacking, signal)
+      await until(this.#changes, () => this.error === undefined && this.#isLacking, signal)
     }
   }
 

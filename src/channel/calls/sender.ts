@@ -9,12 +9,14 @@ import { copyBytes } from '../../lib/bytes.ts'
 import { isBytes } from '../../lib/checks.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
-import { until, withDeadline } from '../../lib/deadline.ts'
+import { type Caller, until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { distinctTimes } from '../../lib/time.ts'
+import { TimeSlices } from '../../lib/time-slices.ts'
 import type { EncodedContent } from '../../message/codec.ts'
 import { createIdentity } from '../../message/identity.ts'
 import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/entry.ts'
+import { kindOf } from '../../outbox/limits.ts'
 import type { ChannelContext } from '../context.ts'
 import { toKey } from '../topics.ts'
 import type { View } from '../view/view.ts'
@@ -23,8 +25,10 @@ import { runSend } from './handlers.ts'
 const EPHEMERAL_TIMEOUT_MS = 5_000
 /** How long a channel without a storage waits for unsent messages when it is closed. */
 const CLOSE_TIMEOUT_MS = 5_000
-/** Pause of a consumer whose outbox is full. */
-const FULL_OUTBOX_MS = 500
+/** Pause of a sender whose outbox is full. */
+export const FULL_OUTBOX_MS = 500
+/** A full outbox refuses messages if none has left for this long. */
+const STALLED_MS = 5_000
 
 interface Encoded {
   readonly id: string
@@ -38,19 +42,32 @@ export class Sender<T> {
   /** Keeps messages in the order of the calls, however long each takes to encode. */
   readonly #sends = new Semaphore(1, Infinity)
   readonly #nextTime: () => bigint
+  /** Saving in memory or in SQLite never waits, so a loop of sends would keep sockets and timers from running. */
+  readonly #slices = new TimeSlices()
+  /** When a message has last left the outbox. */
+  #leftAtMs = -Infinity
 
   constructor(context: ChannelContext<T>, view: View<T>) {
     this.#context = context
     this.#view = view
     this.#nextTime = distinctTimes(context.now)
+    const remove = context.outbox.onChange(({ entry, previousState }) => {
+      if (entry.state !== previousState && kindOf(entry) !== 'unsent') {
+        this.#leftAtMs = monotonicNow()
+      }
+    })
+    context.signal.addEventListener('abort', remove)
   }
 
   async send(data: T, key: string | undefined): Promise<string> {
     const { settings, signal } = this.#context
-    const encoding = this.#encode(data) // Now, because the caller may change the data.
+    const encoding = this.#encode(data, false) // Now, because the caller may change the data.
     encoding.catch(() => {}) // It is awaited in its turn.
-    const entry = await runSend(settings.sessions, (mayWait) =>
-      this.#sends.run(async () => await this.#enqueue(await encoding, key, mayWait), signal)
+    const entry = await runSend(settings.sessions, (isInHandler) =>
+      this.#sends.run(
+        () => this.#slices.run(() => this.#enqueue(encoding, key, isInHandler)),
+        signal
+      )
     )
     await this.shown()
     return entry.id
@@ -60,7 +77,7 @@ export class Sender<T> {
     const { tabs, topic, signal } = this.#context
     const untilMs = wallNow() + EPHEMERAL_TIMEOUT_MS
     return await withDeadline('send', { signal }, EPHEMERAL_TIMEOUT_MS, async (ended) => {
-      const { id, message } = await this.#encode(data)
+      const { id, message } = await this.#encode(data, true)
       await tabs.call(
         { name: 'push', topic, message: { ...message, ephemeral: true }, untilMs },
         ended.signal
@@ -74,68 +91,16 @@ export class Sender<T> {
     await this.#view.change(async () => {}).catch(() => {})
   }
 
-  /**
-   * Waits until the messages so far are stored.
-   *
-   * @param patienceMs - how long to wait for the next one
-   */
-  async flush(signal: AbortSignal, timeoutMs: number, patienceMs: number): Promise<void> {
-    const { outbox, tabs, key } = this.#context
-    const endMs = monotonicNow() + timeoutMs
-    // A consumer's message may wait for room in the outbox for any length of time.
-    const isQueued = await withDeadline(
-      'flush',
-      { signal },
-      Math.max(patienceMs, FULL_OUTBOX_MS),
-      (ended) => this.#sends.run(async () => true, ended)
-    ).catch(() => signal.throwIfAborted())
-    await outbox.refresh()
-    // The outbox forgets finished entries.
-    const entries = new Map(this.#entries().map((entry) => [entry.id, entry]))
-    const remove = outbox.onChange(
-      ({ entry }) => entries.has(entry.id) && entries.set(entry.id, entry)
-    )
-    const missing = (): OutboxEntry[] =>
-      [...entries.values()].filter(
-        ({ id, state, isCancelled }) =>
-          !isCancelled && state !== 'stored' && this.#view.list.get(id)?.status !== 'stored'
-      )
-    const limit = {
-      signal,
-      timeoutMs: timeoutMs < Infinity ? Math.max(1, endMs - monotonicNow()) : undefined
-    }
-    let fewest = Infinity
-    await withDeadline('flush', limit, patienceMs, (deadline) => {
-      const isDone = (): boolean => {
-        const pending = missing().filter((entry) => !isFinished(entry))
-        const steps = pending.length + pending.filter(({ state }) => state !== 'published').length
-        if (steps < fewest) {
-          fewest = steps
-          deadline.renew()
-        }
-        return !isQueued || steps === 0
-      }
-      return until(outbox, isDone, deadline.follow(outbox.workOn([...entries.keys()])))
-    })
-      .catch(() => signal.throwIfAborted())
-      .finally(remove)
-    await this.shown()
-    const [first] = missing()
-    if (first !== undefined || !isQueued) {
-      const error =
-        first && isFinished(first) ? undefined : (tabs.state.error ?? tabs.state.topics[key]?.error)
-      throw new NotStoredError(
-        missing().map(({ id }) => id),
-        error?.message ?? first?.detail ?? first?.reason ?? 'the time is up'
-      )
-    }
+  /** Resolves when the calls of `send` so far have ended. */
+  async queued(caller: Caller): Promise<void> {
+    await this.#sends.run(async () => {}, caller)
   }
 
   /** Gives unsent messages a last chance before their outbox is dropped. Returns an error that lists those that are lost. */
   async drain(): Promise<NotStoredError | undefined> {
     const { outbox } = this.#context
     const unsent = (): OutboxEntry[] =>
-      this.#entries().filter(({ state }) => state !== 'published' && state !== 'stored')
+      listEntries(this.#context).filter(({ state }) => state !== 'published' && state !== 'stored')
     await withDeadline('close', {}, CLOSE_TIMEOUT_MS, (signal) =>
       this.#sends.run(async () => {
         outbox.retryNow()
@@ -160,32 +125,40 @@ export class Sender<T> {
         )
   }
 
+  /** Once the outbox has begun to save the message, nothing else may decide the outcome of the call. */
   async #enqueue(
-    { id, message }: Encoded,
+    encoding: Promise<Encoded>,
     key: string | undefined,
-    mayWait: boolean
+    isInHandler: boolean
   ): Promise<OutboxEntry> {
     const { outbox, topic, settings, signal } = this.#context
-    const options = { id, key, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered, signal }
-    const enqueue = (): Promise<OutboxEntry> => outbox.enqueue(message, options)
-    return await retry(new Pauses(), enqueue, signal, (error) => {
-      if (
-        mayWait &&
-        hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') &&
-        !outbox.list().every(isFinished)
-      ) {
+    const { id, message } = await withSignals([signal], () => encoding)
+    const options = { id, key, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered }
+    const add = async (): Promise<OutboxEntry> => {
+      signal.throwIfAborted()
+      return await outbox.add(message, options)
+    }
+    return await retry(new Pauses(), add, signal, (error) => {
+      if (hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && this.#mayWait(isInHandler)) {
         return FULL_OUTBOX_MS
       }
       throw error
     })
   }
 
-  #entries(): OutboxEntry[] {
-    const { outbox, key } = this.#context
-    return outbox.list().filter((entry) => toKey(entry) === key && !entry.isCancelled)
+  /** Whether to wait for room in the outbox. A consumer can always be slowed down, and others while messages leave. */
+  #mayWait(isInHandler: boolean): boolean {
+    const { outbox, now } = this.#context
+    const oldest = outbox.list().find((entry) => kindOf(entry) === 'unsent')
+    return (
+      oldest !== undefined &&
+      (isInHandler ||
+        monotonicNow() - this.#leftAtMs < STALLED_MS ||
+        Math.abs(now() - oldest.enqueuedAtMs) < STALLED_MS)
+    )
   }
 
-  async #encode(data: T): Promise<Encoded> {
+  async #encode(data: T, ephemeral: boolean): Promise<Encoded> {
     const { settings, tabs } = this.#context
     const network = tabs.state.maxMessageBytes
     const limit = Math.min(
@@ -193,7 +166,7 @@ export class Sender<T> {
       network ?? Infinity
     )
     try {
-      return await this.#encodeWithin(data, limit)
+      return await this.#encodeWithin(data, ephemeral, limit)
     } catch (error) {
       if (hasErrorCode(error, 'ERR_MESSAGE_TOO_LARGE')) {
         error.message += `; if the nodes allow more, raise ${limit === network ? 'network' : 'options'}.maxMessageBytes`
@@ -202,7 +175,7 @@ export class Sender<T> {
     }
   }
 
-  async #encodeWithin(data: T, limit: number): Promise<Encoded> {
+  async #encodeWithin(data: T, ephemeral: boolean, limit: number): Promise<Encoded> {
     const {
       settings,
       stores,
@@ -213,6 +186,7 @@ export class Sender<T> {
     const result = settings.codec.encode(data, {
       contentTopic,
       writtenAt,
+      ephemeral,
       maxPayloadBytes: limit
     })
     // Awaiting a result that is there already would let the caller change its buffer.
@@ -229,4 +203,9 @@ export class Sender<T> {
     assertMessage({ ...message, timestamp: writtenAt }, limit)
     return { id, message }
   }
+}
+
+/** Returns the outbox entries of a channel's topic, except cancelled ones. */
+export function listEntries({ outbox, key }: ChannelContext<unknown>): OutboxEntry[] {
+  return outbox.list().filter((entry) => toKey(entry) === key && !entry.isCancelled)
 }

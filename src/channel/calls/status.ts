@@ -1,5 +1,7 @@
+import { addRange, later } from '../../lib/ranges.ts'
 import { toDate } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
+import { toForgottenError } from '../session/forgotten.ts'
 import type { ChannelStatus } from '../types.ts'
 import type { Feed } from '../view/feed.ts'
 import type { View } from '../view/view.ts'
@@ -12,13 +14,15 @@ import type { View } from '../view/view.ts'
 export function toStatus<T>(
   { tabs: { state }, stores, key, decoder }: ChannelContext<T>,
   { list, since }: View<T>,
-  { checked, unread }: Feed<T>,
+  { checked, unread, forgotten, keptSince = 0n }: Feed<T>,
   ownError: Error | undefined
 ): ChannelStatus {
   const { status = 'offline', error } = state.topics[key] ?? {}
   const { completeSince, checkedUntil, gaps = [] } = checked ?? {}
   const decodeError =
     decoder.error && list.messages.every(({ isOwn }) => isOwn) ? decoder.error : undefined
+  // An own message that was never stored, or one that the archive has on its own, can be older than all that the list has.
+  const hole = { from: list.firstTime + 1n, to: later(since, keptSince) }
   return {
     connection: status,
     completeSince:
@@ -26,11 +30,18 @@ export function toStatus<T>(
         ? undefined
         : toDate(roundUp(completeSince > since ? completeSince : since)),
     checkedUntil: checkedUntil === undefined ? undefined : toDate(checkedUntil),
-    gaps: gaps.map(({ from, to }) => ({ from: toDate(from), to: toDate(to) })),
+    gaps: (hole.from < hole.to && list.size > 1 ? addRange(gaps, hole) : gaps).map(
+      ({ from, to }) => ({ from: toDate(from), to: toDate(to) })
+    ),
     clockSkewMs: state.clockSkewMs,
     unread: unread.tally.count,
     undecodable: decoder.undecodable.size,
-    error: stores.error ?? state.error ?? ownError ?? error ?? decodeError
+    error:
+      stores.error ??
+      state.error ??
+      ownError ??
+      error ??
+      (forgotten?.isLost ? toForgottenError(forgotten) : decodeError)
   }
 }
 

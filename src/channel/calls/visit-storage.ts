@@ -1,6 +1,6 @@
 import { forgetMessages } from '../../archive/forget-chunks.ts'
 import { openChannelArchive } from '../../archive/indexed-db-channel-archive.ts'
-import { InvalidArgumentError } from '../../errors.ts'
+import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import { replayId } from '../../message/identity.ts'
 import { forgetEntries, indexedDbStorage } from '../../outbox/indexed-db-storage.ts'
 import { toName } from '../options.ts'
@@ -23,12 +23,14 @@ export async function visitStorage<T>(
   if (typeof storage !== 'string') {
     return await storage.visit?.(init, task)
   }
-  // If they cannot be listed, opening says why.
-  const databases = await globalThis.indexedDB?.databases?.().catch(() => undefined)
-  if (databases?.every(({ name }) => name !== storage)) {
+  const archive = await openChannelArchive(storage, init, true).catch((error: unknown) => {
+    if (!isLost(error)) {
+      throw error
+    }
+  })
+  if (!archive) {
     return undefined
   }
-  const archive = await openChannelArchive(storage, init)
   const outbox = indexedDbStorage(`${storage}/outbox`)
   try {
     return await task({
@@ -40,4 +42,9 @@ export async function visitStorage<T>(
   } finally {
     await Promise.all([archive.close(), outbox.close()])
   }
+}
+
+/** Whether an error says that the data is gone. */
+export function isLost(error: unknown): boolean {
+  return hasErrorCode(error, 'ERR_STORAGE') && error.reason === 'lost'
 }

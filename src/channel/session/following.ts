@@ -14,6 +14,8 @@ import type { Stores } from './stores.ts'
 
 /** How often to look for topics that other tabs have opened or closed. Tabs also announce them. */
 const TOPICS_INTERVAL_MS = 30_000
+/** The mark with the limits that were last too small for a reader. */
+const OVERFLOWN = 'waku-light/channel/overflown-limits'
 
 export interface FollowingSettings extends Pick<ResumeOptions, 'clock'> {
   readonly maxMessages: number
@@ -76,21 +78,25 @@ export class Following {
   /** Keeps the archive within its limits until the signal is aborted. */
   async retain(signal: AbortSignal): Promise<void> {
     const { stores, emit, now } = this.#components
+    const { maxMessages, maxBytes, limits } = this.#settings
     const needs = (): Promise<Need[]> => this.#needs.toKeep()
     const onOverflow = (contentTopic: string): void => {
       stores.archive
-        .setMark(OVERFLOW + contentTopic, true)
+        .putMany([], {
+          marks: { [OVERFLOW + contentTopic]: true, [OVERFLOWN]: { maxMessages, maxBytes } }
+        })
         .then(() => emit({ type: 'marked', contentTopic }), stores.report)
     }
     const onPruned = (contentTopic: string): void => {
       this.#needs.notePruned(contentTopic)
       this.follower?.reload(contentTopic)
     }
+    await this.#endOverflows().catch(stores.report)
     await runRetention(
       stores.archive,
       {
         ...this.#settings,
-        maxNeeded: this.#settings.limits.maxNeeded,
+        maxNeeded: limits.maxNeeded,
         now,
         needs,
         onOverflow,
@@ -116,6 +122,24 @@ export class Following {
       }
     } finally {
       this.follower = undefined
+    }
+  }
+
+  /** Lets channels fetch their whole history again if the limits are higher than when it did not fit. */
+  async #endOverflows(): Promise<void> {
+    const { stores, emit } = this.#components
+    const keys = [...(await stores.archive.getMarks(OVERFLOW)).keys()]
+    if (keys.length === 0) {
+      return
+    }
+    // Earlier releases did not save the limits.
+    const saved = (await stores.archive.getMark(OVERFLOWN)) as FollowingSettings | undefined
+    const { maxMessages = 0, maxBytes = 0 } = saved ?? {}
+    if (this.#settings.maxMessages > maxMessages || this.#settings.maxBytes > maxBytes) {
+      await stores.archive.putMany([], {
+        marks: Object.fromEntries(keys.map((key) => [key, undefined]))
+      })
+      keys.forEach((key) => emit({ type: 'marked', contentTopic: key.slice(OVERFLOW.length) }))
     }
   }
 

@@ -9,6 +9,7 @@ import { type Backlog, NO_END, Scope } from '../../resume/scope.ts'
 import type { OpenTopics } from '../tabs/open-topics.ts'
 import { NEEDS, type Topic, toKey, toNeedKey, USED } from '../topics.ts'
 import { LIMITS, type Limits } from './limits.ts'
+import { readOpenedAt } from './read-marks.ts'
 
 /** A consumer that has not moved for this long holds up no other. */
 const ABANDONED_MS = 600_000
@@ -79,8 +80,9 @@ export class Needs {
     // Live messages are shown even while the storage fails.
     const lasting = Map.groupBy(await this.#lasting().catch(() => []), toKey)
     const open = new Map((await this.#open.list()).map((topic) => [toKey(topic), topic]))
-    return [...open].map(([key, { contentTopic, pubsubTopic }]) => {
-      const topic = { contentTopic, pubsubTopic }
+    const followed = [...open].map(async ([key, { contentTopic, pubsubTopic }]) => {
+      const openedAt = await readOpenedAt(this.#archive, key).catch(() => undefined)
+      const topic = { contentTopic, pubsubTopic, openedAt }
       const needs = lasting.get(key)
       if (needs === undefined) {
         return { ...topic, maxMessages, firstCount: this.#limits.firstCount }
@@ -95,6 +97,7 @@ export class Needs {
       const backlog = this.#toBacklog(topic, since, maxMessages, bytes)
       return { ...topic, maxMessages: Infinity, backlog }
     })
+    return await Promise.all(followed)
   }
 
   /** Notes that retention has removed the oldest messages of a topic. */

@@ -1,8 +1,10 @@
+import { byTopic } from '../../archive/receipts.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import { checkClock, createSettings, type OutboxComponents } from '../../outbox/options.ts'
 import { type Outbox, openOutbox } from '../../outbox/outbox.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
 import type { Connection, ConnectionSettings } from './connection.ts'
+import { noteForgotten } from './forgotten.ts'
 import type { Stores } from './stores.ts'
 
 /** How long a message waits for a connection. */
@@ -44,6 +46,12 @@ export async function startSending(
     },
     {
       locks: { request: tabs.whileLeading },
+      async beforeForget(entries) {
+        await noteForgotten(stores.archive, entries)
+        for (const contentTopic of byTopic(entries).keys()) {
+          tabs.emit({ type: 'marked', contentTopic })
+        }
+      },
       skewMs: () => (init.clock ? 0 : (tabs.state.clockSkewMs ?? 0))
     }
   )

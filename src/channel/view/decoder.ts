@@ -1,19 +1,16 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { toHex } from '../../lib/bytes.ts'
-import { monotonicNow } from '../../lib/clock.ts'
-import { delay } from '../../lib/deadline.ts'
-import { isHidden } from '../../lib/listeners.ts'
+import { TimeSlices } from '../../lib/time-slices.ts'
 import type { Codec } from '../../message/codec.ts'
 import { identify } from '../../message/identity.ts'
+import { toReaderId } from '../../message/key-id.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import { toError } from '../tabs/tab-errors.ts'
 import type { Content, Copy } from './message-list.ts'
 
 /** Undecodable messages are counted up to this number. */
 const MAX_UNDECODABLE = 10_000
-/** After decoding for this long, the page gets time to paint and to handle input. */
-const SLICE_MS = 15
 
 /** Runs the app's codec, and keeps track of the messages that it refuses. */
 export class Decoder<T> {
@@ -23,31 +20,36 @@ export class Decoder<T> {
   error: Error | undefined
   /** Names the key whose signature makes a message the user's own. */
   readonly owner: string | undefined
+  /** Differs between codecs that read different messages of a topic. Empty if the codec has no keys. */
+  readonly reader: string
   readonly #codec: Codec<T>
-  #spentMs = 0
+  readonly #slices = new TimeSlices()
 
   constructor(codec: Codec<T>, ownSigner?: Uint8Array) {
     this.owner = ownSigner && toKeyName(ownSigner)
+    this.reader = toReaderId(codec.keyId)
     this.#codec = codec
   }
 
   /**
-   * Returns undefined if the codec refuses the message.
+   * Returns undefined if the codec refuses the message, or says that it has not come the way that its author chose.
    *
    * @param id - counts the message as undecodable in that case
    */
-  async decode(message: WakuMessage, id?: string): Promise<Content<T> | undefined> {
-    if (this.#spentMs > SLICE_MS && !isHidden()) {
-      this.#spentMs = 0
-      await delay(0)
-    }
-    const startMs = monotonicNow()
+  async decode(
+    message: WakuMessage,
+    id?: string,
+    isEphemeral = false
+  ): Promise<Content<T> | undefined> {
     try {
-      const content = await this.#codec.decode(message)
+      const content = await this.#slices.run(() => this.#codec.decode(message))
       if (!('data' in Object(content))) {
         throw new InvalidArgumentError('codec.decode', 'must return { data }')
       }
-      const { data, signer, writtenAt } = content
+      const { data, signer, writtenAt, ephemeral = isEphemeral } = content
+      if (ephemeral !== isEphemeral) {
+        throw Object.assign(new Error('somebody has changed the flag'), { isForOthers: true })
+      }
       const isOwn = this.owner !== undefined && this.owner === (signer && toKeyName(signer))
       return { data, signer, writtenAt, isOwn, sizeBytes: message.payload.length }
     } catch (error) {
@@ -58,8 +60,6 @@ export class Decoder<T> {
         }
       }
       return undefined
-    } finally {
-      this.#spentMs += monotonicNow() - startMs
     }
   }
 }

@@ -5,10 +5,12 @@ import { readRemovals, removeForGood } from '../../archive/removals.ts'
 import { reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { Listeners } from '../../lib/listeners.ts'
+import { earlier } from '../../lib/ranges.ts'
 import { replayId } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import type { ChannelContext } from '../context.ts'
+import { type Forgotten, readForgotten } from '../session/forgotten.ts'
 import type { TabMessage } from '../tabs/tab-messages.ts'
 import { isOnTopic, OVERFLOW, toKey } from '../topics.ts'
 import { toCopy } from './decoder.ts'
@@ -45,6 +47,10 @@ export class Feed<T> {
   checked: FollowerState | undefined
   /** Whether retention had to remove a part of a history that should be kept whole. */
   hasOverflowed = false
+  /** Own messages that the outbox had to forget. */
+  forgotten: Forgotten | undefined
+  /** The earliest {@link FollowerState.keptSince} so far. The list keeps what retention removes later. */
+  keptSince: bigint | undefined
   /** See {@link MessageList.removed}. */
   readonly removed: Set<string>
   /** How many ids the topic had lost at the last update. */
@@ -117,7 +123,7 @@ export class Feed<T> {
     await this.update()
   }
 
-  /** Calls a listener when {@link Feed.arrival} has grown. Returns a function that removes it. */
+  /** Calls a listener when {@link Feed.arrival} may have grown, and after each update. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     return this.#updates.add(listener)
   }
@@ -165,10 +171,11 @@ export class Feed<T> {
     const isStale = this.#isStale
     this.#isStale = false
     const state = tabs.state.topics[key]
-    const [last = 0, overflow] = isStale
+    const [last = 0, overflow, forgotten] = isStale
       ? await Promise.all([
           archive.lastSeq(topic.contentTopic),
           settings.history && archive.getMark(OVERFLOW + topic.contentTopic),
+          readForgotten(archive, key),
           this.#applyRemovals().then(() => unread.load(this.arrival, this.#removals))
         ])
       : [this.#fresh.at(-1)?.seq]
@@ -197,8 +204,15 @@ export class Feed<T> {
       if (isStale) {
         this.checked = state
         this.hasOverflowed = overflow === true
+        this.forgotten = forgotten
+        forgotten?.ids.forEach((id) => this.#view.list.forgetEntry(id))
+      }
+      if (isStale && state?.checkedUntil !== undefined) {
+        const { keptSince = 0n } = state
+        this.keptSince = earlier(keptSince, this.keptSince ?? keptSince)
       }
     })
+    this.#updates.emit()
   }
 
   async #applyRemovals(): Promise<void> {
@@ -291,7 +305,7 @@ export class Feed<T> {
     if (message.type === 'leader') {
       // A new leader counts too: the previous one may have crashed before it reported what it had stored.
       const state = tabs.state.topics[key]
-      const seen = `${tabs.leader} ${state?.completeSince} ${state?.checkedUntil} ${state?.gaps.map(({ from, to }) => to - from).join()}`
+      const seen = `${tabs.leader} ${state?.completeSince} ${state?.keptSince} ${state?.checkedUntil} ${state?.gaps.map(({ from, to }) => to - from).join()}`
       if (seen !== this.#seen) {
         this.#seen = seen
         this.#updateSoon()

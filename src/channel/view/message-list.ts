@@ -37,7 +37,7 @@ export interface ChannelMessage<T> {
    * - `unknown` or `failed`: why the message has this status.
    * - `published`: why no store node has kept it, for example because the upload was too slow.
    * - `stored`: the node was not connected to other nodes, so their users may not get the message.
-   * - `sending`: why it has no valid rate limit proof yet.
+   * - `sending`: what holds it up, such as the answer of a node, a missing connection or proof, or an earlier message.
    */
   readonly reason?: string | undefined
   /** Set while the message waits because the quota of rate limit proofs is used up. */
@@ -72,12 +72,16 @@ interface Facts<T> {
   /** The preferred copy; see {@link isBetter}. */
   readonly copy?: Copy | undefined
   readonly entry?: OutboxEntry | undefined
+  /** Why the last attempt has failed. An entry drops that when the next one starts. */
+  readonly holdUp?: string | undefined
 }
 
 interface Item<T> extends Facts<T> {
   /** The sort key, in nanoseconds. */
   readonly order: bigint
   readonly message: ChannelMessage<T>
+  /** The message as it was last shown while it waited for an earlier one. */
+  behind: ChannelMessage<T> | undefined
 }
 
 /** Later than every timestamp. */
@@ -100,12 +104,18 @@ export class MessageList<T> {
 
   /** All messages, oldest first; unsent messages come last. Stays the same array until a message changes. */
   get messages(): readonly ChannelMessage<T>[] {
-    this.#snapshot ??= this.#shown.toArray().map(({ message }) => message)
+    this.#snapshot ??= toMessages(this.#shown.toArray())
     return this.#snapshot
   }
 
   get size(): number {
     return this.#shown.size
+  }
+
+  /** The timestamp of the first message, or when it was written if it was never sent. */
+  get firstTime(): bigint {
+    const { first } = this.#shown
+    return first?.copy?.timestamp ?? first?.order ?? END
   }
 
   /** Returns the content of a message, by its id or its replay id. */
@@ -166,7 +176,17 @@ export class MessageList<T> {
     const item = this.#items.get(unsent?.replayId ?? entry.id)
     const known = item ?? unsent
     if (known !== undefined && entry !== item?.entry) {
-      this.#set({ ...known, id: entry.id, isOwn: true, entry })
+      const earlier = item?.message.status === 'sending' ? item.holdUp : undefined
+      const holdUp = isFinished(entry) ? undefined : (entry.detail ?? entry.reason ?? earlier)
+      this.#set({ ...known, id: entry.id, isOwn: true, entry, holdUp })
+    }
+  }
+
+  /** Removes a message that only a finished entry of the outbox had. */
+  forgetEntry(id: string): void {
+    const item = this.#items.get(id)
+    if (item?.entry !== undefined && isFinished(item.entry) && item.copy === undefined) {
+      this.#remove(item)
     }
   }
 
@@ -194,7 +214,7 @@ export class MessageList<T> {
     if (isDiscarded || this.removed.has(id) || this.removed.has(replayId)) {
       return
     }
-    const item = { ...facts, order: toOrder(facts), message: toMessage(facts) }
+    const item = { ...facts, order: toOrder(facts), message: toMessage(facts), behind: undefined }
     this.#shown.add(item)
     this.#paged.add(item)
     this.#items.set(item.id, item).set(item.replayId, item)
@@ -261,16 +281,31 @@ function toOrder(facts: Facts<unknown>): bigint {
   )
 }
 
+/** Gives the messages that wait for an earlier one the reason of that one. */
+function toMessages<T>(items: readonly Item<T>[]): ChannelMessage<T>[] {
+  let reason: string | undefined
+  return items.map((item) => {
+    const { message, entry } = item
+    if (message.status !== 'sending' || entry?.ordered === false) {
+      return message
+    }
+    if (reason === undefined || message.reason !== undefined || entry?.state !== 'queued') {
+      reason ??= message.reason && `an earlier message is held up: ${message.reason}`
+      return message
+    }
+    item.behind = item.behind?.reason === reason ? item.behind : { ...message, reason }
+    return item.behind
+  })
+}
+
 function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
   const { id, content, copy, entry } = facts
   const isOwn = content.isOwn || facts.isOwn
   const time = toTime(facts) ?? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
   const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_ARRIVAL
   const status = isOwn ? toStatus(entry, copy) : undefined
-  const isFine =
-    status === 'stored'
-      ? entry?.reason !== 'not-relayed'
-      : status === 'sending' && !entry?.needsProof
+  const isFine = status === 'stored' && entry?.reason !== 'not-relayed'
+  const reason = status === 'sending' ? facts.holdUp : (entry?.detail ?? entry?.reason)
   return definedOnly({
     id,
     data: content.data,
@@ -279,7 +314,7 @@ function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
     isLate: (isLate && !isOwn) || undefined,
     signer: content.signer,
     status,
-    reason: isFine ? undefined : (entry?.detail ?? entry?.reason),
+    reason: isFine ? undefined : reason,
     waitingUntil: entry?.waitingUntilMs === undefined ? undefined : new Date(entry.waitingUntilMs)
   })
 }

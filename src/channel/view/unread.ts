@@ -7,25 +7,17 @@ import {
 import type { MarkUpdates } from '../../archive/channel-archive.ts'
 import { reportDecoding } from '../../archive/retention.ts'
 import { later } from '../../lib/ranges.ts'
-import { fromMilliseconds } from '../../lib/time.ts'
-import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
+import { createReadMark, type ReadMark, toOpenedAt } from '../session/read-marks.ts'
 import { isOnTopic, READ } from '../topics.ts'
 import { toCopy } from './decoder.ts'
 import type { Content } from './message-list.ts'
 
 const TALLY = 'waku-light/channel/unread/'
+/** Like {@link READ}, for a codec with keys. */
+const READ_WITH_KEYS = 'waku-light/channel/read-with-keys/'
 /** This many undecodable messages are tried again at each start. */
 const MAX_SKIPPED = 1_000
-
-/** How far the user has read. Arrivals are numbered for each content topic. */
-interface ReadMark {
-  readonly arrival: number
-  /** Earlier messages are history from before the first visit, and never unread. In nanoseconds. */
-  readonly since: bigint
-  /** Counts the calls of `markRead`. Two can end at the same arrival, if an earlier message was decoded in between. */
-  readonly round?: number | undefined
-}
 
 /** Of the arrivals after `read` and up to `until`, `count` are unread. Saved, so that a reload does not decode them again. */
 interface Tally {
@@ -41,14 +33,27 @@ interface Tally {
   readonly skipped?: readonly number[] | undefined
 }
 
-/** Counts unread messages. All tabs count the same arrivals, so it does not matter whose tally is saved last. */
+/**
+ * Counts unread messages. All tabs with the same keys count the same arrivals, so it does not matter whose tally is saved last. Other
+ * keys read other messages of the topic, and have marks of their own.
+ */
 export class Unread {
   tally: Tally = { read: -1, until: 0, count: 0 }
   readonly #context: ChannelContext<unknown>
-  #since = 0n
+  readonly #markKey: string
+  readonly #tallyKey: string
+  #mark: ReadMark = { arrival: 0, since: 0n }
 
   constructor(context: ChannelContext<unknown>) {
+    const { key, decoder } = context
     this.#context = context
+    this.#markKey = (decoder.reader ? READ_WITH_KEYS : READ) + key + decoder.reader
+    this.#tallyKey = TALLY + key + decoder.reader
+  }
+
+  /** When the topic was first opened in this storage, in nanoseconds. */
+  get openedAt(): bigint {
+    return toOpenedAt(this.#mark)
   }
 
   /**
@@ -58,23 +63,21 @@ export class Unread {
    * @param removals - how many ids the topic has lost so far
    */
   async load(arrival: number, removals: number): Promise<void> {
-    const { stores, topic, key, now, decoder } = this.#context
-    let mark = (await stores.archive.getMark(READ + key)) as ReadMark | undefined
-    if (mark === undefined && this.tally.read < 0) {
-      mark = { arrival, since: fromMilliseconds(now() - RESUME_DEFAULTS.windowMs) }
-      stores.archive.setMark(READ + key, mark).catch(stores.report)
-    }
+    const { stores, topic, key, decoder } = this.#context
+    const mark = (await this.#read<ReadMark>(this.#markKey)) ?? (await this.#createMark(arrival))
     const fits = (tally: Tally): boolean =>
       tally.read === mark?.arrival &&
       tally.round === mark.round &&
       (tally.removals ?? 0) >= removals
     if (mark !== undefined && !fits(this.tally)) {
       const { arrival: read, round } = mark
-      const saved = (await stores.archive.getMark(TALLY + key)) as Tally | undefined
-      const skipped = (saved?.skipped ?? this.tally.skipped)?.filter((one) => one <= read)
+      const saved = await this.#read<Tally>(this.#tallyKey)
+      // Earlier releases had one tally for all keys.
+      const known = saved ?? (await this.#read<Tally>(TALLY + key))
+      const skipped = (known?.skipped ?? this.tally.skipped)?.filter((one) => one <= read)
       const { owner } = decoder
       const isCurrent = saved !== undefined && fits(saved) && saved.owner === owner
-      this.#since = mark.since
+      this.#mark = mark
       this.tally = isCurrent
         ? saved
         : { read, round, owner, removals, until: read, count: 0, skipped }
@@ -121,7 +124,7 @@ export class Unread {
   add(arrival: number, timestamp?: bigint, isUndecodable = false): void {
     const { until, count, skipped = [] } = this.tally
     if (arrival > until) {
-      const isUnread = timestamp !== undefined && timestamp >= this.#since
+      const isUnread = timestamp !== undefined && timestamp >= this.#mark.since
       this.tally = {
         ...this.tally,
         until: arrival,
@@ -133,7 +136,7 @@ export class Unread {
 
   /** Returns the mark that spares all tabs a new count when a message is removed, or none if it is unclear whether that was counted. */
   async without(ids: readonly string[]): Promise<MarkUpdates | undefined> {
-    const { stores, topic, key, decoder } = this.#context
+    const { stores, topic, decoder } = this.#context
     const { tally } = this
     let { count, removals = 0 } = tally
     for (const { seq, isDecodedLate } of await stores.archive.findReceipts(
@@ -153,12 +156,12 @@ export class Unread {
       }
     }
     removals += ids.length
-    return { [TALLY + key]: (): Tally => ({ ...tally, count, removals }) }
+    return { [this.#tallyKey]: (): Tally => ({ ...tally, count, removals }) }
   }
 
   save(): void {
-    const { stores, key, signal } = this.#context
-    stores.archive.setMark(TALLY + key, this.tally, { signal }).catch(stores.report)
+    const { stores, signal } = this.#context
+    stores.archive.setMark(this.#tallyKey, this.tally, { signal }).catch(stores.report)
   }
 
   /** Moves the mark behind the messages that are counted now. */
@@ -167,11 +170,28 @@ export class Unread {
     const { until: arrival, count, round = 0 } = this.tally
     if (count > 0) {
       // What the first fill has left out is older than what was read.
-      const since = later(this.#since, tabs.state.topics[key]?.skippedUntil ?? 0n)
-      const mark: ReadMark = { arrival, since, round: round + 1 }
-      await stores.archive.setMark(READ + key, mark)
+      const since = later(this.#mark.since, tabs.state.topics[key]?.skippedUntil ?? 0n)
+      const mark: ReadMark = { arrival, since, round: round + 1, openedAt: this.openedAt }
+      await stores.archive.setMark(this.#markKey, mark)
       tabs.emit({ type: 'marked', contentTopic: topic.contentTopic })
     }
+  }
+
+  /** Keys that are new to a topic start from its mark. Only the first load creates one, since the topic may have been deleted later. */
+  async #createMark(arrival: number): Promise<ReadMark | undefined> {
+    const { stores, key, now } = this.#context
+    if (this.tally.read >= 0) {
+      return undefined
+    }
+    const shared = await this.#read<ReadMark>(READ + key)
+    const mark = shared ?? createReadMark(arrival, now())
+    const marks = { [shared ? this.#markKey : READ + key]: mark, [this.#markKey]: mark }
+    stores.archive.putMany([], { marks }).catch(stores.report)
+    return mark
+  }
+
+  async #read<Mark>(key: string): Promise<Mark | undefined> {
+    return (await this.#context.stores.archive.getMark(key)) as Mark | undefined
   }
 
   /** Whether an arrival is a new message of somebody else. */
@@ -181,6 +201,6 @@ export class Unread {
       return false
     }
     const { isOwn, timestamp } = toCopy(message, stores.secret)
-    return !isOwn && timestamp >= this.#since
+    return !isOwn && timestamp >= this.#mark.since
   }
 }

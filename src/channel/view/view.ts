@@ -2,7 +2,7 @@ import type { ArchivedMessage } from '../../archive/archive.ts'
 import type { Arrival } from '../../archive/arrivals.ts'
 import { MAX_NEEDED_MESSAGES, reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
-import { later } from '../../lib/ranges.ts'
+import { earlier, later, type TimeRange } from '../../lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../lib/time.ts'
 import { replayId } from '../../message/identity.ts'
 import type { WakuMessage } from '../../message/message.ts'
@@ -33,8 +33,8 @@ export class View<T> {
   #isExtending = false
   #maxCount: number
   #maxBytes: number
-  /** Hashes of copies whose original is not in the list, with its time. */
-  readonly #replays = new Map<Uint8Array, bigint>()
+  /** The time in which copies are hidden, because their original is not in the list, and the time of the newest such original. */
+  #hidden: (TimeRange & { readonly originalAt: bigint }) | undefined
 
   constructor(context: ChannelContext<T>) {
     const { history, pageSize, maxMessages, maxListBytes } = context.settings
@@ -121,6 +121,7 @@ export class View<T> {
     await this.change(async () => {
       for (const message of messages) {
         const copy = toCopy(message, this.#context.stores.secret)
+        this.#confirmEntry(copy.id)
         // The copy may have lost against an earlier one, and left the list with it.
         const mayBeMissing =
           copy.timestamp >= this.since && !this.#context.decoder.undecodable.has(copy.replayId)
@@ -139,7 +140,8 @@ export class View<T> {
   async addEntry(given: OutboxEntry): Promise<Content<T> | undefined> {
     const { outbox, decoder } = this.#context
     const { id } = given
-    const isNew = this.list.get(id) === undefined && (!isFinished(given) || isRetryable(given))
+    const isWanted = this.list.get(id) === undefined && (!isFinished(given) || isRetryable(given))
+    const isNew = isWanted && !(isFinished(given) && (await this.#isStored(given)))
     const message = (isNew ? await outbox.message(id) : undefined) as WakuMessage | undefined
     const content = message && (await decoder.decode(message, id))
     // The message has no hash before it is sent, and needs none, because its `meta` identifies it.
@@ -197,11 +199,28 @@ export class View<T> {
 
   /** Adds the copies whose original should be in the list by now. It may be gone, here and at the nodes. */
   async #retryReplays(): Promise<void> {
-    const since = this.#fetchedSince
-    for (const [hash] of [...this.#replays].filter(([, time]) => time >= since)) {
-      const [message] = await this.#context.stores.archive.get([hash])
-      this.#replays.delete(hash)
-      await (message && this.#decodeAndAdd(message))
+    const { stores, topic, decoder, signal } = this.#context
+    const hidden = this.#hidden
+    if (hidden === undefined || hidden.originalAt < this.#fetchedSince) {
+      return
+    }
+    const criteria = {
+      contentTopics: [topic.contentTopic],
+      pubsubTopic: topic.pubsubTopic,
+      timeStart: earlier(later(hidden.from, this.since), hidden.to),
+      timeEnd: hidden.to
+    }
+    this.#hidden = undefined
+    try {
+      for await (const message of stores.archive.walk(criteria, { signal })) {
+        const id = replayId(message)
+        if (this.list.get(id) === undefined && !decoder.undecodable.has(id)) {
+          await this.#decodeAndAdd(message)
+        }
+      }
+    } catch (error) {
+      this.#hidden = hidden
+      throw error
     }
   }
 
@@ -218,7 +237,12 @@ export class View<T> {
       (await findOriginal(this.#context, copy, content).catch(() => undefined))
     if (original) {
       if (!original.isPruned || original.timestamp < this.#fetchedSince) {
-        this.#replays.set(message.messageHash, original.timestamp)
+        const { from = MAX_TIME, to = 0n, originalAt = 0n } = this.#hidden ?? {}
+        this.#hidden = {
+          from: earlier(from, copy.timestamp),
+          to: later(to, copy.timestamp + 1n),
+          originalAt: later(originalAt, original.timestamp)
+        }
         return
       }
       // Anybody can write a message that is not encrypted, so there it matters more that all readers agree on its time.
@@ -229,6 +253,25 @@ export class View<T> {
     if (entry !== undefined) {
       this.list.setEntry(entry)
     }
+    if (copy.isStored) {
+      this.#confirmEntry(copy.id)
+    }
+  }
+
+  /** Whether the archive knows that a store node has the message of an entry. */
+  async #isStored({ id, sent }: OutboxEntry): Promise<boolean> {
+    const hashes = sent.map(({ messageHash }) => messageHash)
+    const copies = await this.#context.stores.archive.get(hashes).catch(() => [])
+    const isStored = copies.some((copy) => copy?.isConfirmed)
+    if (isStored) {
+      this.#confirmEntry(id)
+    }
+    return isStored
+  }
+
+  /** An entry that was given up would otherwise outlast its message in the list, and pass for undelivered. */
+  #confirmEntry(id: string): void {
+    this.#context.outbox.confirm(id).catch(() => {}) // The next start finds it again.
   }
 
   /** Whether the list is too large, or would be with some more messages. */

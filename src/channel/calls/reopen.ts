@@ -1,0 +1,37 @@
+import { StorageError } from '../../errors.ts'
+import type { ChannelOptions } from '../options.ts'
+import { readOpenedAt } from '../session/read-marks.ts'
+import { toKey } from '../topics.ts'
+import type { Channel } from '../types.ts'
+import { openChannel, openedAtOf } from './channel.ts'
+import { visitStorage } from './visit-storage.ts'
+
+/**
+ * Opens a channel again, unless its topic or its storage has been deleted since. Another user may have the storage by now.
+ *
+ * @param closed - resolves when `last` is closed
+ * @throws {@link StorageError} with the reason `lost`, or as {@link openChannel}
+ */
+export async function reopenChannel<T>(
+  contentTopic: string,
+  options: ChannelOptions<T>,
+  last: Channel<T>,
+  closed: Promise<unknown>
+): Promise<Channel<T>> {
+  const { storage, pubsubTopic } = options
+  if (storage === undefined) {
+    return await openChannel(contentTopic, options)
+  }
+  const key = toKey({ contentTopic, pubsubTopic })
+  const exists = async (): Promise<boolean> =>
+    (await visitStorage(storage, ({ archive }) => readOpenedAt(archive, key))) === openedAtOf(last)
+  // Opening would create the storage. The last channel may not have saved its mark yet.
+  if (typeof storage !== 'string' || (await exists()) || (await closed.then(exists))) {
+    const channel = await openChannel(contentTopic, options)
+    if (openedAtOf(channel) === openedAtOf(last)) {
+      return channel
+    }
+    await channel.close()
+  }
+  throw new StorageError('lost', 'the storage or the topic was deleted')
+}

@@ -1,0 +1,27 @@
+import { mapRanges } from '../../archive/input.ts'
+import { earlier, subtractRanges } from '../../lib/ranges.ts'
+import type { SavedCoverage } from '../../resume/scope.ts'
+import type { ChannelContext } from '../context.ts'
+import { loadScope } from '../session/needs.ts'
+
+/** Makes a gap of what retention has removed since a time, because a new consumer is owed those messages. */
+export async function wantPruned(
+  { stores: { archive }, tabs, topic, signal }: ChannelContext<unknown>,
+  from: bigint
+): Promise<void> {
+  const { name, saved } = await loadScope(archive, topic)
+  if (saved === undefined || saved.since <= from) {
+    return
+  }
+  const reopen = (coverage: SavedCoverage | undefined): SavedCoverage | undefined => {
+    if (coverage === undefined) {
+      return undefined
+    }
+    const seen = coverage.seen ?? coverage
+    const pruned = [{ from, to: coverage.since }]
+    const left = mapRanges(seen, (ranges) => subtractRanges(ranges, pruned))
+    return { ...coverage, seen: { ...left, since: earlier(seen.since, from) } }
+  }
+  await archive.putMany([], { coverage: { [name]: reopen }, signal })
+  tabs.call({ name: 'sync', topic }, signal).catch(() => {}) // Otherwise the next comparison finds the gap.
+}
