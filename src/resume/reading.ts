@@ -85,7 +85,7 @@ export async function fillGaps(
   for (let isStart = isFirst; scopes.some(needsFilling); isStart = false) {
     const wanted = { forward: [] as Wanted[], backward: [] as Wanted[] }
     for (const scope of scopes.filter(needsFilling)) {
-      const { backlog } = scope
+      const { backlog, maxMessages: limit } = scope // It may be raised while the messages are counted.
       const free = (await backlog?.room()) ?? Infinity
       const { maxMessages } = backlog && free <= 0 ? backlog : scope
       const isLimited = maxMessages < Infinity
@@ -95,7 +95,7 @@ export async function fillGaps(
         : free
       const gap = scope.gaps.at(isForward ? 0 : -1)
       if (room <= 0) {
-        scope.reachedLimit = scope.maxMessages
+        scope.reachedLimit = limit
         scope.needsRecount ||= backlog !== undefined
       } else if (gap !== undefined) {
         scope.needsRecount = true

@@ -117,9 +117,10 @@ export class Scope {
     return this.coverage?.compared ?? []
   }
 
-  /** The newest compared range. */
+  /** The newest compared range. It is empty if the topic is, or if pruning has taken all ranges. */
   get newest(): TimeRange | undefined {
-    return this.compared.at(-1) ?? (this.isEmpty ? { from: 0n, to: 0n } : undefined)
+    const since = this.isEmpty ? 0n : this.coverage?.since
+    return this.compared.at(-1) ?? (since === undefined ? since : { from: since, to: since })
   }
 
   /** The time after the newest compared range. */

@@ -2,7 +2,14 @@ import { expect } from 'chai'
 import { createElement, StrictMode, useLayoutEffect } from 'react'
 import { flushSync } from 'react-dom'
 import { createRoot, hydrateRoot, type Root } from 'react-dom/client'
-import { type ChannelOptions, deleteStorage, openChannel, text } from 'waku-light/channel'
+import {
+  type ChannelOptions,
+  deleteStorage,
+  forgetTopic,
+  listTopics,
+  openChannel,
+  text
+} from 'waku-light/channel'
 import { createKey, encrypted } from 'waku-light/encryption'
 import { createLightNode, type LightNode } from 'waku-light/node'
 import { type ChannelState, useChannel } from 'waku-light/react'
@@ -155,6 +162,63 @@ describe('useChannel', () => {
     await deleteStorage(storage)
     await shows('offline: ')
     expect(latest().error).to.include({ code: 'ERR_STORAGE' })
+  })
+
+  for (const [title, remove] of Object.entries({
+    'a logout before unmounting': async () => {
+      await deleteStorage(storage)
+      root.unmount()
+    },
+    'a logout that is still running': async () => {
+      root.unmount()
+      await allClosed()
+      deleteStorage(storage).catch(reportError)
+    },
+    'forgetting the topic': async () => {
+      root.unmount()
+      await forgetTopic(storage, a)
+    }
+  })) {
+    it(`refuses a late send after ${title}, and creates nothing again`, async () => {
+      const { send } = render({ topic: a })
+      await shows('live: ')
+      await remove()
+      for (const data of ['late', 'later']) {
+        expect(await send(data).catch((error) => error)).to.include({ reason: 'lost' })
+      }
+      expect(await listTopics(storage)).to.deep.equal([])
+      const names = (await indexedDB.databases()).map(({ name }) => name)
+      expect(names.includes(storage)).to.equal(title.startsWith('forgetting'))
+    })
+  }
+
+  it('refuses a late send once the next user has the storage', async () => {
+    const { send } = render({ topic: a })
+    await shows('live: ')
+    root.unmount()
+    await deleteStorage(storage)
+    const next = await openChannel(a, { codec: text(), storage, connect })
+    const error = await send('late').catch((one) => one)
+    await next.close()
+    expect(error).to.include({ reason: 'lost' })
+    expect(await listTopics(storage)).to.deep.include.members([
+      { contentTopic: a, messages: 0, bytes: 0, unsent: 0, consumers: [] }
+    ])
+  })
+
+  it('opens the channel again after the storage has failed', async () => {
+    const { open } = IDBFactory.prototype
+    IDBFactory.prototype.open = () => {
+      throw new DOMException('the connection was lost', 'UnknownError')
+    }
+    try {
+      render({ topic: a })
+      expect(await waitFor('the error', () => latest().error)).to.include({ reason: 'failed' })
+    } finally {
+      IDBFactory.prototype.open = open
+    }
+    await shows('live: ')
+    expect(latest().error).to.equal(undefined)
   })
 
   it('keeps a message, and closes the channel, if it is unmounted while opening', async () => {

@@ -14,8 +14,11 @@ import {
 import { createLightNode } from 'waku-light/node'
 import { sqliteStorage } from 'waku-light/sqlite'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
+import { applyRetention } from '../../src/archive/retention.ts'
+import { replayId } from '../../src/message/identity.ts'
 import { toFileId } from '../../src/sqlite/file-lock.ts'
 import { findOpenFile } from '../../src/sqlite/open-file.ts'
+import { createSqliteArchive } from '../../src/sqlite/sqlite-archive.ts'
 import { failureOf } from '../helpers/collect.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { useFiles } from './files.ts'
@@ -83,6 +86,17 @@ describe('deleting from an SQLite file', () => {
     expect(await chat.cancel(await chat.send('unsent'))).to.equal('cancelled')
     expect(['kept', 'private', 'unsent'].map(isOnDisk)).to.deep.equal([true, false, false])
     expect(chat.messages.map(({ data }) => data)).to.deep.equal(['kept'])
+  })
+
+  it('leaves no byte of a message that has grown too old', async () => {
+    await write(await open(TOPIC, { storage: undefined }), 'expired')
+    await (await open()).synced()
+    const file = findOpenFile(toFileId(path))!
+    const archive = createSqliteArchive(file, { identify: replayId })
+    const limits = { maxMessages: 100, maxAgeMs: 60_000, now: () => Date.now() + 120_000 }
+    expect(isOnDisk('expired')).to.equal(true)
+    await applyRetention(archive, { ...limits, needs: async () => [], onOverflow() {} })
+    expect(isOnDisk('expired')).to.equal(false)
   })
 
   it('removes many messages at once from a full file', async () => {

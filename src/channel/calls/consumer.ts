@@ -25,7 +25,7 @@ import { type ChannelMessage, fromCopy } from '../view/message-list.ts'
 import { Backlog } from './backlog.ts'
 import { runHandler } from './handlers.ts'
 import { createHold } from './hold.ts'
-import { wantPruned } from './want-pruned.ts'
+import { isOwedAgain, wantPruned } from './want-pruned.ts'
 
 /** How often to look whether messages still have to wait for older ones. */
 const HOLD_MS = 10_000
@@ -111,6 +111,7 @@ async function run<T>(
     isOnTopic(topic, receipt) &&
     receipt.isDecoded !== false &&
     backlog.isHandled(receipt.seq) &&
+    !isOwedAgain(position, receipt) &&
     !isRefusedBy(receipt, name)
 
   /** Passes an arrival to the handler, unless a copy of it was delivered before. */

@@ -1,8 +1,9 @@
+import type { Receipt } from '../../archive/channel-archive.ts'
 import { mapRanges } from '../../archive/input.ts'
-import { earlier, subtractRanges } from '../../lib/ranges.ts'
+import { earlier, later, subtractRanges } from '../../lib/ranges.ts'
 import type { SavedCoverage } from '../../resume/scope.ts'
 import type { ChannelContext } from '../context.ts'
-import { loadScope } from '../session/needs.ts'
+import { loadScope, type Position } from '../session/needs.ts'
 
 /** Makes a gap of what retention has removed since a time, because a new consumer is owed those messages. */
 export async function wantPruned(
@@ -24,4 +25,11 @@ export async function wantPruned(
   }
   await archive.putMany([], { coverage: { [name]: reopen }, signal })
   tabs.call({ name: 'sync', topic }, signal).catch(() => {}) // Otherwise the next comparison finds the gap.
+}
+
+/** Whether an arrival was removed before a consumer's first call, and its message is fetched again for that consumer. */
+export function isOwedAgain(position: Position, { seq, timestamp, prunedAtMs }: Receipt): boolean {
+  const { removedUntil, startedAtMs = -Infinity, fetchSince = 0n, skipBefore } = position
+  const wasGone = seq <= removedUntil && (prunedAtMs ?? Infinity) <= startedAtMs
+  return wasGone && timestamp >= later(fetchSince, skipBefore)
 }

@@ -2,10 +2,10 @@ import { MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
 
 /** The limits of a storage that are no options. The simulation makes them small. */
 export interface Limits {
-  /** Of messages that wait to be sent. */
-  readonly maxEntries: number
-  /** Of finished messages that the outbox remembers, for each outcome. */
-  readonly maxFinished: number
+  /** Of messages that wait to be sent. @default that of an outbox */
+  readonly maxEntries?: number
+  /** Of finished messages that the outbox remembers, for each outcome. @default that of an outbox */
+  readonly maxFinished?: number
   /** A first visit fetches about this many messages. If they do not fill its first page, the channel asks for more. */
   readonly firstCount: number
   /** Of messages that wait in memory for a failed storage. Earlier ones are fetched from a store node again. */
@@ -15,8 +15,6 @@ export interface Limits {
 }
 
 export const LIMITS: Limits = {
-  maxEntries: 1_000,
-  maxFinished: 1_000,
   firstCount: 200,
   maxUnsaved: 100,
   maxNeeded: MAX_NEEDED_MESSAGES
