@@ -41,10 +41,14 @@ export interface ChannelOptions<T> {
   /** Turns the app's data into payloads, and back: {@link json}, {@link text}, {@link bytes}, or one of your own. */
   readonly codec: Codec<T>
   /**
-   * Creates the light node. Called in one tab only, and again after a pause if it fails. The last channel that uses the node closes it.
+   * Creates the light node. Called in the tab that connects for all tabs, and again after a pause if it fails. If that tab has had no
+   * connection for ten seconds, the other tabs call it too, and one whose node connects takes over.
    *
    * It may return the same node for several storages. The last one to use the node closes it, also when another tab takes over the
-   * connection. After that, `connect` has to create a new node.
+   * connection from a frozen one. After that, `connect` has to create a new node.
+   *
+   * Before a tab closes a node that it no longer needs after an outage, it calls `connect` once more. If it gets the same node, that
+   * stays open until the last channel of the storage closes in this tab.
    */
   readonly connect: () => Promise<LightNode>
   /**

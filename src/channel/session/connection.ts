@@ -1,9 +1,8 @@
-import { ConnectionError, InvalidArgumentError, NoUsablePeerError } from '../../errors.ts'
+import { ConnectionError } from '../../errors.ts'
 import { createSubscribe, type Subscribe } from '../../filter/subscribe.ts'
 import { Pauses } from '../../lib/backoff.ts'
-import { assertMethod } from '../../lib/checks.ts'
 import { wallNow } from '../../lib/clock.ts'
-import { until, withDeadline, withSignals } from '../../lib/deadline.ts'
+import { delay, until, withDeadline } from '../../lib/deadline.ts'
 import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { judge } from '../../lib/verdict.ts'
@@ -17,18 +16,21 @@ import type { LeaderWork } from '../tabs/tab-group.ts'
 import type { Call, LeaderState } from '../tabs/tab-messages.ts'
 import { toSkewMs } from './clock.ts'
 import { Following, type FollowingComponents, type FollowingSettings } from './following.ts'
-import { addUser, withLimitOfUsers } from './node-users.ts'
+import { NodeSource, type NodeSourceInit } from './node-source.ts'
+import { withLimitOfUsers } from './node-users.ts'
 
 /** How long a call waits for the app's `connect`. */
 const CONNECT_TIMEOUT_MS = 30_000
+/** The longest pause between two calls of `connect` in a tab that stands by. */
+const MAX_STANDBY_PAUSE_MS = 20_000
 
 export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOptions, 'proof'> {
   readonly connect: () => Promise<LightNode>
 }
 
-interface ConnectionComponents extends FollowingComponents {
-  /** Whether another session of this tab has no node yet. */
-  readonly isNodeAwaited: () => boolean
+interface ConnectionComponents
+  extends FollowingComponents,
+    Pick<NodeSourceInit, 'isNodeAwaited' | 'ended'> {
   readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard'>
 }
 
@@ -39,7 +41,18 @@ interface Clients {
   readonly filter: { readonly subscribe: Subscribe }
 }
 
-/** The work of the leading tab: it keeps a node, the follower and retention running for the channels of all tabs. */
+/** The loop that keeps a node. */
+interface Keeping {
+  readonly stop: AbortController
+  readonly done: Promise<void>
+  /** The signal of the standby, or of the term that has followed it. */
+  owner?: AbortSignal
+}
+
+/**
+ * The work of the leading tab: it keeps a node, the follower and retention running for the channels of all tabs. A tab that stands by
+ * keeps only the node.
+ */
 export class Connection implements LeaderWork {
   readonly #components: ConnectionComponents
   readonly #settings: ConnectionSettings
@@ -47,6 +60,12 @@ export class Connection implements LeaderWork {
   readonly #changes = new Listeners<void>()
   readonly #nodeStates = new Listeners<NodeState>()
   readonly #following: Following
+  readonly #nodes: NodeSource
+  #keeping: Keeping | undefined
+  /** Aborted when this tab stops leading. */
+  #term: AbortSignal | undefined
+  #node: LightNode | undefined
+  /** Set while this tab leads and has a node. */
   #clients: Clients | undefined
   /** Why the app's `connect` has failed. */
   #error: Error | undefined
@@ -55,12 +74,18 @@ export class Connection implements LeaderWork {
     this.#components = components
     this.#settings = settings
     this.#following = new Following(components, settings, () => this.#changes.emit())
+    this.#nodes = new NodeSource({
+      ...components,
+      connect: settings.connect,
+      maxMessageBytes: () => components.topics.maxMessageBytes
+    })
   }
 
   get state(): LeaderState {
     const topics = this.#following.states
     return {
       topics,
+      isConnected: this.isConnected,
       error: this.#components.stores.error ?? this.#error,
       clockSkewMs: toSkewMs(topics),
       maxMessageBytes: this.#clients?.node.servicePeers.maxMessageBytes
@@ -68,17 +93,29 @@ export class Connection implements LeaderWork {
   }
 
   get hasNode(): boolean {
-    return this.#clients !== undefined
+    return this.#node !== undefined
+  }
+
+  get isConnected(): boolean {
+    return this.#node?.state.status === 'ready'
+  }
+
+  get #isLeading(): boolean {
+    return this.#term?.aborted === false
   }
 
   /**
    * The clients of the current node.
    *
-   * @throws {@link NoUsablePeerError} if there is no node
+   * @throws {@link ConnectionError} if there is no node
    */
   get clients(): Clients {
     if (this.#clients === undefined) {
-      throw new NoUsablePeerError([])
+      const cause = this.#error
+      throw new ConnectionError(
+        cause ? `connect() has failed: ${cause.message}` : 'the channel is still connecting',
+        { cause }
+      )
     }
     return this.#clients
   }
@@ -96,6 +133,19 @@ export class Connection implements LeaderWork {
   wake(): void {
     this.#pauses.wake()
     this.#following.wake()
+  }
+
+  redial(): void {
+    this.#nodes.spareShared() // This tab may be about to lose the lead.
+    if (!this.isConnected) {
+      this.#pauses.wake()
+      this.#node?.reconnect()
+    }
+  }
+
+  async standBy(signal: AbortSignal): Promise<void> {
+    this.#nodes.spareShared()
+    await this.#keepNode(signal)
   }
 
   async answer(call: Call, signal: AbortSignal): Promise<unknown> {
@@ -133,7 +183,10 @@ export class Connection implements LeaderWork {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#stayConnected(signal), this.#following.retain(signal)])
+    this.#term = signal
+    this.#pauses.wake()
+    this.#changes.emit()
+    await Promise.all([this.#keepNode(signal), this.#following.retain(signal)])
   }
 
   async #push(
@@ -162,43 +215,42 @@ export class Connection implements LeaderWork {
     }
   }
 
+  /** Keeps a node until the signal is aborted. A later call takes the node over, or the attempt to get one. */
+  async #keepNode(signal: AbortSignal): Promise<void> {
+    if (signal.aborted) {
+      return
+    }
+    const stop = new AbortController()
+    const keeping = (this.#keeping ??= { stop, done: this.#stayConnected(stop.signal) })
+    keeping.owner = signal
+    await delay(Infinity, signal).catch(() => {})
+    if (keeping.owner === signal) {
+      this.#keeping = undefined
+      this.#error = undefined
+      keeping.stop.abort()
+      await keeping.done
+    }
+  }
+
   /** Connects, and connects again whenever there is no node, until the signal is aborted. */
   async #stayConnected(signal: AbortSignal): Promise<void> {
     onOnline(() => this.wake(), signal)
     for (let failures = 0; !signal.aborted; failures++) {
       const { waking } = this.#pauses
       try {
-        const { node, release } = await this.#connect(signal)
+        const lease = await this.#nodes.take(signal)
         failures = 0
         this.#error = undefined
-        await this.#use(node, signal).finally(release)
+        await this.#use(lease.node, signal).finally(() => this.#nodes.giveBack(lease))
       } catch (error) {
         this.#error = signal.aborted ? undefined : toError(error)
         this.#changes.emit()
       }
-      await this.#pauses.wait(this.#pauses.backoffMs(failures), waking, signal).catch(() => {})
-    }
-  }
-
-  async #connect(
-    signal: AbortSignal
-  ): Promise<{ readonly node: LightNode; readonly release: () => Promise<void> }> {
-    const { topics, isNodeAwaited } = this.#components
-    const connecting = Promise.resolve()
-      .then(this.#settings.connect)
-      .then((node) => {
-        assertMethod('connect()', node, 'onStateChange')
-        if (node.state.status === 'closed') {
-          throw new InvalidArgumentError('connect', 'has returned a closed node; create a new one')
-        }
-        const user = { maxMessageBytes: () => topics.maxMessageBytes }
-        return { node, release: addUser(node, user, isNodeAwaited) }
-      })
-    try {
-      return await withSignals([signal], () => connecting)
-    } catch (error) {
-      connecting.then(({ release }) => release()).catch(() => {})
-      throw error
+      const pauseMs = Math.min(
+        this.#pauses.backoffMs(failures),
+        this.#isLeading ? Infinity : MAX_STANDBY_PAUSE_MS
+      )
+      await this.#pauses.wait(pauseMs, waking, signal).catch(() => {})
     }
   }
 
@@ -207,11 +259,18 @@ export class Connection implements LeaderWork {
     const ended = AbortSignal.any([signal, closed.signal])
     const removeListener = node.onStateChange((state) => {
       this.#nodeStates.emit(state)
+      this.#changes.emit()
       if (state.status === 'closed') {
         closed.abort()
       }
     })
     try {
+      this.#node = node
+      this.#changes.emit()
+      await until(this, () => this.#isLeading, ended).catch(() => {})
+      if (ended.aborted) {
+        return
+      }
       const reader = withLimitOfUsers(node)
       // Each channel has checked its own limit.
       const { maxMessageBytes = Infinity } = node.servicePeers
@@ -226,6 +285,7 @@ export class Connection implements LeaderWork {
     } finally {
       closed.abort()
       removeListener()
+      this.#node = undefined
       this.#clients = undefined
       this.#changes.emit()
     }

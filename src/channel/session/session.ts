@@ -157,7 +157,15 @@ async function connectParts(
   const now = createClock(init, () => tabs.state)
   const topics = new OpenTopics(scope, locks, () => emit({ type: 'needs' }))
   const connection = new Connection(
-    { stores, topics, emit, now, isNodeAwaited, outbox: (): DurableOutbox => outbox },
+    {
+      stores,
+      topics,
+      emit,
+      now,
+      isNodeAwaited,
+      ended: ending.signal,
+      outbox: (): DurableOutbox => outbox
+    },
     init
   )
   const isShared = typeof init.storage === 'string'

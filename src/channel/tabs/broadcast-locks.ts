@@ -1,7 +1,7 @@
 import { ANSWER_MS, requestBroadcastLock } from '../../lib/broadcast-lock.ts'
 import { createRequestId } from '../../lib/bytes.ts'
 import { monotonicNowWithSleep } from '../../lib/clock.ts'
-import { delay } from '../../lib/deadline.ts'
+import { Deadline, delay } from '../../lib/deadline.ts'
 import type { TabLocks } from '../../lib/locks.ts'
 
 /** How long the shared locks of a tab count as held after its last answer. */
@@ -42,8 +42,13 @@ export function createBroadcastLocks(scope: string): TabLocks {
     }
   }
   return {
-    request: (name, options, callback) =>
-      options.mode ? share(name, callback) : requestBroadcastLock(name, options, callback),
+    request(name, { mode, steal = false, signal }, callback) {
+      // If two tabs steal a lock at the same time, the request of one must fail, as with Web Locks. It would otherwise wait for ever.
+      const limit = steal ? Deadline.start('steal', {}, 2 * ANSWER_MS).signal : signal
+      return mode
+        ? share(name, callback)
+        : requestBroadcastLock(name, { steal, ...(limit && { signal: limit }) }, callback)
+    },
     async query() {
       const sinceMs = monotonicNowWithSleep() - MAX_SILENCE_MS
       await share('', () => delay(ANSWER_MS))

@@ -25,15 +25,17 @@ export interface ElectionInit {
   readonly answers: () => number
   /** How long the storage takes to answer this tab. */
   readonly storageMs: () => number
+  /** Runs while this tab waits, and calls `takeOver` if it has a connection that the leading tab lacks. Never rejects. */
+  readonly standBy: (takeOver: () => void, signal: AbortSignal) => Promise<void>
   /** Stops both waiting and leading. */
   readonly signal: AbortSignal
 }
 
 /** Makes this tab the leader whenever no other tab leads, or when the leading tab does not work. */
 export async function runElection(init: ElectionInit): Promise<void> {
-  const { name, locks, lead, signal } = init
+  const { name, locks, lead, standBy, signal } = init
   while (!signal.aborted) {
-    const frozen = new AbortController()
+    const unfit = new AbortController()
     const waiting = new AbortController()
     const hold = async (options: Parameters<TabLocks['request']>[1]): Promise<void> => {
       const ended = new AbortController()
@@ -46,13 +48,13 @@ export async function runElection(init: ElectionInit): Promise<void> {
         ended.abort() // Another tab may have taken the lock while `lead` goes on.
       }
     }
-    detectFrozenLeader(init, AbortSignal.any([signal, waiting.signal])).then(
-      () => frozen.abort(),
-      () => {}
-    )
+    const watching = AbortSignal.any([signal, waiting.signal])
+    const takeOver = (): void => unfit.abort()
+    detectFrozenLeader(init, watching).then(takeOver, () => {})
+    const standing = standBy(takeOver, watching)
     try {
-      await hold({ signal: AbortSignal.any([signal, frozen.signal]) }).catch(async (error) => {
-        if (waiting.signal.aborted || !frozen.signal.aborted) {
+      await hold({ signal: AbortSignal.any([signal, unfit.signal]) }).catch(async (error) => {
+        if (waiting.signal.aborted || !unfit.signal.aborted) {
           throw error
         }
         await hold({ steal: true })
@@ -61,6 +63,7 @@ export async function runElection(init: ElectionInit): Promise<void> {
       await delay(RETRY_MS, signal).catch(() => {}) // The lock was stolen.
     }
     waiting.abort()
+    await standing
   }
 }
 

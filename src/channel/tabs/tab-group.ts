@@ -6,6 +6,7 @@ import { Listeners } from '../../lib/listeners.ts'
 import type { Locks, TabLocks } from '../../lib/locks.ts'
 import { answerOldTab } from './deprecated.ts'
 import { runElection } from './leader.ts'
+import { runStandby, type Standby } from './standby.ts'
 import { pack, toError, unpack } from './tab-errors.ts'
 import type { Call, LeaderState, TabEvent, TabMessage } from './tab-messages.ts'
 
@@ -13,10 +14,11 @@ import type { Call, LeaderState, TabEvent, TabMessage } from './tab-messages.ts'
 const PROGRESS_MS = 1_000
 
 /** What a tab does while it leads. */
-export interface LeaderWork {
+export interface LeaderWork extends Standby {
   readonly state: LeaderState
-  onChange(listener: () => void): () => void
   run(signal: AbortSignal): Promise<void>
+  /** Tries to connect at once. */
+  redial(): void
   answer(call: Call, signal: AbortSignal): Promise<unknown>
 }
 
@@ -63,7 +65,16 @@ export class TabGroup {
       }
       this.#others = others
     }
-    work.onChange(() => this.#publishSoon())
+    // Other tabs act on an outage, so a throttled timer must not delay its end.
+    work.onChange(() =>
+      work.isConnected && !this.state.isConnected ? this.#publish(false) : this.#publishSoon()
+    )
+    const standby = {
+      tabs: this,
+      own: work,
+      isBroken: () => this.#isBroken,
+      askToRedial: () => this.#post({ type: 'redial' })
+    }
     this.#election = runElection({
       name: scope,
       locks,
@@ -76,6 +87,7 @@ export class TabGroup {
         this.#post({ type: 'ping' })
         stores.check().catch(() => {}) // Sets `stores.error`.
       },
+      standBy: (takeOver, signal) => runStandby(standby, takeOver, signal),
       answers: () => this.#answers,
       storageMs: () => stores.checkMs,
       signal: this.#closing.signal
@@ -162,6 +174,8 @@ export class TabGroup {
           () => this.#publish(!this.#isBroken),
           () => this.#publish(false)
         )
+    } else if (ownId !== undefined && message.type === 'redial') {
+      this.#init.work.redial()
     } else if (this.#term !== undefined && message.type === 'call' && message.leader === ownId) {
       this.#answer(message.id, message.call, this.#term.signal)
     }

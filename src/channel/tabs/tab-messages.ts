@@ -8,6 +8,8 @@ import type { Topic } from '../topics.ts'
 export interface LeaderState {
   /** By the key of the topic. */
   readonly topics: Readonly<Record<string, FollowerState | undefined>>
+  /** Whether its node is connected to a service node. Earlier releases leave it out. */
+  readonly isConnected?: boolean | undefined
   /** Why the storage fails, or why there is no node. */
   readonly error?: Error | undefined
   /** How far the clock of this computer is ahead, if it is off by seconds. */
@@ -53,6 +55,8 @@ export type TabMessage =
   /** The requests of a call are slow, but moving. */
   | { readonly type: 'progress'; readonly id: string }
   | { readonly type: 'ping' }
+  /** Another tab is connected, and takes the lead unless the leading one connects soon. */
+  | { readonly type: 'redial' }
   | {
       readonly type: 'leader'
       readonly leader: string
