@@ -43,7 +43,7 @@ export interface LastDelivered {
   readonly protocol: string
   /** Hashes of all delivered messages with this timestamp; undefined if there are too many. */
   readonly hashes?: readonly Uint8Array<ArrayBuffer>[]
-  /** If `hashes` is undefined: the delivered hashes that sort after `tie`. They came from another node. */
+  /** If `hashes` is undefined: the hashes of delivered messages that may sort after `tie`. They came from another node. */
   readonly beyond?: readonly Uint8Array<ArrayBuffer>[]
 }
 
@@ -76,17 +76,16 @@ export function toLastDelivered(
   const first = messages.findLastIndex(({ timestamp = 0n }) => timestamp !== time) + 1
   const carried: Pick<LastDelivered, 'hashes' | 'beyond'> =
     first === 0 && before?.time === time ? before : { hashes: [] }
-  const hashes = [
-    ...(carried.hashes ?? carried.beyond ?? []),
-    ...messages.slice(first).map(({ messageHash }) => messageHash)
-  ]
+  const earlier = carried.hashes ?? carried.beyond ?? []
+  const hashes = [...earlier, ...messages.slice(first).map(({ messageHash }) => messageHash)]
   if (carried.hashes !== undefined && hashes.length <= MAX_HASHES_PER_TIMESTAMP) {
     return { time, tie, protocol, hashes }
   }
   const sign = forward ? 1 : -1
-  const beyond = hashes.filter(
-    (hash) => hash.length === tie.length && compareBytes(hash, tie) * sign > 0
-  )
+  // A hash does not show where its message sorts by digest, so any of the earlier ones may still be ahead.
+  const beyond = isSame(tie, final.messageHash)
+    ? hashes.filter((hash) => compareBytes(hash, tie) * sign > 0)
+    : earlier
   return {
     time,
     tie,

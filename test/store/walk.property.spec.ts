@@ -52,6 +52,25 @@ const scenario = fc.record({
 })
 type Scenario = typeof scenario extends fc.Arbitrary<infer Value> ? Value : never
 
+/** Most messages share one timestamp, and nodes fail throughout the walk. */
+const crowdedScenario = fc.record({
+  ...QUERY,
+  history: fc.array(
+    fc.record({
+      topic: fc.integer({ min: 10, max: 11 }),
+      time: fc.oneof({ weight: 30, arbitrary: fc.constant(2) }, fc.nat(4))
+    }),
+    { minLength: 60, maxLength: 110 }
+  ),
+  topics: fc.constantFrom([10], [10, 11]).map((topics) => [...topics]),
+  start: fc.constant(null),
+  length: fc.constant(null),
+  faults: fc.array(fc.option(fc.constantFrom(...FAULTS), { nil: undefined, freq: 2 }), {
+    minLength: 60,
+    maxLength: 100
+  })
+})
+
 function fill(archives: readonly Archive[], { history, unit }: Scenario): Stored[] {
   return history.map(({ topic, time }, index) => {
     const contentTopic = TOPICS[topic] ?? ''
@@ -84,8 +103,12 @@ const order = (rows: readonly Stored[], by: (a: Stored, b: Stored) => number, fo
   [...rows].sort((a, b) => by(a, b) * (forward ? 1 : -1)).map(({ hash }) => hash)
 
 describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
-  const check = (run: (scenario: Scenario) => Promise<void>, numRuns: number): Promise<void> =>
-    fc.assert(fc.asyncProperty(scenario, run), {
+  const check = (
+    run: (scenario: Scenario) => Promise<void>,
+    numRuns: number,
+    scenarios: fc.Arbitrary<Scenario> = scenario
+  ): Promise<void> =>
+    fc.assert(fc.asyncProperty(scenarios, run), {
       seed,
       numRuns: runs(numRuns)
     })
@@ -114,27 +137,32 @@ describe(`StoreClient.queryPages (seed ${seed}) [long]`, () => {
       }, 150))
   }
 
+  const expectEachOnceAcrossProtocols = async (given: Scenario): Promise<void> => {
+    const archives = [new Archive(given), new Archive(given)]
+    const stored = fill(archives, given)
+    const faults = [...given.faults]
+    const peers = archives.map((archive, index) =>
+      faultyPeer(`peer-${index}`, archive, STORE_PROTOCOLS.slice(index, index + 1), () =>
+        faults.shift()
+      )
+    )
+    const messages = await walk(
+      new StoreClient(new FakePeers(peers), { platform: { sleep: async () => undefined } }),
+      given
+    )
+    const expected = expectedOf(stored, given)
+    expect(hashesOf(messages).sort()).to.deep.equal(expected.map(({ hash }) => hash).sort())
+    const times = messages.map(({ timestamp = 0n }) => timestamp)
+    expect(times).to.deep.equal(
+      [...times].sort((a, b) => (a < b === given.forward ? -1 : a === b ? 0 : 1))
+    )
+  }
+
   it('delivers each match once and in order of time if the nodes speak different protocols [RE-3]', () =>
-    check(async (given) => {
-      const archives = [new Archive(given), new Archive(given)]
-      const stored = fill(archives, given)
-      const faults = [...given.faults]
-      const peers = archives.map((archive, index) =>
-        faultyPeer(`peer-${index}`, archive, STORE_PROTOCOLS.slice(index, index + 1), () =>
-          faults.shift()
-        )
-      )
-      const messages = await walk(
-        new StoreClient(new FakePeers(peers), { platform: { sleep: async () => undefined } }),
-        given
-      )
-      const expected = expectedOf(stored, given)
-      expect(hashesOf(messages).sort()).to.deep.equal(expected.map(({ hash }) => hash).sort())
-      const times = messages.map(({ timestamp = 0n }) => timestamp)
-      expect(times).to.deep.equal(
-        [...times].sort((a, b) => (a < b === given.forward ? -1 : a === b ? 0 : 1))
-      )
-    }, 150))
+    check(expectEachOnceAcrossProtocols, 150))
+
+  it('delivers each match once across protocols, even if more than 32 share a timestamp', () =>
+    check(expectEachOnceAcrossProtocols, 150, crowdedScenario))
 
   it('delivers each match once over beta2 from one node, even if many share a received time', () =>
     check(async (random) => {
