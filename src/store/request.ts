@@ -28,24 +28,28 @@ export async function* readRequest(
   { subQuery, network, start, delivered }: RequestInit
 ): AsyncGenerator<VerifiedPage> {
   let { last } = delivered
+  let pagesBeforeGrowth = 1
   for (;;) {
     const { cursor, limit, bound } = start
     const query = { ...toRange(walk, bound), ...subQuery, cursor }
     const known = { ...delivered, last }
-    // Among equal timestamps, starting again goes back. If pages could also grow there, it might never end.
-    const mayGrow = (): boolean => last?.time !== bound
+    let pageCount = 0
+    // Among equal timestamps, a restart goes back to the first of them. Each one doubles the wait for growth, which bounds their total cost.
+    const mayGrow = (): boolean => last?.time !== bound || pageCount >= pagesBeforeGrowth
     const pages = rawPipe(
       () => session.pages(query, limit, mayGrow),
       (fetched: AsyncIterable<FetchedPage>) =>
         verifyPages(fetched, session, { ...walk.criteria, query, network }, known)
     ) as AsyncGenerator<VerifiedPage>
     for await (const page of pages) {
+      pageCount++
       last = toLastDelivered(page.messages, session.version, last, walk.forward)
       yield { ...page, start: { ...page.start, bound }, end: { ...page.end, bound } }
       if (page.completeness !== 'more') {
         return
       }
     }
+    pagesBeforeGrowth = last?.time === bound ? pagesBeforeGrowth * 2 : 1
     start = { bound: last?.time }
   }
 }
