@@ -1,7 +1,7 @@
 import type { FilterSubscription } from '../filter/options.ts'
 import { type Pauses, retry } from '../lib/backoff.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
-import { addRange, later, type TimeRange } from '../lib/ranges.ts'
+import { addRange, cutRanges, later, type TimeRange } from '../lib/ranges.ts'
 import { fromMilliseconds, NANOSECONDS_PER_MS } from '../lib/time.ts'
 import { judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
@@ -83,13 +83,14 @@ export class FollowedTopic {
   get state(): ResumeState {
     const { store, skew } = this.#context
     const hasNoStore = store === undefined || this.#error !== undefined
+    const outages = hasNoStore ? cutRanges(this.#outages, this.scope.tail.from) : []
     const otherwise = this.#isReachable && !isOffline() ? 'polling' : 'offline'
     return {
       status: this.isLive && (hasNoStore || this.#isReachable) ? 'live' : otherwise,
       checkedUntil: this.scope.compared.at(-1)?.to,
       clockSkewMs: skew.ms,
       checkedAtMs: this.#checked?.atMs,
-      gaps: (hasNoStore ? this.#outages : []).reduce(addRange, this.scope.gaps),
+      gaps: outages.reduce(addRange, this.scope.gaps),
       error: this.#error
     }
   }
@@ -148,6 +149,7 @@ export class FollowedTopic {
     const { filter, settings } = this.#context
     this.#checked = undefined
     this.#isReachable = false
+    this.#noteOutage(signal).catch(() => {}) // Now, because no node may ever answer.
     if (filter === undefined || this.scope.contentTopics.length === 0 || settings.privacy) {
       return
     }
@@ -206,7 +208,9 @@ export class FollowedTopic {
     // Anybody can publish an old message again. Only one that is newer than all that the store nodes had tells the time.
     const isNew = timestamp > time.newest && !this.wasAbsent && this.scope.untried.length === 0
     this.#pushes++
-    this.#aliveAt = this.#now()
+    if (this.#peerIds.length > 0) {
+      this.#aliveAt = this.#now() // Otherwise it still marks the start of an outage.
+    }
     this.#setDeaf(false)
     if (this.#isCutOff) {
       this.#isCutOff = false
@@ -252,7 +256,8 @@ export class FollowedTopic {
       this.#setDeaf(false)
     }
     if (before.length === 0 && peerIds.length > 0) {
-      this.#endOutage(signal).catch(() => {}) // The archive's failure shows at the next write.
+      this.#noteOutage(signal).catch(() => {}) // The archive's failure shows at the next write.
+      this.#aliveAt = this.#now()
       this.#error = this.#context.store && this.#error
       this.#interrupt()
     } else if (before.some((peerId) => !peerIds.includes(peerId))) {
@@ -261,20 +266,19 @@ export class FollowedTopic {
     }
   }
 
-  /** Notes the time without a subscription. After a reload, it begins at the newest archived message. */
-  async #endOutage(signal: AbortSignal): Promise<void> {
+  /** Notes the time without a subscription until now. Outages are not saved, so after a reload it begins at the oldest archived message. */
+  async #noteOutage(signal: AbortSignal): Promise<void> {
     const { contentTopics, pubsubTopic } = this.scope
     const to = this.#now()
     let from = this.#aliveAt
-    this.#aliveAt = to
     if (from === undefined) {
-      const criteria = { contentTopics, pubsubTopic, timeEnd: to, direction: 'backward' } as const
+      const criteria = { contentTopics, pubsubTopic, timeEnd: to, direction: 'forward' } as const
       for await (const { timestamp } of this.#context.archive.walkKeys(criteria, { signal })) {
         from = this.wasAbsent ? timestamp + 1n : to
         break
       }
     }
-    this.#outages = addRange(this.#outages, { from: later(from ?? to, this.scope.tail.from), to })
+    this.#outages = addRange(this.#outages, { from: from ?? to, to })
     this.#context.onChange(this.scope)
   }
 

@@ -261,6 +261,46 @@ describe('Resume.follow', () => {
     expect(reloaded.state.gaps).to.deep.equal([{ from: from + 1n, to: now() }])
   })
 
+  for (const kind of ['no store', 'a store that never answers', 'no node at all']) {
+    it(`reports the time between earlier visits as a gap, with ${kind}`, async () => {
+      world.onRequest = () => Promise.reject(new ConnectionError('no answer'))
+      const store = kind === 'no store' ? undefined : world.client
+      const first = BigInt(world.time.nowMs) * 1_000_000n
+      for (const text of ['first visit', 'second visit']) {
+        await follow({ filter, store })
+        filter.push(world.send(0, text))
+        await pass(0)
+        controller.abort()
+        controller = new AbortController()
+        await pass(10 * MINUTE_MS)
+      }
+      if (kind === 'no node at all') {
+        filter.setPeers()
+      }
+      const to = BigInt(world.time.nowMs) * 1_000_000n
+      expect((await follow({ filter, store })).state.gaps).to.deep.equal([{ from: first + 1n, to }])
+    })
+  }
+
+  it('leaves out of that gap what was compared with a store node', async () => {
+    world.send(-9 * MINUTE_MS, 'old')
+    world.send(-5 * MINUTE_MS, 'new')
+    const { checkedUntil } = (await follow({ filter })).state
+    await pass(1_000)
+    const { gaps } = (await follow({ filter, store: undefined })).state
+    expect(gaps).to.deep.equal([{ from: checkedUntil, to: BigInt(world.time.nowMs) * 1_000_000n }])
+  })
+
+  it('reports an outage although a push comes before the node has confirmed the subscription', async () => {
+    const resume = await follow({ filter, store: undefined })
+    const from = BigInt(world.time.nowMs) * 1_000_000n
+    filter.setPeers()
+    await pass(MINUTE_MS)
+    filter.push(world.send(0, 'early'))
+    filter.setPeers('peer-0')
+    expect(resume.state.gaps).to.deep.equal([{ from, to: from + 60_000_000_000n }])
+  })
+
   it('passes on ephemeral messages, and does not store them', async () => {
     const seen: unknown[] = []
     const resume = await follow({ filter }, { onEphemeral: () => seen.push('option') })
