@@ -2,7 +2,7 @@ import type { ArchiveKey, Coverage, CoverageUpdate } from '../archive/archive.ts
 import { cutCoverage } from '../archive/input.ts'
 import { toHex } from '../lib/bytes.ts'
 import { Listeners } from '../lib/listeners.ts'
-import { earlier, later } from '../lib/ranges.ts'
+import { addRange, earlier, later, subtractRanges, type TimeRange } from '../lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL, NANOSECONDS_PER_MS } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { ResumeComponents } from './options.ts'
@@ -35,6 +35,8 @@ export class Inbox {
   coverage: Coverage | undefined
   /** Store nodes' messages from before this time are of no interest, or may have been delivered and forgotten. */
   floor: bigint
+  /** Ranges that the floor has passed before they were compared. Messages that were missed in them are never delivered. */
+  lost: readonly TimeRange[] = []
   /** Set once the store nodes have shown what they had at the start. Whatever turns up later is new, even if our clock is wrong. */
   knowsHistory = false
   /** How far the clock is ahead. */
@@ -42,11 +44,14 @@ export class Inbox {
   /** Kept apart, because anybody can push any timestamp: they must neither raise the floor nor displace other keys. */
   readonly #misdated = new Map<string, Key>()
   readonly #clock: () => number
+  readonly #onLoss: (() => void) | undefined
   /** The earliest timestamp that a message can have if it was sent after that history. */
   #newFrom = 0n
 
-  constructor(clock: () => number) {
+  /** @param onLoss - called when {@link Inbox.lost} may have grown */
+  constructor(clock: () => number, onLoss?: () => void) {
     this.#clock = clock
+    this.#onLoss = onLoss
     this.openedAt = this.#now
     this.floor = this.openedAt - MAX_CLOCK_ERROR
   }
@@ -104,15 +109,19 @@ export class Inbox {
   /** Changes the coverage, and lets it begin where new messages begin, so that a gap after that time is filled. */
   cover(update: CoverageUpdate): void {
     const coverage = update(this.coverage)
-    const start = this.knowsHistory ? earlier(this.#newFrom, this.openedAt) : this.openedAt
     const end = coverage?.compared.at(-1)?.to
     this.coverage =
       coverage && end !== undefined
         ? cutCoverage(
-            { ...coverage, since: earlier(coverage.since, start) },
+            { ...coverage, since: earlier(coverage.since, this.#start) },
             earlier(this.floor, end - 1n)
           )
         : coverage
+  }
+
+  /** Where new messages begin. */
+  get #start(): bigint {
+    return this.knowsHistory ? earlier(this.#newFrom, this.openedAt) : this.openedAt
   }
 
   get #now(): bigint {
@@ -132,7 +141,13 @@ export class Inbox {
       (a, b) => Number(isAhead(b)) - Number(isAhead(a)) || Number(a.timestamp - b.timestamp)
     )
     if (last !== undefined && !isAhead(last)) {
-      this.floor = later(this.floor, last.timestamp + 1n)
+      const passed = { from: later(this.floor, this.#start), to: last.timestamp + 1n }
+      this.floor = later(this.floor, passed.to)
+      this.lost = subtractRanges([passed], this.coverage?.compared ?? []).reduce(
+        addRange,
+        this.lost
+      )
+      this.#onLoss?.()
     }
   }
 }
@@ -152,8 +167,11 @@ function forgetHalf(keys: Map<string, Key>, compare: (a: Key, b: Key) => number)
   return half.at(-1)?.[1]
 }
 
-/** Lets a follower treat inboxes, by the names of their scopes, as its archive. */
+/** Lets a follower treat inboxes, by the names of their scopes, as its archive. No message may belong to two of them. */
 export function toArchive(inboxes: ReadonlyMap<string, Inbox>): ResumeComponents['archive'] {
+  const inboxOf = ({ contentTopic, pubsubTopic }: StoredMessage): Inbox | undefined =>
+    inboxes.get(toScopeName([contentTopic], pubsubTopic)) ??
+    inboxes.get(toScopeName([contentTopic]))
   return {
     async putMany(messages, { confirmed, coverage = {} } = {}) {
       if (confirmed === undefined) {
@@ -163,9 +181,7 @@ export function toArchive(inboxes: ReadonlyMap<string, Inbox>): ResumeComponents
         const hash = toHex(messageHash)
         inboxes.forEach((inbox) => inbox.confirm(hash))
       }
-      const added = messages.filter((message) =>
-        inboxes.get(toScopeName([message.contentTopic], message.pubsubTopic))?.addStored(message)
-      )
+      const added = messages.filter((message) => inboxOf(message)?.addStored(message))
       for (const [name, update] of Object.entries(coverage)) {
         inboxes.get(name)?.cover(update)
       }

@@ -26,6 +26,7 @@ export {
   type ResumeNode,
   type ResumeOptions
 } from './options.ts'
+export type { ReceiverState } from './received-topic.ts'
 export {
   createReceiver,
   type Receiver,

@@ -1,14 +1,16 @@
 import { ClosedError, InvalidArgumentError } from '../errors.ts'
 import { confirm } from '../filter/confirm.ts'
 import type { FilterClient } from '../filter/filter-client.ts'
-import type { FilterSubscription } from '../filter/options.ts'
 import { assertMethod, assertText } from '../lib/checks.ts'
 import { wallNow } from '../lib/clock.ts'
+import { Listeners } from '../lib/listeners.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { toContentTopics } from '../message/topics.ts'
 import type { StoreClient } from '../store/store-client.ts'
 import { createFollower } from './follower.ts'
-import { Inbox, toArchive } from './inbox.ts'
+import { toArchive } from './inbox.ts'
 import { type ResumeNode, type ResumeOptions, toSettings } from './options.ts'
+import { OFFLINE, ReceivedTopic, type ReceiverState } from './received-topic.ts'
 import { toScopeName } from './scope.ts'
 import { withoutHistory } from './without-history.ts'
 
@@ -30,10 +32,11 @@ export interface Receiver {
   /**
    * Calls a listener with each message of a topic that is published from now on. Missed messages come late, and not always in order.
    *
+   * @param topic - without `pubsubTopic`, that is derived from `contentTopic` once a node answers
    * @throws {@link InvalidArgumentError}, {@link ClosedError}
    */
   subscribe(
-    topic: { readonly contentTopic: string; readonly pubsubTopic: string },
+    topic: { readonly contentTopic: string; readonly pubsubTopic?: string | undefined },
     onMessage: (message: StoredMessage) => void
   ): ReceiverSubscription
   /** Ends all subscriptions. Can be called again. */
@@ -42,17 +45,14 @@ export interface Receiver {
 
 /** A subscription of a {@link Receiver}. */
 export interface ReceiverSubscription {
+  /** The current state. Immutable: each change creates a new object. */
+  readonly state: ReceiverState
+  /** Calls a listener when {@link ReceiverSubscription.state} has changed, until the subscription ends; returns a function that removes it. */
+  onStateChange(listener: (state: ReceiverState) => void): () => void
   /** Waits for running attempts to subscribe or to change nodes, and tells whether a node pushes the topic. If none does, the store is polled meanwhile. */
   isLive(): Promise<boolean>
   /** Ends the subscription. No message is delivered afterwards. */
   close(): void
-}
-
-type Topic = Inbox & {
-  readonly contentTopic: string
-  readonly pubsubTopic: string
-  readonly maxMessages: number
-  attempt?: Promise<FilterSubscription>
 }
 
 /**
@@ -64,7 +64,8 @@ type Topic = Inbox & {
  * @example
  * ```ts
  * const receiver = createReceiver({ node, store: new StoreClient(node), filter: new FilterClient(node) })
- * receiver.subscribe({ contentTopic: '/chat/1/lobby/proto', pubsubTopic: '/waku/2/rs/1/7' }, render)
+ * const subscription = receiver.subscribe({ contentTopic: '/chat/1/lobby/proto' }, render)
+ * subscription.onStateChange(({ status, error }) => show(status, error))
  * ```
  */
 export function createReceiver(
@@ -73,31 +74,62 @@ export function createReceiver(
 ): Receiver {
   assertMethod('components.store', components?.store, 'queryPages')
   assertMethod('components.filter', components.filter, 'subscribe')
-  const { clock = wallNow } = options
-  const topics = new Map<string, Topic>()
+  toSettings({ ...components, archive: toArchive(new Map()) }, options) // Checks them.
   const closing = new AbortController()
-  const archive = toArchive(topics)
-  toSettings({ ...components, archive }, options) // Checks them.
+  // A follower fetches a message only once, and a topic may be subscribed to both with and without its pubsub topic.
+  const named = startReceiving(components, options, closing.signal)
+  const derived = startReceiving(components, options, closing.signal)
+
+  return {
+    subscribe(wanted, onMessage) {
+      closing.signal.throwIfAborted()
+      const { contentTopic, pubsubTopic } = wanted ?? {}
+      if (pubsubTopic !== undefined) {
+        assertText('pubsubTopic', pubsubTopic)
+      }
+      toContentTopics([contentTopic], pubsubTopic, 'contentTopic') // Checks it.
+      if (typeof onMessage !== 'function') {
+        throw new InvalidArgumentError('onMessage', 'must be a function')
+      }
+      return (pubsubTopic === undefined ? derived : named)({ contentTopic, pubsubTopic }, onMessage)
+    },
+    close: () => closing.abort(new ClosedError('the receiver'))
+  }
+}
+
+/** Runs a follower until the signal is aborted. Returns a function that subscribes, and does not check its arguments. */
+function startReceiving(
+  { node, store, filter }: ReceiverComponents,
+  options: ReceiverOptions,
+  signal: AbortSignal
+): Receiver['subscribe'] {
+  const { clock = wallNow } = options
+  const topics = new Map<string, ReceivedTopic>()
   const follower = createFollower(
     {
-      node: components.node,
-      archive,
-      store: withoutHistory(components.store, topics, clock),
-      filter: withDelivery(components.filter, topics)
+      node,
+      archive: toArchive(topics),
+      store: withoutHistory(store, topics, clock),
+      filter: {
+        subscribe: (criteria, ...rest) =>
+          topics
+            .get(toScopeName(criteria.contentTopics, criteria.pubsubTopic))
+            ?.subscribe(filter, criteria, ...rest) ?? Promise.reject(new ClosedError('the topic'))
+      }
     },
     {
       ...options,
       windowMs: 1, // Each inbox says where its coverage begins.
-      onChange: () => {
-        for (const topic of topics.values()) {
-          const state = follower.stateOf(topic)
-          topic.knowsHistory ||= state?.completeSince !== undefined
-          topic.skewMs = state?.clockSkewMs ?? 0
-        }
-      }
+      onChange: () => topics.forEach((topic) => topic.setFollowed(follower.stateOf(topic)))
     }
   )
-  follower.run(closing.signal).catch(() => {}) // Only the signal ends it.
+  follower.run(signal).catch(() => {}) // Only the signal ends it.
+  const removeListener = node?.onConnectionChange?.(() => topics.forEach((one) => one.refresh()))
+  signal.addEventListener('abort', () => {
+    removeListener?.()
+    topics.forEach(({ listeners }) => listeners.clear())
+    topics.clear()
+  })
 
   let updating: Promise<void> | undefined
   /** Tells the follower once about all topics that come and go together. */
@@ -109,63 +141,38 @@ export function createReceiver(
     })
   }
 
-  return {
-    subscribe(wanted, onMessage) {
-      closing.signal.throwIfAborted()
-      const { contentTopic, pubsubTopic } = wanted ?? {}
-      assertText('contentTopic', contentTopic)
-      assertText('pubsubTopic', pubsubTopic)
-      if (typeof onMessage !== 'function') {
-        throw new InvalidArgumentError('onMessage', 'must be a function')
+  return (wanted, onMessage) => {
+    const name = toScopeName([wanted.contentTopic], wanted.pubsubTopic)
+    const topic = topics.get(name) ?? new ReceivedTopic(wanted, clock, node)
+    const stateListeners = new Listeners<ReceiverState>()
+    let isClosed = false
+    const isOpen = (): boolean => !isClosed && !signal.aborted
+    const removers = [
+      topic.listeners.add(onMessage),
+      topic.stateListeners.add((state) => stateListeners.emit(state))
+    ]
+    topics.set(name, topic)
+    update()
+    return {
+      get state() {
+        return isOpen() ? topic.state : OFFLINE
+      },
+      onStateChange: (listener) => stateListeners.add((state) => isOpen() && listener(state)),
+      async isLive() {
+        await updating
+        const subscription = await topic.attempt?.catch(() => undefined)
+        return (
+          subscription !== undefined &&
+          (await confirm(subscription, () => node?.connectedPeers?.length)) &&
+          topic.listeners.size > 0 &&
+          subscription.state.missingTopics.length === 0
+        )
+      },
+      close() {
+        isClosed = true
+        removers.forEach((remove) => remove())
+        update()
       }
-      const name = toScopeName([contentTopic], pubsubTopic)
-      const fields = { contentTopic, pubsubTopic, maxMessages: Infinity }
-      const topic: Topic = topics.get(name) ?? Object.assign(new Inbox(clock), fields)
-      const remove = topic.listeners.add(onMessage)
-      topics.set(name, topic)
-      update()
-      return {
-        async isLive() {
-          await updating
-          const subscription = await topic.attempt?.catch(() => undefined)
-          return (
-            subscription !== undefined &&
-            (await confirm(subscription, () => components.node?.connectedPeers?.length)) &&
-            topic.listeners.size > 0 &&
-            subscription.state.missingTopics.length === 0
-          )
-        },
-        close() {
-          remove()
-          update()
-        }
-      }
-    },
-    close() {
-      closing.abort(new ClosedError('the receiver'))
-      topics.forEach(({ listeners }) => listeners.clear())
-      topics.clear()
-    }
-  }
-}
-
-/** Gives each pushed message to its inbox first, because the follower holds back those with odd timestamps. */
-function withDelivery(
-  filter: ReceiverComponents['filter'],
-  topics: ReadonlyMap<string, Topic>
-): ReceiverComponents['filter'] {
-  return {
-    subscribe(criteria, onMessage, options) {
-      const topic = topics.get(toScopeName(criteria.contentTopics, criteria.pubsubTopic))
-      const receive = (message: StoredMessage): void => {
-        topic?.addPushed(message)
-        onMessage(message)
-      }
-      const attempt = filter.subscribe(criteria, receive, options)
-      if (topic !== undefined) {
-        topic.attempt = attempt
-      }
-      return attempt
     }
   }
 }

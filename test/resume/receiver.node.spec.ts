@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { ConnectionError } from 'waku-light/errors'
-import type { FilterState } from 'waku-light/filter'
+import { ConnectionError, NoUsablePeerError, RemoteStatusError } from 'waku-light/errors'
+import type { FilterProgress, FilterState } from 'waku-light/filter'
 import { messageHash, toHex, toPubsubTopic } from 'waku-light/message'
-import { createReceiver, type Receiver } from 'waku-light/resume'
+import { createReceiver, type Receiver, type ReceiverState } from 'waku-light/resume'
 import type { StoredMessage } from 'waku-light/store'
 import { Listeners } from '../../src/lib/listeners.ts'
 import { Inbox } from '../../src/resume/inbox.ts'
@@ -18,12 +18,19 @@ const withHash = (message: ReturnType<typeof messageAt>): StoredMessage => ({
   messageHash: messageHash(pubsubTopic, message)
 })
 
+const forbidden = (): Error =>
+  new RemoteStatusError({ statusCode: 403, statusDesc: 'log in', requestId: '', peerId: 'peer-0' })
+
 describe('a receiver', () => {
   let world: World
   let receiver: Receiver
   let isOnline: boolean
   let pushes: Listeners<StoredMessage>
   let changes: Listeners<FilterState>
+  let progress: Listeners<FilterProgress>
+  /** What the filter client rejects with. */
+  let filterError: Error | undefined
+  const now = () => BigInt(world.time.nowMs) * 1_000_000n
   const pass = (ms: number) => world.time.runUntil(world.time.nowMs + ms)
   const filterState = () =>
     isOnline ? { peerIds: ['peer-0'], missingTopics: [] } : { peerIds: [], missingTopics: [TOPIC] }
@@ -33,6 +40,8 @@ describe('a receiver', () => {
     isOnline = true
     pushes = new Listeners()
     changes = new Listeners()
+    progress = new Listeners()
+    filterError = undefined
     world.onRequest = async () => {
       await world.time.sleep(100)
       if (!isOnline) {
@@ -45,7 +54,11 @@ describe('a receiver', () => {
         store: world.client,
         node: { servicePeers: world.peers },
         filter: {
-          async subscribe({ contentTopics }, onMessage) {
+          async subscribe({ contentTopics }, onMessage, options) {
+            if (filterError !== undefined) {
+              throw filterError
+            }
+            progress.add((event) => options?.onProgress?.(event))
             const remove = pushes.add(
               (message) => contentTopics.includes(message.contentTopic) && onMessage(message)
             )
@@ -212,12 +225,165 @@ describe('a receiver', () => {
     expect(subscribe).to.throw('the receiver')
   })
 
+  it('delivers each message once to subscriptions with and without a pubsub topic', async () => {
+    start()
+    publish('history', -1_000)
+    const named = subscribe()
+    const derived: string[] = []
+    receiver.subscribe({ contentTopic: TOPIC }, ({ payload }) =>
+      derived.push(new TextDecoder().decode(payload))
+    )
+    await pass(2_000)
+    publish('live')
+    setOnline(false)
+    publish('missed', 1)
+    await pass(20_000)
+    setOnline(true)
+    world.send(0, 'not pushed')
+    await pass(5 * MINUTE_MS)
+    const sent = ['live', 'missed', 'not pushed']
+    expect([named.texts, derived]).to.deep.equal([sent, sent])
+  })
+
+  describe('has a state that', () => {
+    const watch = () => receiver.subscribe({ contentTopic: TOPIC }, () => {})
+
+    function flood() {
+      const junk = withHash(messageAt(now(), '', TOPIC))
+      for (let index = 0; index <= 20_000; index++) {
+        pushes.emit({ ...junk, messageHash: new Uint8Array(Uint32Array.of(index).buffer) })
+      }
+    }
+
+    beforeEach(() => start())
+
+    it('says why nothing arrives, until that is over', async () => {
+      const subscription = watch()
+      const states: ReceiverState[] = []
+      subscription.onStateChange((state) => states.push(state))
+      expect(subscription.state).to.deep.equal({ status: 'offline', error: undefined, gaps: [] })
+      await pass(5 * MINUTE_MS)
+      expect(states).to.deep.equal([{ status: 'live', error: undefined, gaps: [] }])
+      expect(subscription.state).to.equal(states[0])
+      const error = new ConnectionError('no pong')
+      progress.emit({ type: 'filter:node-failed', detail: { peerId: 'peer-0', error } })
+      setOnline(false)
+      await pass(10_000)
+      expect(subscription.state.status).to.equal('offline')
+      expect(subscription.state.error).to.include({ code: 'ERR_NO_USABLE_PEER' })
+      expect(subscription.state.error?.message).to.include('no pong').and.include('offline')
+      setOnline(true)
+      await pass(2 * MINUTE_MS)
+      expect(subscription.state).to.deep.equal(states[0])
+    })
+
+    it('says why it polls, and that all nodes forbid the topic', async () => {
+      filterError = new NoUsablePeerError([{ peerId: 'peer-0', error: forbidden() }])
+      const subscription = watch()
+      await pass(1_000)
+      expect(subscription.state).to.nested.include({ status: 'polling', 'error.statusCode': 403 })
+      world.onRequest = () => Promise.reject(forbidden())
+      await pass(10_000)
+      expect(subscription.state).to.nested.include({ status: 'offline', 'error.statusCode': 403 })
+      filterError = undefined
+      world.onRequest = () => {}
+      await pass(7 * MINUTE_MS)
+      expect(subscription.state).to.include({ status: 'live', error: undefined })
+    })
+
+    it('does not blame an outage on a store that forbids the topic', async () => {
+      world.onRequest = () => Promise.reject(forbidden())
+      const subscription = watch()
+      await pass(1_000)
+      setOnline(false)
+      await pass(0)
+      expect(subscription.state).to.include({ status: 'offline', error: undefined })
+      const error = new ConnectionError('no pong')
+      progress.emit({ type: 'filter:node-failed', detail: { peerId: 'peer-0', error } })
+      expect(subscription.state.error?.message).to.include('no pong').and.include('log in')
+    })
+
+    it('takes only the refusals of its own topic', async () => {
+      const [own, other] = [watch(), receiver.subscribe({ contentTopic: '/app/22/b/c' }, () => {})]
+      await pass(1_000)
+      const detail = { peerId: 'peer-0', contentTopics: [TOPIC], error: forbidden() }
+      setOnline(false)
+      world.onRequest = () => {}
+      progress.emit({ type: 'filter:refused', detail })
+      await pass(1_000)
+      expect([own.state.error, other.state.error]).to.deep.equal([detail.error, undefined])
+    })
+
+    it('is live while the store is silent', async () => {
+      world.onRequest = () => world.time.sleep(5_000)
+      const subscription = watch()
+      await pass(1_000)
+      expect(subscription.state).to.include({ status: 'live', error: undefined })
+    })
+
+    it('lists the times without a subscription while no store answers', async () => {
+      setOnline(false)
+      world.onRequest = () => Promise.reject(forbidden())
+      const from = now()
+      const subscription = watch()
+      await pass(MINUTE_MS)
+      setOnline(true)
+      const to = now()
+      await pass(1_000)
+      expect(subscription.state).to.nested.include({ status: 'live', 'error.statusCode': 403 })
+      expect(subscription.state.gaps).to.deep.equal([{ from, to }])
+      world.onRequest = () => {}
+      await pass(7 * MINUTE_MS)
+      expect(subscription.state).to.deep.equal({ status: 'live', error: undefined, gaps: [] })
+    })
+
+    it('keeps a gap where it has given up missed messages', async () => {
+      publish('history', -5 * MINUTE_MS)
+      const texts: string[] = []
+      const subscription = receiver.subscribe({ contentTopic: TOPIC }, ({ payload }) =>
+        texts.push(new TextDecoder().decode(payload))
+      )
+      await pass(2.5 * MINUTE_MS)
+      const missedAt = now()
+      world.send(0, 'missed')
+      await pass(1_000)
+      flood()
+      await pass(5 * MINUTE_MS)
+      publish('later')
+      await pass(5 * MINUTE_MS)
+      expect(texts).to.not.include('missed')
+      const { gaps } = subscription.state
+      expect(gaps.map(({ from, to }) => from <= missedAt && missedAt < to)).to.deep.equal([true])
+    })
+
+    it('is offline and silent after closing', async () => {
+      const [first, second] = [watch(), watch()]
+      await pass(1_000)
+      const states: ReceiverState[] = []
+      first.onStateChange((state) => states.push(state))
+      first.close()
+      expect([first.state.status, second.state.status]).to.deep.equal(['offline', 'live'])
+      setOnline(false)
+      await pass(10_000)
+      setOnline(true)
+      await pass(MINUTE_MS)
+      second.onStateChange((state) => states.push(state))
+      receiver.close()
+      await pass(1_000)
+      expect([second.state.status, states]).to.deep.equal(['offline', []])
+    })
+  })
+
   it('names a wrong argument', () => {
     start()
     expect(() => receiver.subscribe(TOPIC as never, () => {})).to.throw('contentTopic')
-    expect(() => receiver.subscribe({ contentTopic: TOPIC } as never, () => {})).to.throw(
+    expect(() => receiver.subscribe({ contentTopic: TOPIC, pubsubTopic: '' }, () => {})).to.throw(
       'pubsubTopic'
     )
+    expect(() => receiver.subscribe({ contentTopic: 'lobby' }, () => {}))
+      .to.throw('contentTopic must have the form')
+      .with.property('code', 'ERR_INVALID_ARGUMENT')
+    receiver.subscribe({ contentTopic: 'lobby', pubsubTopic }, () => {})
     expect(() => createReceiver({} as never)).to.throw('components.store')
   })
 
@@ -265,6 +431,23 @@ describe('an inbox', () => {
     messages.forEach((message) => inbox.addStored(message))
     expect(count).to.equal(45_000)
     expect(inbox.keys.size).to.be.at.most(20_000)
+  })
+
+  it('has lost nothing if it forgets only what was compared', () => {
+    const inbox = new Inbox(() => START_MS)
+    const from = BigInt(START_MS) * 1_000_000n
+    inbox.cover(() => ({ since: from, compared: [{ from, to: from + 10_000n }], settled: [] }))
+    const junk = withHash(messageAt(from, '', TOPIC))
+    const add = (index: number) =>
+      inbox.addStored({
+        ...junk,
+        timestamp: from + BigInt(index),
+        messageHash: new Uint8Array(Uint32Array.of(index).buffer)
+      })
+    Array.from({ length: 30_000 }, (_, index) => add(index))
+    expect([inbox.floor, inbox.lost]).to.deep.equal([from + 10_000n, []])
+    add(30_000)
+    expect(inbox.lost).to.deep.equal([{ from: from + 10_000n, to: from + 20_000n }])
   })
 
   it('takes a missed message after a flood that store nodes have accepted with future dates', () => {
