@@ -1,9 +1,9 @@
-import { FilterClient, type FilterProgress } from '../filter/index.ts'
-import { wallNow } from '../lib/clock.ts'
+import { hasErrorCode } from '../errors.ts'
+import { FilterClient } from '../filter/index.ts'
 import type { LightNode } from '../node/index.ts'
-import { createReceiver, type ReceiverComponents } from '../resume/index.ts'
+import { createReceiver, type ReceiverState, type ReceiverSubscription } from '../resume/index.ts'
 import { StoreClient, type StoredMessage } from '../store/index.ts'
-import { describeError, isRefusal } from './failures.ts'
+import { describeError } from './failures.ts'
 import type { Terminal } from './terminal.ts'
 
 /** A content topic and its shard. */
@@ -22,7 +22,7 @@ export interface ListenInit {
   onMessage(message: StoredMessage): void
   /** Called when all topics are received for the first time. */
   onListening(): void
-  /** Called if a topic can be received neither from the filter nor from the store: at the start, or because nodes refuse it. */
+  /** Called if a topic can be received neither from the filter nor from the store: at the start, or because all nodes forbid it. */
   onFailure(reason: string): void
 }
 
@@ -35,134 +35,69 @@ export function listen(init: ListenInit): () => boolean {
   const { node, topics, signal } = init
   signal.throwIfAborted()
   const store = new StoreClient(node)
-  const client = new FilterClient(node)
-  const starting = new Set(topics)
-  const watches = new Map(
-    topics.map((topic) => {
-      const onStart = (): void => {
-        if (starting.delete(topic) && starting.size === 0) {
-          init.onListening()
-        }
-      }
-      return [topic.contentTopic, new TopicWatch(init, store, topic, onStart)]
-    })
-  )
-  // A receiver says nothing about its state, so this looks at the subscriptions that it makes.
-  const filter: ReceiverComponents['filter'] = {
-    async subscribe(criteria, onMessage, options) {
-      const watch = watches.get(criteria.contentTopics[0] ?? '')
-      const onProgress = (event: FilterProgress): void => {
-        options?.onProgress?.(event)
-        if (event.type === 'filter:refused') {
-          watch?.refused(event.detail.error)
-        }
-      }
-      try {
-        const subscription = await client.subscribe(criteria, onMessage, { ...options, onProgress })
-        const update = (): void => watch?.setLive(subscription.state.missingTopics.length === 0)
-        subscription.onStateChange(update)
-        update()
-        return subscription
-      } catch (error) {
-        watch?.failed(error)
-        throw error
-      }
+  const receiver = createReceiver({ node, store, filter: new FilterClient(node) })
+  signal.addEventListener('abort', () => receiver.close())
+  let starting = topics.length
+  const onStart = (): void => {
+    if (--starting === 0) {
+      init.onListening()
     }
   }
-  const receiver = createReceiver({ node, store, filter })
-  signal.addEventListener('abort', () => receiver.close())
-  for (const topic of topics) {
-    receiver.subscribe(topic, init.onMessage)
-  }
-  return () => [...watches.values()].every(({ isListening }) => isListening)
+  const watches = topics.map((topic) =>
+    watch(init, topic, receiver.subscribe(topic, init.onMessage), onStart)
+  )
+  return () => watches.every((isListening) => isListening())
 }
 
-/** Knows how the messages of one topic arrive. */
-class TopicWatch {
-  readonly #init: ListenInit
-  readonly #store: StoreClient
-  readonly #topic: Topic
-  readonly #onStart: () => void
-  #state: 'starting' | 'live' | 'interrupted' | 'polling' = 'starting'
-  #isProbing = false
-
-  constructor(init: ListenInit, store: StoreClient, topic: Topic, onStart: () => void) {
-    this.#init = init
-    this.#store = store
-    this.#topic = topic
-    this.#onStart = onStart
-  }
-
-  get isListening(): boolean {
-    return this.#state === 'live' || this.#state === 'polling'
-  }
-
-  setLive(isLive: boolean): void {
-    const { terminal, signal } = this.#init
-    const { contentTopic, pubsubTopic } = this.#topic
-    const before = this.#state
-    if (signal.aborted || isLive === (before === 'live')) {
-      return
+/** Reports the changes of one topic's state. Returns a function that tells whether the topic was received at the last one. */
+function watch(
+  { terminal, signal, onFailure }: ListenInit,
+  { contentTopic, pubsubTopic }: Topic,
+  subscription: ReceiverSubscription,
+  onStart: () => void
+): () => boolean {
+  /** The last state that was reported. */
+  let last: ReceiverState | undefined
+  let hasTried = false
+  const report = (state: ReceiverState): void => {
+    const { status, error } = state
+    const before = last
+    if (signal.aborted || (before === undefined && status !== 'live' && !(hasTried && error))) {
+      return // Still starting.
     }
-    this.#state = isLive ? 'live' : 'interrupted'
-    if (!isLive) {
-      terminal.warn(`no node pushes ${contentTopic} now; trying again`)
-    } else if (before !== 'starting') {
-      terminal.warn(`listening again on ${contentTopic}`)
-    } else {
-      this.#onStart()
+    last = state
+    const reason = error === undefined ? '' : `: ${describeError(error)}`
+    const isForbidden = hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 403
+    if (status === 'offline' && (before === undefined || isForbidden)) {
+      return onFailure(`cannot listen on ${contentTopic}${reason}`)
+    }
+    if (before === undefined) {
+      onStart()
+    }
+    if (status === 'live' && before === undefined) {
       terminal.note(`listening on ${contentTopic} (${pubsubTopic})`)
-      this.#probeStore().catch((error: unknown) => {
-        if (!signal.aborted) {
-          terminal.warn(
-            `messages that are sent during an outage may be missed, because the store cannot be read: ${describeError(error)}`
-          )
-        }
-      })
-    }
-  }
-
-  /** A node has refused the topic. Another one may still push it. */
-  refused(error: Error): void {
-    if (this.#state === 'interrupted' && isRefusal(error)) {
-      this.failed(error)
-    }
-  }
-
-  /** No node pushes the topic. The receiver then polls the store, if that works. */
-  failed(error: unknown): void {
-    const { terminal, signal, onFailure } = this.#init
-    const { contentTopic } = this.#topic
-    const before = this.#state
-    if (signal.aborted || this.#isProbing || before === 'live') {
-      return
-    }
-    this.#isProbing = true
-    const report = (isReadable: boolean, storeError?: unknown): void => {
-      this.#isProbing = false
-      if (signal.aborted || this.#state !== before) {
-        return
+    } else if (status !== before?.status) {
+      const problem =
+        before?.status === 'live' ? `no node pushes ${contentTopic}` : `cannot poll ${contentTopic}`
+      const texts = {
+        live: `listening again on ${contentTopic}`,
+        polling: `listening on ${contentTopic} by polling the store${reason}`,
+        offline: `${problem} now; trying again${reason}`
       }
-      if (isReadable && before !== 'polling') {
-        this.#state = 'polling'
-        this.#onStart()
-        terminal.warn(`listening on ${contentTopic} by polling the store: ${describeError(error)}`)
-      } else if (!isReadable && (before === 'starting' || isRefusal(storeError))) {
-        onFailure(`cannot listen on ${contentTopic}: ${describeError(error)}`)
-      } else if (!isReadable && before === 'polling') {
-        this.#state = 'interrupted'
-        terminal.warn(`cannot poll ${contentTopic} now; trying again: ${describeError(storeError)}`)
-      }
+      terminal.warn(texts[status])
     }
-    this.#probeStore().then(
-      () => report(true),
-      (storeError: unknown) => report(false, storeError)
-    )
+    if (status === 'live' && error && (!before || (before.status === 'live' && !before.error))) {
+      terminal.warn(
+        `messages that are sent during an outage may be missed, because the store cannot be read${reason}`
+      )
+    }
   }
-
-  async #probeStore(): Promise<void> {
-    const { contentTopic, pubsubTopic } = this.#topic
-    const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart: new Date(wallNow()) }
-    await this.#store.last(criteria, 1, { signal: this.#init.signal })
+  subscription.onStateChange(report)
+  // Until the first attempt has ended, another node may still accept the subscription.
+  const onTried = (): void => {
+    hasTried = true
+    report(subscription.state)
   }
+  subscription.isLive().then(onTried, onTried)
+  return () => last !== undefined && last.status !== 'offline'
 }

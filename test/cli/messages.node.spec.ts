@@ -349,6 +349,19 @@ describe('waku-light pub, sub and history', () => {
     await listening.says('cannot poll')
   })
 
+  it('fails if the node forbids polling too', async () => {
+    let statusCode = 200
+    const address = await startAnswering({ statusCode: 403, statusDesc: '' }, () => ({
+      statusCode
+    }))
+    const listening = start(['sub', TOPIC, '-n', address])
+    await listening.says('by polling the store: the node does not allow this')
+    statusCode = 403
+    const { code, stderr } = await listening.ended
+    expect(stderr).to.include(`cannot listen on ${TOPIC}: the node does not allow this`)
+    expect(code).to.equal(1)
+  })
+
   it('misses nothing while the node restarts [slow]', async () => {
     const folder = createFolder()
     const files = { database: join(folder, 'node.sqlite'), keyFile: join(folder, 'node.key') }
