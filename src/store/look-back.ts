@@ -26,7 +26,7 @@ export function lookBack(
   now: () => number
 ): AsyncGenerator<MessagePage> {
   const { recent, ...start } = init.position
-  const pages = begin({ ...init, position: start })
+  const pages = begin(init)
   return (async function* () {
     const window = new LateWindow(init, start, new Map(recent), now)
     let rejected: MessagePage['rejected'] = []

@@ -1,6 +1,7 @@
 import { rawPipe } from 'it-pipe'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { SubQuery } from './criteria.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import { type RequestPosition, toLastDelivered } from './position.ts'
 import type { PageQuery } from './protocol-version.ts'
 import type { FetchedPage, StoreSession } from './session.ts'
@@ -56,15 +57,17 @@ export async function* readRequest(
 
 /** Builds the query for the time range of the criteria, or for the rest of it from `bound` on. */
 function toRange(
-  { criteria, forward, pageLimit, includeData }: WalkInit,
+  { criteria, forward, pageLimit, includeData, position }: WalkInit,
   bound: bigint | undefined
 ): Omit<PageQuery, 'cursor' | keyof SubQuery> {
   const { timeStart, timeEnd } = criteria
+  // A position that looks back makes the node send its recent messages again. One request can fetch several whole pages of them.
+  const extra = Math.min(position.recent?.size ?? 0, STORE_DEFAULTS.pageLimit - pageLimit)
   return {
     timeStart: forward ? (bound ?? timeStart) : timeStart,
     timeEnd: forward || bound === undefined || bound === MAX_TIME ? timeEnd : bound + 1n,
     forward,
-    limit: pageLimit,
+    limit: pageLimit * (1 + Math.trunc(extra / pageLimit)),
     includeData,
     messageHashes: []
   }

@@ -206,7 +206,7 @@ class SerialWalk implements Walk<MessagePage> {
     const { version, peerId } = session
     const { protocol } = version
     this.#position = {
-      ...this.#position,
+      digest: this.#position.digest,
       node: { peerId, protocol, split, requests },
       last: toLastDelivered(messages, version, this.#position.last, forward)
     }

@@ -169,6 +169,17 @@ describe(`a position, if messages reach the node late (seed ${seed}) [long]`, ()
 })
 
 describe('a position that looks back', () => {
+  it('downloads the messages that it remembers in large pages, whatever the page limit', async () => {
+    const world = new World()
+    world.criteria = { contentTopics: contentTopics.slice(0, 1) }
+    for (let index = 200; index > 0; index--) world.arrive(BigInt(index))
+    for (let pages = 1; pages <= 20; pages++) {
+      const requests = await world.readOn({ pageLimit: 10 }, () => false)
+      expect(requests).to.equal(Math.ceil(pages / 10))
+      expect(world.got).to.deep.equal(world.sent.slice(0, pages * 10))
+    }
+  })
+
   it('takes a reader of single pages past an altered message', async () => {
     const world = new World()
     for (let index = 60; index > 0; index--) world.arrive(BigInt(index))
