@@ -15,7 +15,10 @@ export interface ChannelStatus {
   readonly completeSince: Date | undefined
   /** The channel has received every message before this time that a store node had, except in `gaps`. */
   readonly checkedUntil: Date | undefined
-  /** Periods that may lack messages. They are filled in the background, or by `loadOlder` if they have more than can be kept. */
+  /**
+   * Periods that may lack messages. They are filled in the background, or by `loadOlder` if they have more than can be kept, or lie
+   * between an old unsent message and the newest page.
+   */
   readonly gaps: readonly { readonly from: Date; readonly to: Date }[]
   /**
    * How far the clock of this computer is ahead (negative: behind), if it is off by seconds. The times of your messages are corrected.
@@ -32,7 +35,7 @@ export interface ChannelStatus {
   readonly undecodable: number
   /**
    * What is wrong with the storage or the connection, or why none of the messages from other users could be decoded. It is cleared when
-   * the problem is over.
+   * the problem is over. A {@link NotStoredError} says that failed messages were dropped; see {@link Channel.flush}.
    */
   readonly error: Error | undefined
 }
@@ -98,11 +101,12 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   /** Calls a listener with each ephemeral message, your own too. Returns a function that removes it. Works without `this`. */
   readonly onEphemeral: (listener: (message: EphemeralMessage<T>) => void) => () => void
   /**
-   * Sends a message, as soon as there is a connection. Encodes it at once. While a consumer's handler runs, waits if the outbox is full.
+   * Sends a message, as soon as there is a connection. Encodes it at once. If the outbox is full, waits for room while messages leave
+   * it, or while a consumer's handler runs.
    *
    * @returns the id of the message, once it is stored in this browser and in `messages`; if it is ephemeral, once it is published
    * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError}, {@link StorageFullError},
-   * {@link StorageError} or {@link ClosedError}. In all these cases, nothing is sent
+   * {@link StorageError} or {@link ClosedError}. In all these cases nothing is sent, unless the message is ephemeral
    * @throws {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral message within five seconds
    */
   send(data: T, options?: SendOptions): Promise<string>
@@ -132,7 +136,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    * Waits until a store node has every message that was sent so far. Giving up the wait does not stop the sending.
    *
    * @throws {@link NotStoredError} with the ids of the messages that are not stored in time. Messages that are `failed` or `unknown`
-   * cause this error too, until you retry them
+   * cause this error too, until you retry or cancel them. So do those that the storage had to drop, until a call has nothing else to report
    */
   flush(options?: WaitOptions): Promise<void>
   /**

@@ -3,6 +3,7 @@ import { cutCoverage } from '../archive/input.ts'
 import { ProtocolViolationError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { earlier, later } from '../lib/ranges.ts'
+import { fromMilliseconds } from '../lib/time.ts'
 import { isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { type StoreContext, toQuery } from './context.ts'
@@ -19,6 +20,8 @@ const MAX_LOOKUPS = 3
 const MAX_UNDELIVERED = 1_000
 /** A quiet topic keeps listing its last minute if that has at most this many messages, so that a late one is found at once. */
 const MAX_RELISTED = 10
+/** The minute that a comparison leaves open allows for a listing of this length. */
+const USUAL_LISTING_MS = 5_000
 /** Ranges share a request if their starts and their ends are this close: half an hour. */
 const SIMILAR = 1_800_000_000_000n
 
@@ -59,9 +62,13 @@ export async function compareTails(
   absent: readonly Part[],
   request: NodeRequest
 ): Promise<readonly ListedKey[]> {
-  const { archive, time, updater } = context
+  const { archive, time, updater, settings } = context
   const { propagated, quietSince } = time
+  const [startMs, monotonicMs] = [settings.clock(), settings.monotonicNow()]
   const listed = await compare(context, tails, request)
+  // The first page is older than the newest message by this much. The monotonic clock stops while the computer sleeps.
+  const tookMs = Math.max(settings.clock() - startMs, settings.monotonicNow() - monotonicMs)
+  const delay = fromMilliseconds(Math.max(0, tookMs - USUAL_LISTING_MS))
   // The node lists only hashes, so read their timestamps from the archive.
   const keys: ListedKey[] = []
   for (const { scope, from } of listed.size > 0 ? tails : []) {
@@ -76,7 +83,7 @@ export async function compareTails(
       }
     }
   }
-  const to = later(listed.size > MAX_RELISTED ? quietSince : propagated, time.observe(keys))
+  const to = later(listed.size > MAX_RELISTED ? quietSince : propagated, time.observe(keys) - delay)
   for (const { scope, from } of absent) {
     scope.noteAbsence(from, request.peerId)
   }

@@ -15,7 +15,7 @@ const contentTopic = '/app/1/chat/proto'
  * Plays bursts and silences for a poller whose clock jumps, whose computer sleeps, and whose page is reloaded. Timestamps are as far
  * off as store nodes allow. A message that reaches them in time must be found within a minute, not only when its time is final.
  */
-async function simulate(seed: number): Promise<string[]> {
+async function simulate(seed: number, stopsTimers = false): Promise<string[]> {
   const random = new Random(seed)
   const time = new FakeClock({ startMs: 1_700_000_000_000 })
   const nodes = new Nodes(time, random)
@@ -77,7 +77,11 @@ async function simulate(seed: number): Promise<string[]> {
       () => (follower = start()),
       () => (clockMs = random.pick([0, -MINUTE, 30 * SECOND, 24 * HOUR])),
       () => {
-        time.jump(30 * SECOND)
+        if (stopsTimers) {
+          time.nowMs += 30 * SECOND
+        } else {
+          time.jump(30 * SECOND)
+        }
         sleptMs += 30 * SECOND
       }
     ])()
@@ -112,5 +116,9 @@ describe(`bursts and silences in simulated time (seed ${seed})`, () => {
     for (let next = seed; next < seed + (isLong ? 50 : 5); next++) {
       expect(await simulate(next), `FC_SEED=${next}`).to.deep.equal([])
     }
+  })
+
+  it('claims no more for a listing during which the computer has slept', async () => {
+    expect(await simulate(25, true)).to.deep.equal([])
   })
 })
