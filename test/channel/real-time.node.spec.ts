@@ -79,7 +79,7 @@ describe('a channel at a real node', () => {
     it(`lets messages leave while a loop sends, ${file ? 'on SQLite' : 'in memory'}`, async () => {
       const chat = await open({ storage: file && sqliteStorage(files.at(file)), ordered: false })
       // The loop fails at the limit of the outbox if it starves the connection.
-      for (let count = 0; (await server.messageCount()) === 0; count++) {
+      for (let count = 0; server.messageCount() === 0; count++) {
         expect(count).to.be.below(1_000)
         await chat.send(`text ${count}`)
       }
