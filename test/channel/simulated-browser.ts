@@ -3,7 +3,7 @@ import { ClosedError, StorageFullError } from 'waku-light/errors'
 import { memoryStorage, type OutboxStorage } from 'waku-light/outbox'
 import type { ArrivalEvent, ChannelArchive } from '../../src/archive/channel-archive.ts'
 import { createMemoryChannelArchive } from '../../src/archive/memory-channel-archive.ts'
-import type { Sessions } from '../../src/channel/session/session.ts'
+import { createDeletedError, type Sessions } from '../../src/channel/session/session.ts'
 import type { ChannelStorage } from '../../src/channel/session/stores.ts'
 import type { TabLocks } from '../../src/lib/locks.ts'
 import { replayId } from '../../src/message/identity.ts'
@@ -25,10 +25,12 @@ export class Browser {
   isOffline = false
   /** The archive takes no more messages. */
   isFull = false
+  /** How store nodes treat its queries. */
+  storeAccess: 'open' | 'silent' | 'forbidden' = 'open'
   /** How long the archive takes for each call. */
   archiveMs = 0
-  readonly archive = createMemoryChannelArchive({ identify: replayId })
-  readonly outbox = memoryStorage()
+  archive = createMemoryChannelArchive({ identify: replayId })
+  outbox = memoryStorage()
   readonly locks = new LockManager()
   readonly channels = new Set<FakeBroadcastChannel>()
   readonly tabs = new Set<Tab>()
@@ -45,6 +47,12 @@ export class Browser {
     const tab = new Tab(this, crashAfter)
     this.tabs.add(tab)
     return tab
+  }
+
+  /** Deletes the databases. Tabs that have them open can no longer use them. */
+  wipe(): void {
+    this.archive = createMemoryChannelArchive({ identify: replayId })
+    this.outbox = memoryStorage()
   }
 }
 
@@ -63,6 +71,7 @@ export class Tab {
   tasksLeft: number
   #isFrozen = false
   readonly #waiting: (() => void)[] = []
+  readonly #planned: { readonly afterTask: number; readonly code: () => void }[] = []
 
   constructor(browser: Browser, crashAfter: number) {
     this.browser = browser
@@ -85,9 +94,18 @@ export class Tab {
     } else if (!this.isDead && this.tasksLeft-- <= 0) {
       this.crash()
     } else if (!this.isDead) {
+      const index = this.#planned.findIndex(({ afterTask }) => afterTask <= this.tasks)
+      if (index >= 0) {
+        this.#planned.splice(index, 1).forEach(({ code }) => this.run(code))
+      }
       this.tasks++
       this.run(task)
     }
+  }
+
+  /** Runs a function when this many more tasks have run, just before the next one. */
+  afterTasks(count: number, code: () => void): void {
+    this.#planned.push({ afterTask: this.tasks + count, code })
   }
 
   /** Starts an operation outside of the tab, which gets the result in a task of its own. */
@@ -129,6 +147,9 @@ export class Tab {
     const wait = async <T>(operation: () => Promise<T>): Promise<T> => {
       if (isClosed) {
         throw new ClosedError('the archive')
+      }
+      if (archive !== this.browser.archive) {
+        throw createDeletedError()
       }
       if (this.browser.archiveMs > 0) {
         await this.wait(() => this.browser.time.sleep(this.browser.archiveMs))
@@ -204,14 +225,18 @@ export class Tab {
 
   #openOutbox(): OutboxStorage {
     const { outbox } = this.browser
+    const wait = <T>(operation: () => Promise<T>): Promise<T> =>
+      this.wait(() =>
+        outbox === this.browser.outbox ? operation() : Promise.reject(createDeletedError())
+      )
     return {
       ...outbox,
-      add: (...args) => this.wait(() => outbox.add(...args)),
-      put: (...args) => this.wait(() => outbox.put(...args)),
-      entries: () => this.wait(() => outbox.entries()),
-      entry: (id) => this.wait(() => outbox.entry(id)),
-      message: (id) => this.wait(() => outbox.message(id)),
-      remove: (ids) => this.wait(() => outbox.remove(ids)),
+      add: (...args) => wait(() => outbox.add(...args)),
+      put: (...args) => wait(() => outbox.put(...args)),
+      entries: () => wait(() => outbox.entries()),
+      entry: (id) => wait(() => outbox.entry(id)),
+      message: (id) => wait(() => outbox.message(id)),
+      remove: (ids) => wait(() => outbox.remove(ids)),
       close: async () => {}
     }
   }

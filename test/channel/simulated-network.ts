@@ -6,9 +6,11 @@ import type { ConnectionChange, LightNode } from 'waku-light/node'
 import {
   decodeFilterSubscribeRequest,
   decodeLightPushRequest,
+  decodeStoreQueryRequest,
   decodeWakuMessage,
   encodeFilterSubscribeResponse,
   encodeLightPushResponse,
+  encodeStoreQueryResponse,
   FILTER_PUSH_PROTOCOL,
   FILTER_SUBSCRIBE_PROTOCOL,
   LIGHT_PUSH_3_PROTOCOL,
@@ -20,7 +22,7 @@ import type { Random } from '../fuzz/random.ts'
 import { Archive } from '../helpers/archive.ts'
 import type { FakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'
-import type { Tab } from './simulated-browser.ts'
+import type { Browser, Tab } from './simulated-browser.ts'
 
 /** Store nodes keep a message if its time differs from their clock by at most this. */
 const MAX_SKEW_MS = 20_000
@@ -35,6 +37,14 @@ export class ServiceNode {
   readonly archive = new Archive({ maxPage: 7 })
   protocols: readonly string[] = SERVICES
   downUntilMs = 0
+  /** Until then, it answers each push with 403. */
+  refusesUntilMs = 0
+  /** Until then, it relays messages and does not store them. */
+  forgetsUntilMs = 0
+  /** If this is in the future, it gets what it misses only then. */
+  healsAtMs = 0
+  /** When it stored each message. */
+  readonly storedAtMs = new Map<WakuMessage, number>()
   /** How many pushes it takes in a second. */
   maxPushes = Infinity
   /** When it took the pushes of the last second. */
@@ -60,6 +70,8 @@ export class Network {
   readonly nodes: readonly ServiceNode[]
   /** By payload. */
   readonly fates = new Map<string, Fate>()
+  /** The payloads that a node has got in a push, even if it has refused them. */
+  readonly offered = new Set<string>()
   /** What has been relayed, in order. */
   readonly published: WakuMessage[] = []
   /** How often something goes wrong, from 0 to 1. */
@@ -121,12 +133,19 @@ export class Network {
       const delayMs = random.int(1_500)
       const isMissed = random.chance(this.faultRate) || !this.isUp(node)
       const isKept =
-        isTimely && !message.ephemeral && node.protocols.includes(STORE_QUERY_3_PROTOCOL)
-      if (isKept && !(isMissed && random.chance(0.3))) {
-        this.time.after(isMissed ? random.int(this.#healingMs) : delayMs, () => {
-          node.archive.add(message, pubsubTopic)
-          fate.isStored = true
-        })
+        isTimely &&
+        !message.ephemeral &&
+        node.protocols.includes(STORE_QUERY_3_PROTOCOL) &&
+        node.forgetsUntilMs <= this.time.nowMs
+      const store = (): void => {
+        node.archive.add(message, pubsubTopic)
+        node.storedAtMs.set(message, this.time.nowMs)
+        fate.isStored = true
+      }
+      if (isKept && isMissed && node.healsAtMs > this.time.nowMs) {
+        this.time.after(node.healsAtMs - this.time.nowMs, store)
+      } else if (isKept && !(isMissed && random.chance(0.3))) {
+        this.time.after(isMissed ? random.int(this.#healingMs) : delayMs, store)
       }
       if (!isMissed) {
         this.time.after(delayMs, () => this.#push(node, message, pubsubTopic))
@@ -167,7 +186,8 @@ export class Network {
       ? random.pick(['request', 'answer', 'late', 'refusal'])
       : ''
     await wait(fault === 'late' ? random.int(40_000) : 20 + random.int(200))
-    if (fault === 'request' || link.isOffline || !this.isUp(node)) {
+    const isIgnored = protocol === STORE_QUERY_3_PROTOCOL && link.storeAccess === 'silent'
+    if (fault === 'request' || isIgnored || link.isOffline || !this.isUp(node)) {
       throw new ConnectionError('the connection was lost')
     }
     const answer = this.#answer(node, link, { protocol, bytes }, fault === 'refusal')
@@ -185,6 +205,10 @@ export class Network {
   ): Uint8Array {
     if (protocol === LIGHT_PUSH_3_PROTOCOL) {
       const { requestId, pubsubTopic, message } = decodeLightPushRequest(bytes)
+      this.offered.add(decoder.decode(decodeWakuMessage(message).payload))
+      if (node.refusesUntilMs > this.time.nowMs) {
+        return encodeLightPushResponse({ requestId, statusCode: 403 })
+      }
       node.pushedAtMs = node.pushedAtMs.filter((ms) => ms > this.time.nowMs - 1_000)
       if (node.pushedAtMs.length >= node.maxPushes) {
         return encodeLightPushResponse({ requestId, statusCode: 429 })
@@ -207,6 +231,10 @@ export class Network {
       const statusCode = isRefused ? 503 : type === 'ping' && !isKnown ? 404 : 200
       return encodeFilterSubscribeResponse({ requestId, statusCode })
     }
+    if (link.storeAccess === 'forbidden') {
+      const { requestId } = decodeStoreQueryRequest(bytes, 1_000)
+      return encodeStoreQueryResponse({ requestId, statusCode: 403, messages: [] })
+    }
     return node.archive.answer(protocol, bytes)
   }
 }
@@ -225,6 +253,10 @@ export class Link {
 
   get isOffline(): boolean {
     return this.#isClosed || this.#tab.isDead || this.#tab.browser.isOffline
+  }
+
+  get storeAccess(): Browser['storeAccess'] {
+    return this.#tab.browser.storeAccess
   }
 
   /** Connects a tab. */

@@ -1,0 +1,185 @@
+import { type Channel, openChannel, text } from 'waku-light/channel'
+import { ConnectionError, hasErrorCode } from 'waku-light/errors'
+import type { ChannelArchive } from '../../../src/archive/channel-archive.ts'
+import { createDeletedError } from '../../../src/channel/session/session.ts'
+import { type TabEvent, toScope } from '../../../src/channel/tabs/tab-messages.ts'
+import type { OutboxStorage } from '../../../src/outbox/storage.ts'
+import { Browser, type Tab } from '../simulated-browser.ts'
+import { Link } from '../simulated-network.ts'
+import { MINUTE, SECOND, TOPIC } from '../simulated-world.ts'
+import { type Room, toText } from './room.ts'
+
+/** A storage, from its creation until it is deleted. */
+export class Account {
+  readonly archive: ChannelArchive
+  readonly outbox: OutboxStorage
+  /** The texts that the archive has ever had. */
+  readonly received = new Set<string>()
+  isDeleted = false
+  /** When a channel first showed that a store node had answered. */
+  firstCheckMs: number | undefined
+
+  constructor({ archive, outbox }: Browser) {
+    this.archive = archive
+    this.outbox = outbox
+    archive.onArrival((_topic, _receipts, messages = []) => {
+      messages.forEach((message) => this.received.add(toText(message)))
+    })
+  }
+}
+
+/** A channel in a tab. */
+export interface Visit {
+  readonly user: User
+  readonly account: Account
+  readonly tab: Tab
+  readonly channel: Channel<string>
+  isClosed: boolean
+}
+
+/** Somebody who opens and closes the room in one browser, and logs out. */
+export class User {
+  readonly name: string
+  readonly browser: Browser
+  account: Account
+  /** When she last opened the room while no tab of hers was there. */
+  arrivedAtMs = 0
+  /** The last time at which she was away, or could not ask a store node or save its answer. */
+  hinderedAtMs = 0
+  /** The last time at which the store nodes ignored or refused her. */
+  shutOutAtMs = 0
+  /** Called with each channel of the room, as code of its tab. */
+  onOpen: (visit: Visit) => void = () => {}
+  readonly #room: Room
+  #visits: Visit[] = []
+  #opening = 0
+
+  constructor(name: string, room: Room) {
+    this.name = name
+    this.#room = room
+    this.browser = new Browser(name, room.time)
+    this.account = new Account(this.browser)
+  }
+
+  /** Her open channels. */
+  get visits(): readonly Visit[] {
+    this.#visits = this.#visits.filter(
+      ({ isClosed, tab, account }) => !isClosed && !tab.isDead && !account.isDeleted
+    )
+    return this.#visits
+  }
+
+  /** Opens the room, unless it is open. */
+  arrive(tab?: Tab): void {
+    if (this.visits.length + this.#opening === 0) {
+      this.open(tab)
+    }
+  }
+
+  open(tab?: Tab): void {
+    const room = this.#room
+    if (this.browser.tabs.size === 0) {
+      this.arrivedAtMs = room.time.nowMs
+    }
+    if (this.visits.length === 0) {
+      this.hinderedAtMs = room.time.nowMs
+    }
+    if (this.account.firstCheckMs === undefined && room.posts.length > room.limits.firstCount) {
+      room.reached.add('firstCount')
+    }
+    room.note(`${this.name} opens the room in ${tab ? 'the same' : 'a new'} tab`)
+    const { account } = this
+    const place = tab ?? this.browser.openTab()
+    this.#opening++
+    this.#openTopic(place, TOPIC, (channel) => {
+      this.#opening--
+      if (channel !== undefined) {
+        const visit = { user: this, account, tab: place, channel, isClosed: false }
+        this.#visits.push(visit)
+        place.run(() => this.onOpen(visit))
+      }
+    })
+  }
+
+  /** Opens another topic, which keeps the session of a tab open when the room is closed. */
+  keepSession({ tab }: Visit): void {
+    this.#room.note(`${this.name} opens another topic`)
+    this.#openTopic(tab, '/app/1/other/text', () => {})
+  }
+
+  close(visit: Visit): void {
+    this.#room.note(`${this.name} closes the room`)
+    visit.isClosed = true
+    visit.tab
+      .run(() => visit.channel.close())
+      .catch((error) => this.#room.problem('call', `close: ${String(error)}`))
+  }
+
+  /** Closes all tabs. */
+  leave(): void {
+    this.#room.note(`${this.name} leaves`)
+    this.browser.tabs.forEach((tab) => tab.crash())
+    this.#opening = 0
+  }
+
+  /** Does what `deleteStorage` does. Call it as code of the tab. */
+  async deleteStorage({ tab, account }: Visit): Promise<void> {
+    this.#room.note(`${this.name} deletes her storage`)
+    account.isDeleted = true
+    const tabs = new BroadcastChannel(toScope(this.name))
+    tabs.postMessage({ type: 'delete' } satisfies TabEvent)
+    tabs.close()
+    const session = tab.sessions.get(this.name)
+    session?.ending.abort(createDeletedError())
+    await session?.opening.catch(() => {})
+    await tab.wait(async () => {})
+    this.browser.wipe()
+    this.account = new Account(this.browser)
+  }
+
+  /** Notes whether something keeps her from reading now. */
+  noteHindrances(): void {
+    const { time, network } = this.#room
+    const { isOffline, isFull, storeAccess } = this.browser
+    if (storeAccess !== 'open') {
+      this.shutOutAtMs = time.nowMs
+    }
+    const isDown = network.nodes.some((node) => !network.isUp(node))
+    if (isOffline || isFull || isDown || storeAccess !== 'open' || this.visits.length === 0) {
+      this.hinderedAtMs = time.nowMs
+    }
+  }
+
+  #openTopic(tab: Tab, topic: string, onEnd: (channel?: Channel<string>) => void): void {
+    const { browser, account } = this
+    const room = this.#room
+    const opening = tab.run(() =>
+      openChannel(topic, {
+        codec: text(),
+        storage: this.name,
+        pageSize: room.pageSize,
+        maxMessages: room.maxMessages,
+        connect: async () => {
+          await new Promise((resolve) => setTimeout(resolve, 100))
+          if (browser.isOffline) {
+            throw new ConnectionError('offline')
+          }
+          return Link.connect(tab, room.network)
+        },
+        platform: {
+          sessions: tab.sessions,
+          locks: browser.locks.of(tab),
+          openStorage: tab.openStorage,
+          limits: room.limits,
+          resume: { intervalMs: 2 * MINUTE, pollIntervalMs: 20 * SECOND }
+        }
+      })
+    )
+    opening.then(onEnd, (error) => {
+      if (!(account.isDeleted && hasErrorCode(error, 'ERR_STORAGE', 'ERR_CLOSED'))) {
+        room.problem('call', `${this.name} cannot open ${topic}: ${String(error)}`)
+      }
+      onEnd()
+    })
+  }
+}

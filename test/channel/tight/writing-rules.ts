@@ -1,0 +1,141 @@
+import { hasErrorCode } from 'waku-light/errors'
+import { isFinished } from '../../../src/outbox/entry.ts'
+import type { Room } from './room.ts'
+import type { Account, Visit } from './user.ts'
+
+interface Send {
+  readonly visit: Visit
+  readonly text: string
+  readonly atMs: number
+  /** Set once the call has resolved. */
+  id?: string
+  rejection?: string
+  /** A `flush` has rejected after the outbox had dropped it. */
+  isReported?: boolean
+}
+
+/** Calls `send` and `flush`, and checks what they have promised. */
+export class WritingRules {
+  readonly #room: Room
+  readonly #sends: Send[] = []
+
+  constructor(room: Room) {
+    this.#room = room
+  }
+
+  send(visit: Visit): void {
+    const room = this.#room
+    const { user, tab, channel, account } = visit
+    const send: Send = { visit, text: room.nextText(user.name), atMs: room.time.nowMs }
+    const waiting = this.#countWaiting(account)
+    this.#sends.push(send)
+    room.note(`${user.name} sends ${send.text}`)
+    const onRejected = async (error: unknown): Promise<void> => {
+      send.rejection = String(error)
+      room.note(`${send.text} is rejected: ${send.rejection}`)
+      if (hasErrorCode(error, 'ERR_LIMIT_EXCEEDED')) {
+        room.reached.add('maxEntries')
+        const count = Math.max(await this.#countWaiting(account), await waiting)
+        if (count < room.limits.maxEntries - 1) {
+          room.problem('send-limit', `${send.text} is rejected while only ${count} messages wait`)
+        }
+      } else if (
+        !(hasErrorCode(error, 'ERR_CLOSED') && (visit.isClosed || account.isDeleted)) &&
+        !(hasErrorCode(error, 'ERR_STORAGE') && account.isDeleted)
+      ) {
+        room.problem('call', `send: ${send.rejection}`)
+      }
+    }
+    tab
+      .run(() => channel.send(send.text))
+      .then((id) => {
+        send.id = id
+      }, onRejected)
+      .catch((error) => room.problem('call', String(error)))
+  }
+
+  /** `flush` must not resolve while a message is not stored, unless an earlier call has said that it was dropped. */
+  async flush(visit: Visit): Promise<void> {
+    const room = this.#room
+    const { user, tab, channel, account } = visit
+    const owed = this.#resolved(account)
+    room.note(`${user.name} flushes`)
+    try {
+      await tab.run(() => channel.flush())
+      const lost = owed.filter(({ text, isReported }) => !isReported && !this.#fate(text).isStored)
+      if (lost.length > 0) {
+        room.problem('flush', `it resolves, and no node has ${lost.map(({ text }) => text).join()}`)
+      }
+    } catch (error) {
+      room.note(`the flush of ${user.name} rejects: ${String(error)}`)
+      if (hasErrorCode(error, 'ERR_NOT_STORED')) {
+        for (const send of await this.#dropped(account)) {
+          send.isReported = true
+        }
+      } else if (!visit.isClosed && !account.isDeleted) {
+        room.problem('call', `flush: ${String(error)}`)
+      }
+    }
+  }
+
+  /** Each call has ended, and no node has seen a message whose call was rejected. */
+  checkCalls(): void {
+    const room = this.#room
+    for (const { text, id, rejection, visit } of this.#sends) {
+      if (rejection !== undefined && room.network.offered.has(text)) {
+        room.problem('rejected-but-sent', `${text} reached a node after ${rejection}`)
+      } else if ((id ?? rejection) === undefined && !visit.tab.isDead) {
+        room.problem('call', `the send of ${text} hangs`)
+      }
+    }
+  }
+
+  /** Each message is stored, published where no store could confirm it, or listed with a reason. Otherwise an error says that some were dropped. */
+  async checkOutcomes({ user, account, channel }: Visit): Promise<void> {
+    const room = this.#room
+    const dropped = await this.#dropped(account)
+    if (dropped.length > 0) {
+      room.reached.add('maxFinished')
+    }
+    const saysDropped = hasErrorCode(channel.status.error, 'ERR_NOT_STORED')
+    for (const send of this.#resolved(account)) {
+      const { isAccepted, isStored } = this.#fate(send.text)
+      const listed = channel.messages.find(({ data }) => data === send.text)
+      if (!isStored && dropped.includes(send)) {
+        room.reached.add('maxFinished, of messages that are not stored')
+      }
+      const isAccountedFor =
+        isStored ||
+        (isAccepted && user.shutOutAtMs >= send.atMs) ||
+        listed?.reason !== undefined ||
+        (dropped.includes(send) && (saysDropped || send.isReported))
+      if (!isAccountedFor) {
+        room.problem(
+          'send-forgotten',
+          `${send.text} is ${listed?.status ?? 'not listed'}, without a reason or an error; accepted: ${isAccepted}, dropped: ${dropped.includes(send)}`
+        )
+      }
+    }
+  }
+
+  #fate(text: string): { readonly isAccepted: boolean; readonly isStored: boolean } {
+    return this.#room.network.fates.get(text) ?? { isAccepted: false, isStored: false }
+  }
+
+  #resolved(account: Account): Send[] {
+    return this.#sends.filter(({ visit, id }) => visit.account === account && id !== undefined)
+  }
+
+  /** The messages that the outbox no longer has. */
+  async #dropped(account: Account): Promise<Send[]> {
+    const sends = this.#resolved(account)
+    const ids = new Set<string | undefined>((await account.outbox.entries()).map(({ id }) => id))
+    return sends.filter(({ id }) => !ids.has(id))
+  }
+
+  /** Counts the messages that wait to be published. */
+  async #countWaiting({ outbox }: Account): Promise<number> {
+    const entries = await outbox.entries()
+    return entries.filter((entry) => !isFinished(entry) && entry.state !== 'published').length
+  }
+}
