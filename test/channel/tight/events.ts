@@ -135,11 +135,13 @@ export class Events {
     })
   }
 
+  /** A user writes without a connection. */
   goOffline(user: User): void {
     const ms = this.#room.random.pick([5 * SECOND, 40 * SECOND])
     this.#room.note(`${user.name} is offline for ${ms / SECOND} s`)
     user.browser.isOffline = true
     user.noteHindrances()
+    this.write(user)
     this.#after(ms, () => {
       user.browser.isOffline = false
     })

@@ -117,7 +117,7 @@ class Story {
         plan.push({ atMs: time.nowMs + random.int(durationMs), run: () => run(user) })
       }
     }
-    add(0.8, (user) => events.write(user))
+    add(0.4, (user) => events.write(user))
     add(0.5, (user) => events.spoilPushes(user))
     add(0.5, (user) => events.flush(user))
     add(0.3, (user) => events.loadOlder(user))
@@ -126,7 +126,7 @@ class Story {
     add(0.2, (user) => events.reload(user))
     add(0.15, (user) => user.account.isDeleted || user.open())
     add(0.6, (user) => events.fillDisk(user))
-    add(0.15, (user) => events.goOffline(user))
+    add(0.55, (user) => events.goOffline(user))
     add(0.2, (user) => events.shutOut(user))
     add(0.35, () => events.makeHole())
     add(0.7, () => events.startConsumer(this.#ben))
@@ -161,7 +161,7 @@ class Story {
     const consumers = this.#events.consumers.filter(({ account }) => !account.isDeleted)
     this.#ann.leave()
     for (let ms = 0; ms < SETTLING_MS && !consumers.every((one) => one.isServed); ms += MINUTE) {
-      this.#room.reached.add(`a consumer that is over ${ms < 10 * MINUTE ? 4 : 14} minutes late`)
+      this.#room.reached.add('a consumer that is minutes late')
       await this.#pass(MINUTE)
     }
     consumers.forEach((consumer) => consumer.check())

@@ -3,6 +3,7 @@ import { ConnectionError, hasErrorCode } from 'waku-light/errors'
 import type { ChannelArchive } from '../../../src/archive/channel-archive.ts'
 import { createDeletedError } from '../../../src/channel/session/session.ts'
 import { type TabEvent, toScope } from '../../../src/channel/tabs/tab-messages.ts'
+import { REFUSAL_RETRY_MS } from '../../../src/lib/verdict.ts'
 import type { OutboxStorage } from '../../../src/outbox/storage.ts'
 import { Browser, type Tab } from '../simulated-browser.ts'
 import { Link } from '../simulated-network.ts'
@@ -46,8 +47,8 @@ export class User {
   arrivedAtMs = 0
   /** The last time at which she was away, or could not ask a store node or save its answer. */
   hinderedAtMs = 0
-  /** The last time at which the store nodes ignored or refused her. */
-  shutOutAtMs = 0
+  /** Until when the store nodes ignored her, or she did not ask them because they had refused her. */
+  shutOutUntilMs = 0
   /** Called with each channel of the room, as code of its tab. */
   onOpen: (visit: Visit) => void = () => {}
   readonly #room: Room
@@ -142,7 +143,8 @@ export class User {
     const { time, network } = this.#room
     const { isOffline, isFull, storeAccess } = this.browser
     if (storeAccess !== 'open') {
-      this.shutOutAtMs = time.nowMs
+      const pauseMs = storeAccess === 'forbidden' ? REFUSAL_RETRY_MS : 0
+      this.shutOutUntilMs = Math.max(this.shutOutUntilMs, time.nowMs + pauseMs)
     }
     const isDown = network.nodes.some((node) => !network.isUp(node))
     if (isOffline || isFull || isDown || storeAccess !== 'open' || this.visits.length === 0) {

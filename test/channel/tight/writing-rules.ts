@@ -104,15 +104,18 @@ export class WritingRules {
       if (!isStored && dropped.includes(send)) {
         room.reached.add('maxFinished, of messages that are not stored')
       }
+      // A published message may leave the list and the outbox. `flush` still has to report it.
+      const entry = await account.outbox.entry(send.id ?? '')
+      const hasLeft = entry === undefined || (listed === undefined && entry.reason !== undefined)
       const isAccountedFor =
         isStored ||
-        (isAccepted && user.shutOutAtMs >= send.atMs) ||
+        (isAccepted && (hasLeft || user.shutOutUntilMs >= send.atMs)) ||
         listed?.reason !== undefined ||
         (dropped.includes(send) && (saysDropped || send.isReported))
       if (!isAccountedFor) {
         room.problem(
           'send-forgotten',
-          `${send.text} is ${listed?.status ?? 'not listed'}, without a reason or an error; accepted: ${isAccepted}, dropped: ${dropped.includes(send)}`
+          `${send.text} is ${listed?.status ?? 'not listed'}, without a reason or an error; accepted: ${isAccepted}, dropped: ${dropped.includes(send)}, error: ${channel.status.error?.name}`
         )
       }
     }
