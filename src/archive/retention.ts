@@ -102,7 +102,7 @@ export async function applyRetention(
         step,
         (receipt) => ({
           ...receipt,
-          prunedAtMs,
+          prunedAtMs: wallNow(), // A consumer may have started since the plan was made.
           ...(receipt.isDecoded !== false && isUnsettled(needs, receipt) && { isDropped: true })
         }),
         (coverage, name) => (isCoverageOf(topic, name) ? cutCoverage(coverage, start) : coverage)

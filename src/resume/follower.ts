@@ -46,6 +46,8 @@ export interface FollowerState extends ResumeState {
   readonly skippedUntil?: bigint | undefined
   /** See {@link Scope.keptSince}. */
   readonly keptSince?: bigint | undefined
+  /** See {@link Scope.unverified}. */
+  readonly unverified?: readonly TimeRange[] | undefined
   /** Pushes may have been missed, and asking a store node for them has neither ended nor failed. */
   readonly isCatchingUp?: boolean | undefined
   /** What was read from one node, while the others are asked about it. */
@@ -111,7 +113,7 @@ export function createFollower(
       return
     }
     const { state: shared, scope, wasAbsent, interruptions } = entry.topic
-    const { readSince, completeSince, skippedUntil, keptSince, untried } = scope
+    const { readSince, completeSince, skippedUntil, keptSince, untried, unverified } = scope
     if (shared.error !== undefined && shared.error !== entry.error) {
       entry.error = shared.error
       entry.failedAt = interruptions
@@ -124,7 +126,8 @@ export function createFollower(
       skippedUntil,
       keptSince,
       isCatchingUp,
-      untried
+      untried,
+      unverified
     }
     if (entry.state === undefined || !isSame(state, entry.state)) {
       entry.state = state

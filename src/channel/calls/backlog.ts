@@ -144,7 +144,7 @@ export class Backlog {
       ({ seq }) => seq <= last
     )) {
       const isExcused = isRemoved || (isDecoded === false && prunedAtMs > this.#createdAtMs)
-      const isLost = !isExcused && (seq > removedUntil || prunedAtMs > startedAtMs)
+      const isLost = !isExcused && (seq > removedUntil || prunedAtMs >= startedAtMs)
       missed += Number(isLost) - Number(seq > removedUntil)
     }
     return missed

@@ -194,6 +194,7 @@ async function load<T>(
   const saved = (await archive.getMark(mark)) as Position | undefined
   const fetchSince = fromMilliseconds(now() - RESUME_DEFAULTS.windowMs)
   if (saved === undefined) {
+    const startedAtMs = wallNow()
     let removedUntil = await archive.lastSeq(topic.contentTopic)
     const kept = await selectReceipts(
       archive,
@@ -211,7 +212,7 @@ async function load<T>(
         skipBefore,
         fetchSince,
         removedUntil,
-        startedAtMs: wallNow()
+        startedAtMs
       },
       retries: []
     }

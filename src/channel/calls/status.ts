@@ -1,4 +1,4 @@
-import { addRange, later } from '../../lib/ranges.ts'
+import { addRange } from '../../lib/ranges.ts'
 import { toDate } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
 import { toForgottenError } from '../session/forgotten.ts'
@@ -14,15 +14,15 @@ import type { View } from '../view/view.ts'
 export function toStatus<T>(
   { tabs: { state }, stores, key, decoder }: ChannelContext<T>,
   { list, since }: View<T>,
-  { checked, unread, forgotten, keptSince = 0n }: Feed<T>,
+  { checked, unread, forgotten, holes }: Feed<T>,
   ownError: Error | undefined
 ): ChannelStatus {
   const { status = 'offline', error } = state.topics[key] ?? {}
   const { completeSince, checkedUntil, gaps = [] } = checked ?? {}
   const decodeError =
     decoder.error && list.messages.every(({ isOwn }) => isOwn) ? decoder.error : undefined
-  // An own message that was never stored, or one that the archive has on its own, can be older than all that the list has.
-  const hole = { from: list.firstTime + 1n, to: later(since, keptSince) }
+  const missing = list.size > 1 ? holes.after(list.firstTime, since) : []
+  const loss = forgotten?.isLost ? toForgottenError(forgotten) : undefined
   return {
     connection: status,
     completeSince:
@@ -30,18 +30,13 @@ export function toStatus<T>(
         ? undefined
         : toDate(roundUp(completeSince > since ? completeSince : since)),
     checkedUntil: checkedUntil === undefined ? undefined : toDate(checkedUntil),
-    gaps: (hole.from < hole.to && list.size > 1 ? addRange(gaps, hole) : gaps).map(
-      ({ from, to }) => ({ from: toDate(from), to: toDate(to) })
-    ),
+    gaps: missing
+      .reduce(addRange, gaps)
+      .map(({ from, to }) => ({ from: toDate(from), to: toDate(to) })),
     clockSkewMs: state.clockSkewMs,
     unread: unread.tally.count,
     undecodable: decoder.undecodable.size,
-    error:
-      stores.error ??
-      state.error ??
-      ownError ??
-      error ??
-      (forgotten?.isLost ? toForgottenError(forgotten) : decodeError)
+    error: stores.error ?? loss ?? state.error ?? ownError ?? error ?? decodeError
   }
 }
 

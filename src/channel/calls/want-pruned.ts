@@ -3,7 +3,7 @@ import { mapRanges } from '../../archive/input.ts'
 import { earlier, later, subtractRanges } from '../../lib/ranges.ts'
 import type { SavedCoverage } from '../../resume/scope.ts'
 import type { ChannelContext } from '../context.ts'
-import { loadScope, type Position } from '../session/needs.ts'
+import { allowRefetch, loadScope, type Position } from '../session/needs.ts'
 
 /** Makes a gap of what retention has removed since a time, because a new consumer is owed those messages. */
 export async function wantPruned(
@@ -14,6 +14,7 @@ export async function wantPruned(
   if (saved === undefined || saved.since <= from) {
     return
   }
+  await allowRefetch(archive, topic.contentTopic, { from, to: saved.since })
   const reopen = (coverage: SavedCoverage | undefined): SavedCoverage | undefined => {
     if (coverage === undefined) {
       return undefined

@@ -2,7 +2,7 @@ import { selectReceipts } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
 import { type Need, sizeOf, toSparedBytes } from '../../archive/retention.ts'
 import { wallNow } from '../../lib/clock.ts'
-import { earlier, type TimeRange } from '../../lib/ranges.ts'
+import { earlier, isWithin, type TimeRange } from '../../lib/ranges.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import type { FollowedNeed } from '../../resume/follower.ts'
 import { type Backlog, NO_END, Scope } from '../../resume/scope.ts'
@@ -111,12 +111,7 @@ export class Needs {
     const { contentTopic } = topic
     if (!this.#refetchable.has(contentTopic)) {
       const since = (await loadScope(archive, topic)).saved?.since ?? 0n
-      const dropped = await selectReceipts(
-        archive,
-        contentTopic,
-        (one) => one.isDropped && !one.isRemoved && one.timestamp < since
-      )
-      await archive.updateReceipts(dropped, (receipt) => ({ ...receipt, isDropped: undefined }))
+      await allowRefetch(archive, contentTopic, { from: 0n, to: since })
       this.#refetchable.add(contentTopic)
     }
   }
@@ -176,6 +171,20 @@ export async function loadScope(archive: ChannelArchive, topic: Topic): Promise<
   const scope = new Scope([topic.contentTopic], topic.pubsubTopic)
   scope.saved = await archive.getCoverage(scope.name)
   return scope
+}
+
+/** Lets the messages of a time that retention has dropped be fetched again. */
+export async function allowRefetch(
+  archive: ChannelArchive,
+  contentTopic: string,
+  range: TimeRange
+): Promise<void> {
+  const dropped = await selectReceipts(
+    archive,
+    contentTopic,
+    (one) => one.isDropped && !one.isRemoved && isWithin(range, one.timestamp)
+  )
+  await archive.updateReceipts(dropped, (receipt) => ({ ...receipt, isDropped: undefined }))
 }
 
 function isPosition(need: Need): need is Position {

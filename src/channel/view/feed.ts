@@ -5,7 +5,6 @@ import { readRemovals, removeForGood } from '../../archive/removals.ts'
 import { reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { Listeners } from '../../lib/listeners.ts'
-import { earlier } from '../../lib/ranges.ts'
 import { replayId } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { FollowerState } from '../../resume/follower.ts'
@@ -14,6 +13,7 @@ import { type Forgotten, readForgotten } from '../session/forgotten.ts'
 import type { TabMessage } from '../tabs/tab-messages.ts'
 import { isOnTopic, OVERFLOW, toKey } from '../topics.ts'
 import { toCopy } from './decoder.ts'
+import { Holes } from './holes.ts'
 import { type ChannelMessage, type Copy, fromCopy } from './message-list.ts'
 import { Unread } from './unread.ts'
 import type { View } from './view.ts'
@@ -49,8 +49,7 @@ export class Feed<T> {
   hasOverflowed = false
   /** Own messages that the outbox had to forget. */
   forgotten: Forgotten | undefined
-  /** The earliest {@link FollowerState.keptSince} so far. The list keeps what retention removes later. */
-  keptSince: bigint | undefined
+  readonly holes = new Holes()
   /** See {@link MessageList.removed}. */
   readonly removed: Set<string>
   /** How many ids the topic had lost at the last update. */
@@ -179,6 +178,7 @@ export class Feed<T> {
           this.#applyRemovals().then(() => unread.load(this.arrival, this.#removals))
         ])
       : [this.#fresh.at(-1)?.seq]
+    let isWhole = true
     for (let after = Math.min(this.arrival, unread.tally.until); after < last; ) {
       const arrivals = await readArrivals(
         archive,
@@ -188,7 +188,9 @@ export class Feed<T> {
         this.#fresh
       )
       const mustSave = await this.#view.change(() => this.#addArrivals(arrivals))
-      after = arrivals.at(-1)?.arrival ?? last
+      const end = arrivals.at(-1)?.arrival ?? last
+      isWhole &&= end - after === arrivals.length // Otherwise retention was faster.
+      after = end
       this.arrival = Math.max(this.arrival, after)
       unread.add(after)
       if (mustSave) {
@@ -207,9 +209,8 @@ export class Feed<T> {
         this.forgotten = forgotten
         forgotten?.ids.forEach((id) => this.#view.list.forgetEntry(id))
       }
-      if (isStale && state?.checkedUntil !== undefined) {
-        const { keptSince = 0n } = state
-        this.keptSince = earlier(keptSince, this.keptSince ?? keptSince)
+      if (isStale && state !== undefined) {
+        this.holes.update(state, this.#view.since, isWhole)
       }
     })
     this.#updates.emit()
@@ -305,7 +306,7 @@ export class Feed<T> {
     if (message.type === 'leader') {
       // A new leader counts too: the previous one may have crashed before it reported what it had stored.
       const state = tabs.state.topics[key]
-      const seen = `${tabs.leader} ${state?.completeSince} ${state?.keptSince} ${state?.checkedUntil} ${state?.gaps.map(({ from, to }) => to - from).join()}`
+      const seen = `${tabs.leader} ${state?.completeSince} ${state?.keptSince} ${state?.unverified?.length} ${state?.checkedUntil} ${state?.gaps.map(({ from, to }) => to - from).join()}`
       if (seen !== this.#seen) {
         this.#seen = seen
         this.#updateSoon()

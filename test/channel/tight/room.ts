@@ -26,7 +26,7 @@ export class Room {
   readonly time: FakeClock
   readonly random: Random
   readonly network: Network
-  readonly limits: Limits
+  readonly limits: Required<Limits>
   readonly maxMessages: number
   readonly pageSize: number
   readonly problems: string[] = []
