@@ -107,7 +107,8 @@ describe('the follower', () => {
       expect(takeRequests(), 'first visit').to.be.at.most(60)
       const again = start(topics.toSorted((a, b) => a.contentTopic.localeCompare(b.contentTopic)))
       await pass(10_000)
-      expect(takeRequests(), 'return').to.be.at.most(10)
+      // The only node lists the hashes of the last 65 minutes again, 100 on a page.
+      expect(takeRequests(), 'return').to.be.at.most(agoMs === 0 ? 4 + 1_600 / 100 : 10)
       await pass(MINUTE_MS)
       expect(takeRequests(), 'idle minute').to.equal(4)
       await Promise.all([...topics.map((topic) => again.sync(topic, stop.signal)), pass(1_000)])

@@ -111,7 +111,6 @@ async function run<T>(
     isOnTopic(topic, receipt) &&
     receipt.isDecoded !== false &&
     backlog.isHandled(receipt.seq) &&
-    !isOwedAgain(position, receipt) &&
     !isRefusedBy(receipt, name)
 
   /** Passes an arrival to the handler, unless a copy of it was delivered before. */
@@ -121,7 +120,7 @@ async function run<T>(
     const isWanted =
       isOnTopic(topic, arrival) &&
       copy.timestamp >= position.skipBefore &&
-      !copies.some(wasDelivered)
+      !copies.some((other) => wasDelivered(other) && !isOwedAgain(position, receipt, other))
     const content = isWanted ? await context.decoder.decode(arrival, copy.replayId) : undefined
     signal.throwIfAborted()
     if (content !== undefined && !feed.removed.has(receipt.id)) {

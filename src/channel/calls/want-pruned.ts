@@ -28,9 +28,13 @@ export async function wantPruned(
   tabs.call({ name: 'sync', topic }, signal).catch(() => {}) // Otherwise the next comparison finds the gap.
 }
 
-/** Whether an arrival was removed before a consumer's first call, and its message is fetched again for that consumer. */
-export function isOwedAgain(position: Position, { seq, timestamp, prunedAtMs }: Receipt): boolean {
+/**
+ * Whether a consumer is owed an arrival although it has passed an earlier copy, because that was removed before its first call. A later
+ * replay of an old message does not count.
+ */
+export function isOwedAgain(position: Position, arrival: Receipt, copy: Receipt): boolean {
   const { removedUntil, startedAtMs = -Infinity, fetchSince = 0n, skipBefore } = position
-  const wasGone = seq <= removedUntil && (prunedAtMs ?? Infinity) <= startedAtMs
-  return wasGone && timestamp >= later(fetchSince, skipBefore)
+  const wasGone = copy.seq <= removedUntil && (copy.prunedAtMs ?? Infinity) <= startedAtMs
+  const from = later(arrival.arrivedAtMs <= startedAtMs ? 0n : fetchSince, skipBefore)
+  return wasGone && copy.timestamp >= from
 }
