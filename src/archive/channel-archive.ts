@@ -86,3 +86,8 @@ export interface ChannelArchiveInit {
   /** After `cleared`, the archive goes on, empty. After any other loss, every call rejects with the error. */
   readonly onLost?: DatabaseOptions['onLost']
 }
+
+/** Changes marks in one transaction, in the order of their keys. */
+export async function updateMarks(archive: ChannelArchive, updates: MarkUpdates): Promise<void> {
+  await archive.updateReceipts([], (receipt) => receipt, undefined, updates)
+}

@@ -70,6 +70,9 @@ export async function encrypt(
   return await sealEnvelope(payload, options)
 }
 
+/** The most that encryption and the other fields of a message usually add to a payload. */
+const MAX_OVERHEAD_BYTES = 1_024
+
 /** Like {@link encrypt}. With a context, the padding states the topic, the time of writing, and whether the message is ephemeral. Reads its arguments at once. */
 export async function sealEnvelope(
   payload: Uint8Array,
@@ -92,7 +95,9 @@ export async function sealEnvelope(
     encodeEnvelope(
       payload,
       signingKey,
-      concatBytes(stamp, signingKey ? createBinding(parameters) : new Uint8Array(), lifetime)
+      concatBytes(stamp, signingKey ? createBinding(parameters) : new Uint8Array(), lifetime),
+      // The lifetime must not push a message past the limit.
+      payload.length > limitBytes - MAX_OVERHEAD_BYTES ? lifetime.length : 0
     )
   const encrypted =
     key === undefined

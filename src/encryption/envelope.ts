@@ -32,12 +32,14 @@ export interface Envelope extends Decrypted {
  * Builds the plain text: flags, length, payload, random padding and signature.
  *
  * @param paddingStart - the first bytes of the padding
+ * @param optionalBytes - this many at its end are cut off if they would take another block
  * @see 26/WAKU2-PAYLOAD
  */
 export function encodeEnvelope(
   payload: Uint8Array,
   signingKey?: Uint8Array,
-  paddingStart: Uint8Array = new Uint8Array()
+  paddingStart: Uint8Array = new Uint8Array(),
+  optionalBytes = 0
 ): Uint8Array<ArrayBuffer> {
   const length: number[] = []
   for (let rest = payload.length; rest > 0 || length.length === 0; rest >>>= 8) {
@@ -45,12 +47,14 @@ export function encodeEnvelope(
   }
   const signatureBytes = signingKey === undefined ? 0 : SIGNATURE_BYTES
   const paddingAt = 1 + length.length + payload.length
-  const contentBytes = paddingAt + paddingStart.length + signatureBytes
+  const contentBytes = paddingAt + paddingStart.length - optionalBytes + signatureBytes
   const plain = new Uint8Array(contentBytes + BLOCK_BYTES - (contentBytes % BLOCK_BYTES))
   const signatureAt = plain.length - signatureBytes
   plain.set([length.length | (signingKey === undefined ? 0 : IS_SIGNED), ...length])
   plain.set(payload, 1 + length.length)
-  crypto.getRandomValues(plain.subarray(paddingAt, signatureAt)).set(paddingStart)
+  crypto
+    .getRandomValues(plain.subarray(paddingAt, signatureAt))
+    .set(paddingStart.subarray(0, signatureAt - paddingAt))
   if (signingKey !== undefined) {
     const hash = keccak_256(plain.subarray(0, signatureAt))
     const [recovery = 0, ...signature] = secp256k1.sign(hash, signingKey, {

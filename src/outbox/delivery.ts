@@ -157,6 +157,7 @@ export class Delivery {
     try {
       const found = await this.#batches.find(entry, store, signal)
       this.#failedLookups = 0
+      this.#session.onAnswer(entry.contentTopic)
       return found
     } catch (error) {
       signal.throwIfAborted()

@@ -33,6 +33,7 @@ export class DurableOutbox {
   readonly #components: OutboxComponents
   readonly #settings: OutboxSettings
   readonly #entries = new EntryList()
+  readonly #reopened = new WeakSet<OutboxEntry>()
   readonly #pauses: Pauses
   readonly #closing = new AbortController()
   /** Aborted at the end of {@link close}. Nothing is written afterwards. */
@@ -250,6 +251,7 @@ export class DurableOutbox {
       },
       nextTimestamp: distinctTimes(this.#settings.clock),
       notifyTabs: (ids) => this.#notifyTabs(ids),
+      onAnswer: (topic) => this.#reopen(topic),
       signal: AbortSignal.any([closing, lost]),
       lost
     }
@@ -268,6 +270,18 @@ export class DurableOutbox {
     return {
       movedAtMs: (ms) =>
         Math.max(...ids.map((id) => deliveries.get(id)?.movedAtMs(ms) ?? -Infinity))
+    }
+  }
+
+  /** Takes up the published entries of a topic again that were given up because no store node answered. */
+  #reopen(topic: string): void {
+    for (const entry of this.#entries.finished()) {
+      const { contentTopic, state, reason, confirm, isCancelled } = entry
+      const isGivenUp = state === 'published' && reason === 'unconfirmed' && confirm === 'stored'
+      if (contentTopic === topic && isGivenUp && !isCancelled && !this.#reopened.has(entry)) {
+        this.#reopened.add(entry)
+        this.#replace(changeEntry(entry, { finishedAtMs: undefined })).catch(() => {}) // It keeps its reason.
+      }
     }
   }
 

@@ -49,6 +49,8 @@ export interface OutboxSession {
   readonly nextTimestamp: () => bigint
   /** Reports changed entries to other tabs. */
   readonly notifyTabs: (ids: readonly string[]) => void
+  /** Reports that a store node has answered about a content topic. */
+  readonly onAnswer: (contentTopic: string) => void
   /** Stops sending. */
   readonly signal: AbortSignal
   /** Aborted once another tab may send, or has changed the entry of this delivery. Nothing may be written afterwards. */

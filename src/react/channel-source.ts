@@ -65,7 +65,7 @@ export function createChannelSource<T>(
   let state = closed
   let opening: Promise<Channel<T>> | undefined
   /** The channel that was last closed. A later `send` belongs to the same data. */
-  let last: { readonly opening: Promise<Channel<T>>; readonly closed: Promise<void> } | undefined
+  let last: Promise<Channel<T>> | undefined
   let users = 0
   let waitingSends = 0
   let failures = 0
@@ -76,14 +76,12 @@ export function createChannelSource<T>(
     if (before === undefined) {
       return await openChannel(topic, settings)
     }
-    const channel = await before.opening.catch((error: unknown) => {
+    const channel = await before.catch((error: unknown) => {
       if (isLost(error)) {
         throw error
       }
     })
-    return await (channel
-      ? reopenChannel(topic, settings, channel, before.closed)
-      : openChannel(topic, settings))
+    return await (channel ? reopenChannel(topic, settings, channel) : openChannel(topic, settings))
   }
 
   function open(): void {
@@ -129,7 +127,8 @@ export function createChannelSource<T>(
     queueMicrotask(() => {
       if (--users === 0) {
         cancelRetry?.()
-        last = opening ? { opening, closed: opening.then(close).catch(() => {}) } : last
+        opening?.then(close).catch(() => {}) // It was never open.
+        last = opening ?? last
         opening = undefined
         state = closed
       }

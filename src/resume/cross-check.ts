@@ -14,6 +14,8 @@ import type { Part, Scope } from './scope.ts'
 import type { NodeRequest } from './store-nodes.ts'
 
 const DAY = 86_400_000_000_000n
+/** More outages than this share a request, which lists the time between them too. */
+const MAX_OUTAGES = 5
 
 /** `first` does not wait long for a silent node. `last` records the result although a node has failed. */
 export type Attempt = 'first' | 'again' | 'last'
@@ -77,10 +79,10 @@ export async function repeatUnverified(
   const recent = [toRecent(context)]
   const parts = scopes.flatMap((scope) => {
     scope.comparedBefore = scope.compared
-    // One request for many short outages, but none that reaches into a gap.
+    // No request may reach into a gap.
     const spans = intersectRanges(scope.compared, recent).flatMap((range) => {
       const unverified = intersectRanges(scope.unverified, [range])
-      return unverified.length > 0 ? spanRanges(unverified) : []
+      return unverified.length > MAX_OUTAGES ? spanRanges(unverified) : unverified
     })
     return toParts(scope, spans)
   })

@@ -164,7 +164,7 @@ function startReceiving(
         return (
           subscription !== undefined &&
           (await confirm(subscription, () => node?.connectedPeers?.length)) &&
-          topic.listeners.size > 0 &&
+          isOpen() &&
           subscription.state.missingTopics.length === 0
         )
       },

@@ -72,7 +72,7 @@ export async function openChannel<T>(
 }
 
 /** Returns when the topic of a channel was first opened in its storage. That changes if either is deleted. */
-export function openedAtOf(channel: Channel<unknown>): bigint {
+export function openedAtOf(channel: Channel<unknown>): Promise<bigint> {
   return OpenChannel.openedAtOf(channel as OpenChannel<unknown>)
 }
 
@@ -117,8 +117,8 @@ class OpenChannel<T> implements Channel<T> {
     this.onEphemeral = (listener) => ephemeral.add(listener)
   }
 
-  static openedAtOf(channel: OpenChannel<unknown>): bigint {
-    return channel.#feed.unread.openedAt
+  static openedAtOf(channel: OpenChannel<unknown>): Promise<bigint> {
+    return channel.#feed.unread.openedAt()
   }
 
   /** Keeps Vue from wrapping the channel in a proxy, through which private fields cannot be read. */
@@ -172,8 +172,7 @@ class OpenChannel<T> implements Channel<T> {
 
   async retry(id: string): Promise<void> {
     this.#closing.signal.throwIfAborted()
-    await this.#session.outbox.retry(id)
-    await this.#sender.shown()
+    await this.#sender.retry(id)
   }
 
   async cancel(id: string): Promise<CancelOutcome> {

@@ -1,9 +1,8 @@
-import { NotStoredError } from '../../errors.ts'
 import { monotonicNow } from '../../lib/clock.ts'
 import { until, withDeadline } from '../../lib/deadline.ts'
 import { isFinished, type OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
-import { clearForgotten, describeForgotten, readForgotten } from '../session/forgotten.ts'
+import { areStored, clearForgotten, readForgotten, toNotStoredError } from '../session/forgotten.ts'
 import type { View } from '../view/view.ts'
 import { FULL_OUTBOX_MS, listEntries, type Sender } from './sender.ts'
 
@@ -24,11 +23,12 @@ export async function flush<T>(
   const { outbox, stores, tabs, topic, key } = context
   const endMs = monotonicNow() + timeoutMs
   // A message may wait for room in the outbox for any length of time.
+  const fixed = timeoutMs < Infinity ? Math.max(timeoutMs, FULL_OUTBOX_MS) : undefined
   const isQueued = await withDeadline(
     'flush',
-    { signal },
+    { signal, timeoutMs: fixed },
     Math.max(patienceMs, FULL_OUTBOX_MS),
-    (ended) => sender.queued(ended).then(() => true)
+    (ended) => sender.queued(ended.follow(sender)).then(() => true)
   ).catch(() => signal.throwIfAborted())
   await outbox.refresh()
   // The outbox forgets finished entries.
@@ -64,19 +64,23 @@ export async function flush<T>(
   const forgotten = await readForgotten(stores.archive, key)
   const missing = findMissing()
   const [first] = missing
-  const reasons = forgotten ? [describeForgotten(forgotten)] : []
   if (first !== undefined || !isQueued) {
     const error =
       first && isFinished(first) ? undefined : (tabs.state.error ?? tabs.state.topics[key]?.error)
-    reasons.unshift(error?.message ?? first?.detail ?? first?.reason ?? 'the time is up')
-  } else if (forgotten !== undefined) {
-    // A call that is cut short has not told the app.
-    signal.throwIfAborted()
+    const reason = error?.message ?? first?.detail ?? first?.reason ?? 'the time is up'
+    throw toNotStoredError(
+      missing.map(({ id }) => id),
+      reason,
+      forgotten
+    )
+  }
+  if (forgotten !== undefined) {
+    const isSettled = await areStored(stores, topic, forgotten)
+    signal.throwIfAborted() // A call that is cut short has not told the app.
     await clearForgotten(stores.archive, key, forgotten).catch(() => {}) // The next call reports it again.
     tabs.emit({ type: 'marked', contentTopic: topic.contentTopic })
-  }
-  if (reasons.length > 0) {
-    const ids = new Set([...(forgotten?.ids ?? []), ...missing.map(({ id }) => id)])
-    throw new NotStoredError([...ids], reasons.join('; '))
+    if (!isSettled) {
+      throw toNotStoredError([], undefined, forgotten)
+    }
   }
 }

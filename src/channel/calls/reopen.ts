@@ -9,26 +9,27 @@ import { visitStorage } from './visit-storage.ts'
 /**
  * Opens a channel again, unless its topic or its storage has been deleted since. Another user may have the storage by now.
  *
- * @param closed - resolves when `last` is closed
  * @throws {@link StorageError} with the reason `lost`, or as {@link openChannel}
  */
 export async function reopenChannel<T>(
   contentTopic: string,
   options: ChannelOptions<T>,
-  last: Channel<T>,
-  closed: Promise<unknown>
+  last: Channel<T>
 ): Promise<Channel<T>> {
   const { storage, pubsubTopic } = options
   if (storage === undefined) {
     return await openChannel(contentTopic, options)
   }
   const key = toKey({ contentTopic, pubsubTopic })
-  const exists = async (): Promise<boolean> =>
-    (await visitStorage(storage, ({ archive }) => readOpenedAt(archive, key))) === openedAtOf(last)
-  // Opening would create the storage. The last channel may not have saved its mark yet.
-  if (typeof storage !== 'string' || (await exists()) || (await closed.then(exists))) {
+  const openedAt = await openedAtOf(last)
+  // Opening would create the storage.
+  const saved =
+    typeof storage === 'string'
+      ? await visitStorage(storage, ({ archive }) => readOpenedAt(archive, key))
+      : openedAt
+  if (saved === openedAt) {
     const channel = await openChannel(contentTopic, options)
-    if (openedAtOf(channel) === openedAtOf(last)) {
+    if ((await openedAtOf(channel)) === openedAt) {
       return channel
     }
     await channel.close()

@@ -2,7 +2,7 @@ import {
   hasErrorCode,
   InvalidArgumentError,
   MessageTooLargeError,
-  NotStoredError
+  type NotStoredError
 } from '../../errors.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
 import { copyBytes } from '../../lib/bytes.ts'
@@ -13,11 +13,12 @@ import { type Caller, until, withDeadline, withSignals } from '../../lib/deadlin
 import { distinctTimes } from '../../lib/time.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import type { EncodedContent } from '../../message/codec.ts'
-import { createIdentity } from '../../message/identity.ts'
+import { createIdentity, identify } from '../../message/identity.ts'
 import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/entry.ts'
 import { kindOf } from '../../outbox/limits.ts'
 import type { ChannelContext } from '../context.ts'
+import { readForgotten, toNotStoredError } from '../session/forgotten.ts'
 import { toKey } from '../topics.ts'
 import type { View } from '../view/view.ts'
 import { runSend } from './handlers.ts'
@@ -44,7 +45,6 @@ export class Sender<T> {
   readonly #nextTime: () => bigint
   /** Saving in memory or in SQLite never waits, so a loop of sends would keep sockets and timers from running. */
   readonly #slices = new TimeSlices()
-  /** When a message has last left the outbox. */
   #leftAtMs = -Infinity
 
   constructor(context: ChannelContext<T>, view: View<T>) {
@@ -86,9 +86,35 @@ export class Sender<T> {
     })
   }
 
+  /** See {@link Channel.retry}. A message whose entry is forgotten is taken from the archive. */
+  async retry(id: string): Promise<void> {
+    const { outbox, stores, topic, settings } = this.#context
+    const { list } = this.#view
+    const isForgotten = outbox.get(id) === undefined && list.get(id)?.reason !== undefined
+    const receipts = isForgotten
+      ? await stores.archive.findReceipts(topic.contentTopic, [list.replayIdOf(id) ?? id])
+      : []
+    const hashes = receipts.map(({ messageHash }) => messageHash)
+    const copies = hashes.length > 0 ? await stores.archive.get(hashes) : []
+    const copy = copies.find((one) => one && identify(one, stores.secret).isOwn)
+    if (copy === undefined) {
+      await outbox.retry(id)
+    } else {
+      const { contentTopic, payload, version, meta } = copy
+      const options = { id, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered }
+      await outbox.add({ contentTopic, payload, version, meta }, options)
+    }
+    await this.shown()
+  }
+
   /** Resolves when the view has the changes of the outbox so far, or the channel is closed. */
   async shown(): Promise<void> {
     await this.#view.change(async () => {}).catch(() => {})
+  }
+
+  /** When a message has last left the outbox. */
+  movedAtMs(): number {
+    return this.#leftAtMs
   }
 
   /** Resolves when the calls of `send` so far have ended. */
@@ -98,7 +124,7 @@ export class Sender<T> {
 
   /** Gives unsent messages a last chance before their outbox is dropped. Returns an error that lists those that are lost. */
   async drain(): Promise<NotStoredError | undefined> {
-    const { outbox } = this.#context
+    const { outbox, stores, key } = this.#context
     const unsent = (): OutboxEntry[] =>
       listEntries(this.#context).filter(({ state }) => state !== 'published' && state !== 'stored')
     await withDeadline('close', {}, CLOSE_TIMEOUT_MS, (signal) =>
@@ -108,6 +134,8 @@ export class Sender<T> {
         await this.shown()
       }, signal)
     ).catch(() => {})
+    const forgotten = await readForgotten(stores.archive, key)
+    const dropped = forgotten?.isLost ? forgotten : undefined
     const lost = unsent()
     const detail = 'the channel was closed, and has no storage to send them from later'
     for (const entry of lost.filter((one) => !isFinished(one))) {
@@ -117,12 +145,8 @@ export class Sender<T> {
         detail
       })
     }
-    return lost.length === 0
-      ? undefined
-      : new NotStoredError(
-          lost.map(({ id }) => id),
-          detail
-        )
+    const ids = lost.map(({ id }) => id)
+    return ids.length > 0 || dropped ? toNotStoredError(ids, detail, dropped) : undefined
   }
 
   /** Once the outbox has begun to save the message, nothing else may decide the outcome of the call. */

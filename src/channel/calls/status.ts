@@ -1,7 +1,7 @@
 import { addRange } from '../../lib/ranges.ts'
 import { toDate } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
-import { toForgottenError } from '../session/forgotten.ts'
+import { toNotStoredError } from '../session/forgotten.ts'
 import type { ChannelStatus } from '../types.ts'
 import type { Feed } from '../view/feed.ts'
 import type { View } from '../view/view.ts'
@@ -22,7 +22,7 @@ export function toStatus<T>(
   const decodeError =
     decoder.error && list.messages.every(({ isOwn }) => isOwn) ? decoder.error : undefined
   const missing = list.size > 1 ? holes.after(list.firstTime, since) : []
-  const loss = forgotten?.isLost ? toForgottenError(forgotten) : undefined
+  const loss = forgotten?.isLost ? toNotStoredError([], undefined, forgotten) : undefined
   return {
     connection: status,
     completeSince:

@@ -1,8 +1,10 @@
-import type { ChannelArchive } from '../../archive/channel-archive.ts'
+import { type ChannelArchive, updateMarks } from '../../archive/channel-archive.ts'
 import { NotStoredError } from '../../errors.ts'
+import { earlier } from '../../lib/ranges.ts'
+import { identify } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import { kindOf } from '../../outbox/limits.ts'
-import { toKey } from '../topics.ts'
+import { type Topic, toKey } from '../topics.ts'
 
 const FORGOTTEN = 'waku-light/channel/forgotten/'
 const MAX_IDS = 100
@@ -14,6 +16,8 @@ export interface Forgotten {
   readonly count: number
   /** Some may be with no node. The others were published, and only lack a confirmation. */
   readonly isLost: boolean
+  /** The earliest timestamp with which one was last published. */
+  readonly since?: bigint | undefined
 }
 
 /** Adds entries to the marks of their topics. */
@@ -23,17 +27,20 @@ export async function noteForgotten(
 ): Promise<void> {
   const marks = [...Map.groupBy(entries, toKey)].map(([key, own]) => {
     const update = (mark: unknown): Forgotten => {
-      const { ids = [], count = 0, isLost = false } = (mark ?? {}) as Partial<Forgotten>
+      const { ids = [], count = 0, isLost = false, since } = (mark ?? {}) as Partial<Forgotten>
       const added = own.map(({ id }) => id).filter((id) => !ids.includes(id)) // A crash may have kept them.
       return {
         ids: [...ids, ...added].slice(-MAX_IDS),
         count: count + added.length,
-        isLost: isLost || own.some((entry) => kindOf(entry) === 'failed')
+        isLost: isLost || own.some((entry) => kindOf(entry) === 'failed'),
+        since: own
+          .flatMap(({ sent }) => sent.findLast(({ acceptedBy }) => acceptedBy)?.timestamp ?? [])
+          .reduce<bigint | undefined>((a, b) => earlier(a ?? b, b), since)
       }
     }
     return [FORGOTTEN + key, update] as const
   })
-  await archive.updateReceipts([], (receipt) => receipt, undefined, Object.fromEntries(marks))
+  await updateMarks(archive, Object.fromEntries(marks))
 }
 
 export async function readForgotten(
@@ -49,16 +56,50 @@ export async function clearForgotten(
   key: string,
   { count }: Forgotten
 ): Promise<void> {
-  await archive.updateReceipts([], (receipt) => receipt, undefined, {
+  await updateMarks(archive, {
     [FORGOTTEN + key]: (mark) =>
       (mark as Forgotten | undefined)?.count === count ? undefined : mark
   })
 }
 
-export function describeForgotten({ count, isLost }: Forgotten): string {
-  return `too many messages ${isLost ? 'have failed' : 'are unconfirmed'}, so the oldest ${count} can no longer be retried`
+/** Whether the archive knows by now that store nodes have all the messages of a mark. */
+export async function areStored(
+  { archive, secret }: { readonly archive: ChannelArchive; readonly secret: Uint8Array },
+  { contentTopic, pubsubTopic }: Topic,
+  { isLost, since }: Forgotten
+): Promise<boolean> {
+  if (isLost || since === undefined) {
+    return false
+  }
+  const own = new Map<string, boolean>()
+  let first: bigint | undefined
+  const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart: since }
+  for await (const message of archive.walk(criteria)) {
+    const { id, isOwn } = identify(message, secret)
+    first ??= message.timestamp
+    if (isOwn) {
+      own.set(id, own.get(id) || message.isConfirmed === true)
+    }
+  }
+  // Retention removes the oldest messages first.
+  return first === since && [...own.values()].every(Boolean)
 }
 
-export function toForgottenError(forgotten: Forgotten): NotStoredError {
-  return new NotStoredError(forgotten.ids, describeForgotten(forgotten))
+/**
+ * Returns the error for the messages that are missing, or were forgotten.
+ *
+ * @param reason - why the former are missing
+ */
+export function toNotStoredError(
+  missing: readonly string[],
+  reason: string | undefined,
+  forgotten: Forgotten | undefined
+): NotStoredError {
+  const { ids = [], count = 0, isLost } = forgotten ?? {}
+  const dropped = `${count} ${isLost ? 'have failed' : 'could not be confirmed'}, and were dropped from the full outbox`
+  const reasons = [reason, forgotten && dropped].filter(Boolean).join('; ')
+  const error = new NotStoredError([...new Set([...ids, ...missing])], reasons)
+  // Only the last ids are known.
+  error.message = error.message.replace(/\d+/, `${error.ids.length + count - ids.length}`)
+  return error
 }

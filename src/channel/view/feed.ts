@@ -10,6 +10,7 @@ import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import type { ChannelContext } from '../context.ts'
 import { type Forgotten, readForgotten } from '../session/forgotten.ts'
+import { loadScope } from '../session/needs.ts'
 import type { TabMessage } from '../tabs/tab-messages.ts'
 import { isOnTopic, OVERFLOW, toKey } from '../topics.ts'
 import { toCopy } from './decoder.ts'
@@ -187,6 +188,9 @@ export class Feed<T> {
         undefined,
         this.#fresh
       )
+      if (arrivals.some(({ timestamp = 0n }) => this.holes.isBefore(timestamp))) {
+        this.holes.close((await loadScope(archive, topic)).saved?.compared ?? [])
+      }
       const mustSave = await this.#view.change(() => this.#addArrivals(arrivals))
       const end = arrivals.at(-1)?.arrival ?? last
       isWhole &&= end - after === arrivals.length // Otherwise retention was faster.

@@ -1,4 +1,4 @@
-import { addRange, intersectRanges, type TimeRange } from '../../lib/ranges.ts'
+import { addRange, intersectRanges, subtractRanges, type TimeRange } from '../../lib/ranges.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import { NO_END } from '../../resume/scope.ts'
 
@@ -26,6 +26,16 @@ export class Holes {
     const left = intersectRanges(this.#open, [{ from: 0n, to: isWhole ? keptSince : NO_END }])
     this.#open = [...gaps, ...unverified, tail, { from: 0n, to: since }].reduce(addRange, left)
     this.#keptSince = keptSince
+  }
+
+  /** Whether a message is older than all that the last state has claimed. */
+  isBefore(timestamp: bigint): boolean {
+    return timestamp < this.#keptSince
+  }
+
+  /** Takes times that have just been read. Their messages arrive before the state that says so. */
+  close(ranges: readonly TimeRange[]): void {
+    this.#open = subtractRanges(this.#open, ranges)
   }
 
   /** Returns the holes after the first message of the list. */

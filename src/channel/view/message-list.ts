@@ -74,6 +74,8 @@ interface Facts<T> {
   readonly entry?: OutboxEntry | undefined
   /** Why the last attempt has failed. An entry drops that when the next one starts. */
   readonly holdUp?: string | undefined
+  /** The outbox keeps the entry of such a message until it is stored, or has to forget it. */
+  readonly isFromOutbox?: boolean | undefined
 }
 
 interface Item<T> extends Facts<T> {
@@ -112,10 +114,10 @@ export class MessageList<T> {
     return this.#shown.size
   }
 
-  /** The timestamp of the first message, or when it was written if it was never sent. */
+  /** The timestamp of the first message, or when it was written if it was sent late or never. */
   get firstTime(): bigint {
-    const { first } = this.#shown
-    return first?.copy?.timestamp ?? first?.order ?? END
+    const { order = END, copy } = this.#shown.first ?? {}
+    return copy !== undefined && copy.timestamp - order <= MAX_ARRIVAL ? copy.timestamp : order
   }
 
   /** Returns the content of a message, by its id or its replay id. */
@@ -162,6 +164,7 @@ export class MessageList<T> {
         replayId,
         isOwn,
         isLate,
+        isFromOutbox: isOwn,
         copy: best
       })
     }
@@ -305,7 +308,12 @@ function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
   const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_ARRIVAL
   const status = isOwn ? toStatus(entry, copy) : undefined
   const isFine = status === 'stored' && entry?.reason !== 'not-relayed'
-  const reason = status === 'sending' ? facts.holdUp : (entry?.detail ?? entry?.reason)
+  const known = entry
+    ? (entry.detail ?? entry.reason)
+    : facts.isFromOutbox
+      ? 'unconfirmed'
+      : undefined
+  const reason = status === 'sending' ? facts.holdUp : known
   return definedOnly({
     id,
     data: content.data,

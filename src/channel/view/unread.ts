@@ -8,14 +8,12 @@ import type { MarkUpdates } from '../../archive/channel-archive.ts'
 import { reportDecoding } from '../../archive/retention.ts'
 import { later } from '../../lib/ranges.ts'
 import type { ChannelContext } from '../context.ts'
-import { createReadMark, type ReadMark, toOpenedAt } from '../session/read-marks.ts'
-import { isOnTopic, READ } from '../topics.ts'
+import { type ReadMark, ReadMarks, toOpenedAt } from '../session/read-marks.ts'
+import { isOnTopic } from '../topics.ts'
 import { toCopy } from './decoder.ts'
 import type { Content } from './message-list.ts'
 
 const TALLY = 'waku-light/channel/unread/'
-/** Like {@link READ}, for a codec with keys. */
-const READ_WITH_KEYS = 'waku-light/channel/read-with-keys/'
 /** This many undecodable messages are tried again at each start. */
 const MAX_SKIPPED = 1_000
 
@@ -40,20 +38,21 @@ interface Tally {
 export class Unread {
   tally: Tally = { read: -1, until: 0, count: 0 }
   readonly #context: ChannelContext<unknown>
-  readonly #markKey: string
+  readonly #marks: ReadMarks
   readonly #tallyKey: string
   #mark: ReadMark = { arrival: 0, since: 0n }
+  #creating: Promise<ReadMark | void> | undefined
 
   constructor(context: ChannelContext<unknown>) {
-    const { key, decoder } = context
+    const { stores, key, decoder } = context
     this.#context = context
-    this.#markKey = (decoder.reader ? READ_WITH_KEYS : READ) + key + decoder.reader
+    this.#marks = new ReadMarks(stores.archive, key, decoder.reader)
     this.#tallyKey = TALLY + key + decoder.reader
   }
 
-  /** When the topic was first opened in this storage, in nanoseconds. */
-  get openedAt(): bigint {
-    return toOpenedAt(this.#mark)
+  /** Returns when the topic was first opened in this storage, in nanoseconds. */
+  async openedAt(): Promise<bigint> {
+    return toOpenedAt((await this.#creating) || this.#mark)
   }
 
   /**
@@ -63,18 +62,18 @@ export class Unread {
    * @param removals - how many ids the topic has lost so far
    */
   async load(arrival: number, removals: number): Promise<void> {
-    const { stores, topic, key, decoder } = this.#context
-    const mark = (await this.#read<ReadMark>(this.#markKey)) ?? (await this.#createMark(arrival))
+    const { stores, topic, decoder } = this.#context
+    const mark = (await this.#marks.read()) ?? (await this.#createMark(arrival))
     const fits = (tally: Tally): boolean =>
       tally.read === mark?.arrival &&
       tally.round === mark.round &&
       (tally.removals ?? 0) >= removals
     if (mark !== undefined && !fits(this.tally)) {
       const { arrival: read, round } = mark
-      const saved = await this.#read<Tally>(this.#tallyKey)
-      // Earlier releases had one tally for all keys.
-      const known = saved ?? (await this.#read<Tally>(TALLY + key))
-      const skipped = (known?.skipped ?? this.tally.skipped)?.filter((one) => one <= read)
+      const saved = (await stores.archive.getMark(this.#tallyKey)) as Tally | undefined
+      const skipped = (saved?.skipped ?? this.tally.skipped ?? mark.skipped)?.filter(
+        (one) => one <= read
+      )
       const { owner } = decoder
       const isCurrent = saved !== undefined && fits(saved) && saved.owner === owner
       this.#mark = mark
@@ -87,7 +86,11 @@ export class Unread {
       const found = await selectReceipts(
         stores.archive,
         topic.contentTopic,
-        (receipt) => receipt.seq <= until && isOnTopic(topic, receipt) && wasUndecodable(receipt)
+        (receipt) =>
+          receipt.seq <= until &&
+          isOnTopic(topic, receipt) &&
+          wasUndecodable(receipt) &&
+          !(decoder.reader && receipt.isDecoded) // Only other keys have failed at it.
       )
       this.tally = { ...this.tally, skipped: found.map(({ seq }) => seq).slice(-MAX_SKIPPED) }
     }
@@ -166,32 +169,26 @@ export class Unread {
 
   /** Moves the mark behind the messages that are counted now. */
   async markRead(): Promise<void> {
-    const { stores, tabs, key, topic } = this.#context
-    const { until: arrival, count, round = 0 } = this.tally
+    const { tabs, key, topic } = this.#context
+    const { until: arrival, count, round = 0, skipped = [] } = this.tally
     if (count > 0) {
       // What the first fill has left out is older than what was read.
       const since = later(this.#mark.since, tabs.state.topics[key]?.skippedUntil ?? 0n)
-      const mark: ReadMark = { arrival, since, round: round + 1, openedAt: this.openedAt }
-      await stores.archive.setMark(this.#markKey, mark)
+      const mark: ReadMark = { arrival, since, round: round + 1, openedAt: await this.openedAt() }
+      await this.#marks.move(mark, skipped.length < MAX_SKIPPED ? skipped : undefined)
       tabs.emit({ type: 'marked', contentTopic: topic.contentTopic })
     }
   }
 
-  /** Keys that are new to a topic start from its mark. Only the first load creates one, since the topic may have been deleted later. */
+  /** Only the first load creates a mark, since the topic may have been deleted later. */
   async #createMark(arrival: number): Promise<ReadMark | undefined> {
-    const { stores, key, now } = this.#context
+    const { stores, now } = this.#context
     if (this.tally.read >= 0) {
       return undefined
     }
-    const shared = await this.#read<ReadMark>(READ + key)
-    const mark = shared ?? createReadMark(arrival, now())
-    const marks = { [shared ? this.#markKey : READ + key]: mark, [this.#markKey]: mark }
-    stores.archive.putMany([], { marks }).catch(stores.report)
+    const [mark, saving] = await this.#marks.create(arrival, now())
+    this.#creating = saving.catch(stores.report)
     return mark
-  }
-
-  async #read<Mark>(key: string): Promise<Mark | undefined> {
-    return (await this.#context.stores.archive.getMark(key)) as Mark | undefined
   }
 
   /** Whether an arrival is a new message of somebody else. */
