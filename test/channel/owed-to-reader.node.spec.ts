@@ -132,6 +132,48 @@ describe('what a channel owes to the reader', () => {
     expect(counts(later)).to.deep.equal([3, 0, 1])
   })
 
+  test('what was read, when a codec gets one more key', async (world) => {
+    const before = await world.open({ codec: reading('ann') })
+    for (const data of ['ann 1', 'amy 1', 'ann 2']) {
+      await world.publish(data)
+    }
+    await world.finish(before.markRead())
+    await world.publish('ann 3')
+    world.crash()
+    const chat = await world.open({ codec: reading('a') })
+    await world.pass(SECOND)
+    expect(chat.status.unread).to.equal(2)
+  })
+
+  test('a gap below a message that was sent long after it was written', async (world) => {
+    world.store(numbered('text', 20), 10 * MINUTE)
+    world.store(['written offline'], MINUTE)
+    const writtenAt = world.ago(HOUR)
+    const codec: Codec<string> = {
+      ...text(),
+      decode({ payload }) {
+        const data = new TextDecoder().decode(payload)
+        return data === 'written offline' ? { data, writtenAt } : { data }
+      }
+    }
+    const chat = await world.open({ codec, pageSize: 3 })
+    await world.finish(chat.synced())
+    expect(textsOf(chat)).to.deep.equal(['written offline', 'text 18', 'text 19'])
+    expect(chat.status.gaps).to.have.length(1)
+    await world.finish(chat.loadOlder(100))
+    expect(chat.status.gaps).to.deep.equal([])
+  })
+
+  test('no gap at any moment of a healthy first visit', async (world) => {
+    world.store(numbered('text', 60), HOUR)
+    const chat = await openWith(world, { firstCount: 10 }, { pageSize: 50 })
+    const gaps: unknown[] = []
+    chat.onChange(() => gaps.push(...chat.status.gaps))
+    await world.pass(MINUTE)
+    expect(chat.messages).to.have.length(50)
+    expect(gaps).to.deep.equal([])
+  })
+
   test('the one mark of an earlier release, for all keys', async (world) => {
     const before = await world.open()
     await world.publish('ann 1')

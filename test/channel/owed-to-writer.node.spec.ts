@@ -1,7 +1,10 @@
 import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
+import { ConnectionError } from 'waku-light/errors'
 import { toPubsubTopic } from 'waku-light/message'
+import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { NETWORK } from '../helpers/fake-peers.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import { keepStores, openWith, refusePushes, test } from './owed-world.ts'
 import { HOUR, MINUTE, numbered, SECOND, TOPIC, textsOf, type World } from './simulated-world.ts'
 
@@ -90,6 +93,57 @@ describe('what a channel owes to the writer', () => {
     const chat = await world.open({ pageSize: 2 })
     await world.finish(chat.flush())
     expect(textsOf(chat)).to.deep.equal(['one', 'two'])
+  })
+
+  for (const isKept of [true, false]) {
+    test(`follows up messages that were published while the stores were down, and ${isKept ? 'are there' : 'are lost'}`, async (world) => {
+      const { network } = world
+      const limits = { maxEntries: 2, maxFinished: 2 }
+      const answer = network.answer.bind(network)
+      network.answer = (node, link, request) =>
+        request.protocol === STORE_QUERY_3_PROTOCOL
+          ? Promise.reject(new ConnectionError('the database is down'))
+          : answer(node, link, request)
+      for (const { archive } of isKept ? [] : network.nodes) {
+        archive.add = (() => {}) as never
+      }
+      await sendAll(world, await openWith(world, limits), numbered('text', 8))
+      await world.pass(MINUTE)
+      network.answer = answer
+      network.nodes.forEach(({ archive }) => Reflect.deleteProperty(archive, 'add'))
+      await world.pass(5 * MINUTE)
+      world.crash()
+      const chat = await openWith(world, limits)
+      const lost = chat.messages.filter(({ status }) => status !== 'stored')
+      expect(lost.map(({ reason }) => reason)).to.deep.equal(
+        Array(isKept ? 0 : 4).fill('unconfirmed')
+      )
+      await world.finish(Promise.all(lost.slice(0, 2).map(({ id }) => chat.retry(id))))
+      await world.pass(10 * SECOND)
+      await world.finish(Promise.all(lost.slice(2).map(({ id }) => chat.retry(id))))
+      await world.finish(chat.flush())
+      expect(statusesOf(chat)).to.deep.equal(Array(8).fill('stored'))
+    })
+  }
+
+  test('lets flush wait for sends that wait for room, as long as messages leave', async (world) => {
+    for (const node of world.network.nodes) {
+      node.maxPushes = 1
+    }
+    const chat = await openWith(world, { maxEntries: 2 })
+    const sends = Promise.all(numbered('text', 150).map((data) => chat.send(data)))
+    const startMs = world.time.nowMs
+    await world.finish(Promise.all([sends, chat.flush()]))
+    expect(world.time.nowMs - startMs).to.be.above(MINUTE)
+  })
+
+  test('counts all failed messages when a channel without a storage closes', async (world) => {
+    refusePushes(world, () => 403)
+    const chat = await openWith(world, { maxFinished: 3 }, { storage: undefined })
+    await sendAll(world, chat, numbered('refused', 110))
+    await world.pass(MINUTE)
+    await warningsOf(() => world.finish(chat.close()))
+    expect(chat.status.error?.message).to.match(/^110 messages are not stored/)
   })
 
   test('waits for room while messages leave, and refuses at once when they do not', async (world) => {

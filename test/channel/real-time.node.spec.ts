@@ -60,6 +60,19 @@ describe('a channel at a real node', () => {
     })
   }
 
+  it('sends encrypted messages as large as before they said whether they are ephemeral', async () => {
+    const codec = encrypted(text(), { key: createKey() })
+    const context = { contentTopic: TOPIC, writtenAt: 1n, maxPayloadBytes: 1_000 }
+    for (let length = 210; length < 225; length++) {
+      const data = 'x'.repeat(length)
+      const { payload } = await codec.encode(data, { ...context, ephemeral: false })
+      expect(payload).to.have.length((await codec.encode(data, context)).payload.length)
+      expect(
+        await codec.decode({ contentTopic: TOPIC, payload: payload.slice(), version: 1 })
+      ).to.include({ data })
+    }
+  })
+
   it('keeps its unread marks with another signing key', async () => {
     const key = createKey()
     const openRoom = (storage?: string) =>

@@ -192,6 +192,23 @@ describe('useChannel', () => {
     })
   }
 
+  it('takes the late sends of two components that have opened a new topic together', async () => {
+    const { now } = Date
+    let aheadMs = 0
+    Date.now = () => now() + aheadMs++ // Each would note another time.
+    try {
+      const rooms = [1, 2].map((key) => createElement(Room, { key, topic: a }))
+      flushSync(() => root.render(rooms))
+      await waitFor('both', () => new Set(renders.map(({ state }) => state.channel)).size === 3)
+    } finally {
+      Date.now = now
+    }
+    const sends = new Set(renders.map(({ state }) => state.send))
+    root.unmount()
+    await Promise.resolve()
+    expect(await Promise.all([...sends].map((send) => send('late')))).to.have.length(2)
+  })
+
   it('refuses a late send once the next user has the storage', async () => {
     const { send } = render({ topic: a })
     await shows('live: ')

@@ -25,7 +25,7 @@ import { type ChannelMessage, fromCopy } from '../view/message-list.ts'
 import { Backlog } from './backlog.ts'
 import { runHandler } from './handlers.ts'
 import { createHold } from './hold.ts'
-import { isOwedAgain, wantPruned } from './want-pruned.ts'
+import { isOwedAgain, oweSince } from './new-consumer.ts'
 
 /** How often to look whether messages still have to wait for older ones. */
 const HOLD_MS = 10_000
@@ -203,7 +203,7 @@ async function load<T>(
     for (const numbers = new Set(kept.map(({ seq }) => seq)); numbers.has(removedUntil); ) {
       removedUntil--
     }
-    await wantPruned(context, later(fetchSince, skipBefore))
+    await oweSince(context, later(fetchSince, skipBefore))
     return {
       position: {
         ...topic,

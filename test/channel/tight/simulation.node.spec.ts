@@ -4,10 +4,15 @@ import { simulateTight } from './simulation.ts'
 
 /** After a large change, run `CHANNEL_RUNS=2000`. A history takes about half a second. */
 const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 20 : 3))
+/** Earlier versions hid a gap or an error, or gave a late consumer too little, with these seeds. */
+const INSTRUCTIVE = [19, 45, 47, 51, 370, 1109]
 
 describe('openChannel with tiny limits, in simulated time', () => {
-  for (let next = seed; next < seed + RUNS; next++) {
-    it(`forgets nothing that it owes to a writer, a reader or a consumer (seed ${next}) [long]`, async () => {
+  for (const [next, tag] of [
+    ...INSTRUCTIVE.map((one) => [one, '[slow]'] as const),
+    ...Array.from({ length: RUNS }, (_, index) => [seed + index, '[long]'] as const)
+  ]) {
+    it(`forgets nothing that it owes to a writer, a reader or a consumer (seed ${next}) ${tag}`, async () => {
       const { problems, log } = await simulateTight(next)
       expect(problems, `FC_SEED=${next}\n${log.join('\n')}`).to.deep.equal([])
     })

@@ -5,27 +5,35 @@ import type { SavedCoverage } from '../../resume/scope.ts'
 import type { ChannelContext } from '../context.ts'
 import { allowRefetch, loadScope, type Position } from '../session/needs.ts'
 
-/** Makes a gap of what retention has removed since a time, because a new consumer is owed those messages. */
-export async function wantPruned(
+/**
+ * Saves that a new consumer is owed all messages since a time: in the coverage that retention does not cut, with a gap for what it
+ * has removed already.
+ */
+export async function oweSince(
   { stores: { archive }, tabs, topic, signal }: ChannelContext<unknown>,
   from: bigint
 ): Promise<void> {
   const { name, saved } = await loadScope(archive, topic)
-  if (saved === undefined || saved.since <= from) {
+  if (saved === undefined) {
     return
   }
-  await allowRefetch(archive, topic.contentTopic, { from, to: saved.since })
-  const reopen = (coverage: SavedCoverage | undefined): SavedCoverage | undefined => {
+  const isPruned = from < saved.since
+  if (isPruned) {
+    await allowRefetch(archive, topic.contentTopic, { from, to: saved.since })
+  }
+  const owe = (coverage: SavedCoverage | undefined): SavedCoverage | undefined => {
     if (coverage === undefined) {
       return undefined
     }
     const seen = coverage.seen ?? coverage
-    const pruned = [{ from, to: coverage.since }]
+    const pruned = from < coverage.since ? [{ from, to: coverage.since }] : []
     const left = mapRanges(seen, (ranges) => subtractRanges(ranges, pruned))
     return { ...coverage, seen: { ...left, since: earlier(seen.since, from) } }
   }
-  await archive.putMany([], { coverage: { [name]: reopen }, signal })
-  tabs.call({ name: 'sync', topic }, signal).catch(() => {}) // Otherwise the next comparison finds the gap.
+  await archive.putMany([], { coverage: { [name]: owe }, signal })
+  if (isPruned) {
+    tabs.call({ name: 'sync', topic }, signal).catch(() => {}) // Otherwise the next comparison finds the gap.
+  }
 }
 
 /**
