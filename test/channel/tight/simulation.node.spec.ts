@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { isLong, seed } from '../../helpers/property.ts'
 import { simulateTight } from './simulation.ts'
 
-/** After a large change, run `CHANNEL_RUNS=2000`. A history takes about half a second. */
+/** After a large change, run `CHANNEL_RUNS=500` with four values of `FC_SEED`. A history takes half a second, and keeps 2 MB until the process ends. */
 const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 20 : 3))
 /** Earlier versions hid a gap or an error, or gave a late consumer too little, with these seeds. */
 const INSTRUCTIVE = [19, 45, 47, 51, 370, 1109]
