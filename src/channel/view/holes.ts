@@ -12,16 +12,14 @@ export class Holes {
   #keptSince = 0n
 
   /**
-   * Takes the state of the topic.
+   * Takes a new state.
    *
+   * @param state - of the topic
    * @param since - the list has no message of the archive from before this time
    * @param isWhole - whether all messages of that state have reached the list
    */
-  update(
-    { keptSince = 0n, checkedUntil, gaps, unverified = [] }: FollowerState,
-    since: bigint,
-    isWhole: boolean
-  ): void {
+  update(state: FollowerState, since: bigint, isWhole: boolean): void {
+    const { keptSince = 0n, checkedUntil, gaps, unverified = [] } = state
     const tail = { from: checkedUntil ?? 0n, to: NO_END }
     const left = intersectRanges(this.#open, [{ from: 0n, to: isWhole ? keptSince : NO_END }])
     this.#open = [...gaps, ...unverified, tail, { from: 0n, to: since }].reduce(addRange, left)
