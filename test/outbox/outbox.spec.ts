@@ -6,6 +6,7 @@ import { isFinished, type Outbox, type OutboxComponents, type OutboxEntry } from
 import { delay } from '../../src/lib/deadline.ts'
 import type { Locks } from '../../src/lib/locks.ts'
 import { failure, failureOf } from '../helpers/collect.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import {
   breakable,
   flush,
@@ -889,10 +890,13 @@ describe('createOutbox', () => {
       world.pushes = ['refused', 'refused', 'accepted', 'refused']
       const large = { ...text(''), payload: new Uint8Array(400) }
       const outbox = await create(new Tab(), { maxBytes: 1_000 })
-      for (let index = 0; index < 4; index++) {
-        await outbox.enqueue(large, { id: `${index}` })
-        await world.clock.pass(200)
-      }
+      const warnings = await warningsOf(async () => {
+        for (let index = 0; index < 4; index++) {
+          await outbox.enqueue(large, { id: `${index}` })
+          await world.clock.pass(200)
+        }
+      })
+      expect(warnings.join()).to.include('forgets undelivered entries')
       expect(outbox.list().map(({ id }) => id)).to.deep.equal(['1', '2', '3'])
       expect(await outbox.message('1')).to.deep.equal(large)
     })
