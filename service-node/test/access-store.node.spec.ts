@@ -147,7 +147,7 @@ for (const kind of ['SQLite', 'PostgreSQL']) {
     it('does not call a message absent when authorize has failed', async () => {
       await restart({ authorize: () => Promise.reject(new Error('down')) })
       const page = await query(client, address, { messageHashes: VISIBLE.map(hashOf) })
-      expect(page).to.deep.include({ statusCode: 403, hashes: [] })
+      expect(page).to.deep.include({ statusCode: 503, hashes: [] })
     })
   })
 }

@@ -91,16 +91,10 @@ describe('a restricted node', () => {
     const fail = (): never => {
       throw new Error('secret reason')
     }
-    for (answer of [
-      fail,
-      async () => fail(),
-      () => Promise.reject(Object.create(null)),
-      () => 'true',
-      () => 1,
-      () => undefined
-    ]) {
+    const broken = [fail, async () => fail(), () => Promise.reject(Object.create(null))]
+    for (answer of [...broken, () => 'true', () => 1, () => undefined]) {
       const { statusCode, statusDesc } = await push(client, address, make())
-      expect(statusCode).to.equal(403)
+      expect(statusCode).to.equal(broken.some((one) => one === answer) ? 500 : 403)
       expect(statusDesc).to.not.include('secret')
     }
     const errors = () => lines.filter((line) => line.startsWith('error'))
@@ -140,10 +134,7 @@ describe('a restricted node', () => {
     const others = [...'bcdefghij'].flatMap(flood)
     expect([calls, await others.at(-1)]).to.deep.equal([2048, 'busy'])
     mock.timers.tick(3000)
-    expect([await first[0], await first.at(-1)]).to.deep.equal([
-      'authorize-failed',
-      'authorize-failed'
-    ])
+    expect([await first[0], await first.at(-1)]).to.deep.equal(['authorize-down', 'authorize-down'])
     const later = ask(0, 'a')
     authorizer.close()
     expect([calls, await later]).to.deep.equal([2049, 'busy'])

@@ -1,5 +1,5 @@
 import { RemoteStatusError } from '../errors.ts'
-import { type PauseSettings, Pauses } from '../lib/backoff.ts'
+import { backoffMs, type PauseSettings, Pauses } from '../lib/backoff.ts'
 import { createRequestId } from '../lib/bytes.ts'
 import { Deadline } from '../lib/deadline.ts'
 import { judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
@@ -27,6 +27,9 @@ const REQUEST_INTERVAL_MS = 1_100
 /** Refusals in a row for "too many requests" before the node counts as failed. */
 const MAX_RATE_LIMITS = 10
 
+/** Pauses before a topic is asked for again that the node could not take just now. Any other refusal gets the longest at once. */
+const UNAVAILABLE = { minBackoffMs: 2_000, maxBackoffMs: REFUSAL_RETRY_MS, growth: 1.5 }
+
 const REQUEST_TIMEOUT_MS = 5_000
 
 const MAX_RESPONSE_BYTES = 4_096
@@ -41,6 +44,13 @@ export interface Topic {
 export interface HeldTopic extends Topic {
   /** When the node accepted it. */
   readonly sinceMs: number
+}
+
+interface Refusal {
+  readonly error: Error
+  readonly untilMs: number
+  /** Earlier refusals in a row. */
+  readonly repeats: number
 }
 
 /** Identifies a topic in maps. */
@@ -88,7 +98,7 @@ export class FilterNode {
   readonly #peer: ServicePeer
   readonly #pace: Pace
   readonly #pauses: Pauses
-  readonly #refused = new Map<string, { readonly untilMs: number; readonly error: Error }>()
+  readonly #refused = new Map<string, Refusal>()
   #wanted: ReadonlyMap<string, Topic> = new Map()
   #isIdle = true
   /** True until the next answer or failure, if `held` may be out of date. */
@@ -136,16 +146,16 @@ export class FilterNode {
     }
   }
 
-  /** Why the node does not push a topic, if it refused it in the last five minutes. */
+  /** Why the node does not push a topic, if it has refused it and is not to be asked again yet. */
   refusalOf(key: string): Error | undefined {
     const refusal = this.#refused.get(key)
     return refusal !== undefined && refusal.untilMs > this.#init.now() ? refusal.error : undefined
   }
 
-  /** Asks again for those of the topics that the node has forbidden. The app may have logged in since. */
+  /** Asks again for those of the topics that the node has forbidden, or could not check. The app may have logged in since. */
   retryForbidden(keys: Iterable<string>): void {
     for (const key of keys) {
-      if (judge(this.refusalOf(key)) === 'login') {
+      if (['login', 'later'].includes(judge(this.refusalOf(key)))) {
         this.#refused.delete(key)
         this.#pauses.wake()
       }
@@ -331,10 +341,14 @@ export class FilterNode {
       return
     }
     for (const topic of topics) {
+      const key = keyOf(topic)
       if (error === undefined) {
-        this.held.set(keyOf(topic), { ...topic, sinceMs: now() })
+        this.held.set(key, { ...topic, sinceMs: now() })
+        this.#refused.delete(key)
       } else {
-        this.#refused.set(keyOf(topic), { untilMs: now() + REFUSAL_RETRY_MS, error })
+        const repeats = (this.#refused.get(key)?.repeats ?? -1) + 1
+        const pauseMs = backoffMs(UNAVAILABLE, judge(error) === 'later' ? repeats : Infinity)
+        this.#refused.set(key, { error, untilMs: now() + pauseMs, repeats })
       }
     }
     if (this.#nextChange()?.type !== 'subscribe') {

@@ -67,25 +67,42 @@ describe('FilterClient, with scripted nodes', () => {
       await subscription.close()
     })
 
-    it('asks again after five minutes if all nodes refused a topic', async () => {
-      const world = new FilterWorld('a')
-      const [a] = world.nodes
-      const [first = '', second = ''] = makeTopics(2)
-      a!.refuse = ({ contentTopics }) => (contentTopics.includes(second) ? 503 : undefined)
-      const client = world.createClient()
-      const held = await client.subscribe(
-        { contentTopics: [first], pubsubTopic: PUBSUB_TOPIC },
-        ignore
-      )
-      const both = await client.subscribe(
-        { contentTopics: [first, second], pubsubTopic: PUBSUB_TOPIC },
-        ignore
-      )
-      expect(both.state).to.deep.equal({ peerIds: ['a'], missingTopics: [second] })
-      a!.refuse = () => undefined
-      await world.clock.pass(6 * MINUTE)
-      expect(both.state).to.deep.equal({ peerIds: ['a'], missingTopics: [] })
-      await Promise.all([held.close(), both.close()])
+    for (const [statusCode, afterMs] of [
+      [403, 5 * MINUTE],
+      [503, 2_000]
+    ] as const) {
+      it(`asks again after ${afterMs} ms if all nodes refused a topic with ${statusCode}`, async () => {
+        const world = new FilterWorld('a')
+        const [a] = world.nodes
+        const [first = '', second = ''] = makeTopics(2)
+        a!.refuse = ({ contentTopics }) => (contentTopics.includes(second) ? statusCode : undefined)
+        const client = world.createClient()
+        const held = await client.subscribe(
+          { contentTopics: [first], pubsubTopic: PUBSUB_TOPIC },
+          ignore
+        )
+        const both = await client.subscribe(
+          { contentTopics: [first, second], pubsubTopic: PUBSUB_TOPIC },
+          ignore
+        )
+        expect(both.state).to.deep.equal({ peerIds: ['a'], missingTopics: [second] })
+        a!.refuse = () => undefined
+        await world.clock.pass(0.9 * afterMs)
+        expect(both.state.missingTopics).to.deep.equal([second])
+        await world.clock.pass(0.3 * afterMs)
+        expect(both.state).to.deep.equal({ peerIds: ['a'], missingTopics: [] })
+        await Promise.all([held.close(), both.close()])
+      })
+    }
+
+    it('asks a node that stays full less and less often', async () => {
+      const world = new FilterWorld('a', 'b')
+      world.nodes[0]!.refuse = () => 503
+      const criteria = { contentTopics: makeTopics(1), pubsubTopic: PUBSUB_TOPIC }
+      const subscription = await world.createClient().subscribe(criteria, ignore)
+      await world.clock.pass(60 * MINUTE)
+      expect(world.nodes[0]!.requests.length).to.be.within(20, 25)
+      await subscription.close()
     })
 
     it('waits and repeats a request that was answered 429', async () => {

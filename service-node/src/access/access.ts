@@ -45,11 +45,15 @@ export class Access {
     this.#budgets = budget && new Budgets(budget, init.nowMs)
     this.#authorizer =
       authorize &&
-      new Authorizer(authorize, (reason) => {
-        if (this.#mayLog('authorize')) {
-          logger.error({ reason }, 'authorize failed, so the request was refused')
-        }
-      })
+      new Authorizer(
+        authorize,
+        (reason) => {
+          if (this.#mayLog('authorize')) {
+            logger.error({ reason }, 'authorize failed, so the request was refused')
+          }
+        },
+        init.nowMs
+      )
   }
 
   /** The peers that the operator has named, with `peers` or `connect()`. */
@@ -195,7 +199,11 @@ export class Access {
       )
       const failure = verdicts.find((verdict) => verdict !== undefined && verdict !== 'authorize')
       if (failure !== undefined) {
-        throw this.refuse(failure)
+        // If it has answered for other topics, a 403 makes the client ask for each alone. Otherwise this one would hold them all up.
+        const isPartial =
+          waiting.length + topics.length < contentTopics.length ||
+          verdicts.some((verdict) => verdict === undefined || verdict === 'authorize')
+        throw this.refuse(failure === 'authorize-down' && isPartial ? 'authorize-failed' : failure)
       }
       denied.push(...topics.filter((_, index) => verdicts[index] === 'authorize'))
     }

@@ -1,4 +1,5 @@
 import { errorMessage } from '../errors.ts'
+import { Outages } from './outages.ts'
 
 /** What a client wants to do. */
 export interface AccessRequest {
@@ -12,13 +13,16 @@ export interface AccessRequest {
   readonly contentTopic: string | undefined
 }
 
-/** Decides what a client may do. Only `true` admits it. An error, or no answer within three seconds, is a refusal. */
+/**
+ * Decides what a client may do. Only `true` admits it. After an error, or no answer within three seconds, the client is told to try
+ * again. If that goes on for a minute, it is refused.
+ */
 export type Authorize = (request: AccessRequest) => boolean | Promise<boolean>
 
 /** Undefined admits the request. */
-export type Verdict = undefined | 'authorize' | 'authorize-failed' | 'busy'
+export type Verdict = undefined | 'authorize' | 'authorize-down' | 'authorize-failed' | 'busy'
 
-/** A filter client waits five seconds. Unless the refusal reaches it by then, it asks again and again. */
+/** A filter client waits five seconds. Unless an answer reaches it by then, it asks again and again. */
 const TIMEOUT_MS = 3000
 
 /** Limits of the calls that have not answered yet. One network cannot use up the total. */
@@ -34,13 +38,15 @@ interface Call {
 export class Authorizer {
   readonly #authorize: Authorize
   readonly #onFailure: (reason: string) => void
+  readonly #outages: Outages
   readonly #pending = new Map<string, Call>()
   readonly #pendingByNetwork = new Map<string, number>()
   #isClosed = false
 
-  constructor(authorize: Authorize, onFailure: (reason: string) => void) {
+  constructor(authorize: Authorize, onFailure: (reason: string) => void, nowMs = Date.now) {
     this.#authorize = authorize
     this.#onFailure = onFailure
+    this.#outages = new Outages(nowMs)
   }
 
   /** Never rejects. */
@@ -71,7 +77,7 @@ export class Authorizer {
         clearTimeout(timer)
         this.#pending.delete(key)
         this.#count(network, -1)
-        resolve(verdict)
+        resolve(this.#weigh(request, verdict))
         if (failure !== undefined) {
           this.#onFailure(failure)
         }
@@ -92,6 +98,14 @@ export class Authorizer {
       (error: unknown) => end('authorize-failed', describe(error))
     )
     return promise
+  }
+
+  #weigh(request: AccessRequest, verdict: Verdict): Verdict {
+    if (verdict === 'authorize-failed') {
+      return this.#outages.add(request) ? 'authorize-down' : verdict
+    }
+    this.#outages.end(request)
+    return verdict
   }
 
   #count(network: string, change: number): void {

@@ -3,6 +3,8 @@ const REFUSALS = {
   'no-content-topics': [403, 'this node answers only queries with content topics or hashes'],
   'long-search': [403, 'the query passes too many messages of others; name content topics'],
   authorize: [403, 'this client is not allowed to do that'],
+  // Channels know this text, and take it as a reason to register their peer id again.
+  'authorize-down': [503, 'the node cannot check permissions just now; try again later'],
   'authorize-failed': [403, 'the node could not check whether this client is allowed to do that'],
   budget: [429, 'this address has used up its budget; try again later'],
   busy: [429, 'the node is checking too many requests; try again later']
@@ -15,7 +17,7 @@ export type RefusalReason = keyof typeof REFUSALS
 export class Refusal extends Error {
   override readonly name = 'Refusal'
   readonly reason: RefusalReason
-  readonly statusCode: 403 | 429
+  readonly statusCode: 403 | 429 | 503
 
   constructor(reason: RefusalReason) {
     const [statusCode, message] = REFUSALS[reason]

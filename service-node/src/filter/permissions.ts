@@ -4,8 +4,11 @@ import { Refusal } from '../access/refusal.ts'
 /** How long a permission counts before the next message makes the node ask again. */
 const VALID_MS = 10_000
 
-/** Pause after the node was too busy to ask. */
+/** Pause after the node got no answer, or was too busy to ask. */
 const RETRY_MS = 1000
+
+/** How long to keep a subscription while `authorize` is down. Meanwhile the subscriber takes itself for live, and gets nothing. */
+const MAX_HOLD_MS = 10_000
 
 export interface PermissionsInit {
   nowMs(): number
@@ -58,11 +61,14 @@ export class Permissions {
   }
 
   async #check(contentTopic: string): Promise<void> {
+    const startMs = this.#init.nowMs()
     while (!this.#isClosed) {
       try {
         await this.#init.check(contentTopic)
       } catch (error) {
-        if (!(error instanceof Refusal && error.reason === 'busy')) {
+        const reason = error instanceof Refusal ? error.reason : undefined
+        const mayHold = Math.abs(this.#init.nowMs() - startMs) < MAX_HOLD_MS
+        if (reason !== 'busy' && !(reason === 'authorize-down' && mayHold)) {
           throw error
         }
         await delay(RETRY_MS, undefined, { ref: false })

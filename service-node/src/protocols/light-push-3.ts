@@ -62,7 +62,9 @@ async function answer(
       : { requestId, statusCode: 505, statusDesc: 'No peers for topic, skipping publish' }
   } catch (error) {
     if (error instanceof Refusal) {
-      return { requestId, statusCode: error.statusCode, statusDesc: error.message }
+      // In this protocol, 503 means "no relay peers", and leaves open whether the node has kept the message.
+      const statusCode = error.statusCode === 503 ? 500 : error.statusCode
+      return { requestId, statusCode, statusDesc: error.message }
     }
     log.debug({ reason: errorMessage(error) }, 'light push failed')
     return { requestId, statusCode: 500, statusDesc: errorMessage(error) }
