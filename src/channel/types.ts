@@ -142,6 +142,8 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   /**
    * Waits until the channel has the newest messages that the store nodes have now. With `history: 'all'`, waits for all of them.
    *
+   * Call it after a login. It ends the pause after a failed `connect`, and calls `connect` again if the nodes refuse the peer id.
+   *
    * @throws {@link TimeoutError} with {@link ChannelStatus.error} as its `cause`; without `timeoutMs`, the reason why no node answers
    * @throws {@link LimitExceededError} if the whole history is too large
    */

@@ -56,6 +56,22 @@ export function causeOf(error: unknown): unknown {
   return hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.cause : error
 }
 
+/**
+ * True for an answer that a login may change. Light push 2 has only texts. If a server refuses by throwing, our node says for a minute
+ * that it cannot check permissions.
+ */
+export function isDenial(answer: {
+  readonly statusCode?: number | undefined
+  readonly statusDesc?: string | undefined
+}): boolean {
+  return answer.statusCode === 403 || /^forbidden|check permissions/.test(answer.statusDesc ?? '')
+}
+
+/** True if at least one node has given such an answer, whatever has happened at the others. */
+export function isDenied(error: unknown): boolean {
+  return someNode(error, (cause) => hasErrorCode(cause, 'ERR_REMOTE_STATUS') && isDenial(cause))
+}
+
 /** True for "too many requests". */
 export function isRateLimit(error: unknown): boolean {
   return hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 429
@@ -63,8 +79,12 @@ export function isRateLimit(error: unknown): boolean {
 
 /** True if at least one node lacks the protocol or the shard. */
 export function isUnsupported(error: unknown): boolean {
+  return someNode(error, (cause) => hasErrorCode(cause, 'ERR_UNSUPPORTED'))
+}
+
+function someNode(error: unknown, test: (cause: unknown) => boolean): boolean {
   const cause = causeOf(error)
   return hasErrorCode(cause, 'ERR_NO_USABLE_PEER')
-    ? cause.failures.some((failure) => isUnsupported(failure.error))
-    : hasErrorCode(cause, 'ERR_UNSUPPORTED')
+    ? cause.failures.some((failure) => someNode(failure.error, test))
+    : test(cause)
 }

@@ -133,6 +133,42 @@ describe('a client that a node refuses', () => {
     })
   }
 
+  for (const how of ['returns false', 'throws']) {
+    it(`registers a new peer id at synced() after its session has ended, if authorize ${how}`, async () => {
+      const sessions = new Set<string>()
+      isAllowed = ({ peerId }) =>
+        sessions.has(peerId) || (how === 'throws' && Promise.reject(new Error('who is that?')))
+      const nodes: LightNode[] = []
+      const chat = await openChannel(OPEN, {
+        codec: text(),
+        async connect() {
+          nodes.unshift(await connect(strict))
+          sessions.add(nodes[0]!.peerId)
+          return nodes[0]!
+        }
+      })
+      closables.push(chat)
+      await waitFor('it is live', () => chat.status.connection === 'live')
+      sessions.clear()
+      await chat.synced()
+      await chat.send('next morning')
+      await chat.flush()
+      await waitFor('it is live again', () => chat.status.connection === 'live')
+      expect(nodes.map(({ state }) => state.status)).to.deep.equal(['ready', 'closed'])
+    })
+  }
+
+  it('sends and goes live by itself when authorize has stopped throwing', async () => {
+    const failed = new Set<string>()
+    isAllowed = ({ action }) => failed.add(action) && Promise.reject(new Error('restarting'))
+    const chat = await open(OPEN)
+    await chat.send('during')
+    await waitFor('the failures', () => failed.size === 3)
+    isAllowed = () => true
+    await chat.flush()
+    await waitFor('it is live', () => chat.status.connection === 'live')
+  })
+
   it('leaves a refusing node alone at synced() while it is live at another', async () => {
     let subscribes = 0
     isAllowed = ({ action }) => action !== 'subscribe' || ++subscribes === 0
@@ -192,12 +228,12 @@ describe('a client that a node refuses', () => {
     await waitFor('the other is live', () => closed.status.connection === 'live')
   })
 
-  it('learns that a subscription is refused if authorize hangs', async () => {
+  it('is told to subscribe again later if authorize hangs', async () => {
     isAllowed = () => new Promise(() => {})
     const error = await errorOf(
       new FilterClient(node).subscribe({ contentTopics: [OPEN] }, () => {})
     )
-    expect(error.failures[0].error).to.include(FORBIDDEN)
+    expect(error.failures[0].error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 503 })
   })
 
   it('subscribes to many topics at once again after it has found the forbidden one', async () => {

@@ -77,12 +77,31 @@ export class History<T> {
    */
   async sync(signal: AbortSignal, patienceMs: number): Promise<void> {
     const { tabs, topic } = this.#context
-    const sync = (): Promise<unknown> => tabs.call({ name: 'sync', topic }, signal)
+    let requests = 0
+    const again = (): Promise<unknown> => tabs.call({ name: 'sync', topic, isRepeat: true }, signal)
+    const sync = (): Promise<unknown> => (requests++ > 0 ? again() : this.#syncFirst(again, signal))
     await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
     const { error } = this
     if (error !== undefined) {
       throw error
+    }
+  }
+
+  /** The app may have logged in just now, and only this tab may know the credentials. */
+  async #syncFirst(again: () => Promise<unknown>, signal: AbortSignal): Promise<unknown> {
+    const { tabs, topic, login } = this.#context
+    login.expect(topic)
+    try {
+      return await tabs.call({ name: 'sync', topic }, signal)
+    } catch (error) {
+      signal.throwIfAborted()
+      const mayDoBetter = tabs.state.hasConnectFailed && tabs.canTakeOver
+      if (!(mayDoBetter && (await login.tryOwnNode(topic, signal)))) {
+        throw error
+      }
+      await tabs.takeOver(this.#context.ended) // Even if the caller gives up, since the node is kept for that.
+      return await again()
     }
   }
 

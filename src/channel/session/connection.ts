@@ -1,23 +1,24 @@
 import { ConnectionError } from '../../errors.ts'
-import { createSubscribe, type Subscribe } from '../../filter/subscribe.ts'
 import { Pauses } from '../../lib/backoff.ts'
 import { wallNow } from '../../lib/clock.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
 import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { judge } from '../../lib/verdict.ts'
-import { createPusher, type Pusher } from '../../light-push/pusher.ts'
+import type { Pusher } from '../../light-push/pusher.ts'
 import type { LightNode, NodeState } from '../../node/light-node.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
-import { createStoreReader, type StoreReader } from '../../store/store-reader.ts'
+import type { Follower } from '../../resume/follower.ts'
 import { toError } from '../tabs/tab-errors.ts'
 import type { LeaderWork } from '../tabs/tab-group.ts'
 import type { Call, LeaderState } from '../tabs/tab-messages.ts'
+import type { Topic } from '../topics.ts'
+import { type Clients, createClients } from './clients.ts'
 import { toSkewMs } from './clock.ts'
 import { Following, type FollowingComponents, type FollowingSettings } from './following.ts'
-import { NodeSource, type NodeSourceInit } from './node-source.ts'
-import { withLimitOfUsers } from './node-users.ts'
+import { Login } from './login.ts'
+import { type Lease, NodeSource, type NodeSourceInit } from './node-source.ts'
 
 /** How long a call waits for the app's `connect`. */
 const CONNECT_TIMEOUT_MS = 30_000
@@ -31,14 +32,7 @@ export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOption
 interface ConnectionComponents
   extends FollowingComponents,
     Pick<NodeSourceInit, 'isNodeAwaited' | 'ended'> {
-  readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard'>
-}
-
-interface Clients {
-  readonly node: LightNode
-  readonly lightPush: Pusher
-  readonly store: StoreReader
-  readonly filter: { readonly subscribe: Subscribe }
+  readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard' | 'retryNow'>
 }
 
 /** The loop that keeps a node. */
@@ -54,6 +48,7 @@ interface Keeping {
  * keeps only the node.
  */
 export class Connection implements LeaderWork {
+  readonly login: Login
   readonly #components: ConnectionComponents
   readonly #settings: ConnectionSettings
   readonly #pauses = new Pauses()
@@ -67,8 +62,10 @@ export class Connection implements LeaderWork {
   #node: LightNode | undefined
   /** Set while this tab leads and has a node. */
   #clients: Clients | undefined
-  /** Why the app's `connect` has failed. */
-  #error: Error | undefined
+  /** The node that replaces the one in use, after a login. */
+  #next: Lease | undefined
+  /** Why there is no node. Its `waking` is aborted if there is a reason for another attempt. */
+  #failure: { readonly error: Error; readonly waking: AbortSignal } | undefined
 
   constructor(components: ConnectionComponents, settings: ConnectionSettings) {
     this.#components = components
@@ -79,6 +76,21 @@ export class Connection implements LeaderWork {
       connect: settings.connect,
       maxMessageBytes: () => components.topics.maxMessageBytes
     })
+    this.login = new Login({
+      ended: components.ended,
+      clients: () => this.#clients,
+      topics: () => this.#following.topics,
+      stateOf: (topic) => this.#following.follower?.stateOf(topic),
+      sync: (topic, signal) => this.#ask(topic, signal, (one) => one.sync(topic, signal)),
+      resend: () => components.outbox().retryNow(),
+      take: () => this.#takeAnother(),
+      adopt: (lease) => {
+        this.#offer(lease)
+        this.#pauses.wake()
+      },
+      discard: (lease) => (this.#clients ? lease.release() : this.#nodes.giveBack(lease))
+    })
+    components.ended.addEventListener('abort', () => this.#offer(undefined))
   }
 
   get state(): LeaderState {
@@ -86,7 +98,8 @@ export class Connection implements LeaderWork {
     return {
       topics,
       isConnected: this.isConnected,
-      error: this.#components.stores.error ?? this.#error,
+      error: this.#components.stores.error ?? this.#failure?.error,
+      hasConnectFailed: this.#nodes.hasFailed,
       clockSkewMs: toSkewMs(topics),
       maxMessageBytes: this.#clients?.node.servicePeers.maxMessageBytes
     }
@@ -111,7 +124,7 @@ export class Connection implements LeaderWork {
    */
   get clients(): Clients {
     if (this.#clients === undefined) {
-      const cause = this.#error
+      const cause = this.#failure?.error
       throw new ConnectionError(
         cause ? `connect() has failed: ${cause.message}` : 'the channel is still connecting',
         { cause }
@@ -119,6 +132,9 @@ export class Connection implements LeaderWork {
     }
     return this.#clients
   }
+
+  /** Pushes through the current node. */
+  readonly push: Pusher['push'] = async (...args) => await this.login.push(this.clients, ...args)
 
   onChange(listener: () => void): () => void {
     return this.#changes.add(listener)
@@ -159,25 +175,16 @@ export class Connection implements LeaderWork {
       await until(this, () => !this.#following.isFollowing(topic.contentTopic), signal)
       return await this.#components.stores.discard(topic.contentTopic)
     }
-    await withDeadline('connect', { signal }, CONNECT_TIMEOUT_MS, (ended) =>
-      until(
-        this,
-        () => (this.#following.follower?.stateOf(topic) ?? this.#error) !== undefined,
-        ended
-      )
-    )
-    const { follower } = this.#following
-    if (follower === undefined) {
-      throw new ConnectionError(this.#error?.message ?? 'there is no connection', {
-        cause: this.#error
-      })
-    }
     switch (call.name) {
       case 'loadOlder':
-        return await follower.loadOlder(topic, call.count, signal)
+        return await this.#ask(topic, signal, (one) => one.loadOlder(topic, call.count, signal))
       case 'sync':
-        return await follower.sync(topic, signal)
+        if (!call.isRepeat) {
+          this.#expectLogin(topic)
+        }
+        return await this.login.sync(topic, signal)
       case 'push':
+        await this.#waitForFollower(topic, signal)
         return await this.#push(call, signal)
     }
   }
@@ -187,6 +194,49 @@ export class Connection implements LeaderWork {
     this.#pauses.wake()
     this.#changes.emit()
     await Promise.all([this.#keepNode(signal), this.#following.retain(signal)])
+  }
+
+  /** Ends the pauses before the next `connect` and the next dial. */
+  #expectLogin(topic: Topic): void {
+    this.login.expect(topic)
+    this.#pauses.wake()
+    if (this.#node?.state.nextRetryAtMs !== undefined) {
+      this.#node.reconnect()
+    }
+  }
+
+  /** Waits until a topic is followed, or the attempts that are due have failed. */
+  async #waitForFollower(topic: Topic, signal: AbortSignal): Promise<Follower> {
+    const isOver = (): boolean =>
+      this.#next === undefined &&
+      (!!this.#following.follower?.stateOf(topic) || this.#failure?.waking.aborted === false)
+    await withDeadline('connect', { signal }, CONNECT_TIMEOUT_MS, (ended) =>
+      until(this, isOver, ended)
+    )
+    const { follower } = this.#following
+    if (follower === undefined) {
+      const cause = this.#failure?.error
+      throw new ConnectionError(cause?.message ?? 'there is no connection', { cause })
+    }
+    return follower
+  }
+
+  /** Calls the follower, and the next one if the node is replaced meanwhile. */
+  async #ask<T>(
+    topic: Topic,
+    signal: AbortSignal,
+    call: (follower: Follower) => Promise<T>
+  ): Promise<T> {
+    for (;;) {
+      const follower = await this.#waitForFollower(topic, signal)
+      try {
+        return await call(follower)
+      } catch (error) {
+        if (signal.aborted || (this.#next === undefined && follower === this.#following.follower)) {
+          throw error
+        }
+      }
+    }
   }
 
   async #push(
@@ -201,10 +251,7 @@ export class Connection implements LeaderWork {
       timeoutMs,
       signal
     }
-    const result =
-      timeoutMs > 0
-        ? await this.clients.lightPush.push({ ...message, timestamp }, options)
-        : undefined
+    const result = timeoutMs > 0 ? await this.push({ ...message, timestamp }, options) : undefined
     if (result?.status !== 'published') {
       if (judge(result?.error) === 'login') {
         throw result?.error
@@ -226,7 +273,7 @@ export class Connection implements LeaderWork {
     await delay(Infinity, signal).catch(() => {})
     if (keeping.owner === signal) {
       this.#keeping = undefined
-      this.#error = undefined
+      this.#failure = undefined
       keeping.stop.abort()
       await keeping.done
     }
@@ -238,12 +285,13 @@ export class Connection implements LeaderWork {
     for (let failures = 0; !signal.aborted; failures++) {
       const { waking } = this.#pauses
       try {
-        const lease = await this.#nodes.take(signal)
+        const lease = this.#next ?? (await this.#nodes.take(signal))
         failures = 0
-        this.#error = undefined
-        await this.#use(lease.node, signal).finally(() => this.#nodes.giveBack(lease))
+        this.#next = lease === this.#next ? undefined : this.#next
+        this.#failure = undefined
+        await this.#use(lease.node, signal).finally(() => this.#giveBack(lease))
       } catch (error) {
-        this.#error = signal.aborted ? undefined : toError(error)
+        this.#failure = signal.aborted ? undefined : { error: toError(error), waking }
         this.#changes.emit()
       }
       const pauseMs = Math.min(
@@ -251,6 +299,38 @@ export class Connection implements LeaderWork {
         this.#isLeading ? Infinity : MAX_STANDBY_PAUSE_MS
       )
       await this.#pauses.wait(pauseMs, waking, signal).catch(() => {})
+    }
+  }
+
+  /** Calls `connect` although there may be a node. */
+  async #takeAnother(): Promise<Lease> {
+    const options = { signal: this.#components.ended }
+    if (!this.#isLeading) {
+      this.#nodes.spareShared() // This tab may not need the node.
+    }
+    try {
+      return await withDeadline('connect', options, CONNECT_TIMEOUT_MS, ({ signal }) =>
+        this.#nodes.take(signal)
+      )
+    } catch (error) {
+      this.#nodes.spareShared() // A tab whose `connect` works may take the lead.
+      throw error
+    } finally {
+      this.#changes.emit()
+    }
+  }
+
+  #offer(next: Lease | undefined): void {
+    this.#next?.release().catch(() => {})
+    this.#next = next
+    this.#changes.emit()
+  }
+
+  async #giveBack(lease: Lease): Promise<void> {
+    if (this.#next === undefined) {
+      await this.#nodes.giveBack(lease)
+    } else {
+      lease.release().catch(() => {}) // Its successor does not wait.
     }
   }
 
@@ -264,6 +344,7 @@ export class Connection implements LeaderWork {
         closed.abort()
       }
     })
+    const stopWatching = this.onChange(() => this.#next && closed.abort())
     try {
       this.#node = node
       this.#changes.emit()
@@ -271,20 +352,13 @@ export class Connection implements LeaderWork {
       if (ended.aborted) {
         return
       }
-      const reader = withLimitOfUsers(node)
-      // Each channel has checked its own limit.
-      const { maxMessageBytes = Infinity } = node.servicePeers
-      this.#clients = {
-        node,
-        lightPush: createPusher(node, { maxMessageBytes }),
-        store: createStoreReader(reader),
-        filter: { subscribe: createSubscribe(reader) }
-      }
+      this.#clients = createClients(node)
       this.#nodeStates.emit(node.state)
       await this.#following.follow(this.#clients, ended)
     } finally {
       closed.abort()
       removeListener()
+      stopWatching()
       this.#node = undefined
       this.#clients = undefined
       this.#changes.emit()

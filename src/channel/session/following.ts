@@ -66,6 +66,11 @@ export class Following {
     )
   }
 
+  /** The topics that are open in any tab. */
+  get topics(): readonly Topic[] {
+    return this.#topics
+  }
+
   isFollowing(contentTopic: string): boolean {
     return !!this.follower && this.#topics.some((topic) => topic.contentTopic === contentTopic)
   }

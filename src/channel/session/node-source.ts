@@ -14,7 +14,7 @@ export interface NodeSourceInit extends NodeUser {
 }
 
 /** One use of a node. */
-interface Lease {
+export interface Lease {
   readonly node: LightNode
   /** Closes the node unless it has other users. */
   readonly release: () => Promise<void>
@@ -22,6 +22,8 @@ interface Lease {
 
 /** Gets the nodes of a session from the app's `connect`, and releases them. */
 export class NodeSource {
+  /** Whether the last call of `connect` has failed. */
+  hasFailed = false
   readonly #init: NodeSourceInit
   #isSparing = false
   /** The node that `connect` has returned twice. */
@@ -48,8 +50,11 @@ export class NodeSource {
         return { node, release: addUser(node, { maxMessageBytes }, isNodeAwaited) }
       })
     try {
-      return await withSignals([signal], () => connecting)
+      const lease = await withSignals([signal], () => connecting)
+      this.hasFailed = false
+      return lease
     } catch (error) {
+      this.hasFailed = true
       connecting.then((lease) => this.giveBack(lease)).catch(() => {})
       throw error
     }

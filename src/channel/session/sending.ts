@@ -23,8 +23,7 @@ export async function startSending(
   init: ConnectionSettings
 ): Promise<DurableOutbox> {
   checkClock(now)
-  const push: OutboxComponents['lightPush']['push'] = async (...args) =>
-    await connection.clients.lightPush.push(...args)
+  const { push } = connection
   const components: OutboxComponents = {
     lightPush: { push, pushWithSender: push },
     store: { has: async (...args) => await connection.clients.store.has(...args) },

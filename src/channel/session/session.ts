@@ -7,6 +7,7 @@ import { TabGroup } from '../tabs/tab-group.ts'
 import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
 import { createClock } from './clock.ts'
 import { Connection, type ConnectionSettings } from './connection.ts'
+import type { Login } from './login.ts'
 import { startSending } from './sending.ts'
 import { openStores, type Stores, type StoresInit } from './stores.ts'
 
@@ -15,6 +16,7 @@ export interface Session {
   readonly stores: Stores
   readonly outbox: DurableOutbox
   readonly tabs: TabGroup
+  readonly login: Login
   readonly topics: OpenTopics
   /** Lets the calls of a consumer take turns in this tab, by the name of its mark. */
   readonly consumers: Map<string, Semaphore>
@@ -185,6 +187,7 @@ async function connectParts(
   )
   return {
     connection,
+    login: connection.login,
     stores,
     outbox,
     tabs,

@@ -51,6 +51,7 @@ export class TabGroup {
   readonly #election: Promise<void>
   /** The time during which this tab leads, or has last led. */
   #term: { readonly id: string; readonly signal: AbortSignal } | undefined
+  #takeOver: (() => void) | undefined
   #answers = 0
   #isPublishing = false
 
@@ -87,7 +88,10 @@ export class TabGroup {
         this.#post({ type: 'ping' })
         stores.check().catch(() => {}) // Sets `stores.error`.
       },
-      standBy: (takeOver, signal) => runStandby(standby, takeOver, signal),
+      standBy: (takeOver, signal) => {
+        this.#takeOver = takeOver
+        return runStandby(standby, takeOver, signal)
+      },
       answers: () => this.#answers,
       storageMs: () => stores.checkMs,
       signal: this.#closing.signal
@@ -126,6 +130,20 @@ export class TabGroup {
     })
     this.#post({ type: 'call', leader, id, call })
     return await waiting.run(() => promise).finally(remove)
+  }
+
+  /** Whether another tab leads, and this one could. */
+  get canTakeOver(): boolean {
+    return this.#ownId === undefined && !this.#isBroken
+  }
+
+  /** Resolves when this tab leads. */
+  async takeOver(signal: AbortSignal): Promise<void> {
+    const isLeading = (): boolean => {
+      this.#takeOver?.() // Again at each change, because a tab that has just lost the lead does not stand by yet.
+      return this.#ownId !== undefined
+    }
+    await until(this, isLeading, signal)
   }
 
   /** Runs the callback while this tab leads; for the outbox, so that only the leading tab sends. */

@@ -12,6 +12,8 @@ export interface LeaderState {
   readonly isConnected?: boolean | undefined
   /** Why the storage fails, or why there is no node. */
   readonly error?: Error | undefined
+  /** Whether its last call of `connect` has failed. It may still have a node from an earlier one. */
+  readonly hasConnectFailed?: boolean | undefined
   /** How far the clock of this computer is ahead, if it is off by seconds. */
   readonly clockSkewMs?: number | undefined
   /** The limit of the network. */
@@ -23,7 +25,8 @@ export type Call = {
   readonly topic: Topic
 } /** Results in false if there are no older messages. */ & (
   | { readonly name: 'loadOlder'; readonly count: number }
-  | { readonly name: 'sync' }
+  /** Only the first request of a call of `synced` can follow a login. */
+  | { readonly name: 'sync'; readonly isRepeat?: boolean }
   /** Reads the outbox again, and ends the attempts of cancelled messages. */
   | { readonly name: 'refresh' }
   /** Results once the leading tab holds and writes nothing of a content topic whose channels are closed. */

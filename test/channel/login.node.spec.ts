@@ -1,0 +1,302 @@
+// Sessions that end, and logins, in simulated time. forbidden.node.spec.ts has the real node.
+import { expect } from 'chai'
+import type { Channel } from 'waku-light/channel'
+import type { LightNode } from 'waku-light/node'
+import {
+  decodeFilterSubscribeRequest,
+  decodeLightPushRequest,
+  decodeStoreQueryRequest,
+  decodeWakuMessage,
+  encodeFilterSubscribeResponse,
+  encodeLightPushResponse,
+  encodeStoreQueryResponse,
+  FILTER_SUBSCRIBE_PROTOCOL,
+  LIGHT_PUSH_3_PROTOCOL
+} from 'waku-light/wire'
+import { Random } from '../fuzz/random.ts'
+import type { FakeRequest } from '../helpers/fake-peers.ts'
+import { seed as firstSeed, runs } from '../helpers/property.ts'
+import { test } from './owed-world.ts'
+import type { Tab } from './simulated-browser.ts'
+import { Link, type Network } from './simulated-network.ts'
+import { MINUTE, SECOND, World } from './simulated-world.ts'
+
+const ROOMS = ['/app/1/a/text', '/app/1/b/text', '/app/1/c/text']
+const SECRET = '/app/1/secret/text'
+const ACTIONS = ['push', 'subscribe', 'query']
+
+interface Setup {
+  /** What needs a session. */
+  guarded?: string[]
+  /** The server refuses by throwing, and has done so for less than a minute. */
+  throws?: boolean
+  /** The server keeps only the last peer id. */
+  replaces?: boolean
+  /** `connect` returns a node even if the server has not registered it. */
+  isCareless?: boolean
+  /** `connect` always returns the same node of its tab. */
+  isShared?: boolean
+}
+
+/** An app with a login, and its server. */
+class App {
+  /** The tabs that know the credentials. */
+  loggedIn: (tab: Tab) => boolean = () => true
+  connects = 0
+  readonly open = new Set<LightNode>()
+  readonly sessions = new Set<string>()
+  readonly #world: World
+  readonly #setup: Setup
+  readonly #shared = new Map<Tab, LightNode>()
+  #nodes = 0
+
+  constructor(world: World, setup: Setup = {}) {
+    this.#world = world
+    this.#setup = setup
+  }
+
+  join(topic: string, tab: Tab): Promise<Channel<string>> {
+    return this.#world.open({ connect: () => this.#connect(tab) }, tab, topic)
+  }
+
+  /** @param isNoticed - the nodes hang up, as they do when a message is due */
+  endSession(isNoticed = true): void {
+    const { network } = this.#world
+    this.sessions.clear()
+    this.loggedIn = () => false
+    network.nodes.forEach((node) => isNoticed && network.restart(node, 0))
+  }
+
+  async #connect(tab: Tab): Promise<LightNode> {
+    const { isShared, isCareless, replaces } = this.#setup
+    this.connects++
+    const node = this.#shared.get(tab) ?? this.#createNode(tab)
+    if (isShared) this.#shared.set(tab, node)
+    const isLoggedIn = this.loggedIn(tab)
+    await new Promise((resolve) => setTimeout(resolve, 100))
+    if (isLoggedIn) {
+      if (replaces) this.sessions.clear()
+      this.sessions.add(node.peerId)
+    } else if (!isCareless) {
+      if (!isShared) await node.close()
+      throw new Error('not logged in')
+    }
+    return node
+  }
+
+  #createNode(tab: Tab): LightNode {
+    const { network } = this.#world
+    const peerId = `light-${this.#nodes++}`
+    const guarded: Pick<Network, 'nodes' | 'isUp' | 'answer'> = {
+      nodes: network.nodes,
+      isUp: (node) => network.isUp(node),
+      answer: async (node, link, request) => {
+        const refusal = this.#refuse(peerId, request)
+        await new Promise((resolve) => setTimeout(resolve, refusal ? 50 : 0))
+        return refusal ?? (await network.answer(node, link, request))
+      }
+    }
+    const inner = Link.connect(tab, guarded as Network)
+    const node: LightNode = {
+      ...inner,
+      peerId,
+      close: async () => {
+        this.open.delete(node)
+        Object.assign(node, { state: { status: 'closed', services: [] } })
+        await inner.close()
+      }
+    }
+    this.open.add(node)
+    return node
+  }
+
+  #refuse(peerId: string, { protocol, bytes }: FakeRequest): Uint8Array | undefined {
+    const { guarded = ACTIONS, throws } = this.#setup
+    const judge = (action: string, topics: readonly string[], temporary: number) => {
+      if (topics.includes(SECRET)) return { statusCode: 403 }
+      if (this.sessions.has(peerId) || !guarded.includes(action)) return undefined
+      return throws
+        ? { statusCode: temporary, statusDesc: 'the node cannot check permissions just now' }
+        : { statusCode: 403 }
+    }
+    if (protocol === LIGHT_PUSH_3_PROTOCOL) {
+      const { requestId, message } = decodeLightPushRequest(bytes)
+      const status = judge('push', [decodeWakuMessage(message).contentTopic], 500)
+      return status && encodeLightPushResponse({ requestId, ...status })
+    }
+    if (protocol === FILTER_SUBSCRIBE_PROTOCOL) {
+      const { requestId, type, contentTopics } = decodeFilterSubscribeRequest(bytes)
+      const status = type === 'subscribe' ? judge('subscribe', contentTopics, 503) : undefined
+      return status && encodeFilterSubscribeResponse({ requestId, ...status })
+    }
+    const { requestId, contentTopics = [] } = decodeStoreQueryRequest(bytes, 1_000)
+    const status = judge('query', contentTopics, 503)
+    return status && encodeStoreQueryResponse({ requestId, ...status, messages: [] })
+  }
+}
+
+const statesOf = (rooms: Channel<string>[]) =>
+  rooms.map(({ status }) => status.error?.message ?? status.connection)
+
+async function runHistory(world: World, random: Random): Promise<void> {
+  const setup: Setup = {
+    guarded: random.pick([ACTIONS, ACTIONS, ['push', 'subscribe'], ['push']]),
+    throws: random.chance(0.2),
+    replaces: random.chance(0.3),
+    isCareless: random.chance(0.3),
+    isShared: random.chance(0.3)
+  }
+  const start = random.pick(['logged out', 'ends', 'ends unnoticed'])
+  const isOneDown = random.chance(0.25)
+  const app = new App(world, setup)
+  const tabs = [world.browser.openTab(), world.browser.openTab()]
+  const own = random.pick(tabs)
+  // Only a failed `connect` tells a tab that its own may do better, and only `synced` asks.
+  const isOwnSecret = !setup.isCareless && setup.guarded === ACTIONS && random.chance(0.4)
+  const about = JSON.stringify({ ...setup, start, isOneDown, leads: own === tabs[0], isOwnSecret })
+  if (start === 'logged out') app.endSession()
+  const rooms = [await app.join(ROOMS[0]!, tabs[0]!), await app.join(ROOMS[1]!, tabs[1]!)]
+  const chat = await app.join(ROOMS[2]!, own)
+  const secret = random.chance(0.3) ? [await app.join(SECRET, own)] : []
+  rooms.push(chat)
+  await world.pass(5 * SECOND)
+  if (start !== 'logged out') app.endSession(start === 'ends')
+  if (isOneDown) world.network.restart(world.network.nodes[0]!, 60 * MINUTE)
+  const id = await world.finish(chat.send('before'))
+  if (random.chance(0.5)) await world.failure(chat.synced({ timeoutMs: 5 * SECOND }))
+  await world.pass(random.int(setup.throws ? 50 * SECOND : 8 * MINUTE))
+
+  app.loggedIn = (tab) => tab === own || !isOwnSecret
+  const loggingIn = chat.synced().then(async () => {
+    if (chat.messages[0]?.status === 'failed') await chat.retry(id)
+  })
+  await world.pass(3 * SECOND)
+  if (setup.guarded !== ACTIONS) {
+    // Only the push after `synced` shows that the session has ended, and it repeats temporary errors first.
+    await world.pass((setup.throws ? 7 : 2) * SECOND)
+  }
+  expect(statesOf(rooms), about).to.deep.equal(['live', 'live', 'live'])
+  await world.finish(loggingIn)
+  await world.pass(3 * SECOND)
+  expect(chat.messages[0]?.status, about).to.be.oneOf(['published', 'stored'])
+
+  const { connects } = app
+  await world.publish('after', { contentTopic: ROOMS[0]! })
+  await world.pass(6 * MINUTE)
+  expect(
+    rooms[0]!.messages.map(({ data }) => data),
+    about
+  ).to.deep.equal(['after'])
+  expect(
+    chat.messages.map(({ status }) => status),
+    about
+  ).to.deep.equal(['stored'])
+  expect(statesOf(rooms), about).to.deep.equal(['live', 'live', 'live'])
+  if (!isOwnSecret) {
+    expect(app.connects - connects, about).to.be.at.most(secret.length)
+    expect(app.open.size, about).to.be.at.most(setup.isShared ? 2 : 1)
+  }
+  await world.finish(Promise.all([...rooms, ...secret].map((room) => room.close())))
+  await world.pass(10 * SECOND)
+  expect(setup.isShared ? 0 : app.open.size, about).to.equal(0)
+}
+
+describe('a login', () => {
+  it('makes all rooms of all tabs work within three seconds of synced(), whatever came before [long]', async () => {
+    for (let seed = firstSeed; seed < firstSeed + runs(40); seed++) {
+      const world = new World()
+      await runHistory(world, new Random(seed))
+        .catch((error) =>
+          Promise.reject(new Error(`seed ${seed}: ${error.message}`, { cause: error }))
+        )
+        .finally(world.end)
+    }
+  })
+
+  test('is not polled for', async (world) => {
+    const app = new App(world)
+    const chat = await app.join(ROOMS[0]!, world.browser.openTab())
+    await world.finish(chat.synced())
+    app.endSession()
+    expect(await world.failure(chat.synced())).to.include({ statusCode: 403 })
+    expect(app.connects).to.equal(2)
+    for (let minute = 0; minute < 12; minute++) {
+      await world.failure(chat.send('typing', { ephemeral: true }))
+      await world.pass(MINUTE)
+    }
+    expect([app.connects, app.open.size]).to.deep.equal([2, 1])
+  })
+
+  test('does not call connect if the app has registered the node in use', async (world) => {
+    const app = new App(world, { isCareless: true })
+    app.endSession()
+    const chat = await app.join(ROOMS[0]!, world.browser.openTab())
+    const id = await world.finish(chat.send('hello'))
+    await world.pass(MINUTE)
+    app.sessions.add('light-0')
+    await world.finish(chat.synced().then(() => chat.retry(id)))
+    await world.finish(chat.flush())
+    expect(app.connects).to.equal(1)
+  })
+
+  test('takes one call of connect for all rooms that ask at once', async (world) => {
+    const app = new App(world)
+    const tab = world.browser.openTab()
+    const rooms = []
+    for (let room = 0; room < 25; room++) rooms.push(await app.join(`/app/1/${room}/text`, tab))
+    await world.pass(10 * SECOND)
+    app.endSession()
+    await world.pass(MINUTE)
+    app.loggedIn = () => true
+    await world.finish(Promise.all(rooms.map((room) => room.synced())))
+    expect([app.connects, app.open.size]).to.deep.equal([2, 1])
+  })
+
+  for (const leads of [true, false]) {
+    test(`leaves the other rooms alone if one stays forbidden, in a tab that ${leads ? 'leads' : 'does not lead'}`, async (world) => {
+      const app = new App(world)
+      const tab = world.browser.openTab()
+      const chat = await app.join(ROOMS[0]!, tab)
+      const secret = await app.join(SECRET, leads ? tab : world.browser.openTab())
+      await world.pass(10 * SECOND)
+      const seen = new Set(statesOf([chat]))
+      chat.onChange(() => seen.add(statesOf([chat])[0]!))
+      expect(await world.failure(secret.synced())).to.include({ statusCode: 403 })
+      await world.finish(secret.send('hello'))
+      for (let call = 0; call < 3; call++) {
+        await world.pass(10 * SECOND)
+        await world.finish(chat.synced())
+      }
+      expect([...seen]).to.deep.equal(['live'])
+      expect([app.connects, [...app.open].map(({ peerId }) => peerId)]).to.deep.equal([
+        2,
+        ['light-0']
+      ])
+    })
+  }
+
+  test('keeps the other rooms working if the server forgets their peer id for the new one', async (world) => {
+    const app = new App(world, { replaces: true })
+    const tab = world.browser.openTab()
+    const [chat, secret] = [await app.join(ROOMS[0]!, tab), await app.join(SECRET, tab)]
+    await world.pass(10 * SECOND)
+    await world.failure(secret.synced())
+    await world.pass(5 * SECOND)
+    expect([...app.open].map(({ peerId }) => peerId)).to.deep.equal([...app.sessions])
+    expect(statesOf([chat])).to.deep.equal(['live'])
+  })
+
+  test('leaves no node open if the channel is closed at any moment of it', async (world) => {
+    for (let ms = 0; ms <= 900; ms += 75) {
+      const app = new App(world)
+      const chat = await app.join(ROOMS[0]!, world.browser.openTab())
+      await world.pass(2 * SECOND)
+      app.sessions.clear()
+      const syncing = chat.synced().catch((error) => expect(error.code).to.equal('ERR_CLOSED'))
+      await world.pass(ms)
+      await world.finish(Promise.all([chat.close(), syncing]))
+      await world.pass(SECOND)
+      expect(app.open.size, `after ${ms} ms`).to.equal(0)
+    }
+  })
+})
