@@ -280,6 +280,7 @@ export class Link {
       servicePeers: peers,
       filterHost: link.#filterHost,
       state: { status: 'ready', services: [] },
+      reconnect() {},
       onStateChange: () => () => {},
       onConnectionChange: (listener) => link.#listeners.add(listener),
       close: async () => {

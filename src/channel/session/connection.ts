@@ -1,10 +1,10 @@
 import { ConnectionError } from '../../errors.ts'
 import { Pauses } from '../../lib/backoff.ts'
-import { wallNow } from '../../lib/clock.ts'
+import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
 import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
-import { judge } from '../../lib/verdict.ts'
+import { isDenied, judge } from '../../lib/verdict.ts'
 import type { Pusher } from '../../light-push/pusher.ts'
 import type { LightNode, NodeState } from '../../node/light-node.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
@@ -24,6 +24,8 @@ import { type Lease, NodeSource, type NodeSourceInit } from './node-source.ts'
 const CONNECT_TIMEOUT_MS = 30_000
 /** The longest pause between two calls of `connect` in a tab that stands by. */
 const MAX_STANDBY_PAUSE_MS = 20_000
+/** Calls of `synced` that are closer together share one redial, which would otherwise start anew for each channel. */
+const REDIAL_INTERVAL_MS = 1_000
 
 export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOptions, 'proof'> {
   readonly connect: () => Promise<LightNode>
@@ -66,6 +68,7 @@ export class Connection implements LeaderWork {
   #next: Lease | undefined
   /** Why there is no node. Its `waking` is aborted if there is a reason for another attempt. */
   #failure: { readonly error: Error; readonly waking: AbortSignal } | undefined
+  #redialedAtMs = -Infinity
 
   constructor(components: ConnectionComponents, settings: ConnectionSettings) {
     this.#components = components
@@ -200,8 +203,12 @@ export class Connection implements LeaderWork {
   #expectLogin(topic: Topic): void {
     this.login.expect(topic)
     this.#pauses.wake()
-    if (this.#node?.state.nextRetryAtMs !== undefined) {
-      this.#node.reconnect()
+    const isStuck =
+      this.#node?.state.nextRetryAtMs !== undefined ||
+      isDenied(this.#following.follower?.stateOf(topic)?.error)
+    if (isStuck && monotonicNow() - this.#redialedAtMs > REDIAL_INTERVAL_MS) {
+      this.#redialedAtMs = monotonicNow()
+      this.#node?.reconnect()
     }
   }
 
