@@ -3,6 +3,7 @@ import { concatBytes } from '@noble/hashes/utils.js'
 import { InvalidArgumentError, LimitExceededError, UnsupportedError } from '../errors.ts'
 import { encodeText, isSame, toHex } from '../lib/bytes.ts'
 import { unwrap } from '../lib/input.ts'
+import { cleanName, shortenName } from './name.ts'
 import { canBelong, decodePart, ENTRY_BYTES, encodeParts, type Part } from './parts.ts'
 
 /** The size limit of a file: 25 MB. */
@@ -12,7 +13,7 @@ export const MAX_FILE_BYTES = 25_000_000
 export interface FileInfo {
   /** In bytes. A download has exactly this size, or fails. */
   readonly size: number
-  /** The sender's name for the file, or empty. Slashes, control characters and a leading dot are replaced by `_`. */
+  /** The sender's name for the file, or empty. Slashes, control characters and a leading dot are replaced by `_`; `.pdf` becomes `_.pdf`. */
   readonly name: string
   /** The media type that the sender states, or empty. Show it, but do not give it to a `Blob`: HTML and SVG run scripts. */
   readonly type: string
@@ -61,14 +62,14 @@ const MAX_CHARACTERS = 2_000
  */
 export function describeFile(reference: string): FileInfo {
   const { size, name, type } = parseReference(reference)
-  return { size, name: name.replace(/^\.|[/\\\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, '_'), type }
+  return { size, name: cleanName(name), type }
 }
 
 /** Shortens texts that are too long. */
 export function formatReference(reference: Reference): string {
   const { key, root, size, depth, prefix, pubsubTopic = '', name, type } = reference
   const numbers = Uint8Array.of(size >>> 24, size >>> 16, size >>> 8, size, depth)
-  const texts = [prefix, pubsubTopic, name, type].map((text) => {
+  const texts = [prefix, pubsubTopic, shortenName(name, MAX_TEXT_BYTES), type].map((text) => {
     const field = new Uint8Array(1 + MAX_TEXT_BYTES)
     field[0] = new TextEncoder().encodeInto(text, field.subarray(1)).written
     return field.subarray(0, 1 + field[0])

@@ -37,7 +37,8 @@ export interface UploadOptions extends TransferOptions {
  * after a lost connection. Parts get smaller if a node refuses their size, or if they take over 20 seconds to send. If you abort the
  * upload, the parts that were sent stay at the nodes, where nobody can read them.
  *
- * @param file - at most {@link MAX_FILE_BYTES}. The reference carries its type, and the name of a `File`, up to 255 bytes each
+ * @param file - at most {@link MAX_FILE_BYTES}. The reference carries its type, and the name of a `File`, up to 255 bytes each.
+ * A longer name keeps its extension
  * @returns the reference: about 200 characters. It holds the key, so whoever reads it can download the file
  * @throws {@link InvalidArgumentError}, or {@link LimitExceededError} for a file that is too large, before any traffic
  * @throws {@link InvalidArgumentError} if the file is changed or deleted during the upload

@@ -95,11 +95,38 @@ describe('the reference of a file', () => {
     expect(describeFile(longest).size).to.equal(2_049)
   })
 
+  it('shortens a name before its extension, and between whole characters', () => {
+    const family = '👨‍👩‍👧' // 18 bytes
+    const names = [
+      [`${'会'.repeat(90)}.pdf`, `${'会'.repeat(83)}.pdf`],
+      [`${'a'.repeat(251)}.pdf`, `${'a'.repeat(251)}.pdf`],
+      [`${'a'.repeat(252)}.PDF`, `${'a'.repeat(251)}.PDF`],
+      [`${'a'.repeat(300)}.tar.gz`, `${'a'.repeat(248)}.tar.gz`],
+      [`${'a'.repeat(300)}.tar.gz.gpg`, `${'a'.repeat(244)}.tar.gz.gpg`],
+      [`${'a'.repeat(300)}.文書`, `${'a'.repeat(248)}.文書`],
+      [`v1.${'a'.repeat(300)}.txt`, `v1.${'a'.repeat(248)}.txt`],
+      [`${family.repeat(20)}.png`, `${family.repeat(13)}.png`],
+      [`${'🇩🇪'.repeat(40)}.js`, `${'🇩🇪'.repeat(31)}.js`],
+      [`a${'e\u0301'.repeat(100)}.txt`, `a${'e\u0301'.repeat(83)}.txt`],
+      ['e\u0301\u0323'.repeat(100).slice(1), `\u0301\u0323${'e\u0301\u0323'.repeat(50)}`],
+      [`e${'\u0301'.repeat(200)}.txt`, `e${'\u0301'.repeat(125)}.txt`],
+      [`.${'a'.repeat(300)}`, `_${'a'.repeat(254)}`],
+      [`a.${'b'.repeat(300)}`, `a.${'b'.repeat(253)}`]
+    ]
+    for (const [name, expected] of names) {
+      expect(describeFile(changed({ name })).name).to.equal(expected)
+    }
+  })
+
   it('gives a name that is no path, and hides no extension', () => {
     const names = {
       '../../.ssh/key': '_._.._.ssh_key',
       'C:\\a\n.txt': 'C:_a_.txt',
       'photo\u202egpj.exe': 'photo_gpj.exe',
+      '.pdf': '_.pdf',
+      '.tar.gz': '_.tar.gz',
+      '.my notes.txt': '_my notes.txt',
+      '..': '_.',
       '<b>1 & 2.txt': '<b>1 & 2.txt'
     }
     for (const [name, expected] of Object.entries(names)) {
