@@ -66,7 +66,8 @@ module.exports = {
       from: { path: '^src/cli/' },
       to: {
         path: '^src/',
-        pathNot: '^src/(cli/|lib/(clock|deadline)\\.ts$|errors\\.ts$|index\\.ts$|[^/]+/index\\.ts$)'
+        pathNot:
+          '^src/(cli/|(lib/clock|lib/deadline|key-file/key-text)\\.ts$|errors\\.ts$|index\\.ts$|[^/]+/index\\.ts$)'
       }
     },
     {

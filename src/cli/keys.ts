@@ -1,7 +1,9 @@
+import { isUtf8 } from 'node:buffer'
 import { createReadStream } from 'node:fs'
 import type { Codec } from '../channel/index.ts'
 import { decrypt, deriveKey, encrypt, encrypted, parseKey, toKeyPair } from '../encryption/index.ts'
 import { hasErrorCode } from '../errors.ts'
+import { decodeText, parseKeyText } from '../key-file/key-text.ts'
 import type { Context } from './context.ts'
 import { UsageError } from './failures.ts'
 import { readStream } from './read-stream.ts'
@@ -15,6 +17,8 @@ interface Secret {
   /** The flag or variable, for errors. They never show the text, nor a path, which may be a key by mistake. */
   readonly source: string
   readonly text: string
+  /** The text as earlier releases read it: with its spaces, and as UTF-16 only after a byte order mark. */
+  readonly untrimmed: string
 }
 
 const MAX_FILE_BYTES = 4_096
@@ -48,9 +52,17 @@ export async function readCipher(
     if (contentTopics.length === 0) {
       throw new UsageError(`${passphrase.source} needs a topic, because the key depends on it`)
     }
+    // Decoding has replaced the bytes, so this passphrase would give the key of another room.
+    if (passphrase.text.includes('\ufffd')) {
+      throw new UsageError(`${passphrase.source} is not UTF-8; save it in that encoding`)
+    }
     const rooms = new Map<string, Codec<Uint8Array>>()
     for (const topic of contentTopics) {
-      rooms.set(topic, openRoom(await deriveKey(passphrase.text, topic)))
+      const open = async (text: string): Promise<Codec<Uint8Array>> =>
+        openRoom(await deriveKey(text, topic))
+      const { text, untrimmed } = passphrase
+      const room = await open(text)
+      rooms.set(topic, text === untrimmed ? room : alsoReading(room, () => open(untrimmed)))
     }
     return (topic) => rooms.get(topic) as Codec<Uint8Array> // the clients deliver no other topics
   }
@@ -60,6 +72,27 @@ export async function readCipher(
       ? encrypted(BYTES, { privateKey, publicKey })
       : openMailbox(context.line.command === 'pub', privateKey, publicKey)
   return codec && (() => codec)
+}
+
+/** Adds a second codec for reading. It is opened only when the first one fails, because deriving a key is slow. */
+function alsoReading(
+  first: Codec<Uint8Array>,
+  openSecond: () => Promise<Codec<Uint8Array>>
+): Codec<Uint8Array> {
+  let second: Promise<Codec<Uint8Array>> | undefined
+  return {
+    encode: (payload, context) => first.encode(payload, context),
+    async decode(message) {
+      try {
+        return await first.decode(message)
+      } catch (error) {
+        second ??= openSecond()
+        return await Promise.resolve((await second).decode(message)).catch(() => {
+          throw error
+        })
+      }
+    }
+  }
 }
 
 /** With one half of a key pair, anybody can write to its owner, and the owner can read. */
@@ -95,18 +128,26 @@ async function readKey(
   if (secret === undefined) {
     return undefined
   }
-  try {
-    const key = parseKey(secret.text)
+  const read = async (parse: typeof parseKey): Promise<Uint8Array> => {
+    const key = parse(secret.text)
     if (name === 'private-key') {
       toKeyPair(key)
     } else {
       await encrypt(new Uint8Array(), name === 'key' ? { key } : { publicKey: key }) // checks its kind
     }
     return key
+  }
+  try {
+    return await read(parseKeyText)
   } catch (error) {
-    throw hasErrorCode(error, 'ERR_INVALID_ARGUMENT')
-      ? new UsageError(`the key in ${secret.source}${error.message.slice(error.parameter.length)}`)
-      : error
+    // What looks like a comment may be the first line of a key that was copied from a link, and wrapped.
+    return await read(parseKey).catch(() => {
+      throw hasErrorCode(error, 'ERR_INVALID_ARGUMENT')
+        ? new UsageError(
+            `the key in ${secret.source}${error.message.slice(error.parameter.length)}`
+          )
+        : error
+    })
   }
 }
 
@@ -117,22 +158,25 @@ async function readSecret(
   const path = line.flags[`${name}-file`]
   const variable = `WAKU_LIGHT_${name.toUpperCase().replace('-', '_')}`
   const source = path === undefined ? variable : `--${name}-file`
-  const saved =
-    path === undefined ? environment.env[variable] : await readText(source, path, signal)
-  const text = saved?.replace(/[\r\n]+$/, '')
+  const [saved, asEarlier = saved] =
+    path === undefined ? [environment.env[variable]] : await readText(source, path, signal)
+  if (saved === undefined || asEarlier === undefined) {
+    return undefined
+  }
+  const text = saved.trim()
   // An empty variable is mostly a failed look-up in a script, which must not publish in the clear.
-  if (text?.trim() === '') {
+  if (text === '') {
     throw new UsageError(`${source} is empty`)
   }
-  // Decoding has replaced the bytes, so this passphrase would give the key of another room.
-  if (text?.includes('\ufffd')) {
-    throw new UsageError(`${source} is not UTF-8; save it in that encoding`)
-  }
-  return text === undefined ? undefined : { source, text }
+  return { source, text, untrimmed: asEarlier.replace(/[\r\n]+$/, '') }
 }
 
-/** Reads UTF-8, or UTF-16 as PowerShell writes it. */
-async function readText(source: string, path: string, signal: AbortSignal): Promise<string> {
+/** Unlike `loadKeyFile`, this also reads a pipe, and a secret that is mounted for all users. */
+async function readText(
+  source: string,
+  path: string,
+  signal: AbortSignal
+): Promise<[text: string, asEarlier?: string]> {
   const bytes = await readStream(createReadStream(path), MAX_FILE_BYTES, signal).catch(
     ({ code }: NodeJS.ErrnoException) => {
       signal.throwIfAborted()
@@ -142,6 +186,5 @@ async function readText(source: string, path: string, signal: AbortSignal): Prom
   if (bytes === undefined) {
     throw new UsageError(`${source} is too large: it has more than ${MAX_FILE_BYTES} bytes`)
   }
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)]
-  return new TextDecoder(encoding).decode(bytes)
+  return isUtf8(bytes) ? [decodeText(bytes), new TextDecoder().decode(bytes)] : [decodeText(bytes)]
 }

@@ -5,12 +5,12 @@ import {
   createKeyPair,
   formatKey,
   type KeyPair,
-  parseKey,
   toKeyPair
 } from '../encryption/keys.ts'
 import { InvalidArgumentError, StorageError } from '../errors.ts'
 import { isSame } from '../lib/bytes.ts'
 import { unwrap } from '../lib/input.ts'
+import { decodeText, parseKeyText } from './key-text.ts'
 import { createPrivateFile, readPrivateFile } from './private-file.ts'
 
 /**
@@ -63,7 +63,7 @@ async function readOrCreate(path: string, createKey: () => Uint8Array): Promise<
     throw new StorageError('failed', `${path} is a link to a file that does not exist`)
   }
   try {
-    return toKeyPair(parseKey(skipComments(decodeText(content))))
+    return toKeyPair(parseKeyText(decodeText(content)))
   } catch (cause) {
     throw new StorageError(
       'failed',
@@ -71,20 +71,6 @@ async function readOrCreate(path: string, createKey: () => Uint8Array): Promise<
       { cause }
     )
   }
-}
-
-/** Windows PowerShell writes UTF-16. */
-function decodeText(bytes: Uint8Array): string {
-  const [first, second] = bytes
-  if (first === 0xff || second === 0) {
-    return new TextDecoder('utf-16le').decode(bytes)
-  }
-  return new TextDecoder(first === 0xfe || first === 0 ? 'utf-16be' : 'utf-8').decode(bytes)
-}
-
-/** A key that was copied from a link also starts with `#`, so that counts as a comment only beside other lines. */
-function skipComments(text: string): string {
-  return text.replace(/^[ \t]*#.*$/gm, '').trim() || text
 }
 
 function toPath(file: string | URL): string {

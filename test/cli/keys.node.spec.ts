@@ -6,14 +6,20 @@ import {
   type ConversationKeys,
   createKey,
   createKeyPair,
+  decrypt,
   deriveKey,
+  encrypt,
   encrypted,
   formatKey,
   type RoomKeys
 } from 'waku-light/encryption'
 import { loadKeyFile } from 'waku-light/key-file'
 import { createLightNode } from 'waku-light/node'
+import type { Context } from '../../src/cli/context.ts'
+import { parseCommandLine } from '../../src/cli/flags.ts'
+import { readCipher } from '../../src/cli/keys.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import {
   cleanUp,
   command,
@@ -25,11 +31,21 @@ import {
   TOPIC
 } from './command.ts'
 
-function save(content: string | Buffer): string {
+function save(content: string | Buffer, mode = 0o644): string {
   const file = join(createFolder(), 'key')
-  writeFileSync(file, content)
+  writeFileSync(file, content, { mode })
   return file
 }
+
+/** Returns the codec that the command makes of its flags. */
+async function openCodec(...args: string[]) {
+  const context = { line: parseCommandLine(args), environment: { env: {} } }
+  const { signal } = new AbortController()
+  return (await readCipher({ ...context, signal } as Context, [TOPIC]))!(TOPIC)
+}
+
+const PAYLOAD = Uint8Array.of(1, 2, 3)
+const WRITING = { contentTopic: TOPIC, writtenAt: 1n }
 
 describe('waku-light: keys', () => {
   afterEach(cleanUp)
@@ -77,6 +93,58 @@ describe('waku-light: keys', () => {
     await talk({ key: await deriveKey('correct hörse', TOPIC) }, ['--passphrase-file', file])
   })
 
+  it('reads for each flag the files that loadKeyFile reads, and a wrapped key from a link', async () => {
+    const { privateKey, publicKey } = createKeyPair()
+    const sealed = await encrypt(PAYLOAD, { publicKey })
+    const expectRead = async (write: (key: string) => string | Buffer) => {
+      const [secret, open] = [privateKey, publicKey].map((key) => save(write(formatKey(key))))
+      const room = await openCodec('pub', '--key-file', secret!)
+      await decrypt(await room.encode(PAYLOAD, WRITING), { key: privateKey })
+      const letters = await openCodec('pub', '--public-key-file', open!)
+      await decrypt(await letters.encode(PAYLOAD, WRITING), { privateKey })
+      const inbox = await openCodec('sub', '--private-key-file', secret!)
+      expect((await inbox.decode(sealed as never)).data).to.deep.equal(PAYLOAD)
+    }
+    for (const write of [
+      (key: string) => `# the support bot\r\n${key}\r\n  # keep it safe`,
+      (key: string) => `# ${'x'.repeat(44)}\n${key}`, // with its comment, as long as a public key
+      (key: string) => Buffer.from(`# Schlüssel\n${key}\n`, 'latin1'),
+      (key: string) => Buffer.from(`${key}\r\n`, 'utf16le'),
+      (key: string) => Buffer.from(`\ufeff# bot\r\n${key}`, 'utf16le').swap16(),
+      (key: string) => `#${key}\n`
+    ]) {
+      const loaded = await loadKeyFile(save(write(formatKey(privateKey)), 0o600))
+      expect(loaded.privateKey).to.deep.equal(privateKey)
+      await expectRead(write)
+    }
+    await expectRead(
+      (key) => `#${key.slice(0, -43) || key.slice(0, 20)}\n${key.slice(key.length > 43 ? -43 : 20)}`
+    )
+  })
+
+  for (const [name, content, untrimmed] of [
+    ['spaces around it', ' blue kettle \r\n', ' blue kettle '],
+    [
+      'UTF-16 without a mark',
+      Buffer.from('blue kettle', 'utf16le'),
+      [...'blue kettle', ''].join('\0')
+    ]
+  ] as const) {
+    it(`sends with the plain passphrase, and also reads what earlier releases sent with ${name} [slow]`, async () => {
+      const codec = await openCodec('pub', '--passphrase-file', save(content))
+      const sent = await codec.encode(PAYLOAD, WRITING)
+      await decrypt(sent, { key: await deriveKey('blue kettle', TOPIC) })
+      await warningsOf(async () => {
+        const old = await encrypt(PAYLOAD, { key: await deriveKey(untrimmed, TOPIC) })
+        for (const message of [sent, old, sent]) {
+          expect((await codec.decode({ ...message, ...WRITING } as never)).data).to.deep.equal(
+            PAYLOAD
+          )
+        }
+      })
+    })
+  }
+
   it('talks to one person, with keys from the environment', async () => {
     const [app, shell] = [createKeyPair(), createKeyPair()]
     const env = {
@@ -123,6 +191,8 @@ describe('waku-light: keys', () => {
       [['--key-file', save(key.repeat(100))], {}, '--key-file is too large'],
       [['--passphrase-file', save(Buffer.from('hörse', 'latin1'))], {}, 'is not UTF-8'],
       [[], { WAKU_LIGHT_PASSPHRASE: 'h\ufffdrse' }, 'WAKU_LIGHT_PASSPHRASE is not UTF-8'],
+      [['--passphrase-file', save(Buffer.from('þorn', 'latin1'))], {}, 'is not UTF-8'],
+      [['--key-file', save(`# room\n${key.slice(0, 40)}`)], {}, 'has 40 characters'],
       [[], { WAKU_LIGHT_KEY: '' }, 'WAKU_LIGHT_KEY is empty'],
       [[], { WAKU_LIGHT_PUBLIC_KEY: key }, 'WAKU_LIGHT_PUBLIC_KEY must be a secp256k1 public key'],
       [[], { WAKU_LIGHT_PRIVATE_KEY: key }, 'a private key only signs'],
