@@ -105,7 +105,7 @@ module.exports = {
       name: 'only-node-builds-libp2p',
       severity: 'error',
       comment: 'this keeps libp2p out of the bundle of an app that imports a client alone',
-      from: { path: '^src/', pathNot: '^src/node/' },
+      from: { path: '^src/', pathNot: '^src/(node/|cli/peer-key\\.ts$)' },
       to: {
         path: packages('libp2p|@chainsafe/[^/]+|@libp2p/(?!interface/|utils/)[^/]+'),
         dependencyTypesNot: ['type-only']

@@ -21,9 +21,13 @@ export async function withConnection<T>(
   const node = await createLightNode({
     serviceNodes: addresses,
     network: target.network,
+    privateKey: target.peerKey,
     allowPrivateAddresses: addresses.length > 0 // the user typed them; a network's list is not trusted with that
   })
   try {
+    if (target.peerKey !== undefined) {
+      terminal.note(`your peer id is ${node.peerId}`)
+    }
     terminal.showProgress(() => 'connecting')
     if (addresses.length > 0) {
       await dialAny(node, addresses, signal)

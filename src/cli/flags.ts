@@ -34,6 +34,7 @@ export const FLAGS = {
   limit: { value: 'N', of: ['history'], help: 'only the oldest N messages' },
   last: { value: 'N', of: ['history'], help: 'only the newest N messages' },
   count: { value: 'N', short: 'c', of: ['sub'], help: 'end after N messages' },
+  lines: { of: ['pub'], help: 'publish each line of standard input as it comes' },
   ephemeral: { of: ['pub'], help: 'tell nodes not to store the message' },
   publish: { of: ['check'], help: 'publish a test message, receive it, and find it in the store' },
   topic: { value: 'TOPIC', of: ['check'], help: 'the content topic to try' },
@@ -57,6 +58,10 @@ export const FLAGS = {
     value: 'FILE',
     of: KEYED,
     help: "the other person's public key (or WAKU_LIGHT_PUBLIC_KEY)"
+  },
+  'peer-key-file': {
+    value: 'FILE',
+    help: 'keeps your peer id; created if missing (or WAKU_LIGHT_PEER_KEY)'
   },
   'cluster-id': { value: 'N', help: 'the cluster; by default the node says it' },
   'shard-count': { value: 'N', help: 'the number of shards, if the node serves only some' },

@@ -28,7 +28,12 @@ const READER_NOTES = [
 
 const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
   check: ['The default topic is /waku-light/1/check/plain.'],
-  pub: ['A message can have 149 KiB, unless the network allows more.', ...KEY_NOTES],
+  pub: [
+    'A message can have 149 KiB, unless the network allows more.',
+    '--lines skips empty lines, and removes line ends and byte order marks. It converts UTF-16 that',
+    'starts with such a mark to UTF-8. With --json, each result has the number of its line.',
+    ...KEY_NOTES
+  ],
   sub: [
     'If the reader of the output falls 100 MB behind, sub prints what it has and fails.',
     'After the reader has gone, as with | head, sub ends at the next message.',

@@ -11,7 +11,7 @@ import { readStream } from './read-stream.ts'
 /** Returns the codec that encrypts and decrypts on a content topic. */
 export type Cipher = (contentTopic: string) => Codec<Uint8Array>
 
-type SecretName = 'key' | 'passphrase' | 'private-key' | 'public-key'
+type SecretName = 'key' | 'passphrase' | 'private-key' | 'public-key' | 'peer-key'
 
 interface Secret {
   /** The flag or variable, for errors. They never show the text, nor a path, which may be a key by mistake. */
@@ -120,7 +120,8 @@ function openMailbox(
   }
 }
 
-async function readKey(
+/** @throws {@link UsageError} unless the file or variable has a key of this kind */
+export async function readKey(
   context: Context,
   name: Exclude<SecretName, 'passphrase'>
 ): Promise<Uint8Array | undefined> {
@@ -130,7 +131,7 @@ async function readKey(
   }
   const read = async (parse: typeof parseKey): Promise<Uint8Array> => {
     const key = parse(secret.text)
-    if (name === 'private-key') {
+    if (name === 'private-key' || name === 'peer-key') {
       toKeyPair(key)
     } else {
       await encrypt(new Uint8Array(), name === 'key' ? { key } : { publicKey: key }) // checks its kind

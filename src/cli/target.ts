@@ -1,3 +1,4 @@
+import type { PrivateKey } from '@libp2p/interface'
 import { createServicePeers, type DialingLibp2p } from '../index.ts'
 import {
   formatPubsubTopic,
@@ -18,6 +19,7 @@ import {
 import type { Context } from './context.ts'
 import { UsageError } from './failures.ts'
 import { assertAtMostOne, type CommandLine, readInteger } from './flags.ts'
+import { readPeerKey } from './peer-key.ts'
 
 const NETWORKS: ReadonlyMap<string, Network> = new Map([
   ['waku-network', WAKU_NETWORK],
@@ -37,19 +39,22 @@ export interface Target {
   readonly clusterId: number | undefined
   readonly shard: number | undefined
   readonly pubsubTopic: string | undefined
+  /** The key of the command's peer id. Undefined for a new one. */
+  readonly peerKey: PrivateKey | undefined
 }
 
 /**
- * Reads and checks the flags about nodes and shards. Contacts nothing.
+ * Reads and checks the flags about nodes, shards and the peer id. Contacts nothing.
  *
  * @param contentTopics - are checked, if their shard has to be derived from them
  * @throws {@link UsageError}
  */
 export async function readTarget(
-  { line, environment }: Context,
+  context: Context,
   contentTopics: readonly string[],
-  given: readonly string[] = line.nodes
+  given: readonly string[] = context.line.nodes
 ): Promise<Target> {
+  const { line, environment } = context
   assertAtMostOne(line, 'shard', 'pubsub-topic', 'shard-count')
   assertAtMostOne(line, 'network', 'cluster-id')
   assertAtMostOne(line, 'network', 'shard-count')
@@ -77,7 +82,8 @@ export async function readTarget(
     network: network && addresses.length > 0 ? { ...network, discovery: undefined } : network,
     clusterId: network?.clusterId ?? readInteger(line, 'cluster-id', 0, 0xffff),
     shard,
-    pubsubTopic
+    pubsubTopic,
+    peerKey: await readPeerKey(context)
   }
 }
 

@@ -16,6 +16,8 @@ export interface Environment {
   readonly progressMs?: number | undefined
   /** How much `sub` keeps for a slow reader. @default 100 MB */
   readonly maxBacklogBytes?: number | undefined
+  /** How long `pub --lines` tries a line after the input has ended, in milliseconds. @default 30000 */
+  readonly patienceMs?: number | undefined
 }
 
 /** C0, DEL, C1, lone surrogates, line separators, the byte order mark, and what changes the direction of text. */

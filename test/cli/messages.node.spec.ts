@@ -259,13 +259,19 @@ describe('waku-light pub, sub and history', () => {
     const lonely = await command(['pub', TOPIC, 'hi', '-n', url, '--json'])
     expect(lonely.code).to.equal(3)
     expect(parseLines(lonely.stdout)[0]).to.include({ status: 'unknown' })
-    expect(lonely.stderr).to.include('no relay peer')
+    expect(lonely.stderr).to.include('no relay peer').and.include('--standalone')
     const refusing = await startAnswering({ statusCode: 400, statusDesc: NASTY })
     const refused = await command(['pub', TOPIC, 'hi', '-n', refusing])
     expect(refused).to.include({ code: 1, stdout: '' })
     expect(refused.stderr)
       .to.match(/^waku-light: failed: [ -~]+\n$/)
       .and.include(ESCAPED)
+  })
+
+  it('does not advise --standalone for a node of somebody else', async () => {
+    const foreign = await startAnswering({ statusCode: 505, statusDesc: 'No peers for topic' })
+    const { stderr } = await command(['pub', TOPIC, 'hi', '-n', foreign])
+    expect(stderr).to.include('no relay peer').and.not.include('--standalone')
   })
 
   it('stops reading endless input at the limit', async () => {

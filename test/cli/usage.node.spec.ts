@@ -40,6 +40,7 @@ describe('waku-light: usage', () => {
       '--pubsub-topic is in cluster 2'
     ],
     [['pub', TOPIC, 'two', 'words', ...NODE], 'in quotes'],
+    [['pub', TOPIC, 'app.log', '--lines', ...NODE], 'for a file, use < FILE'],
     [['pub', TOPIC, 'caf\ufffd', ...NODE], 'standard input'],
     [['history', TOPIC, '--since', '2026-02-30', ...NODE], '--since must be'],
     [['history', TOPIC, '--since', '1h', '--since', '2h', ...NODE], '--since is given twice'],

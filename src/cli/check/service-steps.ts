@@ -5,7 +5,7 @@ import { LightPushClient, type PushResult } from '../../light-push/index.ts'
 import type { LightNode } from '../../node/index.ts'
 import { StoreClient, type StoredMessage } from '../../store/index.ts'
 import { describeError, isRefusal } from '../failures.ts'
-import { describePush } from '../pub.ts'
+import { explainPush } from '../push-report.ts'
 import type { Offer } from './node-steps.ts'
 import { Fault, type Finding, type Steps } from './steps.ts'
 
@@ -64,11 +64,12 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
       { contentTopic, payload },
       { pubsubTopic, signal, retry: false }
     )
+    const { problem = '' } = await explainPush(node, result)
     if (result.attempts.at(-1)?.statusCode === 403) {
-      return { status: 'refused', detail: describePush(result), advice }
+      return { status: 'refused', detail: problem, advice }
     }
     if (result.status !== 'published') {
-      throw new Fault(`${result.status}: ${describePush(result)}`, SEE_LOG)
+      throw new Fault(`${result.status}: ${problem}`, SEE_LOG)
     }
     return `a test message is published on ${contentTopic}`
   })
