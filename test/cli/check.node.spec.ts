@@ -1,15 +1,27 @@
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, connect } from 'node:net'
+import { join } from 'node:path'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { expect } from 'chai'
+import { LightPushClient } from 'waku-light/light-push'
+import { createLightNode } from 'waku-light/node'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 import { caught } from '../node/helpers/caught.ts'
 import { selfSignedCertificate } from '../node/helpers/certificate.ts'
 import { closedPort } from '../node/helpers/raw-server.ts'
 import { startScriptedNode } from '../node/helpers/scripted-node.ts'
-import { cleanUp, command, onCleanUp, parseLines, startNode, TOPIC } from './command.ts'
+import {
+  cleanUp,
+  command,
+  createFolder,
+  onCleanUp,
+  parseLines,
+  startNode,
+  TOPIC
+} from './command.ts'
 import { startAnswering } from './scripted-service.ts'
 
 const OTHER_PEER = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
@@ -18,7 +30,8 @@ const OTHER_PEER = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
 async function startWebServer(): Promise<string> {
   const server = createServer(({ url = '', headers }, response) => {
     const status = headers.origin === 'https://app.example' ? 403 : Number(url.slice(1)) || 404
-    response.writeHead(status, { location: 'https://elsewhere.example/\x9b' }).end()
+    const location = 'https://elsewhere.example/\x9b'
+    response.writeHead(status, { location, 'content-type': 'text/html' }).end()
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   onCleanUp(() => server.close().closeAllConnections())
@@ -89,6 +102,7 @@ describe('waku-light check', () => {
     const quiet = await command(['check', address])
     expect(listSteps(quiet.stdout), quiet.stdout).to.deep.equal(steps)
     expect([quiet.code, service.messageCount()]).to.deep.equal([0, 0])
+    expect(quiet.stdout).to.include('were not tried: --publish').and.not.include('works')
     const loud = await command(['check', address, '--publish'])
     expect(listSteps(loud.stdout)).to.deep.equal([...steps, 'publish', 'received', 'stored'])
     expect([loud.code, service.messageCount()]).to.deep.equal([0, 1])
@@ -149,6 +163,77 @@ describe('waku-light check', () => {
       'refuses pages from https://app.example'
     )
     await expectFailure([`${url}/502`], 'websocket', 'the node behind it does not')
+    await expectFailure([`${url}/502`], 'websocket', 'If it runs, it may be full')
+    await expectFailure([`${url}/429`], 'websocket', 'limit_req')
+  })
+
+  it('names the limit at a node that has too many connections', async () => {
+    for (const [limits, named] of [
+      [{ maxConnections: 1 }, 'If the address is right, the node is full: raise --max-connections'],
+      [{ maxConnectionsPerAddress: 1 }, '--max-connections-per-address'],
+      [{ maxConnectionsPerAddress: 1, trustedProxies: ['127.0.0.1'] }, 'HTTP 429: the node has too']
+    ] as const) {
+      const { url } = await startNode(limits)
+      const other = await createLightNode({ serviceNodes: [url] })
+      onCleanUp(() => other.close())
+      await other.network()
+      await expectFailure([url], 'websocket', named)
+    }
+  })
+
+  it('explains a refusal that only meets its last connection', async () => {
+    const { port } = await startNode()
+    let count = 0
+    const proxy = createServer().on('upgrade', (request, socket) => {
+      socket.on('error', () => undefined)
+      if (count++ > 0) {
+        socket.end('HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/html\r\n\r\n')
+        return
+      }
+      const node = connect(port, '127.0.0.1').on('error', () => undefined)
+      const headers = Object.entries(request.headers).map((each) => `${each.join(': ')}\r\n`)
+      node.write(`GET / HTTP/1.1\r\n${headers.join('')}\r\n`)
+      socket.pipe(node).pipe(socket)
+    })
+    await once(proxy.listen(0, '127.0.0.1'), 'listening')
+    onCleanUp(() => proxy.close())
+    const url = `ws://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+    await expectFailure([url], 'handshake', 'limit_req')
+  })
+
+  it("fails at a full disk with the guide's flags, and says why", async () => {
+    const [, flags] = /waku-light check wss:\S+ (.*)/.exec(
+      readFileSync('docs/operating.md', 'utf8')
+    )!
+    const { service, url } = await startNode({ database: join(createFolder(), 'node.sqlite') })
+    const other = await createLightNode({ serviceNodes: [url] })
+    onCleanUp(() => other.close())
+    service.limitArchivePages(1)
+    const message = { contentTopic: '/my-app/1/check/plain', payload: new Uint8Array(50) }
+    await warningsOf(async () => {
+      while (
+        (await new LightPushClient(other).push(message, { retry: false })).status !== 'failed'
+      );
+      await expectFailure([url, ...flags!.split(' ')], 'publish', "Free space on the node's disk")
+    })
+  })
+
+  it('keeps its peer id with a key file, so that a node with authorize can admit it', async () => {
+    const admitted = new Set<string>()
+    const { url } = await startNode({ authorize: ({ peerId }) => admitted.has(peerId) })
+    const key = ['--peer-key-file', join(createFolder(), 'peer.key')]
+    expect((await command(['check', url, '--topic', TOPIC])).stdout).to.include('--peer-key-file')
+    const first = await command(['check', url, '--publish', ...key])
+    const [, peerId] = /client +your peer id is (\w+)/.exec(first.stdout)!
+    expect(first.stdout).to.match(new RegExp(`refused +store.*\n.*${peerId}`))
+    expect(first).to.include({ code: 3 })
+    admitted.add(peerId!)
+    const second = await command(['check', url, '--publish', '--topic', TOPIC, ...key])
+    expect(second.stdout).to.match(/The node works\.\n$/)
+    const env = { WAKU_LIGHT_PEER_KEY: readFileSync(key[1]!, 'utf8') }
+    const history = await command(['history', TOPIC, '-n', url], { env })
+    expect(history.stdout).to.include('waku-light check')
+    expect(history.stderr).to.include(peerId)
   })
 
   it('names a wrong peer id, cluster or shard, and missing services', async () => {
@@ -226,7 +311,7 @@ describe('waku-light check', () => {
   it('checks every address, and fails if one does', async () => {
     const { url } = await startNode()
     const { code, stdout } = await command(['check', `ws://127.0.0.1:${await closedPort()}`, url])
-    expect(stdout).to.match(/The step "port" failed[^]*The node works/)
+    expect(stdout).to.match(/The step "port" failed[^]*The node answers/)
     expect(code).to.equal(1)
   })
 })

@@ -99,9 +99,9 @@ describe('waku-light: keys', () => {
     const expectRead = async (write: (key: string) => string | Buffer) => {
       const [secret, open] = [privateKey, publicKey].map((key) => save(write(formatKey(key))))
       const room = await openCodec('pub', '--key-file', secret!)
-      await decrypt(await room.encode(PAYLOAD, WRITING), { key: privateKey })
+      await decrypt((await room.encode(PAYLOAD, WRITING)) as never, { key: privateKey })
       const letters = await openCodec('pub', '--public-key-file', open!)
-      await decrypt(await letters.encode(PAYLOAD, WRITING), { privateKey })
+      await decrypt((await letters.encode(PAYLOAD, WRITING)) as never, { privateKey })
       const inbox = await openCodec('sub', '--private-key-file', secret!)
       expect((await inbox.decode(sealed as never)).data).to.deep.equal(PAYLOAD)
     }
@@ -133,7 +133,7 @@ describe('waku-light: keys', () => {
     it(`sends with the plain passphrase, and also reads what earlier releases sent with ${name} [slow]`, async () => {
       const codec = await openCodec('pub', '--passphrase-file', save(content))
       const sent = await codec.encode(PAYLOAD, WRITING)
-      await decrypt(sent, { key: await deriveKey('blue kettle', TOPIC) })
+      await decrypt(sent as never, { key: await deriveKey('blue kettle', TOPIC) })
       await warningsOf(async () => {
         const old = await encrypt(PAYLOAD, { key: await deriveKey(untrimmed, TOPIC) })
         for (const message of [sent, old, sent]) {
@@ -186,6 +186,9 @@ describe('waku-light: keys', () => {
     const cases: [string[], Record<string, string>, string][] = [
       [['--key', key], {}, 'use --key-file'],
       [[`--private-key=${key}`], {}, 'use --private-key-file'],
+      [['--peer-key-file', key], {}, '--peer-key-file must name a file'],
+      [['--peer-key-file', save('')], {}, '--peer-key-file is empty'],
+      [['--peer-key-file', join(createFolder(), 'a', 'b')], {}, 'its folder does not exist'],
       [['--key-file', key], {}, '--key-file must name a file'],
       [['--key-file', save(key.slice(0, 40))], {}, 'the key in --key-file has 40 characters'],
       [['--key-file', save(key.repeat(100))], {}, '--key-file is too large'],

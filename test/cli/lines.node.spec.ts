@@ -100,7 +100,7 @@ describe('waku-light pub --lines', () => {
     expect([(await lonely.ended).code, ...lonely.results()]).to.deep.equal([3, '1 unknown'])
   })
 
-  it('waits for a node that restarts, but gives up once the input has ended [slow]', async () => {
+  it('waits for a node that restarts [slow]', async () => {
     const database = join(createFolder(), 'node.sqlite')
     const { service, url, port } = await startNode({ database })
     const running = startLines(url, [], { patienceMs: 0 })
@@ -109,13 +109,19 @@ describe('waku-light pub --lines', () => {
     await service.close()
     running.stdin.write('during\nafter\n')
     await running.says('line 2: trying again')
-    const second = await startNode({ database, listen: [`/ip4/127.0.0.1/tcp/${port}/ws`] })
+    await startNode({ database, listen: [`/ip4/127.0.0.1/tcp/${port}/ws`] })
     await running.hasResults(3)
+    running.stdin.end()
+    expect(await running.ended).to.include({ code: 0 })
     expect(await readHistory(url)).to.equal('before\nduring\nafter\n')
-    await second.service.close()
-    running.stdin.end('lost\nunsent\n')
+  })
+
+  it('gives up on a failing node once the input has ended [slow]', async () => {
+    const address = await startAnswering({ statusCode: 500, statusDesc: 'broken' })
+    const running = startLines(address, [], { patienceMs: 0 })
+    running.stdin.end('one\ntwo\n')
     const { code, stderr } = await running.ended
-    expect(stderr).to.include('giving up; nothing after line 4 was sent')
-    expect([code, running.results().length]).to.deep.equal([1, 4])
+    expect(stderr).to.match(/broken\n.*giving up; nothing after line 1 was sent/)
+    expect([code, ...running.results()]).to.deep.equal([1, '1 failed'])
   })
 })

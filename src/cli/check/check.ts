@@ -52,11 +52,16 @@ async function checkAddress(
 ): Promise<void> {
   const { topic, publish } = context.line.flags
   const endpoint = toEndpoint(full)
-  await checkTransport(context, steps, endpoint, origin)
+  const peerId = target.peerKey?.publicKey.toString()
+  if (peerId !== undefined) {
+    await steps.run('client', '', async () => `your peer id is ${peerId}`)
+  }
+  const probe = await checkTransport(context, steps, endpoint, origin)
   const address = full.replace(/\/p2p\/\w+$/, '')
   const node = await createLightNode({
     serviceNodes: [address],
     network: target.network,
+    privateKey: target.peerKey,
     allowPrivateAddresses: true
   })
   try {
@@ -65,9 +70,10 @@ async function checkAddress(
       target,
       address,
       expectedPeerId: endpoint.peerId,
+      probe,
       topic
     })
-    await checkServices(steps, { ...offer, node, topic, mayPublish: publish !== undefined })
+    await checkServices(steps, { ...offer, node, peerId, topic, mayPublish: publish !== undefined })
   } finally {
     await node.close()
   }
@@ -85,11 +91,11 @@ function judge({ statuses }: Steps, { flags }: CommandLine): [exitCode: number, 
       ? [EXIT.unknown, 'The node is up, but its restrictions did not allow the whole test.']
       : [EXIT.ok, 'The node is up, and restricts who may use it.']
   }
-  const verdict = all.includes('warn')
-    ? 'The node works, with the limits above.'
-    : 'The node works.'
+  const limits = all.includes('warn') ? ', with the limits above' : ''
   return [
     EXIT.ok,
-    hasPublished ? verdict : `${verdict} Publishing was not tried: --publish does that.`
+    hasPublished
+      ? `The node works${limits}.`
+      : `The node answers${limits}. Publishing, receiving and storing were not tried: --publish does that.`
   ]
 }

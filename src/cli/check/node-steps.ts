@@ -5,6 +5,7 @@ import type { LightNode } from '../../node/index.ts'
 import { describeError, listCauses } from '../failures.ts'
 import { chosenPubsubTopic, findPubsubTopic, type Target } from '../target.ts'
 import { Fault, type Steps } from './steps.ts'
+import type { Probe } from './transport-steps.ts'
 
 /** What {@link checkNode} needs. */
 export interface NodeCheck {
@@ -13,6 +14,7 @@ export interface NodeCheck {
   /** The node's multiaddr without its peer id, so that the handshake shows who really answers. */
   readonly address: string
   readonly expectedPeerId: string | undefined
+  readonly probe: Probe
   /** The content topic that the user asks about. */
   readonly topic: string | undefined
 }
@@ -41,9 +43,9 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
   let pubsubTopic = ''
   let services: readonly Service[] = []
   const noLibp2p =
-    'A websocket opens, but no node completes the handshake. Check where the proxy forwards to, and the log of the node.'
+    'The address opens, but no node completes the handshake. See the log of the node, and where a proxy forwards to.'
   await steps.run('handshake', noLibp2p, async (signal) => {
-    const { peerId } = await node.dial(check.address, { signal }).catch((error: unknown) => {
+    const { peerId } = await node.dial(check.address, { signal }).catch(async (error: unknown) => {
       const mismatch = listCauses(error).find((cause) =>
         hasErrorCode(cause, 'ERR_CLUSTER_MISMATCH')
       )
@@ -51,12 +53,14 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
         statedClusterId = mismatch.remoteClusterId ?? 0
         return mismatch
       }
-      throw describeError(error).includes('block this port')
-        ? new Fault(
-            'browsers and Node.js block this port',
-            'Move the node to another port, such as 443 or 8000.'
-          )
-        : error
+      if (describeError(error).includes('block this port')) {
+        throw new Fault(
+          'browsers and Node.js block this port',
+          'Move the node to another port, such as 443 or 8000.'
+        )
+      }
+      await check.probe(signal) // A limit may have been reached since the last step.
+      throw error
     })
     if (peerId !== (check.expectedPeerId ?? peerId)) {
       throw new Fault(

@@ -7,10 +7,12 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { Deadline } from '../../lib/deadline.ts'
 import { readStream } from '../read-stream.ts'
 
-/** Where a websocket address leads. */
+/** Where an address leads. */
 export interface Endpoint {
   readonly host: string
   readonly port: number
+  /** False for plain TCP. */
+  readonly isWebSocket: boolean
   readonly isSecure: boolean
   readonly url: URL
   readonly peerId: string | undefined
@@ -33,12 +35,13 @@ export function toEndpoint(address: string): Endpoint {
     components.find(({ name }) => name === wanted)?.value
   const host = find('sni') ?? components[0]?.value ?? ''
   const port = Number(find('tcp'))
+  const isWebSocket = components.some(({ name }) => name === 'ws' || name === 'wss')
   const isSecure = components.some(({ name }) => name === 'wss' || name === 'tls')
   const path = (find('http-path') ?? '').replace(/^\/*/, '/')
   const url = new URL(
     `${isSecure ? 'wss' : 'ws'}://${host.includes(':') ? `[${host}]` : host}:${port}${path}`
   )
-  return { host, port, isSecure, url, peerId: find('p2p') }
+  return { host, port, isWebSocket, isSecure, url, peerId: find('p2p') }
 }
 
 /** Opens a TCP connection, which lasts until the signal is aborted. */
@@ -123,18 +126,22 @@ async function guess<T>(
   return found
 }
 
+/** Greets a port as libp2p does without a websocket. Returns false if it answers otherwise, or ends the connection. */
+export async function speaksLibp2p(route: Route, signal: AbortSignal): Promise<boolean> {
+  const socket = await openTcp(route, signal)
+  socket.write(MULTISTREAM)
+  return await new Promise((resolve) => {
+    socket.once('data', (data) => resolve(String(data).includes('/multistream/')))
+    socket.once('close', () => resolve(false))
+  })
+}
+
 /** Finds out what a port speaks. */
 export async function guessProtocol(
   route: Route,
   signal: AbortSignal
 ): Promise<'libp2p' | 'tls' | 'http' | undefined> {
-  const greeting = await guess(signal, async (inner) => {
-    const socket = await openTcp(route, inner)
-    socket.write(MULTISTREAM)
-    const [first] = (await Promise.race([once(socket, 'data'), once(socket, 'close')])) as [unknown]
-    return String(first)
-  })
-  if (greeting?.includes('/multistream/')) {
+  if (await guess(signal, (inner) => speaksLibp2p(route, inner))) {
     return 'libp2p'
   }
   if (await guess(signal, (inner) => openTls(route, inner))) {

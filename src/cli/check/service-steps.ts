@@ -1,17 +1,20 @@
 import { randomUUID } from 'node:crypto'
+import { hasErrorCode } from '../../errors.ts'
 import { FilterClient } from '../../filter/index.ts'
 import { delay } from '../../lib/deadline.ts'
-import { LightPushClient, type PushResult } from '../../light-push/index.ts'
+import { LightPushClient, type PushOutcome, type PushResult } from '../../light-push/index.ts'
 import type { LightNode } from '../../node/index.ts'
 import { StoreClient, type StoredMessage } from '../../store/index.ts'
-import { describeError, isRefusal } from '../failures.ts'
+import { describeError, isRefusal, listCauses } from '../failures.ts'
 import { explainPush } from '../push-report.ts'
 import type { Offer } from './node-steps.ts'
-import { Fault, type Finding, type Steps } from './steps.ts'
+import { Fault, type Finding, STEP_MS, type Steps } from './steps.ts'
 
 /** What {@link checkServices} needs. */
 export interface ServiceCheck extends Offer {
   readonly node: LightNode
+  /** Undefined if it is new at each start. */
+  readonly peerId: string | undefined
   readonly topic: string | undefined
   readonly mayPublish: boolean
 }
@@ -27,13 +30,11 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
   const store = new StoreClient(node)
   const payload = Buffer.from(`waku-light check ${randomUUID()}`)
   const isOurs = (message: StoredMessage): boolean => payload.equals(message.payload)
-  const advice =
-    check.topic === undefined
-      ? 'The node is restricted. Name a topic of its app with --topic.'
-      : 'The node is restricted. Ask its operator to allow this topic, or this client.'
+  const advice = adviseOnRestriction(check)
   const orRefused = (error: unknown): Finding => {
     if (!isRefusal(error)) {
-      throw error
+      const answer = listCauses(error).find((cause) => hasErrorCode(cause, 'ERR_REMOTE_STATUS'))
+      throw answer ? new Fault(describeError(answer), adviseOnStatus(answer)) : error
     }
     return { status: 'refused', detail: describeError(error), advice }
   }
@@ -44,7 +45,8 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
   if (services.includes('store')) {
     await steps.run('store', SEE_LOG, (signal) =>
       store
-        .last(criteria, 1, { signal })
+        // With its own limit, the query ends with the node's answer instead of waiting out a 429.
+        .last(criteria, 1, { signal, timeoutMs: STEP_MS - 2_000 })
         .then(() => `answers a query for ${contentTopic}`, orRefused)
     )
   }
@@ -69,7 +71,7 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
       return { status: 'refused', detail: problem, advice }
     }
     if (result.status !== 'published') {
-      throw new Fault(`${result.status}: ${problem}`, SEE_LOG)
+      throw new Fault(`${result.status}: ${problem}`, adviseOnStatus(result.attempts.at(-1) ?? {}))
     }
     return `a test message is published on ${contentTopic}`
   })
@@ -91,7 +93,7 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
   if (steps.statuses.get('store') === 'ok') {
     const { timestamp = 0n } = result
     const instant = { ...criteria, timeStart: timestamp, timeEnd: timestamp + 1n }
-    const notStored = `The store does not have the message. Check that both clocks are right. ${SEE_LOG}`
+    const notStored = `The store does not have the message. Check that both clocks are right, and that the node's disk is not full. ${SEE_LOG}`
     await steps.run('stored', notStored, async (signal) => {
       while (!(await store.last(instant, 100, { signal })).some(isOurs)) {
         await delay(POLL_MS, signal)
@@ -99,4 +101,31 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
       return 'the store has it'
     })
   }
+}
+
+function adviseOnRestriction({ topic, peerId }: ServiceCheck): string {
+  const forTopic =
+    topic === undefined ? 'Name a topic of its app with --topic.' : 'It must allow this topic.'
+  const forClient =
+    peerId === undefined
+      ? 'add --peer-key-file FILE to get a peer id that stays, and admit that'
+      : `admit the peer id ${peerId}`
+  return `The node is restricted. ${forTopic} If it admits only its users, ${forClient}.`
+}
+
+/** Advises on an answer other than 403. */
+function adviseOnStatus({
+  statusCode,
+  statusDesc = ''
+}: Pick<PushOutcome, 'statusCode' | 'statusDesc'>): string {
+  if (/disk (is )?full|no space left/i.test(statusDesc)) {
+    return "Free space on the node's disk, or lower its retention."
+  }
+  if (statusDesc.includes('check permissions')) {
+    return `The node's authorize function fails. ${SEE_LOG}`
+  }
+  if (statusCode === 429) {
+    return "Try again later, or raise the node's rate limits or budgets."
+  }
+  return statusCode === 500 ? `The node's database or disk may have failed. ${SEE_LOG}` : SEE_LOG
 }

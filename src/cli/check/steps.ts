@@ -28,7 +28,7 @@ export class Fault extends Error {
 export class StepFailed extends Error {}
 
 /** Time limit of one step, in milliseconds. */
-const STEP_MS = 20_000
+export const STEP_MS = 20_000
 
 /** Runs and reports the steps of one address. */
 export class Steps {

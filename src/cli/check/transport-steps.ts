@@ -12,7 +12,8 @@ import {
   guessProtocol,
   openTcp,
   openTls,
-  type Route
+  type Route,
+  speaksLibp2p
 } from './probes.ts'
 import { Fault, type Steps } from './steps.ts'
 
@@ -21,13 +22,20 @@ const OTHER_PORT = "Use the port of the node's /ws or /wss address."
 const UPGRADE =
   'Check the path and the port. A proxy must pass on the headers Upgrade and Connection, with HTTP/1.1.'
 
-/** Checks name, port, TLS and websocket, each with a connection of its own. */
+const LIMITS =
+  '--max-connections or --max-connections-per-address, and behind a proxy, set --trusted-proxy'
+const FULL = `If the address is right, the node is full: raise ${LIMITS}.`
+
+/** Repeats the last of the checks. Throws a {@link Fault} if it fails now. */
+export type Probe = (signal: AbortSignal) => Promise<unknown>
+
+/** Checks name, port, and TLS and websocket or plain TCP, each with a connection of its own. */
 export async function checkTransport(
   { environment }: Context,
   steps: Steps,
   endpoint: Endpoint,
   origin: string | undefined
-): Promise<void> {
+): Promise<Probe> {
   const { host, port } = endpoint
   const { lookUp = lookUpInSystem } = environment
   let ips: readonly string[] = [host]
@@ -54,6 +62,9 @@ export async function checkTransport(
     }
     return `${port} is open at ${route.ip}`
   })
+  if (!endpoint.isWebSocket) {
+    return await checkPlainTcp(steps, route, origin)
+  }
   if (endpoint.isSecure) {
     await steps.run('tls', OTHER_PORT, async (signal) => {
       const socket = await openTls(route, signal).catch((error: Error) =>
@@ -62,7 +73,7 @@ export async function checkTransport(
       return checkCertificate(socket, host)
     })
   }
-  await steps.run('websocket', OTHER_PORT, async (signal) => {
+  const probe = async (signal: AbortSignal): Promise<string> => {
     const response = await askForWebSocket(route, origin, signal).catch((error: Error) =>
       explainSilence(route, error, signal)
     )
@@ -70,7 +81,42 @@ export async function checkTransport(
       throw await explainStatus(route, response, origin, signal)
     }
     return `${endpoint.url.href} opens${origin ? ` for pages from ${origin}` : ''}`
-  })
+  }
+  await steps.run('websocket', OTHER_PORT, probe)
+  return probe
+}
+
+async function checkPlainTcp(
+  steps: Steps,
+  route: Route,
+  origin: string | undefined
+): Promise<Probe> {
+  const advice = "Use the port of the node's plain tcp address."
+  const probe = async (signal: AbortSignal): Promise<string> => {
+    if (await speaksLibp2p(route, signal)) {
+      return 'the port speaks libp2p'
+    }
+    signal.throwIfAborted()
+    const protocol = await guessProtocol(route, signal)
+    if (protocol === 'tls') {
+      throw new Fault('the port expects TLS', 'If it has a websocket, add /wss after the port.')
+    }
+    if (protocol === 'http') {
+      throw (
+        (await explainAdminPort(route, signal)) ??
+        new Fault('the port speaks HTTP', 'If it has a websocket, add /ws after the port.')
+      )
+    }
+    throw new Fault('the port ends the connection, or speaks another protocol', FULL)
+  }
+  await steps.run('tcp', advice, probe)
+  await steps.run('websocket', advice, async () => ({
+    status: origin === undefined ? 'warn' : 'failed',
+    detail: 'none: pages cannot reach a plain tcp address',
+    advice:
+      'Bots and this command can. Pages need a wss address, of this node or of one that relays with it.'
+  }))
+  return probe
 }
 
 async function lookUpInSystem(host: string): Promise<string[]> {
@@ -111,10 +157,13 @@ async function explainSilence(
       )
     )
   }
-  throw new Fault(
-    `the port ends the connection, or speaks another protocol (${error.code ?? error.message})`,
-    `${OTHER_PORT} If it is that port, the node may have too many connections: see its log.`
-  )
+  const { code = error.message } = error
+  throw protocol === undefined && /^(ECONNRESET|EPIPE)$/.test(code)
+    ? new Fault(`the port accepts a connection, and ends it without an answer (${code})`, FULL)
+    : new Fault(
+        `the port ends the connection, or speaks another protocol (${code})`,
+        `${OTHER_PORT} If it is that port, see the log of the node.`
+      )
 }
 
 function expectsTls(): Fault {
@@ -187,16 +236,22 @@ async function explainStatus(
           'Add this origin to the allowed ones of the node or its proxy.'
         )
   }
+  // Our node answers without a body, and a proxy with a page of its own.
   if (statusCode === 429) {
-    return fault(
-      'the server is up, but has too many connections or requests',
-      'Try again later, or raise its limits.'
-    )
+    return headers['content-type'] === undefined
+      ? fault(
+          'the node has too many connections from this IP address',
+          'Raise --max-connections-per-address. Behind a proxy, check that it sets X-Forwarded-For.'
+        )
+      : fault(
+          'the server is up, but gets too many requests from this IP address',
+          "Try again later, or raise the proxy's limit. In nginx, that is limit_req."
+        )
   }
   if (statusCode >= 500) {
     return fault(
       'a proxy answers, but the node behind it does not',
-      "Start the node, and check that the proxy forwards to the node's /ws port."
+      `The node may be stopped, or the proxy may forward to another port than its /ws port. If it runs, it may be full: raise ${LIMITS}.`
     )
   }
   if (statusCode >= 300 && statusCode < 400) {
