@@ -133,7 +133,7 @@ async function parseAddresses(source: string, serviceNodes: readonly string[]): 
   const unusable = peers.find(({ multiaddrs }) => multiaddrs.length === 0)
   if (unusable !== undefined) {
     throw new UsageError(
-      `${source} ${unusable.error?.message}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr with /wss or /ws`
+      `${source} ${unusable.error?.message}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr such as /dns4/HOST/tcp/PORT, with /wss or /ws for a websocket`
     )
   }
   return peers.flatMap(({ multiaddrs }) => multiaddrs)

@@ -19,6 +19,7 @@ import {
   createFolder,
   onCleanUp,
   parseLines,
+  start,
   startNode,
   TOPIC
 } from './command.ts'
@@ -125,6 +126,23 @@ describe('waku-light check', () => {
         `admin port, for health and metrics\nUse the port of the node's /ws or /wss address. It listens on /ip4/127.0.0.1/tcp/${ws}/ws`
       )
     }
+  })
+
+  it('takes a plain tcp address in all commands, and says that pages cannot reach it', async () => {
+    const { service, ws, wss, tcp, admin } = await startAllPorts()
+    const at = (port: number | string): string => `/ip4/127.0.0.1/tcp/${port}`
+    const listening = start(['sub', TOPIC, '-n', at(tcp), '-c', '1'])
+    await listening.says('listening on')
+    await command(['pub', TOPIC, 'hi', '-n', `${at(tcp)}/p2p/${service.peerId}`])
+    expect(await listening.ended).to.include({ code: 0, stdout: 'hi\n' })
+    expect(await command(['history', TOPIC, '-n', at(tcp)])).to.include({ stdout: 'hi\n' })
+    const { code, stdout } = await command(['check', at(tcp), '--publish'])
+    expect(stdout).to.match(/warn +websocket +none: pages cannot reach[^]*ok +stored/)
+    expect(code).to.equal(0)
+    await expectFailure([at(tcp), '--origin', 'https://app.example'], 'websocket', 'pages cannot')
+    await expectFailure([at(ws)], 'tcp', 'add /ws after')
+    await expectFailure([at(wss)], 'tcp', 'add /wss after')
+    await expectFailure([at(admin)], 'tcp', 'admin port')
   })
 
   it('says what is wrong with a certificate', async () => {

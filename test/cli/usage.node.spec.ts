@@ -47,7 +47,7 @@ describe('waku-light: usage', () => {
     [['history', TOPIC, '--since', '1h', '--until', '2h', ...NODE], '--until must be later'],
     [['history', TOPIC, '--limit', '1', '--last', '1', ...NODE], '--limit and --last'],
     [['check'], 'name a node'],
-    [['check', '/ip4/127.0.0.1/tcp/2'], 'is not a websocket address'],
+    [['check', '/ip4/127.0.0.1/udp/2/quic-v1'], 'is neither a websocket nor a TCP'],
     [['check', 'ws://127.0.0.1:2', '--origin', 'app.example'], '--origin must be']
   ]
   for (const [args, named] of WRONG) {
