@@ -236,6 +236,15 @@ describe('waku-light check', () => {
     })
   })
 
+  it('tells a failing authorize from a failing database', async () => {
+    for (const [statusCode, statusDesc, advice] of [
+      [503, 'the node cannot check permissions just now', 'authorize function throws'],
+      [500, 'database error', 'database or disk may have failed']
+    ] as const) {
+      await expectFailure([await startAnswering({ statusCode, statusDesc })], 'store', advice)
+    }
+  })
+
   it('keeps its peer id with a key file, so that a node with authorize can admit it', async () => {
     const admitted = new Set<string>()
     const { url } = await startNode({ authorize: ({ peerId }) => admitted.has(peerId) })

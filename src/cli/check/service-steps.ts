@@ -122,7 +122,7 @@ function adviseOnStatus({
     return "Free space on the node's disk, or lower its retention."
   }
   if (statusDesc.includes('check permissions')) {
-    return `The node's authorize function fails. ${SEE_LOG}`
+    return `The node's authorize function throws. ${SEE_LOG} If it refuses strangers that way, admit the peer id of --peer-key-file.`
   }
   if (statusCode === 429) {
     return "Try again later, or raise the node's rate limits or budgets."
