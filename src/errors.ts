@@ -48,7 +48,8 @@ export const ERROR_CODES = {
     whatToDo: 'try again, or use another service node'
   },
   ERR_ADDRESS: {
-    cause: 'an address cannot be opened from here, such as ws from an https page, or plain tcp',
+    cause:
+      'an address cannot be opened from here, such as ws from an https page, or tcp from any page',
     retryHelps: false,
     whatToDo: 'configure another address; the message says what is wrong with this one'
   },

@@ -7,12 +7,16 @@ type Module = PeerDiscovery & Partial<Startable> & { readonly [Symbol.toStringTa
 /** Runs a module of `libp2p.peerDiscovery`, such as `bootstrap` or `wakuDnsDiscovery`, and adds the nodes that it reports. */
 export function runDiscovery(factory: unknown, { node, signal }: Session): void {
   const add = ({ id, multiaddrs }: PeerInfo): void => {
-    for (const address of multiaddrs.map(String).filter((one) => /\/wss?(\/|$)/.test(one))) {
+    const errors = multiaddrs.map(String).map((address) => {
       try {
         node.addServiceNode(address.includes('/p2p/') ? address : `${address}/p2p/${id.toString()}`)
+        return ''
       } catch (error) {
-        warn(`address skipped: ${String(error)}`)
+        return `address skipped: ${String(error)}`
       }
+    })
+    if (errors.every(Boolean)) {
+      errors.forEach(warn) // Most nodes also list addresses that a page cannot dial.
     }
   }
   const run = async (): Promise<void> => {

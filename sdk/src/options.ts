@@ -136,10 +136,16 @@ function warnAboutOptions(options: SdkOptions): void {
   ]
   const groups = ['discovery', 'libp2p', 'connectionManager', 'filter', 'store', 'lightPush']
   warnAboutOthers('', options, [...known, ...groups], 'see "Options" in from-waku-sdk.md')
+  if (libp2p?.transports) {
+    warnUnsupported(
+      'the option libp2p.transports',
+      'websockets and, outside browsers, TCP are built in'
+    )
+  }
   warnAboutOthers(
     'libp2p.',
     libp2p,
-    ['privateKey', 'peerDiscovery', 'filterMultiaddrs', 'hideWebSocketInfo'],
+    ['privateKey', 'peerDiscovery', 'filterMultiaddrs', 'hideWebSocketInfo', 'transports'],
     OWN_LIBP2P
   )
   const automatic = 'nodes are checked and dialed as needed, see numPeersToUse'

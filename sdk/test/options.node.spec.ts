@@ -1,3 +1,4 @@
+import { tcp } from '@libp2p/tcp'
 import { expect } from 'chai'
 import { WAKU_NETWORK } from 'waku-light/networks'
 import * as sdk from 'waku-light-sdk'
@@ -114,16 +115,35 @@ describe('the options of waku-light-sdk', () => {
   })
 
   it('says why no node can ever be used, while it waits for another', async () => {
-    const { address, multiaddrs } = await rig.service({ clusterId: 67 })
-    const tcp = multiaddrs.filter((one) => one !== address)
+    const { address } = await rig.service({ clusterId: 67 })
     for (const [bootstrapPeers, reason] of [
       [[address], /cluster 67/],
-      [tcp, /not a websocket address/]
+      [['/ip4/127.0.0.1/udp/1/quic-v1'], /neither a websocket nor a TCP address/]
     ] as const) {
       const node = await rig.node({ bootstrapPeers: [...bootstrapPeers] })
       node.waitForPeers().catch(() => {}) // Stopping the node ends it.
       await waitFor('the reason', () => warnings.some((text) => reason.test(text)))
     }
+  })
+
+  it('reaches a node that has only TCP, however it is named', async () => {
+    const { address, multiaddrs, peerId } = await rig.service()
+    const plain = multiaddrs.filter((one) => one !== address)
+    const detail = { id: peerId, multiaddrs: ['/ip4/127.0.0.1/udp/1/quic-v1', ...plain] }
+    const module = Object.assign(new EventTarget(), {
+      start: () => module.dispatchEvent(new CustomEvent('peer', { detail })) as unknown
+    })
+    for (const [nodes, options] of [
+      [[{ address: plain[0]! }], {}],
+      [[], { bootstrapPeers: plain }],
+      [[], { libp2p: { peerDiscovery: [() => module] } }],
+      [[], { bootstrapPeers: plain, libp2p: { transports: [tcp()] } }]
+    ] satisfies Parameters<Rig['user']>[]) {
+      expect(warnings).to.deep.equal([])
+      const { send } = await rig.user(nodes, options)
+      expect((await send('a')).successes).to.have.length(1)
+    }
+    expect(warnings.join()).to.include('TCP are built in')
   })
 
   it('warns once about each option and event that has no effect', async () => {

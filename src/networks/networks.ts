@@ -25,14 +25,14 @@ export const WAKU_NETWORK: Network = {
   ]
 }
 
-/** logos.test: cluster 2. No list of its nodes has websocket addresses: pass `serviceNodes`. As of December 2026. */
+/** logos.test: cluster 2. Pass its hosts as `serviceNodes`. They have no websockets, so pages need a node of your own. As of December 2026. */
 export const LOGOS_TEST: Network = {
   clusterId: 2,
   shards: EIGHT_SHARDS,
   maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES
 }
 
-/** logos.dev: cluster 3. No list of its nodes has websocket addresses: pass `serviceNodes`. As of December 2026. */
+/** logos.dev: cluster 3. Pass its hosts as `serviceNodes`. They have no websockets, so pages need a node of your own. As of December 2026. */
 export const LOGOS_DEV: Network = {
   clusterId: 3,
   shards: EIGHT_SHARDS,

@@ -1,4 +1,4 @@
-import { multiaddr } from '@multiformats/multiaddr'
+import { CODE_IP4, CODE_IP6, CODE_TCP, multiaddr } from '@multiformats/multiaddr'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { fromString } from 'uint8arrays/from-string'
@@ -34,11 +34,18 @@ export function decodeNodeRecord(text: string): FoundNode {
   const key = entries.get('secp256k1') ?? new Uint8Array()
   const peerId = toText(Uint8Array.from([...PEER_ID_PREFIX, ...key]), 'base58btc')
   const capabilities = entries.get('waku2')?.[0]
+  const tcp = entries.get('tcp')
+  const listed = decodeMultiaddrs(entries.get('multiaddrs'))
+  // A node with a domain name lists its TCP port twice.
+  const addresses = listed.some((address) => /\/dns.*\/tcp\/\d+$/.test(address))
+    ? listed
+    : listed.concat(
+        decodeTcp(CODE_IP4, entries.get('ip'), tcp),
+        decodeTcp(CODE_IP6, entries.get('ip6'), entries.get('tcp6') ?? tcp)
+      )
   return {
     peerId,
-    multiaddrs: decodeMultiaddrs(entries.get('multiaddrs')).map(
-      (address) => `${address}/p2p/${peerId}`
-    ),
+    multiaddrs: addresses.map((address) => `${address}/p2p/${peerId}`),
     ...decodeShards(entries),
     services:
       capabilities === undefined
@@ -177,6 +184,19 @@ function decodeMultiaddrs(bytes: Uint8Array = new Uint8Array()): readonly string
     }
   }
   return addresses
+}
+
+/** Decodes an IP address and a port, which has no leading zeros. Returns nothing if one is missing or malformed, or the address is zero. */
+function decodeTcp(code: number, ip?: Uint8Array, port?: Uint8Array): readonly string[] {
+  if (
+    ip?.length !== (code === CODE_IP4 ? 4 : 16) ||
+    !ip.some(Boolean) ||
+    !port?.[0] ||
+    port.length > 2
+  ) {
+    return []
+  }
+  return [multiaddr(Uint8Array.of(code, ...ip, CODE_TCP, ...[0, ...port].slice(-2))).toString()]
 }
 
 /** Decodes the cluster and its shards, from a list (`rs`) or from a bitmap of 128 bytes (`rsv`). */

@@ -29,11 +29,13 @@ export function describeOpenFailure(method: string, args: readonly unknown[]): s
   }
   const { code, name } = (args.at(-1) ?? {}) as { code?: unknown; name?: unknown }
   const known = name === 'HTTPParserError' ? 'HPE_INVALID' : code
-  if (typeof known !== 'string') {
-    return undefined
-  }
-  const cause = CAUSES.find(([pattern]) => pattern.test(known))?.[1]
-  return cause === undefined ? known : `${known}: ${cause}`
+  return typeof known === 'string' ? describeCode(known) : undefined
+}
+
+/** Adds the likely cause to the code of Node's error. */
+export function describeCode(code: string): string {
+  const cause = CAUSES.find(([pattern]) => pattern.test(code))?.[1]
+  return cause === undefined ? code : `${code}: ${cause}`
 }
 
 function describeStatus(status: number): string {

@@ -47,6 +47,7 @@ import {
 import { OptimisticNegotiation } from './optimistic-negotiation.ts'
 import { keepPeersInMemory } from './peer-store.ts'
 import { Reconnector } from './reconnect.ts'
+import { tcpSupport } from './tcp.ts'
 import { type ClosingWebSockets, closingWebSockets } from './websockets.ts'
 
 /** Streams that a service node may open at a time. Some open one for each message. Each buffers about one frame. */
@@ -72,7 +73,8 @@ export async function startNode(
   }
   const dialTimeoutMs = Math.min(settings.dialTimeoutMs, MAX_TIMER_MS)
   verifyWithoutWebCrypto?.()
-  const sockets = closingWebSockets(webSockets())
+  const onlyWebSockets = closingWebSockets(webSockets())
+  const sockets = tcpSupport?.addTo(onlyWebSockets) ?? onlyWebSockets
   const encrypter = batchWrites(noise({ crypto: noiseCrypto }))
   const optimistic =
     settings.optimisticNegotiation === false
@@ -95,7 +97,7 @@ export async function startNode(
   }
   const host = await createHost(init, dialTimeoutMs)
   keepPeersInMemory(host)
-  const servicePeers = await openServicePeers(host, peerSettings)
+  const servicePeers = await openServicePeers(host, peerSettings, tcpSupport)
   await host.handle(PING_PROTOCOL, answerPing, { maxInboundStreams: 2 })
   const filterHost: FilterHost = {}
   // Before the first dial: a node that does not see this protocol drops the subscriptions.

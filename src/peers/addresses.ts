@@ -9,6 +9,8 @@ export interface AddressPolicy {
   readonly secureContextOnly: boolean
   /** Allows addresses of private networks. Loopback is always allowed. */
   readonly allowPrivateAddresses: boolean
+  /** For an address of another transport, returns a websocket address with the same host to check, or refuses it. @default refuses all */
+  readonly toStandIn?: (address: Multiaddr, refuse: (reason: string) => never) => Multiaddr
 }
 
 /** An address that may be dialed. */
@@ -53,19 +55,17 @@ export function parseServiceAddress(address: string, policy: AddressPolicy): Ser
     throw new AddressError(formatAddress(address), reason)
   }
   const parsed = parse(address, refuse)
-  const components = parsed.getComponents()
-  const names = components.map(({ name }) => name)
-  if (names.includes('p2p-circuit')) {
+  if (namesOf(parsed).includes('p2p-circuit')) {
     refuse('relayed (circuit) connections are not supported')
   }
-  if (!names.includes('ws') && !names.includes('wss')) {
-    refuse('is not a websocket address (/ws or /wss)')
-  }
-  if (!WEBSOCKET_ADDRESS.test(names.join(' '))) {
+  const checked = isWebSocket(parsed)
+    ? parsed
+    : (policy.toStandIn?.(parsed, refuse) ?? refuse('is not a websocket address (/ws or /wss)'))
+  if (!WEBSOCKET_ADDRESS.test(namesOf(checked).join(' '))) {
     refuse('is not of the form /{ip4|dns4|…}/{host}/tcp/{port}/{ws|wss|tls/ws}')
   }
   const { protocol, hostname } =
-    toUrl(parsed) ?? refuse('has a host that is neither a name nor an IP address')
+    toUrl(checked) ?? refuse('has a host that is neither a name nor an IP address')
   const host = hostname.replace(/^\[|\]$|\.$/g, '')
   const local = isLoopback(host)
   if (policy.secureContextOnly && protocol === 'ws:' && !local) {
@@ -74,7 +74,18 @@ export function parseServiceAddress(address: string, policy: AddressPolicy): Ser
   if (!policy.allowPrivateAddresses && !local && isPrivate(host)) {
     refuse('is in a private network; set allowPrivateAddresses to allow it')
   }
-  return { multiaddr: parsed, peerId: components.find(({ name }) => name === 'p2p')?.value }
+  const peerId = parsed.getComponents().find(({ name }) => name === 'p2p')?.value
+  return { multiaddr: parsed, peerId }
+}
+
+/** True if an address has /ws or /wss. */
+export function isWebSocket(address: Multiaddr): boolean {
+  return namesOf(address).some((name) => /^wss?$/.test(name))
+}
+
+/** The names of the protocols in an address. */
+export function namesOf(address: Multiaddr): string[] {
+  return address.getComponents().map(({ name }) => name)
 }
 
 /**

@@ -7,11 +7,14 @@ import {
   type ServicePeersOptions,
   toPeerSettings
 } from './options.ts'
+import { askTransports, type OtherTransports } from './other-transports.ts'
 import type { ManagedServicePeers } from './service-peers.ts'
 
 /**
  * Creates service peers over a libp2p that the caller made and keeps. Registers the metadata handler, without which the
  * reference nodes disconnect a client, so call it before the first dial.
+ *
+ * Any transport of that libp2p is used, but websockets first, and no relayed connections.
  *
  * In browsers, libp2p's default connection gater refuses loopback and plain ws. Addresses are checked here, so yours may allow
  * all of them.
@@ -29,15 +32,18 @@ export async function createServicePeers(
   options: ServicePeersOptions
 ): Promise<ManagedServicePeers> {
   assertMethod('libp2p', libp2p, 'handle')
-  return await openServicePeers(libp2p, toPeerSettings(options))
+  const settings = toPeerSettings(options)
+  const others = await askTransports(libp2p, settings.serviceNodes)
+  return await openServicePeers(libp2p, settings, others)
 }
 
 /** Creates service peers from options that were checked. */
 export async function openServicePeers(
   libp2p: DialingLibp2p,
-  settings: PeerSettings
+  settings: PeerSettings,
+  others: OtherTransports | undefined
 ): Promise<ManagedServicePeers> {
-  const peers = new Libp2pServicePeers(libp2p, settings)
+  const peers = new Libp2pServicePeers(libp2p, settings, others)
   addEarlierNames(peers)
   await peers.open()
   return peers

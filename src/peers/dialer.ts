@@ -29,10 +29,12 @@ interface Pause {
 export class Dialer {
   readonly #libp2p: Pick<Libp2p, 'dial'>
   readonly #dialTimeoutMs: number
+  readonly #dialAny: typeof dialFirst
   readonly #dials = new WeakMap<Peer, SharedTask<Connection>>()
   readonly #pauses = new WeakMap<Peer, Pause>()
 
-  constructor(libp2p: Pick<Libp2p, 'dial'>, dialTimeoutMs: number) {
+  constructor(libp2p: Pick<Libp2p, 'dial'>, dialTimeoutMs: number, dialAny = dialFirst) {
+    this.#dialAny = dialAny
     this.#libp2p = serializeDials(libp2p)
     this.#dialTimeoutMs = dialTimeoutMs
   }
@@ -64,7 +66,12 @@ export class Dialer {
       await delay(pauseMs, signal)
     }
     try {
-      const connection = await dialFirst(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal)
+      const connection = await this.#dialAny(
+        this.#libp2p,
+        peer.multiaddrs,
+        this.#dialTimeoutMs,
+        signal
+      )
       if (peer.refusal !== undefined) {
         connection.abort(peer.refusal) // it was removed meanwhile
         throw peer.refusal

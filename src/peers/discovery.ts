@@ -8,7 +8,7 @@ import {
 import { monotonicNow } from '../lib/clock.ts'
 import { Deadline, delay, until } from '../lib/deadline.ts'
 import type { Logger } from '../options.ts'
-import type { AddressPolicy } from './addresses.ts'
+import { type AddressPolicy, isWebSocket } from './addresses.ts'
 import type { FoundNode, Network, NodeSource } from './network.ts'
 import { NodeCache } from './node-cache.ts'
 import type { PeerSettings } from './options.ts'
@@ -218,15 +218,21 @@ export class Discovery {
       policy,
       settings
     ).peers
-    if (peers.find(peer.peerId)?.isGivenUp === false) {
-      return
-    }
     if (found.error !== undefined) {
       peer.refusal = new UnsupportedError(found.error.message, { cause: found.error })
     } else if (found.multiaddrs.length === 0) {
       peer.refusal = new UnsupportedError('the node lists no address')
     } else if ((found.clusterId ?? clusterId) !== clusterId) {
       peer.refusal = new ClusterMismatchError(clusterId, found.clusterId, found.peerId)
+    }
+    const known = peers.find(peer.peerId)
+    if (known?.isGivenUp === false) {
+      // One list may have the websockets of a node, and another its TCP port.
+      const kinds = known.multiaddrs.map(isWebSocket)
+      if (known.source !== undefined && peer.refusal === undefined) {
+        known.multiaddrs.push(...peer.multiaddrs.filter((one) => !kinds.includes(isWebSocket(one))))
+      }
+      return
     }
     peer.source = source
     peer.shards = found.shards

@@ -16,6 +16,7 @@ import { withShardCount } from './deprecated.ts'
 import { Dialer } from './dialer.ts'
 import { Discovery } from './discovery.ts'
 import type { DialingLibp2p, PeerSettings } from './options.ts'
+import type { OtherTransports } from './other-transports.ts'
 import { type Peer, type Service, toPeers } from './peer.ts'
 import { PeerList } from './peer-list.ts'
 import type { ReadyConnection } from './request.ts'
@@ -43,11 +44,12 @@ export class Libp2pServicePeers implements ManagedServicePeers {
   readonly #connector: Connector
   readonly #closing = new Deadline()
 
-  constructor(libp2p: DialingLibp2p, settings: PeerSettings) {
+  constructor(libp2p: DialingLibp2p, settings: PeerSettings, others?: OtherTransports) {
     const { network } = settings
     const { signal } = this.#closing
     const logger = toLogger(settings.logger)
     const policy = {
+      ...others,
       secureContextOnly: /^https:/.test(globalThis.location?.origin ?? ''),
       allowPrivateAddresses: settings.allowPrivateAddresses ?? false
     }
@@ -59,7 +61,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     this.#settings = settings
     this.#policy = policy
     this.#peers = new PeerList(libp2p, peers)
-    this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs)
+    this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs, others?.dialFirst)
     this.#cluster = new Cluster({
       network: network && copyNetwork(network),
       logger,

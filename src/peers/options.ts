@@ -28,7 +28,8 @@ const EARLIER_NAMES = ['clusterId', 'shardCount', 'pubsubTopics']
 export type DialingLibp2p = Pick<
   Libp2p,
   'dial' | 'handle' | 'unhandle' | 'getConnections' | 'addEventListener' | 'removeEventListener'
->
+> &
+  Partial<Pick<Libp2p, 'isDialable'>>
 
 /** @deprecated Use {@link DialingLibp2p}. */
 export type Dialer = DialingLibp2p
@@ -38,7 +39,8 @@ export interface ServicePeersOptions extends NetworkOptions {
   /** The cluster, and how its traffic is sharded. @default as stated by the first service node that answers */
   readonly network?: Network | undefined
   /**
-   * Multiaddrs or `wss://` URLs of the service nodes, in order of preference. Addresses with the same peer id belong to one node. Required unless the
+   * Multiaddrs or `wss://` URLs of the service nodes, in order of preference. Addresses with the same peer id belong to one node. Outside browsers,
+   * a multiaddr may be plain TCP; it is dialed if the node has no websocket that answers. Required unless the
    * network has a `discovery`. One string may hold several addresses, separated by commas or line ends.
    */
   readonly serviceNodes?: readonly string[] | undefined

@@ -9,6 +9,8 @@ export interface ServiceNodes {
   readonly shards: readonly number[]
   /** The websocket multiaddrs of each node. */
   readonly addresses: readonly (readonly string[])[]
+  /** The plain TCP multiaddr of the first node, unless they were already running. */
+  readonly tcpAddress?: string | undefined
   /** Stops the nodes, unless they were already running. */
   close(): Promise<void>
 }
@@ -42,6 +44,7 @@ export async function startServiceNodes(): Promise<ServiceNodes> {
     addresses: nodes.map(({ multiaddrs }) =>
       multiaddrs.map(String).filter((address) => /\/ws(\/|$)/.test(address))
     ),
+    tcpAddress: first.multiaddrs.find((address) => !address.includes('/ws')),
     close: async () => {
       await Promise.all(nodes.map(async (node) => await node.close()))
     }

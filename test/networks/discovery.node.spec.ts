@@ -124,7 +124,7 @@ describe('discovery', () => {
 
   it('dials no node that it cannot use, and says why for each', async () => {
     const records = [
-      createRecord({ multiaddrs: ['/ip4/127.0.0.1/tcp/1'] }),
+      createRecord({ multiaddrs: ['/ip4/127.0.0.1/udp/1/quic-v1'] }),
       createRecord({ multiaddrs: ['/ip4/10.0.0.1/tcp/1/ws'] }),
       createRecord({ multiaddrs: [] }),
       createRecord({ clusterId: 67, multiaddrs: ['/ip4/127.0.0.1/tcp/1/ws'] }),

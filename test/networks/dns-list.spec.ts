@@ -40,6 +40,25 @@ describe('dnsList', () => {
     })
   })
 
+  it('reads the TCP ports of a record, and skips those that are malformed', async () => {
+    const ip = Uint8Array.of(192, 0, 2, 1)
+    const ip6 = Uint8Array.of(0x20, 0x01, 0x0d, 0xb8, ...new Uint8Array(11), 1)
+    const tcp = Uint8Array.of(1, 0)
+    for (const [entries, expected] of [
+      [{ ip, ip6, tcp }, '/ip4/192.0.2.1/tcp/256,/ip6/2001:db8::1/tcp/256'],
+      [{ ip, ip6, tcp6: Uint8Array.of(80) }, '/ip6/2001:db8::1/tcp/80'],
+      [{ ip, tcp: new Uint8Array() }, ''],
+      [{ ip, tcp: Uint8Array.of(1, 0, 0) }, ''],
+      [{ ip: ip6, tcp }, ''],
+      [{ ip: new Uint8Array(4), tcp }, '']
+    ] as const) {
+      const tree = createTree('nodes.example', [createRecord({ multiaddrs: [], entries })])
+      const [node] = await readAll(tree, resolverOf(tree))
+      expect(node?.error).to.equal(undefined)
+      expect(node?.multiaddrs.map((one) => one.split('/p2p/')[0]).join()).to.equal(expected)
+    }
+  })
+
   it('reads trees that go-ethereum has signed, and follows the link between them', async () => {
     const trees = vectors.trees.map(({ url, texts }) => ({
       url,

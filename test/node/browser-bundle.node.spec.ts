@@ -48,6 +48,18 @@ for (const entry of ['waku-light/node', 'waku-light/node/mini']) {
       )
     })
 
+    it('holds nothing for TCP, and says that it needs a websocket', async () => {
+      const { text, contents } = built.outputFiles[0]!
+      expect(text).not.to.match(/@libp2p\/tcp|other-transports/)
+      const code = Buffer.from(contents).toString('base64')
+      const bundle = (await import(`data:text/javascript;base64,${code}`)) as Bundle
+      const node = await bundle.createLightNode({ serviceNodes: ['/ip4/127.0.0.1/tcp/1'] })
+      const { status, lastError } = node.state
+      await node.close()
+      expect(status).to.equal('incompatible')
+      expect(lastError?.message).to.include('is not a websocket address (/ws or /wss)')
+    })
+
     for (const optimisticNegotiation of [true, false]) {
       it(`sends and reads a message of several frames, with optimisticNegotiation: ${optimisticNegotiation}`, async () => {
         const code = Buffer.from(built.outputFiles[0]!.contents).toString('base64')

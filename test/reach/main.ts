@@ -274,7 +274,7 @@ function install(): void {
 /** Returns what is wrong, or undefined. */
 async function check(setup: Setup, name: string): Promise<string | undefined> {
   const serviceNode = nodes.addresses[0]?.[0] ?? ''
-  const env = { SERVICE_NODE: serviceNode, NAME: name }
+  const env = { SERVICE_NODE: serviceNode, TCP_NODE: nodes.tcpAddress, NAME: name }
   const isBuilt = setup.page !== undefined && built.has(setup.command)
   const printed = isBuilt ? '' : await runCommand(setup.command, env)
   built.add(setup.command)

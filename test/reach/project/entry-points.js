@@ -7,11 +7,14 @@ import * as mini from 'waku-light/node/mini'
 import * as sdk from 'waku-light-sdk'
 import { transfer } from './transfer.js'
 
-const { SERVICE_NODE, NAME, RUNTIME } = process.env
+const { SERVICE_NODE, TCP_NODE = SERVICE_NODE, NAME, RUNTIME } = process.env
 const text = '0123456789'.repeat(10_000)
 
 for (const [name, { createLightNode }] of Object.entries({ full, mini, bundle })) {
   await transfer(createLightNode, SERVICE_NODE, `${NAME}-${name}`)
+}
+for (const [name, { createLightNode }] of Object.entries({ full, mini })) {
+  await transfer(createLightNode, TCP_NODE, `${NAME}-${name}-tcp`)
 }
 
 const contentTopic = `/reach/1/${NAME}-sdk/plain`

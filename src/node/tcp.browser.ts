@@ -1,0 +1,2 @@
+/** Browsers cannot dial TCP, see `tcp.ts`. */
+export const tcpSupport = undefined

@@ -1,0 +1,75 @@
+import type { MultiaddrConnection, Upgrader } from '@libp2p/interface'
+import { tcp } from '@libp2p/tcp'
+import { CODE_P2P } from '@multiformats/multiaddr'
+import { ClosedError, ConnectionError } from '../errors.ts'
+import { isWebSocket } from '../peers/addresses.ts'
+import { watchTraffic } from '../peers/connection-hooks.ts'
+import { allowTcp, type OtherTransports } from '../peers/other-transports.ts'
+import { describeCode } from './open-failure.ts'
+import { type ClosingWebSockets, withUpgrade } from './websockets.ts'
+
+/** What a light node needs to dial TCP. */
+interface TcpSupport extends OtherTransports {
+  /** Makes one transport of both, so that the hosts and the wrappers of the transport need not know the difference. */
+  addTo(webSockets: ClosingWebSockets): ClosingWebSockets
+}
+
+/**
+ * TCP, in Node, Deno and Bun. Bundlers for browsers replace this file by `tcp.browser.ts` (see `browser` in package.json). Undefined
+ * if one has not.
+ */
+export const tcpSupport: TcpSupport | undefined = /* @__PURE__ */ createTcpSupport()
+
+function createTcpSupport(): TcpSupport | undefined {
+  return globalThis.process?.getBuiltinModule === undefined ? undefined : { ...allowTcp(), addTo }
+}
+
+function addTo(webSockets: ClosingWebSockets): ClosingWebSockets {
+  const wires = new Set<MultiaddrConnection>()
+  return {
+    transport: (components) => {
+      const transport = webSockets.transport(components)
+      const dialWebSocket = transport.dial.bind(transport)
+      const plain = tcp({ outboundSocketInactivityTimeout: 0 })(components) // KeepAlive finds dead connections.
+      transport.dial = async (address, options) => {
+        if (isWebSocket(address)) {
+          return await dialWebSocket(address, options)
+        }
+        let isOpened = false
+        const upgrade: Upgrader['upgradeOutbound'] = async (wire, init) => {
+          isOpened = true
+          wires.add(wire)
+          wire.addEventListener('close', () => wires.delete(wire))
+          const connection = await options.upgrader.upgradeOutbound(wire, init)
+          watchTraffic(connection, wire)
+          return connection
+        }
+        try {
+          return await plain.dial(address, withUpgrade(options, upgrade))
+        } catch (cause) {
+          options.signal.throwIfAborted()
+          const name = address.decapsulateCode(CODE_P2P).toString()
+          throw new ConnectionError(`${name} ${describe(cause as Error, isOpened)}`, { cause })
+        }
+      }
+      return transport
+    },
+    close: async () => {
+      for (const wire of wires) {
+        wire.abort(new ClosedError())
+      }
+      await webSockets.close()
+    }
+  }
+}
+
+/** Says why a dial has failed, before or after its socket was opened. */
+function describe({ code = '', message }: Error & { code?: string }, isOpened: boolean): string {
+  if (!isOpened) {
+    return `did not open (${describeCode(code) || message})`
+  }
+  const hint = message.includes('identity key')
+    ? ''
+    : '; if this is a websocket port, add /ws or /wss'
+  return `failed the handshake (${message})${hint}`
+}
