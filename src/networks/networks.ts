@@ -11,7 +11,7 @@ const EIGHT_SHARDS = [0, 1, 2, 3, 4, 5, 6, 7] as const
 const STATUS_MAX_MESSAGE_BYTES = 1023 * 1024
 
 /**
- * The Waku Network: cluster 1. Its nodes relay only messages with a rate limit proof (RLN), which `waku-light-rln` makes: see
+ * The Waku Network: cluster 1, with the fleets waku.test and waku.sandbox. Its nodes relay only messages with a rate limit proof (RLN), which `waku-light-rln` makes: see
  * {@link PushOptions.proof}. As of December 2026; never tried from a browser.
  */
 export const WAKU_NETWORK: Network = {
@@ -21,6 +21,9 @@ export const WAKU_NETWORK: Network = {
   discovery: [
     /* @__PURE__ */ dnsList(
       'enrtree://AOGYWMBYOUIMOENHXCHILPKY3ZRFEULMFI4DOM442QSZ73TT2A7VI@test.waku.nodes.status.im'
+    ),
+    /* @__PURE__ */ dnsList(
+      'enrtree://AIRVQ5DDA4FFWLRBCHJWUWOO6X6S4ZTZ5B667LQ6AJU6PEYDLRD5O@sandbox.waku.nodes.status.im'
     )
   ]
 }

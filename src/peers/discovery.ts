@@ -97,7 +97,8 @@ export class Discovery {
   /** Adds the nodes that answered recently. */
   async readCache(): Promise<void> {
     this.#isCacheRead = true
-    for (const node of await this.#cache.load()) {
+    // A network may have had only its first list, as WAKU_NETWORK did.
+    for (const node of await this.#cache.load(`waku-light:${this.#sources[0]?.name}`)) {
       this.#add(node, 'cache')
     }
   }

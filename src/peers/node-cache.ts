@@ -36,11 +36,18 @@ export class NodeCache {
     this.#storage = storage
   }
 
-  /** Returns the nodes, the latest one first. Never rejects. */
-  async load(): Promise<readonly CachedNode[]> {
+  /**
+   * Returns the nodes, the latest one first. Never rejects.
+   *
+   * @param earlierKey - where to look if nothing is stored under the key
+   */
+  async load(earlierKey = this.#key): Promise<readonly CachedNode[]> {
     try {
-      const text = await withDeadline('getItem', {}, LOAD_TIMEOUT_MS, async () =>
-        this.#storage?.getItem(this.#key)
+      const text = await withDeadline(
+        'getItem',
+        {},
+        LOAD_TIMEOUT_MS,
+        async () => (await this.#storage?.getItem(this.#key)) ?? this.#storage?.getItem(earlierKey)
       )
       const stored: unknown = JSON.parse(text ?? '[]')
       this.#nodes = Array.isArray(stored) ? stored.slice(0, MAX_NODES).filter(isFresh) : []

@@ -122,6 +122,20 @@ describe('discovery', () => {
     expect(light.connectedPeers).not.to.include(first)
   })
 
+  it('still remembers its nodes when the network has got a second list', async () => {
+    const { record } = await listedNode()
+    const items = new Map<string, string>()
+    const nodeStorage: NodeStorage = {
+      getItem: (key) => items.get(key) ?? null,
+      setItem: (key, text) => void items.set(key, text)
+    }
+    const network = await publish(record)
+    await (await start({ network, nodeStorage })).ready('store')
+    const discovery = [network, await publish()].flatMap((one) => one.discovery ?? [])
+    const light = await start({ network: { ...network, discovery }, nodeStorage })
+    expect(light.peers.map(({ source }) => source)).to.deep.equal(['cache'])
+  })
+
   it('dials no node that it cannot use, and says why for each', async () => {
     const records = [
       createRecord({ multiaddrs: ['/ip4/127.0.0.1/udp/1/quic-v1'] }),

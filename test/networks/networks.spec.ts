@@ -29,6 +29,13 @@ describe('public networks', () => {
     }
   })
 
+  it('include both fleets of The Waku Network, as the default of @waku/sdk does', () => {
+    expect(WAKU_NETWORK.discovery?.map(({ name }) => name)).to.deep.equal([
+      'enrtree://AOGYWMBYOUIMOENHXCHILPKY3ZRFEULMFI4DOM442QSZ73TT2A7VI@test.waku.nodes.status.im',
+      'enrtree://AIRVQ5DDA4FFWLRBCHJWUWOO6X6S4ZTZ5B667LQ6AJU6PEYDLRD5O@sandbox.waku.nodes.status.im'
+    ])
+  })
+
   it('limit the size of messages', async () => {
     const network = { clusterId: 66, shards: [0], maxMessageBytes: 100 }
     const node = await createLightNode({ network, serviceNodes: [] })
