@@ -58,6 +58,11 @@ export const ERROR_CODES = {
     retryHelps: false,
     whatToDo: 'correct the cluster id, or remove the node; the error has both cluster ids'
   },
+  ERR_SHARD_MISMATCH: {
+    cause: 'service nodes have different shards, so users may not see each other',
+    retryHelps: false,
+    whatToDo: 'set the option `network`; the error has both lists of shards'
+  },
   ERR_UNSUPPORTED: {
     cause: 'the service node, its protocol version, or the browser does not support the request',
     retryHelps: false,
@@ -266,6 +271,25 @@ export class ClusterMismatchError extends WakuLightError {
   }
 }
 
+/** Service nodes have different shards, and no `network` says which count. Reported in {@link NodeState.networkError}, never thrown. */
+export class ShardMismatchError extends WakuLightError {
+  override readonly name: string = 'ShardMismatchError'
+  override readonly code = 'ERR_SHARD_MISMATCH'
+  /** The shards of the node that answered first. They stay in use. */
+  readonly shards: readonly number[]
+  /** The shards of the other node. */
+  readonly remoteShards: readonly number[]
+  /** Peer id of the other node. */
+  readonly peerId: string
+
+  constructor(shards: readonly number[], remoteShards: readonly number[], peerId: string) {
+    super(`${peerId} has shards ${remoteShards.join()}, but ${shards.join()} are in use`)
+    this.shards = shards
+    this.remoteShards = remoteShards
+    this.peerId = peerId
+  }
+}
+
 /** The service node, its protocol version, or the browser does not support the request. */
 export class UnsupportedError extends WakuLightError {
   override readonly name: string = 'UnsupportedError'
@@ -401,6 +425,7 @@ interface ErrorByCode {
   ERR_CONNECTION: ConnectionError
   ERR_ADDRESS: AddressError
   ERR_CLUSTER_MISMATCH: ClusterMismatchError
+  ERR_SHARD_MISMATCH: ShardMismatchError
   ERR_UNSUPPORTED: UnsupportedError
   ERR_LIMIT_EXCEEDED: LimitExceededError
   ERR_TIMEOUT: TimeoutError

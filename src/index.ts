@@ -21,6 +21,7 @@ export {
   type PeerFailure,
   ProtocolViolationError,
   RemoteStatusError,
+  ShardMismatchError,
   StorageError,
   StorageFullError,
   TimeoutError,

@@ -20,6 +20,7 @@ import {
   NoUsablePeerError,
   ProtocolViolationError,
   RemoteStatusError,
+  ShardMismatchError,
   StorageError,
   StorageFullError,
   TimeoutError,
@@ -62,6 +63,11 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
     new ClusterMismatchError(1, 0, 'p'),
     'service node is in cluster 0, not in cluster 1',
     { clusterId: 1, remoteClusterId: 0, peerId: 'p' }
+  ],
+  [
+    new ShardMismatchError([0], [0, 1], 'p'),
+    'p has shards 0,1, but 0 are in use',
+    { shards: [0], remoteShards: [0, 1], peerId: 'p' }
   ],
   [new UnsupportedError('no'), 'no', {}],
   [new LimitExceededError('many', 5), 'many', { limit: 5 }],

@@ -72,6 +72,11 @@ export interface NodeState {
   readonly nextRetryAtMs?: number
   /** Why the last search for nodes could not read the network's list. Nodes that are known are used all the same. */
   readonly discoveryError?: Error
+  /**
+   * A {@link ShardMismatchError} or {@link ClusterMismatchError} if no `network` was given, and a node contradicts the one that answered
+   * first. Calls go on, but users who hear from the other node first do not see this one. Set `network`.
+   */
+  readonly networkError?: Error
 }
 
 /** A service node was connected or disconnected. */

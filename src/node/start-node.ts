@@ -196,8 +196,12 @@ class StartedNode implements LightNode {
     if (this.#closing.signal.aborted) {
       return { status: 'closed', services: [] }
     }
-    const { discoveryError } = this.servicePeers
-    return { ...this.#connectionState, ...(discoveryError && { discoveryError }) }
+    const { discoveryError, networkError } = this.servicePeers
+    return {
+      ...this.#connectionState,
+      ...(discoveryError && { discoveryError }),
+      ...(networkError && { networkError })
+    }
   }
 
   get #connectionState(): NodeState {
@@ -352,6 +356,7 @@ function isSameState(a: NodeState, b: NodeState): boolean {
     a.nextRetryAtMs === b.nextRetryAtMs &&
     a.lastError?.message === b.lastError?.message &&
     a.discoveryError?.message === b.discoveryError?.message &&
+    a.networkError?.message === b.networkError?.message &&
     a.services.join() === b.services.join()
   )
 }

@@ -1,5 +1,11 @@
 import type { Connection, Stream } from '@libp2p/interface'
-import { ClusterMismatchError, ProtocolViolationError, UnsupportedError } from '../errors.ts'
+import {
+  ClusterMismatchError,
+  hasErrorCode,
+  ProtocolViolationError,
+  ShardMismatchError,
+  UnsupportedError
+} from '../errors.ts'
 import { type Deadline, withDeadline } from '../lib/deadline.ts'
 import { assertNetworkConfig, formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
 import type { Logger } from '../options.ts'
@@ -23,6 +29,8 @@ export interface ClusterInit {
   readonly logger: Logger
   /** Ends all exchanges. */
   readonly signal: AbortSignal
+  /** Called when a node's shards or the network have become known. */
+  readonly onChange?: () => void
 }
 
 /**
@@ -34,6 +42,8 @@ export class Cluster {
   readonly #init: ClusterInit
   readonly #metadata = new WeakMap<Connection, Promise<Metadata>>()
   #network: NetworkConfig | undefined
+  /** The shards of the node from which the network was learnt. Undefined if it was given. */
+  #firstShards: readonly number[] | undefined
 
   constructor(init: ClusterInit) {
     this.#init = init
@@ -43,6 +53,24 @@ export class Cluster {
   /** Undefined until it is known. */
   get network(): NetworkConfig | undefined {
     return this.#network
+  }
+
+  /** Tells how one of the nodes contradicts a network that was learnt. Users who hear from that node first use another one. */
+  findDisagreement(peers: readonly Peer[]): Error | undefined {
+    const first = this.#firstShards
+    if (first === undefined) {
+      return undefined
+    }
+    const isKnown = KNOWN_SHARDS[this.#network?.clusterId ?? 0] !== undefined
+    for (const { refusal, shards = [], peerId } of peers) {
+      if (hasErrorCode(refusal, 'ERR_CLUSTER_MISMATCH')) {
+        return refusal
+      }
+      if (!isKnown && shards.length > 0 && toRouting(shards) !== toRouting(first)) {
+        return new ShardMismatchError(first, shards, peerId)
+      }
+    }
+    return undefined
   }
 
   /**
@@ -71,6 +99,8 @@ export class Cluster {
     this.#assertCluster(connection, peer, metadata)
     if (this.#network === undefined) {
       this.#network = toNetworkConfig(metadata)
+      this.#firstShards = metadata.shards
+      this.#init.onChange?.()
       this.#init.logger.info('network learnt', { peerId: peer.peerId, ...this.#network })
     }
     return this.#network
@@ -138,6 +168,9 @@ export class Cluster {
     try {
       const metadata = await requested
       peer.shards = metadata.shards
+      if (this.#network?.clusterId === (metadata.clusterId ?? 0)) {
+        this.#init.onChange?.() // A node of another cluster is about to be refused.
+      }
       return metadata
     } catch (error) {
       this.#init.logger.debug('metadata not read', { peerId: peer.peerId, reason: String(error) })
@@ -189,9 +222,18 @@ export function toNetworkConfig({ clusterId, shards }: Metadata): NetworkConfig 
   if (shards.length === 0) {
     throw new UnsupportedError('the node states no shards; set network: { clusterId, shards }')
   }
-  return shards.every((shard, index) => shard === index)
+  return isNumbered(shards)
     ? { clusterId, shards }
     : { clusterId, pubsubTopics: shards.map((shard) => formatPubsubTopic({ clusterId, shard })) }
+}
+
+function isNumbered(shards: readonly number[]): boolean {
+  return shards.every((shard, index) => shard === index)
+}
+
+/** Equal for two lists of shards if {@link toNetworkConfig} routes all topics in the same way for both. */
+function toRouting(shards: readonly number[]): number | string {
+  return isNumbered(shards) ? shards.length : shards.toSorted().join()
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import { ClosedError, ConnectionError, type PeerFailure } from '../errors.ts'
 import { Deadline, withSignals } from '../lib/deadline.ts'
+import { warnOnce } from '../lib/input.ts'
 import { toLogger } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { METADATA_PROTOCOL } from '../wire/metadata.ts'
@@ -66,7 +67,16 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       network: network && copyNetwork(network),
       logger,
       timeoutMs: settings.metadataTimeoutMs,
-      signal
+      signal,
+      onChange: () => this.#peers.emitChange()
+    })
+    this.#peers.onChange(() => {
+      const error = this.networkError
+      if (error !== undefined) {
+        warnOnce(
+          `users may not see each other: ${error.message}; set network: { clusterId, shards }`
+        )
+      }
     })
     this.maxMessageBytes = network?.maxMessageBytes
     if (network?.discovery !== undefined && network.discovery.length > 0) {
@@ -132,6 +142,10 @@ export class Libp2pServicePeers implements ManagedServicePeers {
 
   get discoveryError(): Error | undefined {
     return this.#discovery?.failures[0]?.error
+  }
+
+  get networkError(): Error | undefined {
+    return this.#cluster.findDisagreement(this.#peers.all)
   }
 
   onChange(listener: () => void): () => void {

@@ -179,6 +179,8 @@ export interface ManagedServicePeers extends ServicePeers {
   readonly peers: readonly KnownPeer[]
   /** Why the last search for nodes could not read a source of the network. */
   readonly discoveryError: Error | undefined
+  /** See {@link NodeState.networkError}. */
+  readonly networkError?: Error | undefined
   /** The queues that are not empty. */
   readonly queues: readonly RequestQueue[]
   /** True while a usable node is connected. */
