@@ -12,7 +12,7 @@ import type { View } from '../view/view.ts'
  * @param ownError - a problem of this channel, as opposed to one of its storage or connection
  */
 export function toStatus<T>(
-  { tabs: { state }, stores, key, decoder }: ChannelContext<T>,
+  { tabs: { state }, stores, key, topic, decoder }: ChannelContext<T>,
   { list, since }: View<T>,
   { checked, unread, forgotten, holes }: Feed<T>,
   ownError: Error | undefined
@@ -23,6 +23,8 @@ export function toStatus<T>(
     decoder.error && list.messages.every(({ isOwn }) => isOwn) ? decoder.error : undefined
   const missing = list.size > 1 ? holes.after(list.firstTime, since) : []
   const loss = forgotten?.isLost ? toNotStoredError([], undefined, forgotten) : undefined
+  const isChosen = topic.pubsubTopic !== undefined // The shards of the nodes do not move this topic.
+  const networkError = isChosen ? undefined : state.networkError
   return {
     connection: status,
     completeSince:
@@ -36,7 +38,7 @@ export function toStatus<T>(
     clockSkewMs: state.clockSkewMs,
     unread: unread.tally.count,
     undecodable: decoder.undecodable.size,
-    error: stores.error ?? loss ?? state.error ?? ownError ?? error ?? decodeError
+    error: stores.error ?? loss ?? state.error ?? ownError ?? error ?? networkError ?? decodeError
   }
 }
 

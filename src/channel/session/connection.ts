@@ -103,6 +103,7 @@ export class Connection implements LeaderWork {
       isConnected: this.isConnected,
       error: this.#components.stores.error ?? this.#failure?.error,
       hasConnectFailed: this.#nodes.hasFailed,
+      networkError: this.#node?.state.networkError,
       clockSkewMs: toSkewMs(topics),
       maxMessageBytes: this.#clients?.node.servicePeers.maxMessageBytes
     }

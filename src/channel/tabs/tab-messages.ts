@@ -14,6 +14,8 @@ export interface LeaderState {
   readonly error?: Error | undefined
   /** Whether its last call of `connect` has failed. It may still have a node from an earlier one. */
   readonly hasConnectFailed?: boolean | undefined
+  /** How the service nodes disagree about the network. */
+  readonly networkError?: Error | undefined
   /** How far the clock of this computer is ahead, if it is off by seconds. */
   readonly clockSkewMs?: number | undefined
   /** The limit of the network. */
