@@ -88,6 +88,8 @@ export class FilterNode {
   readonly missed = new Set<string>()
   /** True if the node answers but does not push. It has to push a message, or connect again, to be believed. */
   isDeaf = false
+  /** The pubsub topics on which the node has pushed since it last connected. Some nodes serve more than they state. */
+  readonly pushedOn = new Set<string>()
   /** When the node last connected. It cannot have pushed earlier messages. */
   connectedAtMs = -Infinity
   /** True if the node last got topics only because the connection to another one had ended. */
@@ -162,11 +164,22 @@ export class FilterNode {
     }
   }
 
-  /** False if the node states only other shards. It would accept the subscription all the same. */
+  /** False if the node states only other shards, and has pushed nothing on this one. It would accept the subscription all the same. */
   mayServe({ pubsubTopic }: Topic): boolean {
     const { shards = [] } = this.#peer
     const shard = parsePubsubTopic(pubsubTopic)?.shard
-    return shard === undefined || shards.length === 0 || shards.includes(shard)
+    return (
+      shard === undefined ||
+      shards.length === 0 ||
+      shards.includes(shard) ||
+      this.pushedOn.has(pubsubTopic)
+    )
+  }
+
+  /** True if the node has accepted a topic, and is believed to push it. */
+  pushes(key: string): boolean {
+    const topic = this.held.get(key)
+    return topic !== undefined && !this.isDeaf && this.mayServe(topic)
   }
 
   /** Renews the subscription at once when a connection has ended, or when a node that had failed is back. */
@@ -175,6 +188,7 @@ export class FilterNode {
     if (isConnected) {
       this.connectedAtMs = this.#init.now()
       this.isDeaf = false
+      this.pushedOn.clear()
       this.missed.clear()
       this.retryForbidden(this.#refused.keys())
       if (this.failure !== undefined) {

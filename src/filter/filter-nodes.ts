@@ -119,9 +119,7 @@ export class FilterNodes implements PushReceiver, Work {
 
   /** The peer ids of the nodes that push a topic. */
   peersOf(key: string): readonly string[] {
-    return this.#nodes
-      .filter(({ held, isDeaf }) => held.has(key) && !isDeaf)
-      .map(({ peerId }) => peerId)
+    return this.#nodes.filter((node) => node.pushes(key)).map(({ peerId }) => peerId)
   }
 
   /** True if a node has accepted a topic, even one that does not push. */
@@ -347,8 +345,9 @@ export class FilterNodes implements PushReceiver, Work {
         )
       }
       node.invalidPushes = 0
-      if (node.isDeaf) {
+      if (node.isDeaf || !node.mayServe(topic)) {
         node.isDeaf = false
+        node.pushedOn.add(topic.pubsubTopic)
         node.missed.clear()
         this.#changes.emit()
       }

@@ -54,7 +54,7 @@ export interface FilterOptions extends CallOptions<FilterProgress> {
 export interface FilterState {
   /** The nodes that push at least one of the topics. */
   readonly peerIds: readonly string[]
-  /** Content topics that no node pushes now. */
+  /** Content topics that no node pushes now. That includes a topic whose nodes state only other shards, until they push a message of it. */
   readonly missingTopics: readonly string[]
 }
 

@@ -53,10 +53,13 @@ export class Subscription implements FilterSubscription, Subscriber {
     return [...this.topics.keys()].some((key) => this.#nodes.isAccepted(key))
   }
 
-  /** True if each topic is accepted by a node or refused by all of them. */
+  /** True if each topic is accepted by a node or refused by all of them. A node without the shard counts only if no other is being asked. */
   get isSettled(): boolean {
+    const nodes = this.#nodes
+    const isAwaited = (key: string): boolean =>
+      nodes.peersOf(key).length === 0 && nodes.all.some((node) => node.isPending(key))
     return [...this.topics.keys()].every(
-      (key) => this.#nodes.countConfirmed(key) > 0 || this.#nodes.isRefused(key)
+      (key) => (nodes.countConfirmed(key) > 0 && !isAwaited(key)) || nodes.isRefused(key)
     )
   }
 
