@@ -12,6 +12,7 @@ import type { LookupOptions, StorePlatform, WalkOptions } from './options.ts'
 import type { MessagePage } from './page.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { type RequestContext, withCandidates } from './session.ts'
+import { withoutOtherShards } from './shards.ts'
 import { STORE_BETA4 } from './store-beta4.ts'
 import { STORE_QUERY_3 } from './store-query-3.ts'
 import type { WalkInit } from './strategy.ts'
@@ -66,7 +67,7 @@ export function toWalkInit(
   }
 }
 
-/** Leaves out the nodes of `exceptPeerIds`, and prepares the search `within`. */
+/** Leaves out the nodes of `exceptPeerIds`, with those that cannot confirm a message of this shard, and prepares the search `within`. */
 export function toLookUpInit(
   context: ClientContext,
   { within, exceptPeerIds, ...options }: LookupOptions,
@@ -75,8 +76,9 @@ export function toLookUpInit(
 ): LookUpInit {
   if (exceptPeerIds !== undefined) {
     const excluded = exceptPeerIds.slice()
+    const pubsubTopic = includeData ? undefined : within?.pubsubTopic
     const servicePeers = withCandidates(context.servicePeers, (peers) =>
-      peers.filter(({ peerId }) => !excluded.includes(peerId))
+      withoutOtherShards(peers, pubsubTopic).filter(({ peerId }) => !excluded.includes(peerId))
     )
     context = { ...context, servicePeers }
   }

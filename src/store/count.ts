@@ -3,6 +3,7 @@ import { toHex } from '../lib/bytes.ts'
 import { causeOf, isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { Criteria } from './criteria.ts'
+import { isUnservedError } from './shards.ts'
 
 /** Counts the matches by their hashes, and stops at `limit`. No other node can continue a list of hashes, so it starts again once. */
 export async function countMatches(
@@ -34,7 +35,7 @@ export async function countMatches(
     const isTooOld =
       hasErrorCode(cause, 'ERR_NO_USABLE_PEER') &&
       cause.failures.length > 0 &&
-      cause.failures.every((failure) => isUnsupported(failure.error))
+      cause.failures.every(({ error }) => isUnsupported(error) && !isUnservedError(error))
     throw isTooOld ? new UnsupportedError('no service node lists hashes', { cause }) : cause
   }
 }

@@ -35,7 +35,7 @@ export interface MessagePage {
   /** `more` on every page except the last. */
   readonly completeness: Completeness
   /**
-   * Set before the last page, once it is known that the walk will end as `unverifiable`.
+   * Set once it is known that the walk will end as `unverifiable`, unless only messages after its last page are in doubt.
    *
    * @internal
    */

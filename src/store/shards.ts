@@ -1,8 +1,10 @@
 import { UnsupportedError } from '../errors.ts'
-import { formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
+import { formatPubsubTopic, type NetworkConfig, parsePubsubTopic } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
-import type { SubQuery } from './criteria.ts'
+import { type Criteria, type SubQuery, toSubQueries } from './criteria.ts'
 import type { StoreSession } from './session.ts'
+
+const UNSERVED = 'the node does not serve'
 
 /** False if a node states its shards, and the pubsub topic is none of them. */
 export function servesTopic(
@@ -15,6 +17,17 @@ export function servesTopic(
     shards.length === 0 ||
     shards.some((shard) => formatPubsubTopic({ clusterId, shard }) === pubsubTopic)
   )
+}
+
+/** Leaves out the nodes that state only other shards, if some node states this one. */
+export function withoutOtherShards(
+  peers: readonly ServicePeer[],
+  pubsubTopic = ''
+): readonly ServicePeer[] {
+  const { shard = -1 } = parsePubsubTopic(pubsubTopic) ?? {}
+  return peers.some(({ shards }) => shards?.includes(shard))
+    ? peers.filter(({ shards = [] }) => shards.length === 0 || shards.includes(shard))
+    : peers
 }
 
 /** Counts the requests whose pubsub topic a node may serve. */
@@ -34,8 +47,22 @@ export function createUnservedError(
 ): UnsupportedError {
   const topics = [...new Set(subQueries.map(({ pubsubTopic }) => pubsubTopic))]
   return new UnsupportedError(
-    `the node does not serve ${topics.join(', ')}, only shards ${shards.join(', ')} of cluster ${clusterId}`
+    `${UNSERVED} ${topics.join(', ')}, only shards ${shards.join(', ')} of cluster ${clusterId}`
   )
+}
+
+/** True for an error of {@link createUnservedError}. */
+export function isUnservedError({ message }: Error): boolean {
+  return message.startsWith(UNSERVED)
+}
+
+/** Splits criteria into one for each shard, so that each can go to a node that serves it. */
+export function splitByShard(criteria: Criteria, network: NetworkConfig): Criteria[] {
+  const shards = Map.groupBy(toSubQueries(criteria, network), ({ pubsubTopic }) => pubsubTopic)
+  return Array.from(shards.values(), (parts) => ({
+    ...criteria,
+    contentTopics: parts.flatMap(({ contentTopics }) => contentTopics)
+  }))
 }
 
 /** True if a node has a message of any time on these topics. Some nodes serve more than they state. */

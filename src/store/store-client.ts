@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { assertInteger, assertKnownKeys, assertMethod, isBytes } from '../lib/checks.ts'
-import { assertTimeoutMs } from '../lib/deadline.ts'
+import { assertTimeoutMs, type Deadline, withDeadline } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import { causeOf } from '../lib/verdict.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
@@ -16,7 +16,13 @@ import {
   toWalkInit
 } from './calls.ts'
 import { countMatches } from './count.ts'
-import { assertStoreKeys, digestCriteria, type StoreCriteria, toCriteria } from './criteria.ts'
+import {
+  assertStoreKeys,
+  type Criteria,
+  digestCriteria,
+  type StoreCriteria,
+  toCriteria
+} from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
@@ -36,6 +42,7 @@ import {
 } from './options.ts'
 import type { MessagePage } from './page.ts'
 import { decodePosition, encodePosition } from './position.ts'
+import { splitByShard } from './shards.ts'
 import { walk } from './walk.ts'
 
 /** Largest page that may be requested. */
@@ -121,10 +128,10 @@ export class StoreClient {
   }
 
   /**
-   * Counts the matches that a node has. Transfers their hashes only.
+   * Counts the matches that a node has, for each shard at a node that serves it. Transfers their hashes only.
    *
    * @returns the number of matches, or `limit` if there are at least that many
-   * @throws {@link UnsupportedError} if the node is too old to list hashes
+   * @throws {@link UnsupportedError} if the node is too old to list hashes, or does not serve one of the shards
    * @throws the same errors as {@link page}
    */
   async count(criteria: StoreCriteria, options: CountOptions = {}): Promise<number> {
@@ -132,7 +139,20 @@ export class StoreClient {
     assertKnownKeys(others, CALL_OPTIONS)
     assertInteger('limit', limit === Infinity ? 1 : limit, 1)
     const list: StoreClient['queryHashes'] = (range) => this.queryHashes(range, others)
-    return await countMatches(list, toCriteria(criteria), limit)
+    const checked = toCriteria(criteria)
+    const split = async ({ signal }: Deadline): Promise<Criteria[]> =>
+      splitByShard(checked, await this.#context.servicePeers.network(signal))
+    const parts =
+      checked.contentTopics.length > 1
+        ? await withDeadline('query', others, STORE_DEFAULTS.timeoutMs, split)
+        : [checked]
+    const counting = parts.map((part) => countMatches(list, part, limit))
+    await Promise.allSettled(counting) // No request outlasts the call.
+    const counts = await Promise.all(counting)
+    return Math.min(
+      counts.reduce((sum, count) => sum + count),
+      limit
+    )
   }
 
   /** @deprecated Use `strategy` instead of `walker`. */

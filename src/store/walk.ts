@@ -340,7 +340,7 @@ async function* mergeRequests(
         messages,
         rejected: rejected.flat(),
         completeness: isDone ? (isVerified ? 'complete' : 'unverifiable') : 'more',
-        isUnverifiable: !isVerified && !isDone,
+        isUnverifiable: !isVerified && (!isDone || requests.length > 1),
         requests: pages.map((page, index) => toRequestPosition(page, queues[index]))
       }
     }

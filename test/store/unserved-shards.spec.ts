@@ -15,6 +15,7 @@ import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers
 /** One topic on shard 2, and one on shard 3. */
 const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
 const OTHER_TOPIC = '/toychat/2/a/proto'
+const BOTH = { contentTopics: [CONTENT_TOPIC, OTHER_TOPIC] }
 
 function node(peerId: string, shards: readonly number[] | undefined, hasMessage = false): FakePeer {
   const archive = new Archive()
@@ -70,10 +71,35 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
   })
 
   it('does not report a history as complete if the node serves only some of its shards', async () => {
-    const both = { contentTopics: [CONTENT_TOPIC, OTHER_TOPIC] }
-    expect(await lastPage(new FakePeers([node('one', [2], true)]), both)).to.include({
+    expect(await lastPage(new FakePeers([node('one', [2], true)]), BOTH)).to.include({
       completeness: 'unverifiable'
     })
+  })
+
+  it('does not call any page complete that lacks a shard', async () => {
+    const archive = new Archive()
+    for (let time = 1n; time <= 12n; time++) {
+      archive.add(messageAt(time, 'one'), PUBSUB_TOPIC)
+    }
+    const store = new StoreClient(new FakePeers([{ ...archivePeer(archive), shards: [2] }]))
+    for (const strategy of [undefined, sources('all'), parallel(2)]) {
+      for (const options of [{ size: 1 }, { size: 10 }, { size: 20 }, { size: 2, around: 6n }]) {
+        const page = await store.page(BOTH, { ...options, strategy })
+        expect(page.completeness, `size ${options.size}`).to.equal('unverifiable')
+      }
+    }
+  })
+
+  it('counts each shard at a node that serves it, and fails if there is none', async () => {
+    const archive = new Archive()
+    archive.add({ ...messageAt(2n, 'two'), contentTopic: OTHER_TOPIC }, '/waku/2/rs/1/3')
+    const [two, three] = [node('two', [2], true), { ...archivePeer(archive, 'three'), shards: [3] }]
+    const store = new StoreClient(new FakePeers([two, three]))
+    expect([await store.count(BOTH), await store.count(BOTH, { limit: 1 })]).to.deep.equal([2, 1])
+    for (const peers of [[two], [two, node('zero', [0])]]) {
+      const error = await new StoreClient(new FakePeers(peers)).count(BOTH).catch(String)
+      expect(error).to.contain('does not serve /waku/2/rs/1/3')
+    }
   })
 
   it('accepts messages from any node, and trusts nodes that do not announce their shards', async () => {

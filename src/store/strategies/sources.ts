@@ -173,6 +173,7 @@ class MergedWalk implements Walk<SourcesPage> {
       rejected: live.flatMap((source) => source.takeRejected()),
       position: encodePosition(this.#position),
       completeness: this.#completeness,
+      ...(live.every(({ isUnverifiable }) => isUnverifiable) && { isUnverifiable: true }),
       peerId,
       protocol,
       lacks: Array.from(lacks, ([source, lacked]) => ({
@@ -338,6 +339,8 @@ class Source {
   lackedCount = 0
   /** True if the node says that it has sent everything, and serves the shard. */
   isVerified = false
+  /** See {@link MessagePage.isUnverifiable}. */
+  isUnverifiable: true | undefined
   /** Settles when the requested page has arrived or `error` is set; undefined if no page was requested. */
   arrival: Promise<void> | undefined
   error: Error | undefined
@@ -389,6 +392,7 @@ class Source {
     this.queue.fill(this.#forward ? messages : messages.toReversed(), page?.completeness !== 'more')
     this.#rejected = page?.rejected ?? []
     this.isVerified = page?.completeness === 'complete'
+    this.isUnverifiable = page?.isUnverifiable
     this.protocol = page?.protocol ?? this.protocol
   }
 }
