@@ -15,6 +15,7 @@ import type {
 } from '@libp2p/interface'
 import { mplex } from '@libp2p/mplex'
 import { ping } from '@libp2p/ping'
+import { tcp } from '@libp2p/tcp'
 import { webSockets } from '@libp2p/websockets'
 import { createLibp2p } from 'libp2p'
 import { wakuGossipsub } from '../../src/relay/relay.ts'
@@ -33,6 +34,7 @@ export type ReferenceLibp2p = Libp2p<{ pubsub: GossipSub }>
 export interface ReferenceLibp2pOptions {
   readonly host: string
   readonly port?: number | undefined
+  readonly hasOnlyTcp?: boolean | undefined
   readonly privateKey?: PrivateKey | undefined
   readonly maxMessageBytes?: number | undefined
   readonly pubsubTopics: readonly string[]
@@ -47,6 +49,7 @@ export interface ReferenceLibp2pOptions {
 export async function createReferenceLibp2p({
   host,
   port = 0,
+  hasOnlyTcp,
   privateKey,
   maxMessageBytes = MAX_MESSAGE_BYTES,
   pubsubTopics,
@@ -56,8 +59,8 @@ export async function createReferenceLibp2p({
     start: false,
     privateKey,
     nodeInfo: { userAgent: 'logos-delivery' },
-    addresses: { listen: [`/ip4/${host}/tcp/${port}/ws`] },
-    transports: [webSocketsWithNagle],
+    addresses: { listen: [`/ip4/${host}/tcp/${port}${hasOnlyTcp ? '' : '/ws'}`] },
+    transports: [hasOnlyTcp ? tcp({ listenOpts: { noDelay: false } }) : webSocketsWithNagle],
     connectionEncrypters: [plainNoise],
     streamMuxers: [() => strictYamux(isSlow), mplex({ disconnectThreshold: Infinity })],
     connectionGater: { denyDialMultiaddr: () => false },

@@ -43,6 +43,8 @@ export interface ReferenceNodeOptions {
   /** The address to listen at. @default '127.0.0.1' */
   readonly host?: string | undefined
   readonly port?: number | undefined
+  /** Whether the node listens on plain TCP instead of a websocket, as those of the Logos fleets do. */
+  readonly hasOnlyTcp?: boolean | undefined
   readonly privateKey?: PrivateKey | undefined
   /** The messages that its store starts with. */
   readonly archive?: Archive | undefined
