@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import { ClusterMismatchError } from '../../src/errors.ts'
 import { createLightNode, type LightNodeOptions } from '../../src/node/index.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import { caught, countedSignal } from './helpers/caught.ts'
 import { withHeldTimers } from './helpers/held-timers.ts'
 import { askEcho, BODY, closeLightNodes, nextChange, startLightNode } from './helpers/light-node.ts'
@@ -168,14 +169,17 @@ describe('createLightNode', () => {
   it('disconnects from nodes of other clusters once it has learned the network from one node', async () => {
     const first = await startScriptedNode({ clusterId: 66, shards: [0] })
     const other = await startScriptedNode({ clusterId: 67, shards: [0] })
-    const node = await startLightNode([first.address, other.address], UNKNOWN_NETWORK)
-    const { clusterId } = await node.network()
-    const [ours, theirs] = clusterId === 66 ? [first, other] : [other, first]
-    expect(await caught(askEcho(node, { peerId: theirs.peerId }))).to.be.instanceOf(
-      ClusterMismatchError
-    )
-    expect((await askEcho(node)).peerId).to.equal(ours.peerId)
-    expect(ours.requests).to.have.length(1)
+    const warnings = await warningsOf(async () => {
+      const node = await startLightNode([first.address, other.address], UNKNOWN_NETWORK)
+      const { clusterId } = await node.network()
+      const [ours, theirs] = clusterId === 66 ? [first, other] : [other, first]
+      expect(await caught(askEcho(node, { peerId: theirs.peerId }))).to.be.instanceOf(
+        ClusterMismatchError
+      )
+      expect((await askEcho(node)).peerId).to.equal(ours.peerId)
+      expect(ours.requests).to.have.length(1)
+    })
+    expect(warnings).to.have.length(1)
   })
 
   it('uses a node that does not support metadata or does not respond to it', async () => {
