@@ -70,6 +70,7 @@ export {
   type CreateEncrypter,
   type CreateMuxer
 } from './peers/adapters.ts'
+export { parseAddress } from './peers/addresses.ts'
 export { createServicePeers } from './peers/create-service-peers.ts'
 export { type ExchangeReply, type ExchangeRequest, joinWrites } from './peers/deprecated.ts'
 export type { NodeStorage } from './peers/node-cache.ts'

@@ -34,7 +34,7 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * @default in memory
    */
   readonly database?: string
-  /** Multiaddrs of peers to stay connected to. `applications`, `requireContentTopics`, `authorize` and `budget` do not restrict them. */
+  /** Multiaddrs or websocket URLs of peers to stay connected to. `applications`, `requireContentTopics`, `authorize` and `budget` do not restrict them. */
   readonly peers?: readonly string[]
   /**
    * Serve only the content topics of these applications: `my-app` allows `/my-app/1/lobby/json` and `/0/my-app/2/files/bin`.

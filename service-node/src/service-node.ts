@@ -8,7 +8,7 @@ import { type Archive, PROBE } from './archive/archive.ts'
 import { openArchive } from './archive/open-archive.ts'
 import { describeListenError, errorMessage, ServiceNodeError } from './errors.ts'
 import { FilterSubscriptions } from './filter/subscriptions.ts'
-import { toMultiaddr } from './input/addresses.ts'
+import { toPeerAddress } from './input/addresses.ts'
 import { toCertificate } from './input/certificate.ts'
 import { generateKey, loadKey } from './input/key-file.ts'
 import { resolveOptions } from './input/resolve-options.ts'
@@ -242,7 +242,7 @@ class RunningNode implements ServiceNode {
   }
 
   async connect(address: string): Promise<void> {
-    await this.#dialer.dial(toMultiaddr('address', address))
+    await this.#dialer.dial(toPeerAddress('address', address))
   }
 
   close(): Promise<void> {

@@ -122,6 +122,19 @@ export function formatAddress(address: unknown): string {
     .replace(/[^ -~…]/g, '?')
 }
 
+/**
+ * Converts a multiaddr or a websocket URL to a multiaddr, and to the URL that a light node would open for it.
+ *
+ * @throws {@link AddressError} if it is neither
+ * @internal for the service node, whose peers have the same addresses as its clients use
+ */
+export function parseAddress(address: string): { multiaddr: string; url: URL | undefined } {
+  const parsed = parse(address, (reason) => {
+    throw new AddressError(formatAddress(address), reason)
+  })
+  return { multiaddr: parsed.toString(), url: toUrl(parsed) }
+}
+
 /** Parses an address, and converts it to bytes and back, which checks and normalises all parts. */
 function parse(address: string, refuse: (reason: string) => never): Multiaddr {
   if (typeof address !== 'string' || address === '') {

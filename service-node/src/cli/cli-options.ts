@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { Budget } from '../access/budget.ts'
 import { errorMessage } from '../errors.ts'
-import { toMultiaddr } from '../input/addresses.ts'
+import { toMultiaddr, toPeerAddress } from '../input/addresses.ts'
 import { toPath } from '../input/locations.ts'
 import { decodeText, toList, unwrap } from '../input/text.ts'
 import type { RateLimit } from '../limits/rate-limiter.ts'
@@ -58,12 +58,12 @@ export function parseCommand(args: string[]): Command {
     values[name] === undefined ? undefined : toPath(name, values[name])
   )
   const options: ServiceNodeOptions = {
-    listen: toAddresses('listen', values.listen),
+    listen: toAddresses('listen', values.listen, toMultiaddr),
     clusterId: integer('cluster-id', 0xffff),
     shards: values.shard && toList(values.shard).map((text) => toInteger('shard', text, 1023) ?? 0),
     shardCount: integer('shard-count', 1024),
     database: values.database,
-    peers: toAddresses('peer', values.peer),
+    peers: toAddresses('peer', values.peer, toPeerAddress),
     standalone: values.standalone,
     applications: values.application,
     origins: values.origin,
@@ -129,10 +129,14 @@ function toInteger(
   return Number(text)
 }
 
-function toAddresses(name: Name, texts: string[] | undefined): string[] | undefined {
+function toAddresses(
+  name: Name,
+  texts: string[] | undefined,
+  toAddress: typeof toPeerAddress
+): string[] | undefined {
   try {
     // An empty address is left to `createServiceNode`, which only warns about an empty peer.
-    return texts && toList(texts).map((text) => text && toMultiaddr(`--${name}`, text))
+    return texts && toList(texts).map((text) => text && toAddress(`--${name}`, text))
   } catch (error) {
     throw new UsageError(errorMessage(error))
   }

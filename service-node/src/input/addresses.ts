@@ -1,4 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
+import { parseAddress } from 'waku-light'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { errorMessage } from '../errors.ts'
 import { hideSecrets, IS_EMPTY, toList, unwrap, warnOnce } from './text.ts'
@@ -7,7 +8,11 @@ import { hideSecrets, IS_EMPTY, toList, unwrap, warnOnce } from './text.ts'
 const PEER_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44}|[bk]\w{50,})$/
 
 /** @throws {@link InvalidArgumentError} if the text is not a multiaddr */
-export function toMultiaddr(parameter: string, given: string): string {
+export function toMultiaddr(
+  parameter: string,
+  given: string,
+  example = '/ip4/127.0.0.1/tcp/8000/ws'
+): string {
   const text = unwrap(String(given))
   if (text === '') {
     throw new InvalidArgumentError(parameter, IS_EMPTY)
@@ -24,8 +29,26 @@ export function toMultiaddr(parameter: string, given: string): string {
   } catch {
     throw new InvalidArgumentError(
       parameter,
-      `must be a multiaddr, not '${hideSecrets(text)}'. An example is /ip4/127.0.0.1/tcp/8000/ws`
+      `must be a multiaddr, not '${hideSecrets(text)}'. An example is ${example}`
     )
+  }
+}
+
+/**
+ * Returns the multiaddr of a peer, which may also be given by the URL that its clients use.
+ *
+ * @throws {@link InvalidArgumentError} if the text is neither
+ */
+export function toPeerAddress(parameter: string, given: string): string {
+  const text = unwrap(String(given))
+  if (!/^[a-z]+:\/\//i.test(text)) {
+    const example = '/ip4/127.0.0.1/tcp/8000/ws. A URL such as wss://node1.example/waku works too'
+    return toMultiaddr(parameter, text, example)
+  }
+  try {
+    return parseAddress(text).multiaddr
+  } catch (error) {
+    throw new InvalidArgumentError(parameter, errorMessage(error))
   }
 }
 
@@ -49,7 +72,7 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
 export function toPeerAddresses(given: readonly string[]): string[] {
   return toList(given).map((text) => {
     try {
-      return toMultiaddr('peers', text)
+      return toPeerAddress('peers', text)
     } catch (error) {
       warnOnce(errorMessage(error))
       return hideSecrets(text)

@@ -6,7 +6,10 @@ import { Reconnector } from './reconnector.ts'
 import type { RelayNode } from './relay-node.ts'
 
 export interface PeerDialerInit {
-  readonly options: Pick<ResolvedOptions, 'peers' | 'pubsubTopics' | 'metadataTimeoutMs' | 'logger'>
+  readonly options: Pick<
+    ResolvedOptions,
+    'peers' | 'pubsubTopics' | 'metadataTimeoutMs' | 'logger' | 'now'
+  >
   readonly node: RelayNode
   readonly access: Pick<Access, 'isTrusted' | 'addNamedPeer'>
   /** Resolves for a connection to a peer of the same cluster. */
@@ -26,6 +29,7 @@ export class PeerDialer {
     this.#init = init
     this.#reconnector = new Reconnector({
       logger: init.options.logger,
+      now: init.options.now,
       connect: async (address, signal) => {
         const { remotePeer } = await this.dial(address, signal)
         return { disconnected: this.#waitForDisconnect(remotePeer) }

@@ -1,9 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import type { Clock } from '../clock.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 
 export interface ReconnectorInit {
   readonly logger: Logger
+  readonly now: Clock
   /** Connects to a peer. `disconnected` resolves when the peer disconnects. */
   connect(address: string, signal: AbortSignal): Promise<{ disconnected: Promise<void> }>
 }
@@ -11,6 +13,12 @@ export interface ReconnectorInit {
 const MIN_BACKOFF_MS = 250
 const MAX_BACKOFF_MS = 30_000
 const STABLE_MS = 10_000
+
+/** Each address is in the log at most once in this time while it cannot be dialed, in nanoseconds. */
+const LOG_INTERVAL = 60_000_000_000n
+
+/** An address is this node's own once it has led here so often in a row. A name that several nodes share soon leads to another. */
+const MAX_SELF_DIALS = 8
 
 /** Keeps connections to peers. Dials them again after a disconnection, with growing pauses and jitter. */
 export class Reconnector {
@@ -39,15 +47,23 @@ export class Reconnector {
     const stopped = new Promise<void>((resolve) =>
       signal.addEventListener('abort', () => resolve(), { once: true })
     )
-    for (let failures = 0; !signal.aborted; ) {
+    const { logger, now } = this.#init
+    let warnedAt: bigint | undefined
+    for (let failures = 0, selfDials = 0; !signal.aborted && selfDials < MAX_SELF_DIALS; ) {
       const startedAtMs = performance.now()
       try {
         const { disconnected } = await this.#init.connect(address, signal)
-        this.#init.logger.info({ address }, 'peer connected')
+        selfDials = 0
+        logger.info({ address }, 'peer connected')
         await Promise.race([disconnected, stopped])
       } catch (error) {
-        if (!signal.aborted) {
-          this.#init.logger.warn({ address, reason: errorMessage(error) }, 'cannot connect to peer')
+        const reason = errorMessage(error)
+        const isDue = warnedAt === undefined || now() < warnedAt || now() - warnedAt >= LOG_INTERVAL
+        if (reason === 'Can not dial self') {
+          selfDials++ // All nodes may be given the same list, also without peer ids.
+        } else if (isDue && !signal.aborted) {
+          warnedAt = now()
+          logger.warn({ address, reason }, 'cannot connect to peer')
         }
       }
       failures = performance.now() - startedAtMs > STABLE_MS ? 0 : failures + 1

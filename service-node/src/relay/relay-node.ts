@@ -22,6 +22,7 @@ import { limitGossipsub } from '../limits/gossipsub-limits.ts'
 import { linkOf, type TimeLimit } from '../limits/link.ts'
 import { createTransports } from '../limits/transports.ts'
 import type { ResolvedOptions } from '../options.ts'
+import { dialLikeClients } from './dial-websockets.ts'
 import { delayRejoining, USER_AGENT } from './rejoin-delay.ts'
 import { wakuGossipsub } from './relay.ts'
 
@@ -61,7 +62,7 @@ export async function createRelayNode(
     addresses: { listen: [...listen] },
     nodeInfo: { userAgent: USER_AGENT },
     logger: createSharedLogger(),
-    transports: createTransports(limits, tls),
+    transports: createTransports(limits, tls).map(dialLikeClients),
     connectionEncrypters: [createNoise()],
     streamMuxers: [
       adaptWindows(

@@ -1,0 +1,59 @@
+import { once } from 'node:events'
+import type { Transport } from '@libp2p/interface'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { parseAddress } from 'waku-light'
+import { ConnectionError } from 'waku-light/errors'
+// @libp2p/websockets listens with `ws` too. Unlike the WebSocket of Node.js, it says why a dial has failed.
+import { WebSocket } from 'ws'
+import { errorMessage } from '../errors.ts'
+
+/** The private method with which @libp2p/websockets opens a socket. */
+interface WithConnect extends Transport {
+  _connect?(address: Multiaddr, options: { signal?: AbortSignal }): Promise<WebSocket>
+}
+
+/** The code with which libp2p closes aborted connections. `ws` refuses to send it. */
+const ABNORMAL_CLOSURE = 1006
+
+/**
+ * Makes the websocket transport open the URL that a client would open. The original (10.1.21) refuses an address with a path, and
+ * leaves the socket open if a dial or a connection is aborted. Other transports stay as they are.
+ */
+export function dialLikeClients<Components>(
+  create: (components: Components) => Transport
+): (components: Components) => Transport {
+  return (components) => {
+    const transport: WithConnect = create(components)
+    if (transport[Symbol.toStringTag] === '@libp2p/websockets') {
+      const dialFilter = transport.dialFilter.bind(transport)
+      transport.dialFilter = (addresses) =>
+        addresses.filter((address) => dialFilter([withoutPath(address)]).length > 0)
+      transport._connect = (address, { signal }) => openSocket(address, signal)
+    }
+    return transport
+  }
+}
+
+function withoutPath(address: Multiaddr): Multiaddr {
+  return multiaddr(address.getComponents().filter(({ name }) => name !== 'http-path'))
+}
+
+async function openSocket(address: Multiaddr, signal: AbortSignal | undefined): Promise<WebSocket> {
+  const { url } = parseAddress(address.toString())
+  if (url === undefined) {
+    throw new ConnectionError(`${address.toString()} needs a valid host and port`)
+  }
+  const socket = new WebSocket(url, { perMessageDeflate: false })
+  socket.binaryType = 'arraybuffer'
+  socket.on('error', () => {}) // `close` follows.
+  const close = socket.close.bind(socket)
+  socket.close = (code) => (code === ABNORMAL_CLOSURE ? socket.terminate() : close(code))
+  try {
+    await once(socket, 'open', { signal })
+    return socket
+  } catch (cause) {
+    socket.terminate()
+    const reason = signal?.aborted ? 'no answer' : errorMessage(cause)
+    throw new ConnectionError(`cannot open ${url.href}: ${reason}`, { cause })
+  }
+}

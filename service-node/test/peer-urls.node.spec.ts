@@ -1,0 +1,177 @@
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { type AddressInfo, connect, createServer } from 'node:net'
+import { pipeline } from 'node:stream'
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
+import { generateKeyPair } from '@libp2p/crypto/keys'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { expect } from 'chai'
+import { findPort } from '../../scripts/lib/fleet.ts'
+import { waitFor } from '../../test/helpers/wait-for.ts'
+import { parseCommand } from '../src/cli/cli-options.ts'
+import { Reconnector } from '../src/relay/reconnector.ts'
+import { startNginx } from './helpers/deployment.ts'
+import { failureOf } from './helpers/failure.ts'
+import { readFixture } from './helpers/fixtures.ts'
+import { recordLog } from './helpers/log.ts'
+import { encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
+import { push } from './helpers/push.ts'
+import { Resources } from './helpers/resources.ts'
+
+const ID = '16Uiu2HAmPLe7Mzm8TsYUubgCAW1aJoeFScxrLj8ppHFivPo97bUZ'
+
+describe('a peer that is named by the URL of its clients', () => {
+  const resources = new Resources()
+  afterEach(() => resources.release())
+
+  const listenAt = (port: number) => ({ listen: [`/ip4/127.0.0.1/tcp/${port}/ws`] })
+
+  /** Forwards the requests for paths that start with /waku, and records the paths. */
+  async function startProxy(nodePort: number, host = '127.0.0.1') {
+    const paths: string[] = []
+    const server = createServer((client) => {
+      resources.add(() => client.destroy())
+      client.on('error', () => {})
+      client.once('data', (request) => {
+        paths.push(String(request).split(' ')[1]!)
+        if (!paths.at(-1)?.startsWith('/waku')) {
+          client.end('HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n')
+          return
+        }
+        const node = connect(nodePort, '127.0.0.1')
+        node.write(request)
+        pipeline(client, node, client, () => {})
+      })
+    })
+    await once(server.listen(0, host), 'listening')
+    resources.add(() => server.close())
+    return { port: (server.address() as AddressInfo).port, paths }
+  }
+
+  it('is accepted by --peer in each spelling', () => {
+    for (const [given, multiaddr] of Object.entries({
+      'wss://node1.example/waku': '/dns/node1.example/tcp/443/wss/http-path/waku',
+      'WS://node1.example': '/dns/node1.example/tcp/80/ws',
+      [`wss://node1.example/p2p/${ID}`]: `/dns/node1.example/tcp/443/wss/p2p/${ID}`,
+      [`"ws://[::1]:81/a/b/p2p/${ID}"\r`]: `/ip6/::1/tcp/81/ws/http-path/a%2Fb/p2p/${ID}`
+    })) {
+      expect(parseCommand(['--peer', given])).to.have.deep.nested.property('options.peers', [
+        multiaddr
+      ])
+    }
+  })
+
+  it('is refused with the reason and without secrets if a client would refuse it', () => {
+    for (const [given, reason] of Object.entries({
+      'https://node1.example/waku':
+        /^--peer https:\/\/node1.example\/waku: .* not of the form wss:/,
+      'wss://me:secret@node1.example': /^(?!.*secret).*not of the form/,
+      'wss://node1.example/waku?secret': /^(?!.*secret).*not of the form/,
+      [`wss://node1.example/waku/p2p/${ID.slice(0, -1)}`]: /cut off/
+    })) {
+      expect(() => parseCommand(['--peer', given])).to.throw(reason)
+    }
+    expect(() => parseCommand(['--listen', 'ws://127.0.0.1:1'])).to.throw('must be a multiaddr')
+  })
+
+  it('is asked for the path that a client asks for', async () => {
+    const port = await findPort()
+    const { peerId } = await resources.node(listenAt(port))
+    const proxy = await startProxy(port)
+    const node = await resources.node()
+    for (const address of [
+      `ws://127.0.0.1:${proxy.port}/waku/p2p/${peerId}`,
+      `ws://localhost:${proxy.port}/waku/`,
+      `ws://127.0.0.1:${proxy.port}/waku/a%2Fb/c`,
+      `/ip4/127.0.0.1/tcp/${proxy.port}/ws/http-path/%2Fwaku%2Fd`
+    ]) {
+      await node.connect(address)
+    }
+    expect(proxy.paths).to.deep.equal(['/waku', '/waku/', '/waku/a%2Fb/c', '/waku/d'])
+    await waitFor('the relay', () => node.relayPeerCount(TOPIC) === 1)
+  })
+
+  it('is reached by IPv6', async function () {
+    const port = await findPort()
+    const proxy = await startProxy(port, '::1').catch(() => this.skip())
+    await resources.node(listenAt(port))
+    const node = await resources.node({ peers: [`ws://[::1]:${proxy.port}/waku`] })
+    await waitFor('the relay', () => node.relayPeerCount(TOPIC) === 1)
+  })
+
+  it('is in the log with the cause if it cannot be dialed, unless it is the node itself', async () => {
+    const [port, closed] = [await findPort(), await findPort()]
+    const proxy = await startProxy(port)
+    const { logger, lines } = recordLog()
+    const urls = [`${proxy.port}/waku`, `${proxy.port}/other`, `${closed}/`].map(
+      (rest) => `ws://127.0.0.1:${rest}`
+    )
+    await resources.node({ ...listenAt(port), logger, peers: urls })
+    await waitFor('the second dials', () =>
+      ['/waku', '/other'].every((path) => proxy.paths.filter((one) => one === path).length > 1)
+    )
+    expect(lines.filter((line) => line.startsWith('warn'))).to.have.members([
+      `warn cannot connect to peer: cannot open ${urls[1]}: Unexpected server response: 404`,
+      `warn cannot connect to peer: cannot open ${urls[2]}: connect ECONNREFUSED 127.0.0.1:${closed}`
+    ])
+  })
+
+  it('is in the log again after a minute', async () => {
+    const { logger, lines } = recordLog()
+    let now = NOW
+    const reconnector = new Reconnector({
+      logger,
+      now: () => now,
+      connect() {
+        now += 60_000_000_000n
+        return Promise.reject(new Error('refused'))
+      }
+    })
+    resources.add(() => reconnector.close())
+    reconnector.add('address')
+    await waitFor('the second warning', () => lines.length === 2)
+  })
+
+  for (const hasIds of [true, false]) {
+    it(`relays between restricted nodes behind the guide's nginx, with one list ${hasIds ? 'with' : 'without'} peer ids [slow]`, async function () {
+      if (!existsSync('/etc/debian_version')) {
+        this.skip()
+      }
+      const sites = []
+      for (const privateKey of [
+        await generateKeyPair('Ed25519'),
+        await generateKeyPair('Ed25519')
+      ]) {
+        const port = await findPort()
+        const id = hasIds ? `/p2p/${peerIdFromPrivateKey(privateKey).toString()}` : ''
+        const url = `wss://localhost:${await startNginx(resources, port)}/waku${id}`
+        sites.push({ url, options: { ...listenAt(port), privateKey } })
+      }
+      const stranger = await resources.node()
+      expect((await failureOf(stranger.connect(sites[0]!.url))).message).to.include('self-signed')
+      const trusted = getCACertificates()
+      setDefaultCACertificates([readFixture('cert.pem')])
+      resources.add(() => setDefaultCACertificates(trusted))
+      const common = {
+        peers: sites.map(({ url }) => url),
+        applications: ['toychat'],
+        origins: ['https://app.example'],
+        trustedProxies: ['127.0.0.1']
+      }
+      const nodes = [
+        await resources.node({ ...common, ...sites[0]!.options }),
+        await resources.node({ ...common, ...sites[1]!.options })
+      ]
+      const client = await resources.client()
+      for (const node of nodes) {
+        const message = encodeMessage({
+          payload: new Uint8Array(140_000).fill(nodes.indexOf(node))
+        })
+        await waitFor('the relay', async () => {
+          return (await push(client, node.multiaddrs[0], message)).statusCode === 200
+        })
+      }
+      await waitFor('both messages', () => nodes.every((node) => node.messageCount() === 2))
+    })
+  }
+})
