@@ -18,6 +18,7 @@ import type { ResolvedOptions, ServiceNodeOptions } from './options.ts'
 import { MetadataGuard, PeerLeftError } from './protocols/metadata.ts'
 import { ServiceHost } from './protocols/service-host.ts'
 import { createServices } from './protocols/services.ts'
+import { Fleet } from './relay/fleet.ts'
 import { relayWithNamedPeersOnly } from './relay/named-peers-only.ts'
 import { PeerDialer } from './relay/peer-dialer.ts'
 import { Publisher } from './relay/publisher.ts'
@@ -114,6 +115,7 @@ class RunningNode implements ServiceNode {
   readonly #subscriptions: FilterSubscriptions
   readonly #guard: MetadataGuard
   readonly #dialer: PeerDialer
+  readonly #fleet: Fleet
   readonly #storePeers: StorePeers
   readonly #store: StoreClient
   readonly #resume: NodeResume
@@ -188,6 +190,7 @@ class RunningNode implements ServiceNode {
       peers: this.#storePeers,
       metrics: this.#metrics
     })
+    this.#fleet = new Fleet({ options, archive, node, namedPeers: access.namedPeers })
     this.#dialer = new PeerDialer({
       options,
       node,
@@ -271,6 +274,7 @@ class RunningNode implements ServiceNode {
       })
     })
     await this.#startSync()
+    await this.#fleet.start()
     await this.#node.start()
     this.#relay.start((pubsubTopic, message, encoded) => {
       this.#metrics.relayed.inc()
@@ -301,6 +305,7 @@ class RunningNode implements ServiceNode {
         access,
         applications,
         archive,
+        fleet: this.#fleet,
         relay: { publish: this.#publish.bind(this) },
         subscriptions: this.#subscriptions,
         now
@@ -414,6 +419,7 @@ class RunningNode implements ServiceNode {
     this.#access.close()
     this.#subscriptions.close()
     await this.#node.stop()
+    await this.#fleet.close()
     // Last, because running requests may still store messages.
     await this.#archive.close()
     this.#options.logger.info({ peerId: this.peerId }, 'node closed')

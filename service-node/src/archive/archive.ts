@@ -48,6 +48,31 @@ export interface Pages {
   hasReceivedDigest(receivedTime: number, digest: Uint8Array): Awaitable<boolean>
 }
 
+/** What a node tells the others that use its database. Other releases read it, so fields can only be added. */
+export interface NodeRecord {
+  /** False after a clean stop. */
+  readonly isRunning: boolean
+  readonly clusterId: number
+  readonly shards: readonly number[]
+  /** Identifies the node's option `peers`. */
+  readonly peersDigest: string
+  /** The peer ids of the nodes with which it has shared the database. */
+  readonly members: readonly string[]
+}
+
+export interface SeenNode extends NodeRecord {
+  readonly peerId: string
+  /** The time since the record was written, by the clock of the database. */
+  readonly ageMs: number
+}
+
+/** The nodes that use a database. */
+export interface NodeRecords {
+  read(): Promise<SeenNode[]>
+  write(peerId: string, record: NodeRecord): Promise<void>
+  delete(peerId: string): Promise<void>
+}
+
 /** The node's message archive: {@link SqliteArchive} or {@link PostgresArchive}. */
 export interface Archive {
   readonly pages: Pages
@@ -55,6 +80,8 @@ export interface Archive {
     /** Yields keys from `timeStart` (inclusive) to `timeEnd` (exclusive). Messages added or deleted meanwhile may or may not be included. */
     walk(timeStart: bigint, timeEnd: bigint, signal?: AbortSignal): AsyncGenerator<MessageKey>
   }
+  /** Undefined if no other node can use the database, and until it has been opened. */
+  readonly nodes?: NodeRecords | undefined
   /** The number of messages. If several nodes share the archive, messages from the other nodes are counted at the next {@link Archive.prune}. */
   readonly count: number
   /** Whether `maxCount` or `maxBytes` is reached, so that messages before the oldest one may have been deleted. */

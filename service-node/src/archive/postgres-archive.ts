@@ -5,6 +5,7 @@ import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isBadValue, isDown, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
 import { PostgresDatabase, type Queryable, query } from './postgres-database.ts'
+import { PostgresNodes } from './postgres-nodes.ts'
 import { PostgresPages } from './postgres-pages.ts'
 import { prepareSchema, readMark, setMarks } from './postgres-schema.ts'
 import { MAX_DELETED, PostgresSpace } from './postgres-space.ts'
@@ -82,6 +83,10 @@ export class PostgresArchive extends BatchingArchive implements Archive {
         throw cause
       }
     }
+  }
+
+  get nodes(): PostgresNodes | undefined {
+    return this.#isPrepared ? new PostgresNodes(this.#database) : undefined
   }
 
   get count(): number {

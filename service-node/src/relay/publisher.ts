@@ -11,12 +11,13 @@ import {
 } from '../archive/archived-message.ts'
 import type { Clock } from '../clock.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
+import type { Fleet } from './fleet.ts'
 import type { Relay } from './relay.ts'
 import { Unrelayed } from './unrelayed.ts'
 
 /** The result of a push. */
 export type PublishOutcome =
-  /** The count is absent if it is unknown: for a duplicate that arrived by relay, and for a standalone node. */
+  /** The count is absent if it is unknown: for a duplicate that arrived by relay, and if there is no relay peer. */
   | { readonly status: 'published'; readonly relayPeerCount?: number }
   | { readonly status: 'not-relayed' }
 
@@ -25,6 +26,7 @@ export interface PublisherComponents {
   /** Messages of other applications are relayed between named peers, but not archived. */
   readonly applications: readonly string[] | undefined
   readonly archive: Pick<Archive, 'insert' | 'pages'>
+  readonly fleet: Pick<Fleet, 'stateOf'>
   readonly relay: Pick<Relay, 'publish'>
   readonly subscriptions: Pick<FilterSubscriptions, 'push' | 'hasPushed'>
   readonly now: Clock
@@ -67,10 +69,15 @@ export class Publisher {
     const row = this.#toRow(pubsubTopic, message, encoded)
     await this.#accept(row, isKept, caller)
     const outcome = await this.#relayOnce(row)
-    if (isKept && outcome.status === 'not-relayed') {
+    if (outcome.status === 'published') {
+      return outcome
+    }
+    if (isKept) {
       this.#unrelayed.add(toHex(row.hash), row)
     }
-    return outcome
+    // While the database fails, nothing is known about the other nodes.
+    const isServed = await this.#needsNoRelay(row, message, isKept).catch(() => false)
+    return isServed ? { status: 'published' } : outcome
   }
 
   /** Relays the archived messages that have found no peer so far. */
@@ -120,6 +127,21 @@ export class Publisher {
       }
     }
     subscriptions.push(row)
+  }
+
+  /** Whether the nodes that share the database all serve a message, or none of them could get an ephemeral one anyway. */
+  async #needsNoRelay(
+    row: ArchivedMessage,
+    message: WakuMessage,
+    isKept: boolean
+  ): Promise<boolean> {
+    const { archive, fleet } = this.#components
+    const state = await fleet.stateOf(row.pubsubTopic)
+    if (message.ephemeral === true) {
+      return state === 'others-down'
+    }
+    // A message that is too old to be archived now may have been archived at an earlier attempt.
+    return state !== 'alone' && (isKept || (await archive.pages.findHash(row.hash)) !== undefined)
   }
 
   async #relayOnce({ hash, pubsubTopic, encoded }: ArchivedMessage): Promise<PublishOutcome> {
