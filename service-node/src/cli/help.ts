@@ -24,7 +24,7 @@ Network
   --cluster-id <n>                cluster ID (default: ${DEFAULT_OPTIONS.clusterId})
   --shard <n>                     shard to relay; may be repeated (default: all shards of --shard-count, or 0)
   --shard-count <n>               number of shards in the network; turns on autosharding
-  --peer <multiaddr|url>          peer to stay connected to, such as wss://node2.example/waku/p2p/<id>; may be repeated
+  --peer <multiaddr|url>          peer to stay connected to, such as wss://node2.example/waku; may be repeated
   --standalone                    accept pushes even if there is no relay peer
   --key-file <file>               private key of the node; created if missing (default: a new key at each start)
   --tls-cert <file>               certificate for wss (PEM)
