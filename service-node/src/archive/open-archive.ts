@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { isPostgresUrl } from '../input/locations.ts'
 import type { Archive, ArchiveInit } from './archive.ts'
 import { assertHoldsMessages } from './retention.ts'
 import { SqliteArchive } from './sqlite-archive.ts'
@@ -11,7 +12,7 @@ import { claimDatabase } from './sqlite-lock.ts'
  */
 export async function openArchive(init: ArchiveInit): Promise<Archive> {
   assertHoldsMessages(init)
-  if (/^postgres(ql)?:/.test(init.database)) {
+  if (isPostgresUrl(init.database)) {
     // Loaded only here, because most nodes do not need the client library.
     const { openPostgresArchive } = await import('./postgres-archive.ts')
     return await openPostgresArchive(init)

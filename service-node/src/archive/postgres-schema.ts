@@ -34,22 +34,34 @@ const SCHEMA = `
  * @throws if the tables have another version
  */
 export async function prepareSchema(transaction: Queryable): Promise<void> {
-  const sql = `SELECT relname AS name FROM pg_class
-    WHERE relname IN ('messages', 'marks') AND relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = current_schema())`
-  const tables = (await query<{ name: string }>(transaction, sql)).map(({ name }) => name)
-  const mark = tables.includes('marks') ? await readMark(transaction, VERSION_KEY) : undefined
-  const version = mark && Buffer.from(mark).toString()
-  if (version !== undefined && Number(version) !== SCHEMA_VERSION) {
-    throw new Error(
-      `it has schema version ${version}, but this release needs version ${SCHEMA_VERSION}. Install a newer release`
-    )
-  }
+  const { tables, version } = await inspectSchema(transaction)
   if (tables.length < 2) {
     await transaction.query(SCHEMA)
   }
   if (version === undefined) {
     await setMarks(transaction, new Map([[VERSION_KEY, Buffer.from(String(SCHEMA_VERSION))]]))
   }
+}
+
+/**
+ * Returns which of the tables exist, and their version.
+ *
+ * @throws if they have another version
+ */
+export async function inspectSchema(
+  database: Queryable
+): Promise<{ tables: string[]; version: string | undefined }> {
+  const sql = `SELECT relname AS name FROM pg_class
+    WHERE relname IN ('messages', 'marks') AND relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = current_schema())`
+  const tables = (await query<{ name: string }>(database, sql)).map(({ name }) => name)
+  const mark = tables.includes('marks') ? await readMark(database, VERSION_KEY) : undefined
+  const version = mark && Buffer.from(mark).toString()
+  if (version !== undefined && Number(version) !== SCHEMA_VERSION) {
+    throw new Error(
+      `it has schema version ${version}, but this release needs version ${SCHEMA_VERSION}. Install a newer release`
+    )
+  }
+  return { tables, version }
 }
 
 export async function setMarks(database: Queryable, marks: Marks): Promise<void> {

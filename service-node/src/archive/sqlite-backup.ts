@@ -65,7 +65,7 @@ export function backUp(source: string, target: string): number {
   }
 }
 
-function findSource(source: string): string {
+export function findSource(source: string): string {
   const stats = statSync(source, { throwIfNoEntry: false })
   if (stats === undefined) {
     throw new Error('there is no such file')
@@ -126,12 +126,12 @@ function isBackup(path: string): boolean {
   }
 }
 
-function isOfNode(database: DatabaseSync): boolean {
+export function isOfNode(database: DatabaseSync): boolean {
   const sql = "SELECT 1 FROM sqlite_schema WHERE name = 'by_received_digest'"
   return database.prepare(sql).get() !== undefined
 }
 
-function identify(path: string): string | undefined {
+export function identify(path: string): string | undefined {
   const stats = statSync(path, { bigint: true, throwIfNoEntry: false })
   return stats && `${stats.dev}-${stats.ino}`
 }

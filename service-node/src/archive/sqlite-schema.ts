@@ -2,7 +2,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { errorMessage, ServiceNodeError } from '../errors.ts'
 import { toInUseError } from './sqlite-lock.ts'
 
-const SCHEMA_VERSION = 1
+export const SCHEMA_VERSION = 1
 
 // The message is the last column, so that filters do not read the overflow pages of long messages. Store 2.0.0-beta2 sorts by
 // `received_time`, a 32-bit float in seconds. Store 2.0.0-beta4 sorts by timestamp.

@@ -1,7 +1,5 @@
-import { parseArgs } from 'node:util'
-import { errorMessage } from '../errors.ts'
-import { toDatabase, toPath } from '../input/locations.ts'
-import { cleanFlags, UsageError } from './flags.ts'
+import { isPostgresUrl, toDatabase, toPath } from '../input/locations.ts'
+import { parseDatabaseFlags, UsageError } from './flags.ts'
 
 const USAGE = 'waku-light-service-node backup --database messages.sqlite --to backup.sqlite'
 
@@ -20,12 +18,12 @@ Prefer this to ".backup" of sqlite3, which starts over after each write and may 
  * @returns the line to print
  */
 export async function runBackup(args: readonly string[]): Promise<string> {
-  const { database, to, help } = parseBackupFlags(args)
+  const { database, to, help } = parseDatabaseFlags(args, USAGE)
   if (help === true) {
     return `Usage: ${USAGE}\n\n${DESCRIPTION}`
   }
   const source = database === undefined ? undefined : toDatabase(database)
-  if (source !== undefined && /^postgres(ql)?:/.test(source)) {
+  if (source !== undefined && isPostgresUrl(source)) {
     throw new UsageError('backup copies SQLite files. For PostgreSQL, use pg_dump')
   }
   if (source === undefined || to === undefined) {
@@ -38,20 +36,4 @@ export async function runBackup(args: readonly string[]): Promise<string> {
   const { backUp } = await import('../archive/sqlite-backup.ts')
   const count = backUp(source, target)
   return `${target} has ${count} ${count === 1 ? 'message' : 'messages'}`
-}
-
-function parseBackupFlags(given: readonly string[]): {
-  database?: string
-  to?: string
-  help?: boolean
-} {
-  const text = { type: 'string' } as const
-  try {
-    const options = { database: text, to: text, help: { type: 'boolean', short: 'h' } } as const
-    return parseArgs({ args: cleanFlags(given), options }).values
-  } catch (error) {
-    // A stray argument may be a part of a password.
-    const [problem] = errorMessage(error).split(/\. |\n|(?<=^Unexpected argument)/)
-    throw new UsageError(`${problem}. Usage: ${USAGE}`)
-  }
 }

@@ -98,8 +98,28 @@ export function parseFlags(
   }
 }
 
+/** Parses the flags of `backup` and `copy`. */
+export function parseDatabaseFlags(
+  given: readonly string[],
+  usage: string
+): {
+  database?: string
+  to?: string
+  help?: boolean
+} {
+  const text = { type: 'string' } as const
+  try {
+    const options = { database: text, to: text, help: { type: 'boolean', short: 'h' } } as const
+    return parseArgs({ args: cleanFlags(given), options }).values
+  } catch (error) {
+    // A stray argument may be a part of a password.
+    const [problem] = errorMessage(error).split(/\. |\n|(?<=^Unexpected argument)/)
+    throw new UsageError(`${problem}. Usage: ${usage}`)
+  }
+}
+
 /** A script with Windows line ends adds a CR to its last word, and word processors turn two hyphens into a dash. */
-export function cleanFlags(args: readonly string[]): string[] {
+function cleanFlags(args: readonly string[]): string[] {
   return args
     .filter((word) => word !== '\r')
     .map((word) => word.replace(/^(?:--|[–—]-?)([a-z-]+)(?:\s*$|(?==))/, '--$1'))

@@ -15,6 +15,7 @@ const {
 /** The output of `--help`. */
 export const HELP = `Usage: waku-light-service-node [options]
        waku-light-service-node backup --database <file> --to <file>
+       waku-light-service-node copy --database <file|url> --to <file|url>
 
 A small Waku service node (relay, light push, store, filter) for development, tests and small private networks.
 

@@ -6,6 +6,7 @@ import { hideSecrets } from '../input/text.ts'
 import type { ServiceNode } from '../service-node.ts'
 import { runBackup } from './backup.ts'
 import { parseCommand, type RunCommand, readTls } from './cli-options.ts'
+import { runCopy } from './copy.ts'
 import { toFlagMessage, UsageError } from './flags.ts'
 import { HELP } from './help.ts'
 
@@ -22,6 +23,11 @@ export async function main(args: string[]): Promise<void> {
   try {
     if (args[0]?.trim() === 'backup') {
       process.stdout.write(`${await runBackup(args.slice(1))}\n`)
+      return
+    }
+    if (args[0]?.trim() === 'copy') {
+      const result = await runCopy(args.slice(1), (line) => process.stderr.write(`${line}\n`))
+      process.stdout.write(`${result}\n`)
       return
     }
     const command = parseCommand(args)

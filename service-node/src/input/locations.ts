@@ -15,27 +15,32 @@ const CONNECTION_STRING =
  *
  * @throws {@link InvalidArgumentError} if it is neither
  */
-export function toDatabase(given: string): string {
+export function toDatabase(given: string, parameter = 'database'): string {
   const text = unwrap(String(given))
   if (/^postgres(ql)?:/i.test(text)) {
     if (/^[^/]*\/\/[^/?#]*:[^/?#]*([/#][^?]*|\?[^=]*)@/.test(text)) {
       throw new InvalidArgumentError(
-        'database',
+        parameter,
         'seems to have /, ? or # in its password. Write them as %2F, %3F and %23'
       )
     }
     return text.replace(/^\w+/, (scheme) => scheme.toLowerCase())
   }
   if (text.startsWith('sqlite://')) {
-    return toPath('database', text.slice('sqlite://'.length)) // as logos-delivery writes it
+    return toPath(parameter, text.slice('sqlite://'.length)) // as logos-delivery writes it
   }
   if (CONNECTION_STRING.test(text) && !/^(\.?\/|file:)/.test(text)) {
     throw new InvalidArgumentError(
-      'database',
+      parameter,
       `must be a URL such as ${URL_FORM}, or the path of an SQLite file. If this is a file, put ./ before it`
     )
   }
-  return toPath('database', given)
+  return toPath(parameter, given)
+}
+
+/** Whether a result of {@link toDatabase} names a PostgreSQL database. */
+export function isPostgresUrl(database: string): boolean {
+  return /^postgres(ql)?:/.test(database)
 }
 
 /**

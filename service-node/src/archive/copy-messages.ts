@@ -1,0 +1,204 @@
+import { existsSync, realpathSync, statSync } from 'node:fs'
+import { InvalidArgumentError } from 'waku-light/errors'
+import { toHex } from 'waku-light/message'
+import { systemClock } from '../clock.ts'
+import { errorMessage, ServiceNodeError } from '../errors.ts'
+import { isPostgresUrl } from '../input/locations.ts'
+import type { Archive } from './archive.ts'
+import { isDiskFull, toDatabaseError } from './database-errors.ts'
+import type { Key, MessageSource } from './message-source.ts'
+import { openArchive } from './open-archive.ts'
+import { PostgresSource } from './postgres-source.ts'
+import { identify, isOfNode } from './sqlite-backup.ts'
+import { readHeader } from './sqlite-file.ts'
+import { SIDE_FILES } from './sqlite-lock.ts'
+import { openInPlace, SqliteSource } from './sqlite-source.ts'
+
+/** How far a copy has got, in messages. */
+export interface CopyProgress {
+  /** What the source had at the start. Undefined if counting took too long. */
+  readonly total: number | undefined
+  /** The messages of the source that are in the target now. */
+  readonly done: number
+  /** Those of them that the target lacked. */
+  readonly added: number
+}
+
+/** A transaction has at most this many messages, and about this many bytes. That bounds the memory. */
+const BATCH_KEYS = 2_000
+const BATCH_BYTES = 4 * 1024 * 1024
+
+const BEFORE_ALL: Key = { timestamp: -(2n ** 63n), hash: new Uint8Array() }
+const IS_SAME = 'is the same database as --database'
+
+/**
+ * Adds the messages of one database to another, oldest first. It keeps no position, but asks the target what it lacks: so a second
+ * run skips what the first has copied, and still finds a message that has arrived late.
+ *
+ * Drops the locks of this process on SQLite files, so it is for a process of its own.
+ *
+ * @throws {@link InvalidArgumentError} if the target must not be written to
+ * @throws {@link ServiceNodeError} if a database fails or the target is in use. What has been copied stays
+ */
+export async function copyMessages(
+  from: string,
+  to: string,
+  onProgress: (progress: CopyProgress) => void
+): Promise<CopyProgress> {
+  if (!isPostgresUrl(to)) {
+    await writing(() => checkTargetFile(to, from))
+  }
+  const source = await reading(() =>
+    isPostgresUrl(from) ? new PostgresSource(from) : new SqliteSource(from)
+  )
+  let target: Archive | undefined
+  try {
+    if (source instanceof PostgresSource) {
+      await reading(() => source.check())
+      await checkTargetUrl(to, source)
+    }
+    target = await writing(() => openTarget(to))
+    return await copy(source, target, onProgress)
+  } finally {
+    await source.close()
+    await writing(() => target?.close())
+  }
+}
+
+async function copy(
+  source: MessageSource,
+  target: Archive,
+  onProgress: (progress: CopyProgress) => void
+): Promise<CopyProgress> {
+  const progress = { total: await reading(() => source.count()), done: 0, added: 0 }
+  onProgress({ ...progress })
+  for (let after: Key | undefined = BEFORE_ALL; after !== undefined; ) {
+    const start: Key = after
+    const keys = await reading(() => source.readKeys(start, BATCH_KEYS))
+    const missing = await writing(() => findMissing(target, keys))
+    progress.done += keys.length - missing.length
+    do {
+      const messages =
+        missing.length > 0 ? await reading(() => source.take(missing, BATCH_BYTES)) : []
+      const areNew = messages.length > 0 ? await writing(() => target.insertAll(messages)) : []
+      progress.done += messages.length
+      progress.added += areNew.filter(Boolean).length
+      onProgress({ ...progress })
+    } while (missing.length > 0)
+    after = keys[BATCH_KEYS - 1]
+  }
+  return progress
+}
+
+async function findMissing({ pages }: Archive, keys: readonly Key[]): Promise<Key[]> {
+  const { rows } = await pages.readPage({
+    hashes: keys.map(({ hash }) => hash),
+    order: 'timestamp-hash',
+    contentTopics: [],
+    forward: true,
+    limit: keys.length,
+    includeData: false,
+    maxBytes: Infinity
+  })
+  const present = new Set(rows.map(({ hash }) => hash && toHex(hash)))
+  return keys.filter(({ hash }) => !present.has(toHex(hash)))
+}
+
+/** Opens the target as a node does, but deletes nothing, and does not wait for a database that is down. */
+async function openTarget(database: string): Promise<Archive> {
+  const retention = { maxAgeMs: Infinity, maxCount: Infinity }
+  const archive = await openArchive({ database, retention, now: systemClock })
+  const { lastError } = archive
+  if (lastError !== undefined) {
+    await archive.close()
+    throw lastError
+  }
+  return archive
+}
+
+/** Opening the target writes to it, so this comes first. */
+async function checkTargetUrl(to: string, source: PostgresSource): Promise<void> {
+  if (isPostgresUrl(to)) {
+    const identity = await reading(() => source.identify())
+    const target = new PostgresSource(to)
+    if ((await writing(() => target.identify().finally(() => target.close()))) === identity) {
+      throw new InvalidArgumentError('--to', IS_SAME)
+    }
+  }
+}
+
+function checkTargetFile(to: string, from: string): void {
+  const refuse = (problem: string): never => {
+    throw new InvalidArgumentError('--to', problem)
+  }
+  const stats = statSync(to, { throwIfNoEntry: false })
+  if (stats !== undefined && !isPostgresUrl(from) && identify(to) === identify(from)) {
+    refuse(IS_SAME)
+  }
+  if (stats?.isFile() === false || /^(-$|:memory:$|file:)|[/\\]$/.test(to)) {
+    refuse('must be the path of a file, or the URL of a PostgreSQL database')
+  }
+  const path = existsSync(to) ? realpathSync.native(to) : to
+  if (SIDE_FILES.some((ending) => path.toLowerCase().endsWith(ending))) {
+    refuse(`must not end in ${SIDE_FILES.join(', ')}, as the files beside a database do`)
+  }
+  if (
+    stats !== undefined &&
+    stats.size > 0 &&
+    (readHeader(path) === undefined || isForeign(path))
+  ) {
+    refuse('is a file that exists, and is not the database of a service node. Choose another name')
+  }
+}
+
+/** A copy that was interrupted at its start leaves a database without tables. */
+function isForeign(path: string): boolean {
+  const { database } = openInPlace(path) ?? {}
+  try {
+    return (
+      database?.prepare('SELECT 1 FROM sqlite_schema').get() !== undefined && !isOfNode(database)
+    )
+  } finally {
+    database?.close()
+  }
+}
+
+// These two do not quote the URL, because it may have a password.
+
+async function reading<T>(run: () => T | Promise<T>): Promise<T> {
+  try {
+    return await run()
+  } catch (error) {
+    throw toDatabaseError('cannot read the source', findCause(error))
+  }
+}
+
+async function writing<T>(run: () => T | Promise<T>): Promise<T> {
+  try {
+    return await run()
+  } catch (error) {
+    const cause = findCause(error)
+    if (error instanceof InvalidArgumentError) {
+      throw error
+    }
+    if (error instanceof ServiceNodeError && error.code === 'ERR_DATABASE_IN_USE') {
+      throw new ServiceNodeError(
+        error.code,
+        `${error.message}, or by another copy. Stop that first`,
+        { cause }
+      )
+    }
+    if (isDiskFull(cause)) {
+      const text = `the disk of the target is full (${errorMessage(cause)}). Make space, and run the command again to copy the rest`
+      throw new ServiceNodeError('ERR_DATABASE', text, { cause })
+    }
+    // The archive's own error names the SQLite file, and may know more about it.
+    throw error instanceof ServiceNodeError && 'errcode' in Object(cause)
+      ? error
+      : toDatabaseError('cannot write to the target', cause)
+  }
+}
+
+function findCause(error: unknown): unknown {
+  return error instanceof ServiceNodeError ? (error.cause ?? error) : error
+}

@@ -1,0 +1,50 @@
+import type { CopyProgress } from '../archive/copy-messages.ts'
+import { toDatabase } from '../input/locations.ts'
+import { parseDatabaseFlags, UsageError } from './flags.ts'
+
+const USAGE =
+  'waku-light-service-node copy --database messages.sqlite --to postgres://user@host/name'
+
+const DESCRIPTION = `Adds the messages of one database to another. Each is an SQLite file or the URL of a PostgreSQL database.
+Put a password into PGPASSWORD or ~/.pgpass, where ps does not show it.
+
+The source is only read, and its nodes can keep running. The target then has every message that was
+acknowledged before the command started. A node must not be running on a target in SQLite.
+
+Run it again after an interruption, or after the source's nodes have stopped: it adds only what is missing.`
+
+const PROGRESS_INTERVAL_MS = 2_000
+
+/**
+ * Runs the command `copy`.
+ *
+ * @param args - the arguments after its name
+ * @param report - called with a line of progress, at the start and then at an interval
+ * @returns the line to print
+ */
+export async function runCopy(
+  args: readonly string[],
+  report: (line: string) => void
+): Promise<string> {
+  const { database, to, help } = parseDatabaseFlags(args, USAGE)
+  if (help === true) {
+    return `Usage: ${USAGE}\n\n${DESCRIPTION}`
+  }
+  if (database === undefined || to === undefined) {
+    throw new UsageError(`copy needs --${database === undefined ? 'database' : 'to'}: ${USAGE}`)
+  }
+  const [source, target] = [toDatabase(database), toDatabase(to, '--to')]
+  const { copyMessages } = await import('../archive/copy-messages.ts')
+  let reportedAtMs = -Infinity
+  const { done, added } = await copyMessages(source, target, (progress) => {
+    if (performance.now() - reportedAtMs >= PROGRESS_INTERVAL_MS) {
+      reportedAtMs = performance.now()
+      report(formatProgress(progress))
+    }
+  })
+  return `copied ${added} ${added === 1 ? 'message' : 'messages'}; the target already had ${done - added}`
+}
+
+function formatProgress({ done, total }: CopyProgress): string {
+  return `${done}${total === undefined ? '' : ` of ${Math.max(total, done)}`} messages done`
+}
