@@ -4,6 +4,7 @@ import { Client as Database } from 'pg'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
+import { findPort } from '../../scripts/lib/fleet.ts'
 import {
   createDatabase,
   findPgBouncer,
@@ -15,6 +16,7 @@ import {
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import type { Client } from './helpers/client.ts'
 import { askFilter, takePushes } from './helpers/filter.ts'
+import { recordLog } from './helpers/log.ts'
 import { CLUSTER, CONTENT_TOPIC, encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
@@ -137,6 +139,16 @@ describe('a node without relay peers, on a database that other nodes share', () 
       expect(await send(node, encodeMessage({ timestamp: NOW }))).to.equal(200)
       await other.connect(node.multiaddrs[0]!)
       await waitFor('the message', () => pushes.messages.length === 1)
+    })
+
+    it('does not warn that it has nobody to resume from while a peer is connected', async () => {
+      const { logger, lines } = recordLog()
+      const port = await findPort()
+      const node = await start({ logger, now: undefined, peers: [`ws://127.0.0.1:${port}`] })
+      await send(node, encodeMessage())
+      await start({ now: undefined, listen: [`/ip4/127.0.0.1/tcp/${port}/ws`] })
+      await node.resumed
+      expect(lines.join()).to.not.include('no service node is configured')
     })
 
     it('knows a named peer that has stopped before its first start', async () => {

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import {
   ClosedError,
+  hasErrorCode,
   IncompleteHistoryError,
   LimitExceededError,
   TimeoutError
@@ -134,6 +135,9 @@ export class NodeResume {
   #report({ status, gaps, error }: ResumeState): void {
     const { options, metrics, peers } = this.#init
     const added = this.#added
+    if (hasErrorCode(error, 'ERR_NO_USABLE_PEER') && error.failures.length === 0) {
+      return // There was no peer to ask. The state keeps that error for a moment after one has come.
+    }
     if (error !== undefined && !this.#stop.signal.aborted && peers.trusted().length > 0) {
       metrics.resumes.inc({ outcome: 'failed' })
       options.logger.warn({ reason: errorMessage(error), added }, 'not resumed yet')
