@@ -100,6 +100,9 @@ async function findMissing({ pages }: Archive, keys: readonly Key[]): Promise<Ke
     includeData: false,
     maxBytes: Infinity
   })
+  if (rows.length === keys.length) {
+    return []
+  }
   const present = new Set(rows.map(({ hash }) => hash && toHex(hash)))
   return keys.filter(({ hash }) => !present.has(toHex(hash)))
 }
