@@ -123,10 +123,11 @@ export function formatAddress(address: unknown): string {
 }
 
 /**
- * Converts a multiaddr or a websocket URL to a multiaddr, and to the URL that a light node would open for it.
+ * Converts a multiaddr or a websocket URL to a multiaddr, and to the URL that a light node would open for it. It is for the
+ * service node, whose peers have the same addresses as its clients use.
  *
  * @throws {@link AddressError} if it is neither
- * @internal for the service node, whose peers have the same addresses as its clients use
+ * @internal
  */
 export function parseAddress(address: string): { multiaddr: string; url: URL | undefined } {
   const parsed = parse(address, (reason) => {
