@@ -74,7 +74,10 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    */
   readonly authorize?: Authorize
   /**
-   * How much each address may push. Only new messages count, including ephemeral ones, so a client can always repeat a push.
+   * How much each address may push. Only new messages count, so a client can always repeat a push.
+   *
+   * Ephemeral messages have a separate budget of the same size. On top of it, an address may send one of 1 kB each second for each
+   * connection that `maxConnectionsPerAddress` allows.
    *
    * @default no limit
    */

@@ -3,7 +3,7 @@ import type { Pages } from '../archive/archive.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { isOfApplications } from './applications.ts'
 import { type AccessRequest, Authorizer } from './authorize.ts'
-import { Budgets } from './budget.ts'
+import { Budgets, toPresenceLimits } from './budget.ts'
 import type { Caller } from './caller.ts'
 import { Refusal, type RefusalReason } from './refusal.ts'
 import { type Searches, VisiblePages } from './visible-pages.ts'
@@ -14,7 +14,13 @@ type FleetProtocol = 'relay' | 'sync'
 export interface AccessInit {
   readonly options: Pick<
     ResolvedOptions,
-    'applications' | 'requireContentTopics' | 'authorize' | 'budget' | 'peers' | 'logger'
+    | 'applications'
+    | 'requireContentTopics'
+    | 'authorize'
+    | 'budget'
+    | 'maxConnectionsPerAddress'
+    | 'peers'
+    | 'logger'
   >
   nowMs(): number
   onRefused(reason: RefusalReason | FleetProtocol): void
@@ -33,7 +39,8 @@ export class Access {
   readonly #init: AccessInit
   readonly #named: Set<string>
   readonly #authorizer: Authorizer | undefined
-  readonly #budgets: Budgets | undefined
+  /** A message counts against the first budget of its kind that has room. */
+  readonly #budgets: Readonly<Record<'stored' | 'ephemeral', readonly Budgets[]>> | undefined
   readonly #searches: Searches = { running: 0, isClosed: false }
   readonly #loggedAtMs = new Map<string, number>()
 
@@ -42,7 +49,11 @@ export class Access {
     this.#init = init
     this.isRestricted = requireContentTopics || (applications ?? authorize ?? budget) !== undefined
     this.#named = new Set(peers.flatMap((address) => findPeerId(address) ?? []))
-    this.#budgets = budget && new Budgets(budget, init.nowMs)
+    const presence = toPresenceLimits(init.options.maxConnectionsPerAddress)
+    this.#budgets = budget && {
+      stored: [new Budgets(budget, init.nowMs)],
+      ephemeral: [new Budgets(presence, init.nowMs), new Budgets(budget, init.nowMs)]
+    }
     this.#authorizer =
       authorize &&
       new Authorizer(
@@ -142,18 +153,25 @@ export class Access {
   /**
    * Returns a function that counts a message against the caller's budget, or undefined if the caller has no limit. That function
    * returns another that takes the message back, and throws a {@link Refusal} if the budget is used up.
+   *
+   * @param isEphemeral - the message's own flag. A message that this node does not store for another reason may be stored by a peer
    */
-  budgetOf({ peer, network }: Caller): ((bytes: number) => () => void) | undefined {
-    const budgets = this.#budgets
+  budgetOf(
+    { peer, network }: Caller,
+    isEphemeral = false
+  ): ((bytes: number) => () => void) | undefined {
+    const budgets = this.#budgets?.[isEphemeral ? 'ephemeral' : 'stored']
     if (budgets === undefined || this.isTrusted(peer)) {
       return undefined
     }
     return (bytes) => {
-      const refund = budgets.spend(network, bytes)
-      if (refund === undefined) {
-        throw this.refuse('budget')
+      for (const budget of budgets) {
+        const refund = budget.spend(network, bytes)
+        if (refund !== undefined) {
+          return refund
+        }
       }
-      return refund
+      throw this.refuse('budget')
     }
   }
 
@@ -164,7 +182,9 @@ export class Access {
   }
 
   prune(): void {
-    this.#budgets?.prune()
+    for (const budget of Object.values(this.#budgets ?? {}).flat()) {
+      budget.prune()
+    }
   }
 
   /** Ends the requests that wait for `authorize` or search the archive. */

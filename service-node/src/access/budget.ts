@@ -13,6 +13,16 @@ export interface Budget {
 /** {@link Budget} with every default filled in. */
 export type BudgetLimits = { readonly [Name in keyof Budget]-?: number }
 
+/**
+ * What an address may push in ephemeral messages, besides a budget of the operator's size: 1 kB a second for each connection. That
+ * carries presence and typing indicators.
+ */
+export function toPresenceLimits(connections: number): BudgetLimits {
+  const seconds = 10
+  const messages = seconds * connections
+  return { messages, bytes: 1000 * messages, periodMs: 1000 * seconds }
+}
+
 /** The parts of a budget that are used, from 0 to 1. */
 interface Usage {
   messages: number
