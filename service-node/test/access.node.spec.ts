@@ -228,14 +228,14 @@ describe('a restricted node', () => {
       const [kept, ephemeral] = [make(), make({ ephemeral: true })]
       await Promise.all([send(kept), send(kept)])
       expect(await send(make({ contentTopic: '/other/1/a/b' }))).to.equal(403)
-      for (const message of [kept, ephemeral, ephemeral, make(), kept, ephemeral]) {
+      for (const message of [kept, ephemeral, ephemeral, make(), make(), kept, ephemeral]) {
         expect(await send(message)).to.equal(200)
       }
       expect(await send(make(), await resources.client())).to.equal(429)
       expect(await push2(client, address, make())).to.match(/^TOO_MANY_REQUESTS/)
       clock.now += 10n * SECOND
       expect([await send(), await send()]).to.deep.equal([200, 429])
-      expect([node.messageCount(), await refusals('budget')]).to.deep.equal([3, 3])
+      expect([node.messageCount(), await refusals('budget')]).to.deep.equal([4, 3])
     })
 
     it('counts bytes for each IPv6 network behind a proxy', async () => {

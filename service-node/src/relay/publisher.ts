@@ -67,7 +67,7 @@ export class Publisher {
     const isKept = this.#isKept(message)
     await this.#components.access.check(caller, 'push', [message.contentTopic])
     const row = this.#toRow(pubsubTopic, message, encoded)
-    await this.#accept(row, isKept, caller)
+    await this.#accept(row, isKept, caller, message.ephemeral)
     const outcome = await this.#relayOnce(row)
     if (outcome.status === 'published') {
       return outcome
@@ -109,12 +109,17 @@ export class Publisher {
   }
 
   /** Archives a message and pushes it to subscribers. Only a new one counts against the budget, so a client can always repeat a push. */
-  async #accept(row: ArchivedMessage, isKept: boolean, caller: Caller): Promise<void> {
+  async #accept(
+    row: ArchivedMessage,
+    isKept: boolean,
+    caller: Caller,
+    isEphemeral = false
+  ): Promise<void> {
     const { access, archive, subscriptions } = this.#components
-    const spend = access.budgetOf(caller)
+    const spend = access.budgetOf(caller, isEphemeral)
     const isFree =
       spend === undefined ||
-      (await archive.pages.findHash(row.hash)) !== undefined ||
+      (!isEphemeral && (await archive.pages.findHash(row.hash)) !== undefined) ||
       (!isKept && subscriptions.hasPushed(row.hash))
     const refund = isFree ? undefined : spend(isKept ? estimateDiskBytes(row) : row.encoded.length)
     let isNew = false
