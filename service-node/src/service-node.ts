@@ -69,6 +69,9 @@ export interface ServiceNode {
 
 const MAINTENANCE_INTERVAL_MS = 60_000
 
+/** A subscription outlives its connection, so an address needs more of them. */
+const SUBSCRIBERS_PER_CONNECTION = 5
+
 /**
  * Starts a service node.
  *
@@ -159,6 +162,7 @@ class RunningNode implements ServiceNode {
       connectionTo: (peer) => node.getConnections(peer).findLast(({ status }) => status === 'open'),
       check: options.authorize && ((caller, topic) => access.check(caller, 'subscribe', [topic])),
       replacesAbsent: access.isRestricted,
+      maxPerNetwork: SUBSCRIBERS_PER_CONNECTION * options.maxConnectionsPerAddress,
       onPushed: () => this.#metrics.filterPushes.inc(),
       onDropped: (reason) => this.#metrics.filterDrops.inc({ reason })
     })

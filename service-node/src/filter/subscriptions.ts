@@ -56,12 +56,15 @@ export interface FilterSubscriptionsInit {
   readonly check?: ((caller: Caller, contentTopic: string) => Promise<void>) | undefined
   /** Whether a new subscriber may replace one that is not connected. Otherwise one address can take all places with new peer ids. */
   readonly replacesAbsent?: boolean
+  /** With `replacesAbsent`, a network that has this many subscribers replaces its own. */
+  readonly maxPerNetwork?: number
   onPushed(): void
   onDropped(reason: DropReason): void
 }
 
 interface Subscriber {
   readonly peer: PeerId
+  readonly network: string | undefined
   /** Keys of `#byCriterion`. */
   readonly criteria: Set<string>
   readonly queue: PushQueue
@@ -124,9 +127,8 @@ export class FilterSubscriptions {
     if ((known?.criteria.size ?? 0) + added.size > maxCriteria) {
       return 'too-many-criteria'
     }
-    if (known === undefined && this.#subscribers.size >= maxSubscribers) {
-      this.prune()
-      this.#makeRoom()
+    if (known === undefined) {
+      this.#makeRoom(caller?.network)
       if (this.#subscribers.size >= maxSubscribers) {
         return 'too-many-subscribers'
       }
@@ -225,14 +227,18 @@ export class FilterSubscriptions {
     }
   }
 
-  /** Ends the oldest subscription of a client that has left, if the table is full. It subscribes again when it returns. */
-  #makeRoom(): void {
-    const { replacesAbsent, limits, connectionTo } = this.#init
-    if (replacesAbsent && this.#subscribers.size >= limits.maxSubscribers) {
-      const absent = [...this.#subscribers.values()].find(({ peer }) => !connectionTo(peer))
-      if (absent !== undefined) {
-        this.unsubscribeAll(absent.peer)
-      }
+  /** Ends the oldest subscription of a client that has left, if the table or the network's share is full. It subscribes again when it returns. */
+  #makeRoom(network: string | undefined): void {
+    const { replacesAbsent, limits, maxPerNetwork = Infinity, connectionTo } = this.#init
+    if (this.#subscribers.size >= limits.maxSubscribers) {
+      this.prune()
+    }
+    const all = replacesAbsent ? [...this.#subscribers.values()] : []
+    const own = all.filter((subscriber) => subscriber.network === network)
+    const crowd = own.length >= maxPerNetwork ? own : all.length >= limits.maxSubscribers ? all : []
+    const absent = crowd.find(({ peer }) => !connectionTo(peer))
+    if (absent !== undefined) {
+      this.unsubscribeAll(absent.peer)
     }
   }
 
@@ -289,6 +295,7 @@ export class FilterSubscriptions {
     })
     const subscriber: Subscriber = {
       peer,
+      network: caller?.network,
       criteria: new Set(),
       queue,
       permissions,
