@@ -17,7 +17,7 @@ export const NODE_DEFAULTS = {
   pingIntervalMs: 15_000,
   pingTimeoutMs: 5_000,
   minRedialMs: 500,
-  maxRedialMs: 30_000,
+  maxRedialMs: 15_000,
   networkTimeoutMs: 20_000,
   readyTimeoutMs: 30_000,
   closeTimeoutMs: 2_000
@@ -37,7 +37,7 @@ export interface LightNodeOptions extends ServicePeersOptions {
   readonly pingTimeoutMs?: number | undefined
   /** Pause before the nodes are dialed again, in milliseconds. Doubles with each failure, with jitter. @default 500 */
   readonly minRedialMs?: number | undefined
-  /** Longest pause before the nodes are dialed again, in milliseconds. @default 30000 */
+  /** Longest pause before the nodes are dialed again, in milliseconds. @default 15000 */
   readonly maxRedialMs?: number | undefined
   /**
    * Send requests without waiting until the node has agreed to the protocol. Halves the number of round trips. Requests that the
