@@ -13,6 +13,7 @@ import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
 import { type LightPushConfig, PUSH_OVERHEAD_BYTES, type PushRequest } from './light-push.ts'
 import type { Service } from './service.ts'
+import { TOO_LARGE } from './warnings.ts'
 
 /** Serves light push 2.0.0-beta1, with the same error texts as the reference node. */
 export function lightPush2(config: LightPushConfig): Service {
@@ -44,6 +45,7 @@ async function answer(
   }
   const { requestId, pubsubTopic, message, encoded } = push
   if (Math.max(encoded.length, messageSizeBytes(message)) > config.maxMessageBytes) {
+    log.warn({}, TOO_LARGE)
     return refuse(requestId, tooLarge(config.maxMessageBytes))
   }
   if (!config.serves(pubsubTopic)) {

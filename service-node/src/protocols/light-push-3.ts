@@ -18,6 +18,7 @@ import {
   type PushRequest
 } from './light-push.ts'
 import type { Answer, Service } from './service.ts'
+import { TOO_LARGE } from './warnings.ts'
 
 // The reference node sends this if it did not read the request id.
 const NO_ID = 'N/A'
@@ -50,7 +51,7 @@ async function answer(
   log: Logger,
   caller: Caller
 ): Promise<LightPushResponse> {
-  const push = readPush(request, config)
+  const push = readPush(request, config, log)
   if ('statusCode' in push) {
     return push
   }
@@ -71,7 +72,11 @@ async function answer(
   }
 }
 
-function readPush(request: Uint8Array, config: LightPushConfig): PushRequest | LightPushResponse {
+function readPush(
+  request: Uint8Array,
+  config: LightPushConfig,
+  log: Logger
+): PushRequest | LightPushResponse {
   const { clusterId, networkShards, maxMessageBytes } = config
   let decoded: Omit<PushRequest, 'pubsubTopic'> & { pubsubTopic?: string }
   try {
@@ -94,6 +99,7 @@ function readPush(request: Uint8Array, config: LightPushConfig): PushRequest | L
     return { requestId, statusCode: 400, statusDesc: 'topic must not be empty' }
   }
   if (Math.max(encoded.length, messageSizeBytes(message)) > maxMessageBytes) {
+    log.warn({}, TOO_LARGE)
     return { requestId, ...tooLarge(maxMessageBytes) }
   }
   if (!config.serves(pubsubTopic)) {
