@@ -1,7 +1,20 @@
 import { errorMessage, ServiceNodeError } from '../errors.ts'
+import { isOnFullDisk } from './sqlite-disk.ts'
 
+const SQLITE_READONLY = 8
+const SQLITE_IOERR = 10
 const SQLITE_FULL = 13
+const SQLITE_CANTOPEN = 14
 const POSTGRES_DISK_FULL = '53100'
+
+/** By SQLite's result code, or PostgreSQL's SQLSTATE. */
+const ADVICE: Readonly<Record<number | string, string>> = {
+  [SQLITE_READONLY]: 'Let the node write to the file and its directory, and restart it',
+  [SQLITE_IOERR]: 'The disk may be full, over its quota, read-only or broken',
+  [SQLITE_CANTOPEN]: 'Name a file in a directory that exists, and that the node may write to',
+  25006: 'Connect to the primary server, and turn default_transaction_read_only off',
+  42501: 'The role needs SELECT, INSERT, UPDATE and DELETE on the tables messages and marks'
+}
 
 /** PgBouncer has one code for all its errors. These do not pass by waiting. */
 const POOLER_REFUSALS: readonly (readonly [RegExp, string])[] = [
@@ -57,19 +70,32 @@ export function isBadValue(error: unknown): boolean {
   return /^22/.test((error as DatabaseError).code ?? '')
 }
 
-/** Creates the error of an archive. It names the cure if there is a usual one. */
-export function toDatabaseError(problem: string, cause: unknown): ServiceNodeError {
+/** Describes a failure of the archive without the database's own words, which can name its address, path or user. */
+export function describeForClient(error: unknown): string {
+  return isDiskFull(error) || isDiskFull((error as Error | undefined)?.cause)
+    ? "the node's disk is full"
+    : "the node's database does not work"
+}
+
+/**
+ * Creates the error of an archive. It names the cure if there is a usual one.
+ *
+ * @param file - the path of an SQLite database
+ */
+export function toDatabaseError(problem: string, cause: unknown, file?: string): ServiceNodeError {
   const text = `${problem}: ${errorMessage(cause)}`
-  const advice = findAdvice(cause)
+  const advice = findAdvice(cause, file)
   return new ServiceNodeError('ERR_DATABASE', advice ? `${text}. ${advice}` : text, { cause })
 }
 
-function findAdvice(error: unknown): string | undefined {
+function findAdvice(error: unknown, file: string | undefined): string | undefined {
   const text = errorMessage(error)
-  if (isDiskFull(error)) {
-    return 'The disk is full: make space, or lower the retention'
+  const { errcode = 0, code = '' } = error as DatabaseError
+  const isFileError = [SQLITE_IOERR, SQLITE_CANTOPEN].includes(errcode & 0xff)
+  if (isDiskFull(error) || (isFileError && file !== undefined && isOnFullDisk(file))) {
+    return 'The disk is full: make space, and lower --retention-bytes'
   }
-  if (/CERT|UNABLE_TO_VERIFY/.test((error as DatabaseError).code ?? '')) {
+  if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
     return (
       "Unlike psql, the node verifies the database's certificate with sslmode=require too. " +
       'Add sslrootcert=/path/to/ca.pem to the URL, or use sslmode=no-verify to encrypt without verifying'
@@ -80,7 +106,7 @@ function findAdvice(error: unknown): string | undefined {
   }
   return /password (must|authentication)|SASL authentication/.test(text)
     ? 'Put the right password into the URL (postgres://user:…@host/name) or into PGPASSWORD'
-    : findPoolerAdvice(text)
+    : (ADVICE[errcode & 0xff || code] ?? findPoolerAdvice(text))
 }
 
 function findPoolerAdvice(text: string): string | undefined {

@@ -6,6 +6,7 @@ import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
 import { PageReader } from './page-reader.ts'
+import { createProbe } from './probe.ts'
 import { assertKeepsMessages, findRetentionStart, isNearLimit } from './retention.ts'
 import { SqliteFile } from './sqlite-file.ts'
 import { toOpenError } from './sqlite-schema.ts'
@@ -23,6 +24,9 @@ const DELETE_EXPIRED =
 
 /** Messages that one transaction deletes when many have to go, so that the log stays small. */
 const MAX_DELETED = 5_000
+
+/** Time between two tests of a database that fails. A test blocks the node for a second if another program holds the lock. */
+const PROBE_INTERVAL_MS = 5_000
 
 /** What belongs to one connection. */
 interface Prepared {
@@ -50,6 +54,8 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   #version: unknown
   #isClosed = false
   #lastError: Error | undefined
+  /** Runs while there is an error, because load balancers send no pushes to a node that is not ready. */
+  #probeTimer: NodeJS.Timeout | undefined
 
   /** @throws {@link ServiceNodeError} if the file cannot be opened, or another node has locked it */
   constructor(init: ArchiveInit, onClose?: () => void) {
@@ -132,7 +138,14 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     return row?.value as Uint8Array | undefined
   }
 
+  measureBytes(): number {
+    return this.#file.bytes
+  }
+
   prune(): void {
+    if (this.#file.isOnFullDisk) {
+      this.#probe() // Otherwise only the next push would show it.
+    }
     const start = findRetentionStart(this.#init)
     for (let deleted = MAX_DELETED; deleted === MAX_DELETED; ) {
       deleted = this.#transact(() => {
@@ -152,6 +165,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     if (!this.#isClosed) {
       this.#commit()
       this.#isClosed = true
+      clearInterval(this.#probeTimer)
       try {
         this.#file.close()
       } finally {
@@ -203,13 +217,42 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     }
     try {
       const areNew = this.#isClosed ? this.#fail() : this.#transact(() => this.#write(batch))
-      this.#lastError = undefined
+      if (areNew.flat().includes(true)) {
+        this.#onStored()
+      }
       this.settle(batch, areNew)
     } catch (cause) {
-      this.#lastError = toDatabaseError('cannot write to the archive', cause)
+      this.#onFailure(cause)
       for (const { reject } of batch) {
         reject(this.#lastError)
       }
+    }
+  }
+
+  /** Writes a message and deletes it in the same transaction. The commit still needs its space. */
+  #probe(): void {
+    const probe = createProbe(this.#init)
+    try {
+      this.#transact(() => {
+        this.#insertOne(probe)
+        this.#database.prepare('DELETE FROM messages WHERE hash = ?').run(probe.hash)
+      })
+      this.#onStored()
+    } catch (cause) {
+      this.#onFailure(cause)
+    }
+  }
+
+  #onStored(): void {
+    this.#lastError = undefined
+    clearInterval(this.#probeTimer)
+    this.#probeTimer = undefined
+  }
+
+  #onFailure(cause: unknown): void {
+    this.#lastError = toDatabaseError('cannot write to the archive', cause, this.#init.database)
+    if (!this.#isClosed) {
+      this.#probeTimer ??= setInterval(() => this.#probe(), PROBE_INTERVAL_MS).unref()
     }
   }
 

@@ -1,5 +1,6 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync, rmSync } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
+import { isOnFullDisk } from './sqlite-disk.ts'
 import { lockDatabase } from './sqlite-lock.ts'
 import { BUSY_TIMEOUT_MS, openDatabase, toOpenError } from './sqlite-schema.ts'
 
@@ -46,6 +47,17 @@ export class SqliteFile {
    */
   get hasLostLog(): boolean {
     return !this.#isOpen || (this.#log !== undefined && fstatSync(this.#log).nlink === 0)
+  }
+
+  /** The size of the database and its log. */
+  get bytes(): number {
+    const sql = 'SELECT page_count * page_size AS bytes FROM pragma_page_count, pragma_page_size'
+    const logBytes = this.#log === undefined ? 0 : fstatSync(this.#log).size
+    return Number(this.#database.prepare(sql).get()?.bytes) + logBytes
+  }
+
+  get isOnFullDisk(): boolean {
+    return this.#path !== '' && isOnFullDisk(this.#path)
   }
 
   /** Moves what the log has into the database, and starts a new log. */

@@ -1,5 +1,6 @@
 import { DatabaseSync } from 'node:sqlite'
-import { errorMessage, ServiceNodeError } from '../errors.ts'
+import type { ServiceNodeError } from '../errors.ts'
+import { toDatabaseError } from './database-errors.ts'
 import { toInUseError } from './sqlite-lock.ts'
 
 export const SCHEMA_VERSION = 1
@@ -36,7 +37,6 @@ export const BUSY_TIMEOUT_MS = 1_000
 
 const SQLITE_BUSY = 5
 const SQLITE_LOCKED = 6
-const SQLITE_CANTOPEN = 14
 
 /**
  * Opens the database of an archive, and creates its tables.
@@ -73,10 +73,5 @@ export function toOpenError(file: string, cause: unknown): ServiceNodeError {
   if ([SQLITE_BUSY, SQLITE_LOCKED].includes(errcode)) {
     return toInUseError(file, cause)
   }
-  const advice =
-    errcode === SQLITE_CANTOPEN
-      ? '. Name a file in a directory that exists, and that the node may write to'
-      : ''
-  const text = `${file} cannot be opened: ${errorMessage(cause)}${advice}`
-  return new ServiceNodeError('ERR_DATABASE', text, { cause })
+  return toDatabaseError(`${file} cannot be opened`, cause, file)
 }
