@@ -86,7 +86,7 @@ export interface Archive {
   readonly count: number
   /** Whether `maxCount` or `maxBytes` is reached, so that messages before the oldest one may have been deleted. */
   readonly isFull: boolean
-  /** The current failure of the archive. Undefined while the archive works. */
+  /** The current failure of the archive. It lasts until a message can be stored, which the archive tests by itself. */
   readonly lastError: Error | undefined
   /** Returns the timestamp of the oldest message, or 0 without messages. */
   findOldestTimestamp(): Awaitable<bigint>
@@ -108,6 +108,8 @@ export interface Archive {
   getMark(key: string): Awaitable<Mark>
   /** Calls a listener for new messages after their commit, and ignores its errors. Returns a function that removes it. */
   subscribe(listener: (added: readonly ArchivedMessage[]) => void): () => void
+  /** Returns the size of the database on disk, with its indexes. */
+  measureBytes(): Awaitable<number>
   /** Deletes messages that are too old. */
   prune(): Awaitable<void>
   /** Limits the size of the database, in pages. Beyond it, commits fail as on a full disk. For tests. */

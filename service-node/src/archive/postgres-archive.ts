@@ -10,6 +10,7 @@ import { PostgresPages } from './postgres-pages.ts'
 import { prepareSchema, readMark, setMarks } from './postgres-schema.ts'
 import { MAX_DELETED, PostgresSpace } from './postgres-space.ts'
 import { DIGEST_PREFIX, toColumn } from './postgres-topics.ts'
+import { createProbe } from './probe.ts'
 import { assertKeepsMessages, findRetentionStart, isNearLimit } from './retention.ts'
 
 const KEYS_SQL = toKeysSql(`starts_with(content_topic, '${DIGEST_PREFIX}')`)
@@ -76,6 +77,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   async open(): Promise<void> {
     try {
       await this.#prepare()
+      await this.#probe()
       await this.prune()
       this.#lastError = undefined
     } catch (cause) {
@@ -122,6 +124,12 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     return await readMark(this.#database, key)
   }
 
+  async measureBytes(): Promise<number> {
+    const sql = "SELECT pg_total_relation_size(to_regclass('messages')) AS bytes"
+    const [row] = await query<{ bytes: bigint | null }>(this.#database, sql)
+    return Number(row?.bytes ?? 0)
+  }
+
   async prune(): Promise<void> {
     if (!this.#isPrepared) {
       return
@@ -161,6 +169,15 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       await this.#space?.measure()
     }
     this.#isPrepared = true
+  }
+
+  /** Writes a message, and takes it back. The DELETE comes first, so that a role without that right does not leave a dead row each time. */
+  async #probe(): Promise<void> {
+    await this.#database.transact(async (client) => {
+      await client.query('DELETE FROM messages WHERE false; SAVEPOINT probe')
+      await insertMessages(client, [{ messages: [createProbe(this.#init)] }], false)
+      await client.query('ROLLBACK TO probe')
+    })
   }
 
   async #trim(): Promise<void> {
@@ -221,7 +238,9 @@ export class PostgresArchive extends BatchingArchive implements Archive {
         }
         return this.#insert(batch, true) // The encoding of the database lacks a character of a topic.
       })
-      this.#lastError = undefined
+      if (areNew.flat().includes(true)) {
+        this.#lastError = undefined
+      }
       this.#count += areNew.flat().filter(Boolean).length
       this.settle(batch, areNew)
     } catch (cause) {
@@ -254,7 +273,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
 /** Returns the hashes of new messages. */
 async function insertMessages(
   database: Queryable,
-  batch: readonly Insertion[],
+  batch: readonly Pick<Insertion, 'messages'>[],
   isAsciiOnly: boolean
 ): Promise<Set<string>> {
   // Sorted, because otherwise two nodes that insert the same messages could wait for each other.
