@@ -1,10 +1,13 @@
 import type { Connection, Listener } from '@libp2p/interface'
+import { ClusterMismatchError } from 'waku-light/errors'
 import { STORE_DEFAULTS, STORE_QUERY_3, StoreClient } from 'waku-light/store'
 import type { Sync } from 'waku-light/sync'
 import { Access } from './access/access.ts'
 import { AdminServer, type Health } from './admin/admin-server.ts'
+import { FaultLog } from './admin/fault-log.ts'
 import { Metrics } from './admin/metrics.ts'
-import { type Archive, PROBE } from './archive/archive.ts'
+import { StorageWatch } from './admin/storage-watch.ts'
+import type { Archive } from './archive/archive.ts'
 import { openArchive } from './archive/open-archive.ts'
 import { describeListenError, errorMessage, ServiceNodeError } from './errors.ts'
 import { FilterSubscriptions } from './filter/subscriptions.ts'
@@ -18,6 +21,7 @@ import type { ResolvedOptions, ServiceNodeOptions } from './options.ts'
 import { MetadataGuard, PeerLeftError } from './protocols/metadata.ts'
 import { ServiceHost } from './protocols/service-host.ts'
 import { createServices } from './protocols/services.ts'
+import { SLOW_SUBSCRIBER } from './protocols/warnings.ts'
 import { Fleet } from './relay/fleet.ts'
 import { relayWithNamedPeersOnly } from './relay/named-peers-only.ts'
 import { PeerDialer } from './relay/peer-dialer.ts'
@@ -68,6 +72,7 @@ export interface ServiceNode {
 }
 
 const MAINTENANCE_INTERVAL_MS = 60_000
+const WATCH_INTERVAL_MS = 1_000
 
 /** A subscription outlives its connection, so an address needs more of them. */
 const SUBSCRIBERS_PER_CONNECTION = 5
@@ -86,7 +91,8 @@ const SUBSCRIBERS_PER_CONNECTION = 5
  */
 export async function createServiceNode(options: ServiceNodeOptions = {}): Promise<ServiceNode> {
   const resolved = resolveOptions(options)
-  const limits = new ConnectionLimits(resolved)
+  const faults = new FaultLog(resolved.logger, () => Number(resolved.now() / 1_000_000n))
+  const limits = new ConnectionLimits({ ...resolved, logger: faults })
   const key =
     resolved.privateKey ??
     (await (resolved.keyFile === undefined ? generateKey() : loadKey(resolved.keyFile)))
@@ -94,7 +100,7 @@ export async function createServiceNode(options: ServiceNodeOptions = {}): Promi
   let running: RunningNode | undefined
   try {
     const node = await createRelayNode(resolved, key, limits)
-    running = new RunningNode(resolved, archive, node, limits)
+    running = new RunningNode(resolved, archive, node, limits, faults)
     await running.start()
     return running
   } catch (cause) {
@@ -114,6 +120,8 @@ class RunningNode implements ServiceNode {
   readonly #node: RelayNode
   readonly #relay: Relay
   readonly #metrics: Metrics
+  readonly #faults: FaultLog
+  readonly #storageWatch: StorageWatch
   readonly #access: Access
   readonly #subscriptions: FilterSubscriptions
   readonly #guard: MetadataGuard
@@ -125,6 +133,7 @@ class RunningNode implements ServiceNode {
   #admin: AdminServer | undefined
   #sync: Sync | undefined
   #maintenanceTimer: NodeJS.Timeout | undefined
+  #watchTimer: NodeJS.Timeout | undefined
   #archiveMaintenance: Promise<void> | undefined
   #closing: Promise<void> | undefined
 
@@ -132,24 +141,28 @@ class RunningNode implements ServiceNode {
     options: ResolvedOptions,
     archive: Archive,
     node: RelayNode,
-    limits: ConnectionLimits
+    limits: ConnectionLimits,
+    faults: FaultLog
   ) {
     const { clusterId, shards } = options
     this.#options = options
     this.#archive = archive
     this.#node = node
+    this.#faults = faults
+    this.#storageWatch = new StorageWatch(archive, faults, options.now)
     this.#relay = new Relay(node.services.pubsub, options.pubsubTopics, options.maxMessageBytes)
     this.#metrics = new Metrics({
       connectionCount: () => node.getConnections().length,
       closedConnections: () => limits.counts,
       messageCount: () => archive.count,
+      archiveBytes: async () => await archive.measureBytes(),
       filterSubscriberCount: () => this.#subscriptions.subscriberCount,
       filterCriteriaCount: () => this.#subscriptions.criteriaCount,
       relayPeerCounts: () => this.#relay.peerCounts(),
       meshPeerCounts: () => this.#relay.meshPeerCounts()
     })
     const access = new Access({
-      options,
+      options: this.#forClients,
       nowMs: this.#nowMs,
       onRefused: (reason) => this.#metrics.refusals.inc({ reason })
     })
@@ -164,7 +177,12 @@ class RunningNode implements ServiceNode {
       replacesAbsent: access.isRestricted,
       maxPerNetwork: SUBSCRIBERS_PER_CONNECTION * options.maxConnectionsPerAddress,
       onPushed: () => this.#metrics.filterPushes.inc(),
-      onDropped: (reason) => this.#metrics.filterDrops.inc({ reason })
+      onDropped: (reason, peer) => {
+        this.#metrics.filterDrops.inc({ reason })
+        if (reason === 'buffer-full' && node.getConnections(peer).length > 0) {
+          faults.warn({}, SLOW_SUBSCRIBER)
+        }
+      }
     })
     this.#guard = new MetadataGuard({
       clusterId,
@@ -258,21 +276,22 @@ class RunningNode implements ServiceNode {
   }
 
   async start(): Promise<void> {
-    const { logger } = this.#options
+    const faults = this.#faults
     const host = new ServiceHost({
       node: this.#node,
       metrics: this.#metrics,
-      options: this.#options,
-      nowMs: this.#nowMs,
-      isClosing: () => this.#closing !== undefined
+      options: this.#forClients,
+      nowMs: this.#nowMs
     })
     const publisher = await this.#addServices(host)
     this.#node.addEventListener('connection:open', ({ detail }: CustomEvent<Connection>) => {
       this.#guard.check(detail).catch((error: unknown) => {
-        if (!(error instanceof PeerLeftError) && this.#closing === undefined) {
-          logger.info(
+        if (!(error instanceof PeerLeftError)) {
+          faults.info(
             { peerId: detail.remotePeer.toString(), reason: errorMessage(error) },
-            'peer disconnected'
+            error instanceof ClusterMismatchError
+              ? 'peer disconnected, because it is in another cluster. If it is yours, check --cluster-id'
+              : 'peer disconnected'
           )
         }
       })
@@ -283,21 +302,23 @@ class RunningNode implements ServiceNode {
     this.#relay.start((pubsubTopic, message, encoded) => {
       this.#metrics.relayed.inc()
       publisher.receive(pubsubTopic, message, encoded).catch((error: unknown) => {
-        logger.error({ reason: errorMessage(error) }, 'cannot archive a relayed message')
+        faults.error({ reason: errorMessage(error) }, 'cannot archive a relayed message')
       })
     })
     this.#node.services.pubsub.addEventListener('gossipsub:heartbeat', () => {
       publisher.relayLate().catch((error: unknown) => {
-        logger.error({ reason: errorMessage(error) }, 'cannot relay a message')
+        faults.error({ reason: errorMessage(error) }, 'cannot relay a message')
       })
     })
     this.#resume.start()
     this.#maintenanceTimer = setInterval(() => this.#maintain(host), MAINTENANCE_INTERVAL_MS)
     this.#maintain(host)
+    this.#watchTimer = setInterval(() => this.#watch(), WATCH_INTERVAL_MS)
+    this.#watch()
     await this.#startAdmin()
     this.#dialer.start()
     const { peerId, multiaddrs, pubsubTopics, adminUrl } = this
-    logger.info({ peerId, multiaddrs, pubsubTopics, adminUrl }, 'node started')
+    this.#options.logger.info({ peerId, multiaddrs, pubsubTopics, adminUrl }, 'node started')
   }
 
   async #addServices(host: ServiceHost): Promise<Publisher> {
@@ -316,17 +337,25 @@ class RunningNode implements ServiceNode {
       },
       standalone
     )
-    const services = createServices(this.#options, {
+    const services = createServices(this.#forClients, {
       access,
       archive,
       subscriptions: this.#subscriptions,
       serves: this.#relay.serves.bind(this.#relay),
-      publish: publisher.publish.bind(publisher)
+      publish: (pubsubTopic, message, ...rest) => {
+        this.#storageWatch.checkTimestamp(message)
+        return publisher.publish(pubsubTopic, message, ...rest)
+      }
     })
     for (const service of services) {
       await host.add(service)
     }
     return publisher
+  }
+
+  /** The options for the parts in which a client can cause a line in the log. */
+  get #forClients(): ResolvedOptions {
+    return { ...this.#options, logger: this.#faults }
   }
 
   readonly #nowMs = (): number => Number(this.#options.now() / 1_000_000n)
@@ -343,7 +372,7 @@ class RunningNode implements ServiceNode {
   async #startSync(): Promise<void> {
     try {
       this.#sync = await startSync({
-        options: this.#options,
+        options: this.#forClients,
         access: this.#access,
         archive: this.#archive,
         node: this.#node,
@@ -370,13 +399,18 @@ class RunningNode implements ServiceNode {
     }
   }
 
+  #watch(): void {
+    this.#storageWatch.checkArchive()
+    this.#faults.flush()
+  }
+
   #maintain(host: ServiceHost): void {
     host.prune()
     this.#access.prune()
     this.#subscriptions.prune()
     this.#archiveMaintenance ??= this.#maintainArchive()
       .catch((error: unknown) => {
-        this.#options.logger.error({ reason: errorMessage(error) }, 'the archive does not work')
+        this.#faults.error({ reason: errorMessage(error) }, 'cannot maintain the archive')
       })
       .finally(() => {
         this.#archiveMaintenance = undefined
@@ -385,10 +419,6 @@ class RunningNode implements ServiceNode {
 
   async #maintainArchive(): Promise<void> {
     await this.#archive.prune()
-    if (this.#archive.lastError !== undefined) {
-      // Only a successful write clears the error, and load balancers send no pushes to a node that is not ready.
-      await this.#archive.insertAll([], PROBE)
-    }
     if (this.#sync === undefined) {
       await this.#startSync()
     }
@@ -399,6 +429,12 @@ class RunningNode implements ServiceNode {
     const meshPeers = this.#relay.meshPeerCounts()
     const isolated = this.pubsubTopics.filter((pubsubTopic) => meshPeers[pubsubTopic] === 0)
     const expectsPeers = !this.#options.standalone || this.#options.peers.length > 0
+    const warning = [
+      expectsPeers && isolated.length > 0 && `the relay mesh is empty for ${isolated.join(', ')}`,
+      this.#storageWatch.warning
+    ]
+      .filter(Boolean)
+      .join('; ')
     return {
       status: reason === undefined ? 'ready' : 'not-ready',
       peerId: this.peerId,
@@ -407,14 +443,15 @@ class RunningNode implements ServiceNode {
       messages: this.#archive.count,
       relayPeers: this.#relay.peerCounts(),
       meshPeers,
-      ...(expectsPeers &&
-        isolated.length > 0 && { warning: `the relay mesh is empty for ${isolated.join(', ')}` }),
+      ...(warning !== '' && { warning }),
       ...(reason === undefined ? undefined : { reason })
     }
   }
 
   async #close(): Promise<void> {
     clearInterval(this.#maintenanceTimer)
+    clearInterval(this.#watchTimer)
+    this.#faults.close()
     await this.#dialer.close()
     await this.#resume.close()
     await this.#admin?.close()

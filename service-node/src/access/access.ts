@@ -29,8 +29,13 @@ export interface AccessInit {
 /** Topics of one request that `authorize` is asked about at a time. */
 const TOPICS_AT_ONCE = 10
 
-/** Each kind of problem is logged at most once in this time. */
-const LOG_INTERVAL_MS = 60_000
+/** Refusals that can mean a wrong setting. The others are what the operator has asked for. */
+const WARNINGS: Partial<Record<RefusalReason, string>> = {
+  application: 'refused a topic of another application. If it is yours, add it with --application',
+  budget:
+    'an address has used up its budget. If these are your users, raise --budget-messages and --budget-bytes',
+  busy: 'refused a request, because too many are being checked. Make authorize answer sooner'
+}
 
 /** Decides who may do what, by `applications`, `requireContentTopics`, `authorize` and `budget`. */
 export class Access {
@@ -42,7 +47,6 @@ export class Access {
   /** A message counts against the first budget of its kind that has room. */
   readonly #budgets: Readonly<Record<'stored' | 'ephemeral', readonly Budgets[]>> | undefined
   readonly #searches: Searches = { running: 0, isClosed: false }
-  readonly #loggedAtMs = new Map<string, number>()
 
   constructor(init: AccessInit) {
     const { applications, requireContentTopics, authorize, budget, peers, logger } = init.options
@@ -59,9 +63,7 @@ export class Access {
       new Authorizer(
         authorize,
         (reason) => {
-          if (this.#mayLog('authorize')) {
-            logger.error({ reason }, 'authorize failed, so the request was refused')
-          }
+          logger.error({ reason }, 'authorize failed, so the request was refused')
         },
         init.nowMs
       )
@@ -88,10 +90,8 @@ export class Access {
       return true
     }
     this.#init.onRefused(protocol)
-    if (this.#mayLog(protocol)) {
-      const text = `refused ${protocol} to a peer, because this node is restricted. If it is your node, add it with --peer`
-      this.#init.options.logger.info({ peerId: peer.toString() }, text)
-    }
+    const text = `refused ${protocol} to a peer, because this node is restricted. If it is your node, add it with --peer`
+    this.#init.options.logger.info({ peerId: peer.toString() }, text)
     return false
   }
 
@@ -106,8 +106,9 @@ export class Access {
     if (isTrusted && action !== 'push') {
       return
     }
-    if (!contentTopics.every((topic) => topic === undefined || this.#serves(topic))) {
-      throw this.refuse('application')
+    const foreign = contentTopics.find((topic) => topic !== undefined && !this.#serves(topic))
+    if (foreign !== undefined) {
+      throw this.refuse('application', { client: caller.address, contentTopic: foreign })
     }
     if (!isTrusted && (await this.#findDenied(caller, action, contentTopics, 1)).length > 0) {
       throw this.refuse('authorize')
@@ -171,12 +172,16 @@ export class Access {
           return refund
         }
       }
-      throw this.refuse('budget')
+      throw this.refuse('budget', { client: network, isEphemeral })
     }
   }
 
-  /** Counts a refusal, and returns it. */
-  refuse(reason: RefusalReason): Refusal {
+  /** Counts a refusal, and returns it. `details` are for the log. */
+  refuse(reason: RefusalReason, details: object = {}): Refusal {
+    const warning = WARNINGS[reason]
+    if (warning !== undefined) {
+      this.#init.options.logger.warn(details, warning)
+    }
     this.#init.onRefused(reason)
     return new Refusal(reason)
   }
@@ -228,15 +233,6 @@ export class Access {
       denied.push(...topics.filter((_, index) => verdicts[index] === 'authorize'))
     }
     return denied
-  }
-
-  #mayLog(kind: string): boolean {
-    const nowMs = this.#init.nowMs()
-    const isDue = Math.abs(nowMs - (this.#loggedAtMs.get(kind) ?? -Infinity)) >= LOG_INTERVAL_MS
-    if (isDue) {
-      this.#loggedAtMs.set(kind, nowMs)
-    }
-    return isDue
   }
 }
 

@@ -14,7 +14,7 @@ export interface Health {
   readonly relayPeers: Readonly<Record<string, number>>
   /** The relay peers that forward every message to this node. */
   readonly meshPeers: Readonly<Record<string, number>>
-  /** Present if messages may not travel between this node and the network. */
+  /** Present if messages may not travel between this node and the network, or if the node's clock seems wrong. */
   readonly warning?: string
   /** Why the node is not ready. */
   readonly reason?: string

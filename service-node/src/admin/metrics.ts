@@ -1,10 +1,23 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { Counter, Gauge, Histogram, Registry } from 'prom-client'
+
+/** A scrape waits this long for the size of the database. Then it reports the last one. */
+const MEASURE_TIMEOUT_MS = 250
+
+/** The names of prom-client's default metrics. Those also start monitors, which cannot be stopped. */
+const MEMORY = [
+  ['process_resident_memory_bytes', 'Resident memory of the process', 'rss'],
+  ['nodejs_heap_size_total_bytes', 'Size of the JavaScript heap', 'heapTotal'],
+  ['nodejs_heap_size_used_bytes', 'Used part of the JavaScript heap', 'heapUsed'],
+  ['nodejs_external_memory_bytes', 'Memory of buffers outside the JavaScript heap', 'external']
+] as const
 
 /** Current values for the gauges. */
 export interface MetricsSources {
   connectionCount(): number
   closedConnections(): Iterable<[limit: string, count: number]>
   messageCount(): number
+  archiveBytes(): Promise<number>
   filterSubscriberCount(): number
   filterCriteriaCount(): number
   relayPeerCounts(): Record<string, number>
@@ -114,6 +127,32 @@ export class Metrics {
         this.set(sources.messageCount())
       }
     })
+    let measuring: Promise<void> | undefined
+    new Gauge({
+      name: 'waku_archive_bytes',
+      help: 'Size of the archive on disk',
+      registers,
+      async collect() {
+        measuring ??= sources
+          .archiveBytes()
+          .then((bytes) => this.set(bytes))
+          .catch(() => {}) // The last size stays, and /health has the reason.
+          .finally(() => {
+            measuring = undefined
+          })
+        await Promise.race([measuring, delay(MEASURE_TIMEOUT_MS, undefined, { ref: false })])
+      }
+    })
+    for (const [name, help, field] of MEMORY) {
+      new Gauge({
+        name,
+        help,
+        registers,
+        collect() {
+          this.set(process.memoryUsage()[field])
+        }
+      })
+    }
     new Gauge({
       name: 'waku_filter_subscribers',
       help: 'Clients with a filter subscription',

@@ -59,7 +59,7 @@ export interface FilterSubscriptionsInit {
   /** With `replacesAbsent`, a network that has this many subscribers replaces its own. */
   readonly maxPerNetwork?: number
   onPushed(): void
-  onDropped(reason: DropReason): void
+  onDropped(reason: DropReason, peer: PeerId): void
 }
 
 interface Subscriber {
@@ -289,6 +289,7 @@ export class FilterSubscriptions {
       })
     const queue: PushQueue = new PushQueue({
       ...this.#init,
+      onDropped: (reason) => this.#init.onDropped(reason, peer),
       maxBytes: limits.maxBufferBytes,
       connection: () => connectionTo(peer),
       isHeld: () => permissions?.isChecking === true

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { BlockList, isIP, type Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
 import { InvalidArgumentError } from 'waku-light/errors'
+import type { Logger } from '../logger.ts'
 import { DEFAULT_OPTIONS } from '../options.ts'
 import { BufferBudget } from './buffer-budget.ts'
 import { ConnectionBuffers } from './connection-buffers.ts'
@@ -23,7 +24,23 @@ export type ConnectionLimit =
   /** The client is a web page that is not in `origins`. */
   | 'origin'
 
+/** The other limits end connections that are dead. */
+const WARNINGS: Partial<Record<ConnectionLimit, string>> = {
+  total: 'refused a connection, because the node is full. Raise --max-connections',
+  address:
+    'refused a connection, because its address has too many. If that is your proxy, set --trusted-proxy. If these are your users, raise --max-connections-per-address',
+  memory:
+    'closed a connection, because the buffers are full. If these are your users, raise maxIncomingBytes',
+  origin: 'refused a web page. If it is yours, add it with --origin'
+}
+
+const UNTRUSTED_PROXY =
+  'a client came through a proxy that is not trusted, so it shares the limits of that proxy. If the proxy is yours, add its address with --trusted-proxy'
+const SILENT_PROXY =
+  'a websocket from a trusted proxy named no client, so it shares the limits of that proxy. Unless it is a local program, make the proxy set X-Forwarded-For'
+
 export interface ConnectionLimitsInit {
+  readonly logger: Logger
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
   readonly handshakeTimeoutMs: number
@@ -83,8 +100,12 @@ export class ConnectionLimits {
     }
   }
 
-  /** Counts a connection that was refused or closed. */
-  recordHit(limit: ConnectionLimit): void {
+  /** Counts a connection that was refused or closed. `details` are for the log. */
+  recordHit(limit: ConnectionLimit, details: object = {}): void {
+    const warning = WARNINGS[limit]
+    if (warning !== undefined) {
+      this.#init.logger.warn(details, warning)
+    }
     this.counts.set(limit, (this.counts.get(limit) ?? 0) + 1)
   }
 
@@ -110,14 +131,20 @@ export class ConnectionLimits {
   acceptRequest({ socket, headers }: IncomingMessage): string | undefined {
     const { remoteAddress = '' } = socket
     if (!this.#isProxy(remoteAddress)) {
+      if ((headers['x-forwarded-for'] ?? headers['x-real-ip'] ?? headers.forwarded) !== undefined) {
+        this.#init.logger.warn({ proxy: remoteAddress }, UNTRUSTED_PROXY)
+      }
       return remoteAddress
     }
     // Each proxy adds the address that connected to it. Entries that the client sent itself come first, and cannot be trusted.
-    const forwarded = String(headers['x-forwarded-for'] ?? '').split(',')
-    const client = forwarded
+    const forwarded = String(headers['x-forwarded-for'] ?? '')
+      .split(',')
       .map(withoutPort)
       .filter((address) => address !== '')
-      .findLast((address) => !this.#isProxy(address))
+    const client = forwarded.findLast((address) => !this.#isProxy(address))
+    if (isIP(forwarded.at(-1) ?? '') === 0) {
+      this.#init.logger.warn({ proxy: remoteAddress }, SILENT_PROXY)
+    }
     const address = client !== undefined && isIP(client) > 0 ? client : remoteAddress
     return this.#countAddress(socket, address) ? address : undefined
   }
@@ -130,18 +157,19 @@ export class ConnectionLimits {
     if (origins === undefined || origin === undefined || origins.includes(String(origin))) {
       return true
     }
-    this.recordHit('origin')
+    this.recordHit('origin', { origin: String(origin) })
     return false
   }
 
   /** Counts the buffers of an incoming connection until its socket closes. */
   countBuffers(connection: MultiaddrConnection, socket: Socket): ConnectionBuffers {
+    const network = toNetwork(socket.remoteAddress ?? '')
     return new ConnectionBuffers(connection, {
       socket,
-      network: toNetwork(socket.remoteAddress ?? ''),
+      network,
       budget: this.#budget,
       pageTurns: this.#pageTurns,
-      onEvicted: () => this.recordHit('memory')
+      onEvicted: () => this.recordHit('memory', { client: network })
     })
   }
 
@@ -153,7 +181,7 @@ export class ConnectionLimits {
     const key = toNetwork(address)
     const count = this.#byAddress.get(key) ?? 0
     if (count >= this.#init.maxConnectionsPerAddress) {
-      this.recordHit('address')
+      this.recordHit('address', { client: key })
       return false
     }
     this.#byAddress.set(key, count + 1)

@@ -9,8 +9,10 @@ import type { Caller } from '../access/caller.ts'
 import { Refusal } from '../access/refusal.ts'
 import type { FilterLimits, FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { RateLimits } from '../limits/rate-limiter.ts'
+import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
 import type { Service } from './service.ts'
+import { TOO_MANY_CRITERIA, TOO_MANY_SUBSCRIBERS, TOO_MANY_TOPICS } from './warnings.ts'
 
 export interface FilterConfig {
   readonly access: Pick<Access, 'check'>
@@ -57,7 +59,7 @@ export function filter(config: FilterConfig): Service {
         )
         return undefined
       }
-      const status = await answer(request, caller, config)
+      const status = await answer(request, caller, config, log)
       return {
         frame: encodeFilterSubscribeResponse({ requestId: request.requestId, ...status }),
         status: String(status.statusCode)
@@ -69,7 +71,8 @@ export function filter(config: FilterConfig): Service {
 async function answer(
   request: FilterSubscribeRequest,
   caller: Caller,
-  config: FilterConfig
+  config: FilterConfig,
+  log: Logger
 ): Promise<Status> {
   const { peer } = caller
   const { subscriptions, limits } = config
@@ -84,6 +87,7 @@ async function answer(
     return badRequest('pubsubTopic and contentTopics must be specified')
   }
   if (contentTopics.length > limits.maxContentTopics) {
+    log.warn({ client: caller.address }, TOO_MANY_TOPICS)
     return badRequest(`exceeds maximum content topics: ${limits.maxContentTopics}`)
   }
   if (type === 'unsubscribe') {
@@ -104,8 +108,10 @@ async function answer(
     case 'subscribed':
       return OK
     case 'too-many-criteria':
+      log.warn({ client: caller.address }, TOO_MANY_CRITERIA)
       return unavailable('peer has reached maximum number of filter criteria')
     case 'too-many-subscribers':
+      log.warn({}, TOO_MANY_SUBSCRIBERS)
       return unavailable(
         `node has reached maximum number of subscriptions: ${limits.maxSubscribers}`
       )

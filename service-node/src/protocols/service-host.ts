@@ -9,13 +9,13 @@ import type { ResolvedOptions } from '../options.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
 import { serveExchange } from './exchange.ts'
 import type { Service } from './service.ts'
+import { findWarning, TOO_MANY_UNREAD } from './warnings.ts'
 
 export interface ServiceHostInit {
   readonly node: Pick<RelayNode, 'handle'>
   readonly metrics: Metrics
   readonly options: Pick<ResolvedOptions, 'logger' | 'timeLimits' | 'maxStreams' | 'maxUnreadBytes'>
   readonly nowMs: () => number
-  isClosing(): boolean
 }
 
 /** Serves request-response protocols and applies their limits. */
@@ -24,24 +24,12 @@ export class ServiceHost {
   /** Sizes of the responses that clients have not read yet, oldest first. */
   readonly #unread = new Map<Stream, number>()
   #unreadBytes = 0
-  /** Silent while the node closes, because requests that lose the archive then are no fault. */
   readonly #log: Logger
   readonly #limiters: RateLimiter[] = []
 
   constructor(init: ServiceHostInit) {
-    const { logger } = init.options
-    const forward = (level: keyof Logger) => (data: object, message: string) => {
-      if (!init.isClosing()) {
-        logger[level](data, message)
-      }
-    }
     this.#init = init
-    this.#log = {
-      debug: forward('debug'),
-      info: forward('info'),
-      warn: forward('warn'),
-      error: forward('error')
-    }
+    this.#log = init.options.logger
   }
 
   /** Starts to serve a protocol. */
@@ -90,6 +78,10 @@ export class ServiceHost {
     }
     if (status !== undefined) {
       metrics.requests.inc({ protocol, status })
+      const warning = findWarning(protocol, status)
+      if (warning !== undefined) {
+        this.#log.warn({ protocol, client: caller.address }, warning)
+      }
     }
   }
 
@@ -171,6 +163,7 @@ export class ServiceHost {
       }
       this.#removeUnread(oldest)
       oldest.abort(new Error('too many unread responses'))
+      this.#log.warn({}, TOO_MANY_UNREAD)
     }
   }
 

@@ -1,6 +1,10 @@
 import type { Access } from '../access/access.ts'
+import { Refusal } from '../access/refusal.ts'
 import type { Archive } from '../archive/archive.ts'
+import { describeForClient } from '../archive/database-errors.ts'
+import { errorMessage } from '../errors.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
+import type { Logger } from '../logger.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { filter } from './filter.ts'
 import type { LightPushConfig } from './light-push.ts'
@@ -12,6 +16,7 @@ import { storeBeta2 } from './store-beta2.ts'
 import { storeBeta4 } from './store-beta4.ts'
 import type { StoreConfig } from './store-config.ts'
 import { storeQuery3 } from './store-query-3.ts'
+import { NOT_RELAYED, OTHER_SHARD } from './warnings.ts'
 
 export interface ServicesInit extends Pick<LightPushConfig, 'serves' | 'publish'> {
   readonly access: Access
@@ -21,8 +26,16 @@ export interface ServicesInit extends Pick<LightPushConfig, 'serves' | 'publish'
 
 /** Creates the services for all request-response protocols of the node. */
 export function createServices(options: ResolvedOptions, init: ServicesInit): readonly Service[] {
-  const { clusterId, shards, rateLimits } = options
-  const { access, archive, subscriptions, serves, publish } = init
+  const { clusterId, shards, rateLimits, logger } = options
+  const { access, archive, subscriptions } = init
+  const publish = reportFailures(init.publish, logger)
+  const serves = (pubsubTopic: string): boolean => {
+    const isServed = init.serves(pubsubTopic)
+    if (!isServed) {
+      logger.warn({ pubsubTopic }, OTHER_SHARD)
+    }
+    return isServed
+  }
   const pushConfig: LightPushConfig = {
     ...options,
     rateLimits: rateLimits.lightPush,
@@ -44,4 +57,26 @@ export function createServices(options: ResolvedOptions, init: ServicesInit): re
     storeBeta2(storeConfig),
     filter({ limits: options.filter, rateLimits: rateLimits.filter, subscriptions, serves, access })
   ]
+}
+
+/** Logs why a push has failed, and replaces the error with one that a client may read. */
+function reportFailures(
+  publish: LightPushConfig['publish'],
+  logger: Logger
+): LightPushConfig['publish'] {
+  return async (pubsubTopic, ...rest) => {
+    try {
+      const outcome = await publish(pubsubTopic, ...rest)
+      if (outcome.status === 'not-relayed') {
+        logger.warn({ pubsubTopic }, NOT_RELAYED)
+      }
+      return outcome
+    } catch (cause) {
+      if (cause instanceof Refusal) {
+        throw cause
+      }
+      logger.error({ reason: errorMessage(cause) }, 'refused a message, because of a failure')
+      throw new Error(describeForClient(cause), { cause })
+    }
+  }
 }

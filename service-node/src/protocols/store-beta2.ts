@@ -11,6 +11,7 @@ import { Refusal } from '../access/refusal.ts'
 import type { Pages } from '../archive/archive.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import type { PageRow } from '../archive/page-reader.ts'
+import { errorMessage } from '../errors.ts'
 import { readCursorDigest, toCursorDigest } from './legacy-cursor.ts'
 import type { Service } from './service.ts'
 import {
@@ -51,7 +52,7 @@ export function storeBeta2(config: StoreConfig): Service {
         if (error instanceof Refusal) {
           return { frame: undefined, status: String(error.statusCode) }
         }
-        log.error({ err: error }, 'store query failed')
+        log.error({ reason: errorMessage(error) }, 'store query failed')
         return { frame: undefined, status: 'failed' }
       }
     }

@@ -13,6 +13,7 @@ import { Refusal } from '../access/refusal.ts'
 import type { Pages } from '../archive/archive.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import type { Page } from '../archive/page-reader.ts'
+import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { readCursorDigest, toCursorDigest } from './legacy-cursor.ts'
 import type { Answer, Service } from './service.ts'
@@ -89,7 +90,7 @@ async function readPage(
     if (error instanceof Refusal) {
       return refuse(requestId, error.statusCode)
     }
-    log.error({ err: error }, 'store query failed')
+    log.error({ reason: errorMessage(error) }, 'store query failed')
     return refuse(requestId, SERVICE_UNAVAILABLE)
   }
 }

@@ -9,6 +9,7 @@ import {
 } from 'waku-light/wire'
 import type { Caller } from '../access/caller.ts'
 import { Refusal } from '../access/refusal.ts'
+import { describeForClient } from '../archive/database-errors.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import type { PageRow } from '../archive/page-reader.ts'
 import { errorMessage } from '../errors.ts'
@@ -62,8 +63,8 @@ async function answer(
     if (error instanceof Refusal) {
       return refuse(requestId, error.statusCode, error.message)
     }
-    log.error({ err: error }, 'store query failed')
-    return refuse(requestId, 500, `archive error: ${errorMessage(error)}`)
+    log.error({ reason: errorMessage(error) }, 'store query failed')
+    return refuse(requestId, 500, `archive error: ${describeForClient(error)}`)
   }
 }
 
