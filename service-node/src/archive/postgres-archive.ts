@@ -159,7 +159,9 @@ export class PostgresArchive extends BatchingArchive implements Archive {
 
   async #prepare(): Promise<void> {
     await this.#database.transact(async (client) => {
-      await prepareSchema(client)
+      if (await prepareSchema(client)) {
+        this.#isPrepared = false // A table that was dropped has lost its triggers.
+      }
       if (!this.#isPrepared && (await client.query('SELECT 1 FROM messages LIMIT 1')).rowCount) {
         assertKeepsMessages(this.#init.retention)
       }

@@ -31,9 +31,10 @@ const SCHEMA = `
  *
  * Runs no DDL if the tables exist: even `CREATE INDEX IF NOT EXISTS` waits for a VACUUM, and all writes queue behind it.
  *
+ * @returns whether it has created a table
  * @throws if the tables have another version
  */
-export async function prepareSchema(transaction: Queryable): Promise<void> {
+export async function prepareSchema(transaction: Queryable): Promise<boolean> {
   const { tables, version } = await inspectSchema(transaction)
   if (tables.length < 2) {
     await transaction.query(SCHEMA)
@@ -41,6 +42,7 @@ export async function prepareSchema(transaction: Queryable): Promise<void> {
   if (version === undefined) {
     await setMarks(transaction, new Map([[VERSION_KEY, Buffer.from(String(SCHEMA_VERSION))]]))
   }
+  return tables.length < 2
 }
 
 /**
