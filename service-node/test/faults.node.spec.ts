@@ -1,8 +1,10 @@
 import { spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { mock } from 'node:test'
 import { expect } from 'chai'
 import { Client as Database } from 'pg'
+import { FILTER_PUSH_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
 import type { ServiceNodeOptions } from 'waku-light-service-node'
 import {
   createDatabase,
@@ -13,6 +15,7 @@ import {
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import type { Health } from '../src/admin/admin-server.ts'
 import { FaultLog } from '../src/admin/fault-log.ts'
+import { StorageWatch } from '../src/admin/storage-watch.ts'
 import { toArchivedMessage } from '../src/archive/archived-message.ts'
 import { openArchive } from '../src/archive/open-archive.ts'
 import { SILENT_LOGGER } from '../src/logger.ts'
@@ -20,7 +23,7 @@ import { CLI } from './helpers/cli.ts'
 import { push2 } from './helpers/every-protocol.ts'
 import { askFilter } from './helpers/filter.ts'
 import { recordLog } from './helpers/log.ts'
-import { encodeMessage, makeMessage, NOW, TOPIC } from './helpers/messages.ts'
+import { CONTENT_TOPIC, encodeMessage, makeMessage, NOW, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
@@ -52,6 +55,8 @@ describe('a fault that the operator must act on', () => {
         requestUpgrade(resources, `http://127.0.0.1:${ws?.split('/')[4]}`, { headers }).catch(
           () => undefined
         ),
+      /** Sends a request, and leaves its stream open. */
+      hold: async () => (await client.open(tcp, LIGHT_PUSH_3_PROTOCOL)).send(Uint8Array.of(1, 0)),
       subscribe: (...contentTopics: string[]) => askFilter(client, tcp, { contentTopics }),
       health: async () => (await (await fetch(`${node.adminUrl}/health`)).json()) as Health
     }
@@ -60,7 +65,7 @@ describe('a fault that the operator must act on', () => {
   type Act = (rig: Awaited<ReturnType<typeof start>>) => Promise<unknown>
   const forwarded = { 'x-forwarded-for': '203.0.113.7' }
   const CASES: readonly (readonly [string, ServiceNodeOptions, Act])[] = [
-    ['--max-connections:', { maxConnections: 1 }, (rig) => rig.upgrade()],
+    ['Raise --max-connections', { maxConnections: 1 }, (rig) => rig.upgrade()],
     ['--max-connections-per-address', { maxConnectionsPerAddress: 1 }, (rig) => rig.upgrade()],
     ['--origin', { origins: ['https://a.example'] }, (rig) => rig.upgrade({ origin: 'null' })],
     ['add its address with --trusted-proxy', {}, (rig) => rig.upgrade(forwarded)],
@@ -83,7 +88,25 @@ describe('a fault that the operator must act on', () => {
     ['--budget-messages', { budget: { messages: 1 } }, (rig) => rig.send()],
     ['--application', { applications: ['other'] }, (rig) => rig.send()],
     ['--max-message-bytes', { maxMessageBytes: 90_000 }, (rig) => rig.send(LARGE)],
-    ['--max-message-bytes:', { maxMessageBytes: 1000 }, (rig) => rig.send(LARGE)],
+    ['raise --max-message-bytes', { maxMessageBytes: 1000 }, (rig) => rig.send(LARGE)],
+    ['maxIncomingBytes', { maxIncomingBytes: 50_000 }, (rig) => rig.send(LARGE).catch(() => {})],
+    [
+      'maxStreams',
+      { maxStreams: 8 },
+      (rig) => Promise.allSettled(Array.from({ length: 4 }, () => rig.hold()))
+    ],
+    ['maxUnreadBytes', { maxUnreadBytes: 1 }, (rig) => rig.hold()],
+    [
+      'filter.maxBufferBytes',
+      { filter: { maxBufferBytes: 1000 } },
+      async ({ client, subscribe, send }) => {
+        await client.libp2p.handle(FILTER_PUSH_PROTOCOL, (stream) => stream.pause(), {
+          force: true
+        })
+        await subscribe(CONTENT_TOPIC)
+        await Promise.all([1, 2, 3].map(() => send({ payload: randomBytes(100_000) })))
+      }
+    ],
     ['--shard', {}, (rig) => rig.send({}, '/waku/2/rs/42/5')],
     ['--standalone', { standalone: false }, (rig) => rig.send()],
     ["server's clock", {}, (rig) => rig.send({ timestamp: NOW + 60_000_000_000n })]
@@ -164,6 +187,26 @@ describe('a fault that the operator must act on', () => {
     expect((await query(await resources.client(), node.multiaddrs[0])).hashes).to.have.length(1)
   })
 
+  it('is logged at once if the archive fails for another cause', () => {
+    const { logger, lines } = recordLog()
+    const archive: { lastError: Error | undefined } = { lastError: undefined }
+    const watch = new StorageWatch(archive, new FaultLog(logger, () => 0), () => NOW)
+    for (const code of ['full', 'full', 'down', 'full']) {
+      archive.lastError = new Error(code, { cause: { code } })
+      watch.checkArchive()
+    }
+    expect(lines.map((line) => line.split(': ')[1])).to.deep.equal(['full', 'down'])
+  })
+
+  it('is in /health without a push if SQLite is read-only', async () => {
+    const file = join(resources.directory(), 'a.db')
+    const { node, send } = await start({ database: file })
+    await send()
+    await node.close()
+    const { health } = await start({ database: `file:${file}?mode=ro` })
+    expect((await health()).reason).to.match(/readonly.*Let the node write/)
+  })
+
   it('is named when a node cannot start on a full disk [slow]', function () {
     if (spawnSync('unshare', ['-rm', 'true']).status !== 0) {
       this.skip()
@@ -230,6 +273,23 @@ describe('a fault that the operator must act on', () => {
         expect((await admin.query('SELECT 1 FROM messages')).rowCount).to.equal(0)
       })
     }
+
+    it('ends by itself after the table was dropped, and the limit on bytes counts again', async () => {
+      const database = await createDatabase(postgres)
+      const { node, send, health, faults } = await start({ database, retention: { maxBytes: 1e6 } })
+      const admin = new Database(database)
+      await admin.connect()
+      resources.add(() => admin.end())
+      await admin.query('DROP TABLE messages')
+      expect(await send()).to.include({ statusCode: 500 })
+      expect(faults().join()).to.include('does not exist')
+      await waitFor('the recovery', async () => (await health()).status === 'ready')
+      for (let count = 0; count < 10; count++) {
+        await send({ payload: randomBytes(100_000) })
+      }
+      await node.close()
+      expect((await admin.query('SELECT 1 FROM messages')).rowCount).to.be.within(1, 7)
+    })
 
     it('is told to the operator, but not to clients, and leaves the metrics working', async () => {
       const database = await createDatabase(postgres)

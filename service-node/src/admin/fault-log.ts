@@ -6,6 +6,7 @@ const MAX_TEXT_LENGTH = 500
 /** The lines with one message. */
 interface Repeats {
   readonly level: keyof Logger
+  readonly message: string
   data: object
   /** The lines that have not been written. */
   count: number
@@ -49,10 +50,11 @@ export class FaultLog implements Logger {
    * Writes a line about the present state, unless the same message is less than a minute old. It is never written later, when it may
    * be wrong.
    *
+   * @param kind - one of a few codes. Each has its own minute
    * @returns whether it was written
    */
-  state(level: keyof Logger, data: object, message: string): boolean {
-    const repeats = this.#add(level, data, message)
+  state(level: keyof Logger, data: object, message: string, kind = ''): boolean {
+    const repeats = this.#add(level, data, message, kind)
     const isWritten = repeats.count === 0
     repeats.count = 0
     return isWritten
@@ -60,35 +62,36 @@ export class FaultLog implements Logger {
 
   /** Writes the repeats that have waited for a minute. */
   flush(): void {
-    for (const [message, repeats] of this.#byMessage) {
-      this.#writeAfter(INTERVAL_MS, message, repeats)
+    for (const repeats of this.#byMessage.values()) {
+      this.#writeAfter(INTERVAL_MS, repeats)
     }
   }
 
   /** Writes all repeats, and nothing afterwards: requests that fail because the node closes are no fault. */
   close(): void {
-    for (const [message, repeats] of this.#byMessage) {
-      this.#writeAfter(0, message, repeats)
+    for (const repeats of this.#byMessage.values()) {
+      this.#writeAfter(0, repeats)
     }
     this.#isClosed = true
   }
 
-  #add(level: keyof Logger, data: object, message: string): Repeats {
-    const repeats = this.#byMessage.get(message) ?? {
+  #add(level: keyof Logger, data: object, message: string, kind = ''): Repeats {
+    const repeats = this.#byMessage.get(message + kind) ?? {
       level,
+      message,
       data,
       count: 0,
       writtenAtMs: -Infinity
     }
-    this.#byMessage.set(message, repeats)
+    this.#byMessage.set(message + kind, repeats)
     repeats.data = data
     repeats.count++
-    this.#writeAfter(INTERVAL_MS, message, repeats)
+    this.#writeAfter(INTERVAL_MS, repeats)
     return repeats
   }
 
-  #writeAfter(intervalMs: number, message: string, repeats: Repeats): void {
-    const { level, data, count, writtenAtMs } = repeats
+  #writeAfter(intervalMs: number, repeats: Repeats): void {
+    const { level, message, data, count, writtenAtMs } = repeats
     const nowMs = this.#nowMs()
     // The clock may have been set back.
     if (count > 0 && Math.abs(nowMs - writtenAtMs) >= intervalMs) {

@@ -1,6 +1,7 @@
 import type { WakuMessage } from 'waku-light/message'
 import type { Archive } from '../archive/archive.ts'
 import { isArchivable, isStorable } from '../archive/archived-message.ts'
+import { toCode } from '../archive/database-errors.ts'
 import type { Clock } from '../clock.ts'
 import type { FaultLog } from './fault-log.ts'
 
@@ -36,7 +37,12 @@ export class StorageWatch {
     const { lastError } = this.#archive
     if (lastError !== undefined) {
       const data = { reason: lastError.message }
-      const isWritten = this.#log.state('error', data, 'the node cannot store messages')
+      const isWritten = this.#log.state(
+        'error',
+        data,
+        'the node cannot store messages',
+        toCode(lastError.cause)
+      )
       this.#isReported ||= isWritten
     } else if (this.#isReported) {
       this.#isReported = !this.#log.state('info', {}, 'the archive works again')

@@ -48,6 +48,12 @@ export function isDiskFull(error: unknown): boolean {
   return code === POSTGRES_DISK_FULL || (errcode & 0xff) === SQLITE_FULL
 }
 
+/** Returns the code of an error of SQLite, PostgreSQL or the system, or '' if it has none. */
+export function toCode(error: unknown): string {
+  const { code, errcode } = (error ?? {}) as DatabaseError
+  return String(errcode ?? code ?? '')
+}
+
 /** Whether waiting helps: PostgreSQL cannot be reached, or is starting, stopping, locked or overloaded. */
 export function isDown(error: unknown): boolean {
   const { code, syscall } = error as DatabaseError

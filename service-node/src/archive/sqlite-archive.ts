@@ -147,12 +147,17 @@ export class SqliteArchive extends BatchingArchive implements Archive {
       this.#probe() // Otherwise only the next push would show it.
     }
     const start = findRetentionStart(this.#init)
-    for (let deleted = MAX_DELETED; deleted === MAX_DELETED; ) {
-      deleted = this.#transact(() => {
-        const { changes } = this.#database.prepare(DELETE_EXPIRED).run(start, MAX_DELETED)
-        this.#count -= Number(changes)
-        return Number(changes)
-      })
+    try {
+      for (let deleted = MAX_DELETED; deleted === MAX_DELETED; ) {
+        deleted = this.#transact(() => {
+          const { changes } = this.#database.prepare(DELETE_EXPIRED).run(start, MAX_DELETED)
+          this.#count -= Number(changes)
+          return Number(changes)
+        })
+      }
+    } catch (cause) {
+      this.#onFailure(cause)
+      throw cause
     }
   }
 
