@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { expect } from 'chai'
@@ -44,6 +44,12 @@ describe('the deployment of the guide', () => {
     expect(6 * budgets * messages).to.be.below(maxCount)
     expect(6 * budgets * (bytes + messages * ROW_BYTES)).to.be.below(maxBytes)
     expect(bytes).to.be.above(2.1 * MAX_FILE_BYTES)
+  })
+
+  it('is restarted without end, but with a pause', () => {
+    const guide = readFileSync(new URL('../../docs/operating.md', import.meta.url), 'utf8')
+    expect(guide).to.match(/^\[Unit]\n(.+\n)*StartLimitIntervalSec=0$/m)
+    expect(guide).to.match(/^Restart=always\nRestartSec=[1-9]$/m)
   })
 
   it('keeps its history, its users and its memory while another address floods it [slow]', async function () {

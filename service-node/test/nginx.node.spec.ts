@@ -1,5 +1,6 @@
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { getCACertificates, setDefaultCACertificates } from 'node:tls'
+import { connect, getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
@@ -32,6 +33,11 @@ describe('the nginx sample of the guide', () => {
     const upgrade = (localAddress: string, headers = {}) =>
       requestUpgrade(resources, `https://127.0.0.1:${port}/waku`, { localAddress, headers })
 
+    const secure = connect({ host: '127.0.0.1', port })
+    resources.add(() => secure.destroy())
+    await once(secure, 'secureConnect')
+    expect(secure.getProtocol()).to.equal('TLSv1.3')
+
     expect(await upgrade('127.0.0.2')).to.equal(101)
     expect(await upgrade('127.0.0.3')).to.equal(101)
     expect(await upgrade('127.0.0.2')).to.equal(429)
@@ -48,7 +54,7 @@ describe('the nginx sample of the guide', () => {
     const [stored] = await new StoreClient(node).last({ contentTopics: [CONTENT_TOPIC] }, 1)
     expect(stored?.payload).to.have.length(140_000)
 
-    // A refused origin frees its connection at once, so only nginx can answer 429. It limits how fast an address gets new subscribers.
+    // A refused origin frees its connection at once, so only nginx can answer 429. It limits how fast an address can cause handshakes.
     const other = { origin: 'https://other.example' }
     let count = 0
     while (count < 1000 && (await upgrade('127.0.0.5', other)) === 403) {
