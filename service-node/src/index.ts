@@ -19,4 +19,5 @@ export {
 } from './options.ts'
 export { RELAY_PROTOCOL } from './relay/relay.ts'
 export type { Resumed } from './resume/node-resume.ts'
+export { runCommand } from './run-command.ts'
 export { createServiceNode, type ServiceNode } from './service-node.ts'

@@ -3,6 +3,7 @@ import { type Logger, pino } from 'pino'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { errorMessage } from '../errors.ts'
 import { hideSecrets } from '../input/text.ts'
+import type { ServiceNodeOptions } from '../options.ts'
 import type { ServiceNode } from '../service-node.ts'
 import { runBackup } from './backup.ts'
 import { parseCommand, type RunCommand, readTls } from './cli-options.ts'
@@ -18,8 +19,9 @@ const WATCH_INTERVAL_MS = 5_000
  * Runs the command line program.
  *
  * @param args - the arguments after the name of the script
+ * @param options - replace those of the flags
  */
-export async function main(args: string[]): Promise<void> {
+export async function main(args: string[], options: ServiceNodeOptions = {}): Promise<void> {
   try {
     if (args[0]?.trim() === 'backup') {
       process.stdout.write(`${await runBackup(args.slice(1))}\n`)
@@ -32,7 +34,7 @@ export async function main(args: string[]): Promise<void> {
     }
     const command = parseCommand(args)
     if (command.kind === 'run') {
-      await serve(command)
+      await serve({ ...command, options: { ...command.options, ...options } })
     } else {
       process.stdout.write(command.kind === 'help' ? HELP : `${readVersion()}\n`)
     }
@@ -51,7 +53,7 @@ async function serve({ options, logLevel, tlsFiles }: RunCommand): Promise<void>
   process.once('SIGINT', () => stopped.resolve())
   process.once('SIGTERM', () => stopped.resolve())
   const { createServiceNode } = await import('../service-node.ts') // slow, and --help does not need it
-  const node = await createServiceNode({ ...options, logger })
+  const node = await createServiceNode({ ...options, logger: options.logger ?? logger })
   process.stdout.write(`${node.multiaddrs.join('\n')}\n`)
   if (tlsFiles !== undefined) {
     watchCertificate(tlsFiles, node, logger)
