@@ -54,8 +54,9 @@ export class Fleet {
 
   /** Call it before the node accepts connections, so that peers find its record. Never rejects. */
   async start(): Promise<void> {
-    this.#timer = setInterval(() => void this.#renew(), HEARTBEAT_MS).unref()
-    await this.#renew()
+    this.#timer = setInterval(() => this.#renew(), HEARTBEAT_MS).unref()
+    this.#renew()
+    await this.#renewing
   }
 
   /** @throws if the database fails */
@@ -80,11 +81,10 @@ export class Fleet {
     }
   }
 
-  #renew(): Promise<void> {
+  #renew(): void {
     this.#renewing ??= this.#write(true).then(() => {
       this.#renewing = undefined
     })
-    return this.#renewing
   }
 
   async #write(isRunning: boolean): Promise<void> {
