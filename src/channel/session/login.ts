@@ -1,4 +1,6 @@
+import { wallNow } from '../../lib/clock.ts'
 import { delay } from '../../lib/deadline.ts'
+import { fromMilliseconds } from '../../lib/time.ts'
 import { isDenial, isDenied, isUnsupported } from '../../lib/verdict.ts'
 import type { Pusher } from '../../light-push/pusher.ts'
 import type { PushResult } from '../../light-push/result.ts'
@@ -162,7 +164,7 @@ function isPushDenied({ status, attempts }: PushResult): boolean {
 
 function mayQuery({ contentTopic, pubsubTopic }: Topic): Trial {
   return async ({ store }, signal) => {
-    const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart: new Date() }
+    const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart: fromMilliseconds(wallNow()) }
     for await (const _ of store.queryHashes(criteria, { signal })) {
       break
     }
