@@ -268,6 +268,12 @@ describe('a fault that the operator must act on', () => {
         await archive.insertAll([], new Map([['a', Uint8Array.of(1)]]))
         await waitFor('another attempt', () => archive.lastError !== first)
         expect(archive.lastError?.message).to.include(cause)
+        const restarted = await openArchive({
+          ...init,
+          database: database.replace('postgres@', 'w@')
+        })
+        expect(restarted.lastError?.message).to.include(cause)
+        await restarted.close()
         await admin.query(cure)
         await waitFor('the recovery', () => archive.lastError === undefined)
         expect((await admin.query('SELECT 1 FROM messages')).rowCount).to.equal(0)

@@ -76,10 +76,19 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   /** Creates the tables if they do not exist. If the database is down, tries again until it is back. */
   async open(): Promise<void> {
     try {
+      const isFirst = !this.#isPrepared
       await this.#prepare()
-      await this.#probe()
-      await this.prune()
-      this.#lastError = undefined
+      // A node that cannot store still starts, and serves its history. `lastError` has the reason.
+      const canStore = await this.#probe().then(
+        () => true,
+        () => false
+      )
+      if (canStore || isFirst) {
+        await this.prune()
+      }
+      if (canStore) {
+        this.#lastError = undefined
+      }
     } catch (cause) {
       if (!isDown(cause)) {
         throw cause
