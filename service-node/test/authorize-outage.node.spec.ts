@@ -80,9 +80,34 @@ describe('a node whose authorize throws', () => {
     const both = { pubsubTopic: node.pubsubTopics[0], contentTopics: [CONTENT_TOPIC, OTHER_TOPIC] }
     expect(await query(client, address, both)).to.include({ statusCode: 403 })
     expect(await askAll(OTHER_TOPIC)).to.deep.equal(TRY_AGAIN)
-    clock.now += 60n * SECOND
-    expect(await askAll()).to.deep.equal(ADMITTED)
-    expect(await askAll(OTHER_TOPIC)).to.deep.equal(REFUSED)
+    for (const expected of [TRY_AGAIN, REFUSED]) {
+      clock.now += 30n * SECOND
+      expect(await askAll()).to.deep.equal(ADMITTED)
+      expect(await askAll(OTHER_TOPIC)).to.deep.equal(expected)
+    }
+  })
+
+  it('takes two failures of one request for two outages if the peer was admitted in between', async () => {
+    const { clock, askAll } = await start()
+    throwsFor = ({ contentTopic }) => contentTopic === OTHER_TOPIC
+    await askAll(OTHER_TOPIC)
+    clock.now += 65n * SECOND
+    await askAll()
+    expect(await askAll(OTHER_TOPIC)).to.deep.equal(TRY_AGAIN)
+  })
+
+  it('hangs up at once on a subscriber if it throws for only one of its rooms', async () => {
+    const { client, address, clock, make } = await start()
+    const reader = await resources.client()
+    await takePushes(reader)
+    throwsFor = () => false
+    await askFilter(reader, address, { contentTopics: [CONTENT_TOPIC, OTHER_TOPIC] })
+    const connection = await reader.dial(address)
+    throwsFor = ({ action, contentTopic }) =>
+      action === 'subscribe' && contentTopic === CONTENT_TOPIC
+    clock.now += 10n * SECOND
+    await push(client, address, make())
+    await waitFor('the end of the connection', () => connection.status !== 'open')
   })
 
   it('holds the messages of a subscriber during a short outage, and hangs up in a long one', async () => {

@@ -44,7 +44,8 @@ export interface ChannelOptions<T> {
    * Creates the light node. Called in the tab that connects for all tabs, and again after a pause if it fails. If that tab has had no
    * connection for ten seconds, the other tabs call it too, and one whose node connects takes over.
    *
-   * After `synced`, it is also called if the service nodes refuse the peer id. The new node replaces the old one only if they admit it.
+   * After `synced`, it is also called if the service nodes refuse the peer id. The new node replaces the old one if they admit it,
+   * or if it has the same peer id. Otherwise both stay open, so you can always use the node that `connect` has returned last.
    *
    * It may return the same node for several storages. The last one to use the node closes it, also when another tab takes over the
    * connection from a frozen one. After that, `connect` has to create a new node.

@@ -56,15 +56,19 @@ export function causeOf(error: unknown): unknown {
   return hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.cause : error
 }
 
-/**
- * True for an answer that a login may change. Light push 2 has only texts. If a server refuses by throwing, our node says for a minute
- * that it cannot check permissions.
- */
-export function isDenial(answer: {
+interface Answer {
   readonly statusCode?: number | undefined
   readonly statusDesc?: string | undefined
-}): boolean {
-  return answer.statusCode === 403 || /^forbidden|check permissions/.test(answer.statusDesc ?? '')
+}
+
+/** True for 403. Light push 2 has only texts. */
+export function isForbidden({ statusCode, statusDesc = '' }: Answer): boolean {
+  return statusCode === 403 || statusDesc.startsWith('forbidden')
+}
+
+/** True for an answer that a login may change. If a server refuses by throwing, our node says for a minute that it cannot check permissions. */
+export function isDenial(answer: Answer): boolean {
+  return isForbidden(answer) || /check permissions/.test(answer.statusDesc ?? '')
 }
 
 /** True if at least one node has given such an answer, whatever has happened at the others. */

@@ -36,6 +36,8 @@ interface Setup {
   isCareless?: boolean
   /** `connect` always returns the same node of its tab. */
   isShared?: boolean
+  /** All nodes have the same peer id. */
+  hasFixedKey?: boolean
 }
 
 /** An app with a login, and its server. */
@@ -43,6 +45,12 @@ class App {
   /** The tabs that know the credentials. */
   loggedIn: (tab: Tab) => boolean = () => true
   connects = 0
+  /** While set, `connect` never settles. */
+  hangs = false
+  /** The node that `connect` has made last. */
+  last: LightNode | undefined
+  /** The peer ids that may enter the secret room. */
+  readonly members = new Set<string>()
   readonly open = new Set<LightNode>()
   readonly sessions = new Set<string>()
   readonly #world: World
@@ -70,8 +78,10 @@ class App {
   async #connect(tab: Tab): Promise<LightNode> {
     const { isShared, isCareless, replaces } = this.#setup
     this.connects++
+    if (this.hangs) await new Promise(() => {})
     const node = this.#shared.get(tab) ?? this.#createNode(tab)
     if (isShared) this.#shared.set(tab, node)
+    this.last = node
     const isLoggedIn = this.loggedIn(tab)
     await new Promise((resolve) => setTimeout(resolve, 100))
     if (isLoggedIn) {
@@ -86,7 +96,7 @@ class App {
 
   #createNode(tab: Tab): LightNode {
     const { network } = this.#world
-    const peerId = `light-${this.#nodes++}`
+    const peerId = `light-${this.#setup.hasFixedKey ? 0 : this.#nodes++}`
     const guarded: Pick<Network, 'nodes' | 'isUp' | 'answer'> = {
       nodes: network.nodes,
       isUp: (node) => network.isUp(node),
@@ -113,7 +123,7 @@ class App {
   #refuse(peerId: string, { protocol, bytes }: FakeRequest): Uint8Array | undefined {
     const { guarded = ACTIONS, throws } = this.#setup
     const judge = (action: string, topics: readonly string[], temporary: number) => {
-      if (topics.includes(SECRET)) return { statusCode: 403 }
+      if (topics.includes(SECRET) && !this.members.has(peerId)) return { statusCode: 403 }
       if (this.sessions.has(peerId) || !guarded.includes(action)) return undefined
       return throws
         ? { statusCode: temporary, statusDesc: 'the node cannot check permissions just now' }
@@ -144,15 +154,16 @@ async function runHistory(world: World, random: Random): Promise<void> {
     throws: random.chance(0.2),
     replaces: random.chance(0.3),
     isCareless: random.chance(0.3),
-    isShared: random.chance(0.3)
+    isShared: random.chance(0.3),
+    hasFixedKey: random.chance(0.15)
   }
   const start = random.pick(['logged out', 'ends', 'ends unnoticed'])
   const isOneDown = random.chance(0.25)
   const app = new App(world, setup)
   const tabs = [world.browser.openTab(), world.browser.openTab()]
   const own = random.pick(tabs)
-  // Only a failed `connect` tells a tab that its own may do better, and only `synced` asks.
-  const isOwnSecret = !setup.isCareless && setup.guarded === ACTIONS && random.chance(0.4)
+  // Only a failed `connect` tells a tab that its own may do better.
+  const isOwnSecret = !setup.isCareless && random.chance(0.4)
   const about = JSON.stringify({ ...setup, start, isOneDown, leads: own === tabs[0], isOwnSecret })
   if (start === 'logged out') app.endSession()
   const rooms = [await app.join(ROOMS[0]!, tabs[0]!), await app.join(ROOMS[1]!, tabs[1]!)]
@@ -192,10 +203,10 @@ async function runHistory(world: World, random: Random): Promise<void> {
     about
   ).to.deep.equal(['stored'])
   expect(statesOf(rooms), about).to.deep.equal(['live', 'live', 'live'])
-  if (!isOwnSecret) {
-    expect(app.connects - connects, about).to.be.at.most(secret.length)
-    expect(app.open.size, about).to.be.at.most(setup.isShared ? 2 : 1)
-  }
+  expect(app.connects - connects, about).to.be.at.most(secret.length)
+  expect(app.open.size, about).to.be.at.most(
+    1 + secret.length + Number(isOwnSecret || setup.isShared)
+  )
   await world.finish(Promise.all([...rooms, ...secret].map((room) => room.close())))
   await world.pass(10 * SECOND)
   expect(setup.isShared ? 0 : app.open.size, about).to.equal(0)
@@ -239,6 +250,56 @@ describe('a login', () => {
     expect(app.connects).to.equal(1)
   })
 
+  test('works for an app that registers the node that connect has made last', async (world) => {
+    const app = new App(world, { isCareless: true })
+    app.endSession()
+    const chat = await app.join(ROOMS[0]!, world.browser.openTab())
+    expect(await world.failure(chat.synced())).to.include({ statusCode: 403 })
+    await world.pass(MINUTE)
+    const { last, connects } = app
+    app.sessions.add(last!.peerId)
+    await world.finish(chat.synced())
+    await world.pass(2 * SECOND)
+    expect([statesOf([chat]), [...app.open], app.connects]).to.deep.equal([
+      ['live'],
+      [last],
+      connects
+    ])
+  })
+
+  test('opens a room that was forbidden at earlier calls, if another room calls synced()', async (world) => {
+    const app = new App(world)
+    const tab = world.browser.openTab()
+    const rooms = [await app.join(ROOMS[0]!, tab), await app.join(SECRET, tab)]
+    await world.finish(rooms[0]!.synced())
+    await world.pass(5 * SECOND)
+    app.members.add(`light-${app.connects}`)
+    await world.finish(rooms[0]!.synced())
+    await world.pass(3 * SECOND)
+    expect(statesOf(rooms)).to.deep.equal(['live', 'live'])
+  })
+
+  test('counts for a refusal that comes long after synced()', async (world) => {
+    const app = new App(world)
+    const chat = await app.join(ROOMS[0]!, world.browser.openTab())
+    await world.finish(chat.synced())
+    await world.pass(10 * MINUTE)
+    app.endSession()
+    app.loggedIn = () => true
+    await world.pass(10 * SECOND)
+    expect([statesOf([chat]), app.connects]).to.deep.equal([['live'], 2])
+  })
+
+  test('does not wait for a connect that has been hanging for ten seconds', async (world) => {
+    const app = new App(world)
+    app.hangs = true
+    const chat = await app.join(ROOMS[0]!, world.browser.openTab())
+    await world.failure(chat.synced({ timeoutMs: 11 * SECOND }))
+    expect(app.connects).to.equal(1)
+    app.hangs = false
+    await world.finish(chat.synced({ timeoutMs: 3 * SECOND }))
+  })
+
   test('takes one call of connect for all rooms that ask at once', async (world) => {
     const app = new App(world)
     const tab = world.browser.openTab()
@@ -263,15 +324,13 @@ describe('a login', () => {
       chat.onChange(() => seen.add(statesOf([chat])[0]!))
       expect(await world.failure(secret.synced())).to.include({ statusCode: 403 })
       await world.finish(secret.send('hello'))
-      for (let call = 0; call < 3; call++) {
-        await world.pass(10 * SECOND)
+      for (let call = 0; call < 10; call++) {
+        await world.pass(2 * SECOND)
         await world.finish(chat.synced())
       }
       expect([...seen]).to.deep.equal(['live'])
-      expect([app.connects, [...app.open].map(({ peerId }) => peerId)]).to.deep.equal([
-        2,
-        ['light-0']
-      ])
+      expect(app.connects).to.be.within(2, 4)
+      expect([...app.open].map(({ peerId }) => peerId)).to.deep.equal(['light-0', app.last?.peerId])
     })
   }
 

@@ -2,9 +2,10 @@ import { createHash } from 'node:crypto'
 
 /** Failures that last longer are no outage: some servers refuse by throwing. */
 const MAX_OUTAGE_MS = 60_000
-/** Clients repeat a request at least once a minute during an outage. A failure after a longer break starts a new one. */
-const OUTAGE_BREAK_MS = 120_000
-/** After a refusal, they ask every five minutes. */
+/** A failure after a longer break starts a new outage. That of one request is shorter, because its peer's other requests may succeed. */
+const PEER_BREAK_MS = 120_000
+const REQUEST_BREAK_MS = 45_000
+/** After a refusal, clients ask every five minutes. */
 const REFUSAL_BREAK_MS = 600_000
 /** The table takes about 10 MB at this size. */
 const MAX_RUNS = 50_000
@@ -13,6 +14,7 @@ const MAX_RUNS = 50_000
 interface Run {
   readonly firstMs: number
   readonly lastMs: number
+  readonly breakMs: number
 }
 
 interface Request {
@@ -41,11 +43,12 @@ export class Outages {
   /** Notes that it has failed. Returns whether that still counts as an outage. */
   add(request: Request): boolean {
     const lastMs = this.#nowMs()
-    const runs = toKeys(request).map((key) => {
+    const runs = toKeys(request).map((key, index) => {
       const earlier = this.#runs.get(key)
       const run = {
         firstMs: earlier && !isOver(earlier, lastMs) ? earlier.firstMs : lastMs,
-        lastMs
+        lastMs,
+        breakMs: index === 0 ? PEER_BREAK_MS : REQUEST_BREAK_MS
       }
       this.#runs.delete(key)
       this.#runs.set(key, run)
@@ -72,7 +75,5 @@ function isOutage({ firstMs, lastMs }: Run): boolean {
 }
 
 function isOver(run: Run, nowMs: number): boolean {
-  return (
-    nowMs < run.lastMs || nowMs - run.lastMs > (isOutage(run) ? OUTAGE_BREAK_MS : REFUSAL_BREAK_MS)
-  )
+  return nowMs < run.lastMs || nowMs - run.lastMs > (isOutage(run) ? run.breakMs : REFUSAL_BREAK_MS)
 }

@@ -68,7 +68,8 @@ export class Permissions {
       } catch (error) {
         const reason = error instanceof Refusal ? error.reason : undefined
         const mayHold = Math.abs(this.#init.nowMs() - startMs) < MAX_HOLD_MS
-        if (reason !== 'busy' && !(reason === 'authorize-down' && mayHold)) {
+        const isOutage = reason === 'authorize-down' && mayHold && !(await this.#admitsOther())
+        if (reason !== 'busy' && !isOutage) {
           throw error
         }
         await delay(RETRY_MS, undefined, { ref: false })
@@ -81,5 +82,17 @@ export class Permissions {
       }
       return
     }
+  }
+
+  /** If another topic is admitted, only this one fails, and must not hold up the messages of the others. */
+  async #admitsOther(): Promise<boolean> {
+    const other = [...this.#admittedAtMs.keys()].find((topic) => !this.#checking.has(topic))
+    return (
+      other !== undefined &&
+      (await this.#init.check(other).then(
+        () => true,
+        () => false
+      ))
+    )
   }
 }

@@ -3,7 +3,7 @@ import { LimitExceededError } from '../../errors.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
-import { type Changing, delay, until, withDeadline } from '../../lib/deadline.ts'
+import { type Changing, delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { judge } from '../../lib/verdict.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import type { ChannelContext } from '../context.ts'
@@ -95,12 +95,9 @@ export class History<T> {
     try {
       return await tabs.call({ name: 'sync', topic }, signal)
     } catch (error) {
-      signal.throwIfAborted()
-      const mayDoBetter = tabs.state.hasConnectFailed && tabs.canTakeOver
-      if (!(mayDoBetter && (await login.tryOwnNode(topic, signal)))) {
+      if (!(await withSignals([signal], async () => await login.takingOver))) {
         throw error
       }
-      await tabs.takeOver(this.#context.ended) // Even if the caller gives up, since the node is kept for that.
       return await again()
     }
   }

@@ -1,4 +1,4 @@
-import { ConnectionError } from '../../errors.ts'
+import { ConnectionError, TimeoutError } from '../../errors.ts'
 import { Pauses } from '../../lib/backoff.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { delay, until, withDeadline } from '../../lib/deadline.ts'
@@ -17,11 +17,13 @@ import type { Topic } from '../topics.ts'
 import { type Clients, createClients } from './clients.ts'
 import { toSkewMs } from './clock.ts'
 import { Following, type FollowingComponents, type FollowingSettings } from './following.ts'
-import { Login } from './login.ts'
+import { Login, type LoginInit } from './login.ts'
 import { type Lease, NodeSource, type NodeSourceInit } from './node-source.ts'
 
 /** How long a call waits for the app's `connect`. */
 const CONNECT_TIMEOUT_MS = 30_000
+/** After this time, `synced` no longer waits for a call of `connect`, but makes another. */
+const STALLED_MS = 10_000
 /** The longest pause between two calls of `connect` in a tab that stands by. */
 const MAX_STANDBY_PAUSE_MS = 20_000
 /** Calls of `synced` that are closer together share one redial, which would otherwise start anew for each channel. */
@@ -33,7 +35,8 @@ export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOption
 
 interface ConnectionComponents
   extends FollowingComponents,
-    Pick<NodeSourceInit, 'isNodeAwaited' | 'ended'> {
+    Pick<NodeSourceInit, 'isNodeAwaited' | 'ended'>,
+    Pick<LoginInit, 'tabs'> {
   readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard' | 'retryNow'>
 }
 
@@ -68,6 +71,8 @@ export class Connection implements LeaderWork {
   #next: Lease | undefined
   /** Why there is no node. Its `waking` is aborted if there is a reason for another attempt. */
   #failure: { readonly error: Error; readonly waking: AbortSignal } | undefined
+  /** The running call of `connect`, while there is no node. */
+  #taking: { readonly stop: AbortController; readonly sinceMs: number } | undefined
   #redialedAtMs = -Infinity
 
   constructor(components: ConnectionComponents, settings: ConnectionSettings) {
@@ -86,12 +91,17 @@ export class Connection implements LeaderWork {
       stateOf: (topic) => this.#following.follower?.stateOf(topic),
       sync: (topic, signal) => this.#ask(topic, signal, (one) => one.sync(topic, signal)),
       resend: () => components.outbox().retryNow(),
-      take: () => this.#takeAnother(),
-      adopt: (lease) => {
-        this.#offer(lease)
-        this.#pauses.wake()
+      tabs: components.tabs,
+      connect: () => this.#connectAgain(),
+      spare: () => {
+        const { node } = this.#nodes.spare ?? {}
+        return node?.state.status === 'closed' ? undefined : node
       },
-      discard: (lease) => (this.#clients ? lease.release() : this.#nodes.giveBack(lease))
+      adopt: () => {
+        const { spare } = this.#nodes
+        this.#nodes.spare = undefined
+        this.#offer(spare)
+      }
     })
     components.ended.addEventListener('abort', () => this.#offer(undefined))
   }
@@ -102,7 +112,7 @@ export class Connection implements LeaderWork {
       topics,
       isConnected: this.isConnected,
       error: this.#components.stores.error ?? this.#failure?.error,
-      hasConnectFailed: this.#nodes.hasFailed,
+      connectFailureId: this.#nodes.failureId,
       networkError: this.#node?.state.networkError,
       clockSkewMs: toSkewMs(topics),
       maxMessageBytes: this.#clients?.node.servicePeers.maxMessageBytes
@@ -200,10 +210,13 @@ export class Connection implements LeaderWork {
     await Promise.all([this.#keepNode(signal), this.#following.retain(signal)])
   }
 
-  /** Ends the pauses before the next `connect` and the next dial. */
+  /** Ends the pauses before the next `connect` and the next dial, and the wait for a `connect` that hangs. */
   #expectLogin(topic: Topic): void {
     this.login.expect(topic)
     this.#pauses.wake()
+    if (monotonicNow() - (this.#taking?.sinceMs ?? Infinity) > STALLED_MS) {
+      this.#taking?.stop.abort(new TimeoutError('connect', STALLED_MS))
+    }
     const isStuck =
       this.#node?.state.nextRetryAtMs !== undefined ||
       isDenied(this.#following.follower?.stateOf(topic)?.error)
@@ -293,7 +306,7 @@ export class Connection implements LeaderWork {
     for (let failures = 0; !signal.aborted; failures++) {
       const { waking } = this.#pauses
       try {
-        const lease = this.#next ?? (await this.#nodes.take(signal))
+        const lease = this.#next ?? (await this.#take(signal))
         failures = 0
         this.#next = lease === this.#next ? undefined : this.#next
         this.#failure = undefined
@@ -310,35 +323,55 @@ export class Connection implements LeaderWork {
     }
   }
 
-  /** Calls `connect` although there may be a node. */
-  async #takeAnother(): Promise<Lease> {
-    const options = { signal: this.#components.ended }
-    if (!this.#isLeading) {
-      this.#nodes.spareShared() // This tab may not need the node.
-    }
+  async #take(signal: AbortSignal): Promise<Lease> {
+    const stop = new AbortController()
+    this.#taking = { stop, sinceMs: monotonicNow() }
     try {
-      return await withDeadline('connect', options, CONNECT_TIMEOUT_MS, ({ signal }) =>
+      return await this.#nodes.take(AbortSignal.any([signal, stop.signal]))
+    } finally {
+      this.#taking = this.#taking?.stop === stop ? undefined : this.#taking
+    }
+  }
+
+  /** Calls `connect` although there may be a node. Returns false if that fails. */
+  async #connectAgain(): Promise<boolean> {
+    const options = { signal: this.#components.ended }
+    try {
+      const lease = await withDeadline('connect', options, CONNECT_TIMEOUT_MS, ({ signal }) =>
         this.#nodes.take(signal)
       )
-    } catch (error) {
+      if (lease.node === this.#node && this.#isLeading) {
+        await lease.release()
+      } else if (lease.node.peerId === this.#clients?.node.peerId) {
+        // Service nodes push to the newest connection of a peer id, so the two cannot be open side by side.
+        this.#offer(lease)
+        const isOver = (): boolean => this.#next !== lease && this.#clients !== undefined
+        await until(this, isOver, AbortSignal.any([options.signal, this.#term ?? options.signal]))
+      } else {
+        this.#nodes.keep(lease)
+      }
+      return true
+    } catch {
       this.#nodes.spareShared() // A tab whose `connect` works may take the lead.
-      throw error
-    } finally {
       this.#changes.emit()
+      return false
     }
   }
 
   #offer(next: Lease | undefined): void {
     this.#next?.release().catch(() => {})
     this.#next = next
+    this.#pauses.wake()
     this.#changes.emit()
   }
 
   async #giveBack(lease: Lease): Promise<void> {
-    if (this.#next === undefined) {
-      await this.#nodes.giveBack(lease)
+    const releasing = this.#next ? lease.release() : this.#nodes.giveBack(lease)
+    // A successor waits only if it has the same peer id, and would lose its subscription to this one's farewell.
+    if ((this.#next ?? lease).node.peerId === lease.node.peerId) {
+      await releasing
     } else {
-      lease.release().catch(() => {}) // Its successor does not wait.
+      releasing.catch(() => {})
     }
   }
 

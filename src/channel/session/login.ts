@@ -1,20 +1,26 @@
 import { wallNow } from '../../lib/clock.ts'
 import { delay } from '../../lib/deadline.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
-import { isDenial, isDenied, isUnsupported } from '../../lib/verdict.ts'
+import { isDenial, isDenied, isForbidden, isUnsupported, judge } from '../../lib/verdict.ts'
 import type { Pusher } from '../../light-push/pusher.ts'
 import type { PushResult } from '../../light-push/result.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import { shareCalls } from '../../resume/shared-calls.ts'
+import type { TabGroup } from '../tabs/tab-group.ts'
 import { type Topic, toKey } from '../topics.ts'
 import type { Clients } from './clients.ts'
 import { Renewal, type RenewalInit, type Trial } from './renewal.ts'
 
 /** How long to wait for other channels to call `synced`. */
 const GATHER_MS = 100
+/** For this long after `synced`, a node that cannot check permissions may mean a refusal. Later it is an outage. */
+const RECENT_MS = 30_000
+/** How long a refused message waits for a tab whose `connect` may work. */
+const TAKEOVER_MS = 2_000
 
-export interface LoginInit extends Omit<RenewalInit, 'onAdmitted'> {
-  /** The open topics of all tabs. */
+export interface LoginInit extends RenewalInit {
+  readonly tabs: () => Pick<TabGroup, 'state' | 'canTakeOver' | 'takeOver'>
+  /** The open topics of all tabs, while this one leads. */
   readonly topics: () => readonly Topic[]
   readonly stateOf: (topic: Topic) => FollowerState | undefined
   /** Asks the store nodes about a topic now, and subscribes again if they have refused that. */
@@ -27,52 +33,70 @@ export interface LoginInit extends Omit<RenewalInit, 'onAdmitted'> {
 
 /** Makes all channels of a storage work again after a login, which the app reports by calling `synced` on any of them. */
 export class Login {
+  /** This tab's last attempt to do better than the leading one. Results in true if it has taken the lead. Never rejects. */
+  takingOver: Promise<boolean> | undefined
   readonly #init: LoginInit
   readonly #renewal: Renewal
   readonly #recoverOthers: (asked: string, signal: AbortSignal) => Promise<void>
+  /** The last call of `synced`, and the last failure of the leader's `connect` before it. */
+  #call: { readonly topic: Topic; readonly failureId: string | undefined } | undefined
   /** Whether a message may be pausing because it was denied. */
   #wasPushDenied = false
+  #hasConnectFailed = false
 
   constructor(init: LoginInit) {
     this.#init = init
-    this.#renewal = new Renewal({
-      ...init,
-      onAdmitted: () => this.#recoverSoon(''),
-      discard: async (lease) => {
-        this.#checkNode(lease.node.peerId).catch(() => {}) // The status of the topic has the error.
-        await init.discard(lease)
-      }
-    })
+    this.#renewal = new Renewal({ ...init, connect: () => this.#connect() })
     this.#recoverOthers = shareCalls(
       (signal) => delay(GATHER_MS, signal),
       async (asked, signal) => {
-        const others = init.topics().map((one) => this.#recover(one, asked, signal))
-        await Promise.allSettled(others)
+        await Promise.allSettled(init.topics().map((one) => this.#recover(one, asked, signal)))
       }
     )
   }
 
-  /** Notes a call of `synced`. */
+  /** Notes a call of `synced`: in its own tab, and in the leading one. */
   expect(topic: Topic): void {
-    this.#renewal.allow(topic.contentTopic)
+    this.#renewal.allow()
+    this.#call = { topic, failureId: this.#init.tabs().state.connectFailureId }
+    this.takingOver = undefined
     if (this.#wasPushDenied) {
       this.#wasPushDenied = false
       this.#init.resend()
     }
   }
 
-  /** Does the work of `synced` in the leading tab. */
-  async sync(topic: Topic, signal: AbortSignal): Promise<void> {
-    try {
-      await this.#sync(topic, signal)
-    } finally {
-      this.#recoverSoon(toKey(topic))
+  /** Reacts to the leader's state. A refusal may come long after `synced`, and only this tab may know the credentials. */
+  check(): void {
+    const { tabs, topics, stateOf, ended } = this.#init
+    const { connectFailureId } = tabs().state
+    const call = this.#call
+    if (call === undefined || !this.#renewal.isDue) {
+      return
+    }
+    if (tabs().canTakeOver && connectFailureId && connectFailureId !== call.failureId) {
+      this.takingOver ??= this.#renewal
+        .retry(undefined, mayQuery(call.topic), true, ended)
+        .then(
+          (isAdmitted) =>
+            isAdmitted &&
+            tabs()
+              .takeOver(ended)
+              .then(() => true)
+        )
+        .catch(() => false)
+    } else if (topics().some((topic) => judge(stateOf(topic)?.error) === 'login')) {
+      this.#recoverSoon()
     }
   }
 
-  /** In a tab that does not lead: returns true, and keeps the node, if its own `connect` gets one that may read the topic. */
-  async tryOwnNode(topic: Topic, signal: AbortSignal): Promise<boolean> {
-    return await this.#renewal.retry(topic.contentTopic, undefined, mayQuery(topic), signal)
+  /** Does the work of `synced` in the leading tab. */
+  async sync(topic: Topic, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#sync(topic, true, signal)
+    } finally {
+      this.#recoverSoon(toKey(topic))
+    }
   }
 
   /** Pushes a message. Where anybody may read, only a push shows that the session has ended. */
@@ -81,6 +105,10 @@ export class Login {
     ...[message, options]: Parameters<Pusher['push']>
   ): Promise<PushResult> {
     let result = await clients.lightPush.push(message, options)
+    if (!isPushDenied(result)) {
+      return result
+    }
+    this.#wasPushDenied = true
     const trial: Trial = async ({ lightPush }) => {
       result = await lightPush.push(message, options)
       if (result.status === 'failed' && !isPushDenied(result)) {
@@ -88,18 +116,39 @@ export class Login {
       }
       return result.status !== 'failed'
     }
-    if (isPushDenied(result)) {
-      this.#wasPushDenied = true
-      const signal = options?.signal ?? this.#init.ended
-      await this.#renewal.retry(message.contentTopic, clients, trial, signal).catch(() => {}) // The result says why.
+    const signal = options?.signal ?? this.#init.ended
+    const { isDue, ageMs } = this.#renewal
+    try {
+      if (ageMs < RECENT_MS || result.attempts.some(isForbidden)) {
+        const isAdmitted = await this.#renewal.retry(clients, trial, true, signal)
+        if (isDue && !isAdmitted && this.#hasConnectFailed) {
+          await delay(TAKEOVER_MS, signal)
+        }
+      }
+    } catch {
+      // The result says why.
     }
     return result
   }
 
-  async #sync(topic: Topic, signal: AbortSignal): Promise<void> {
+  async #connect(): Promise<boolean> {
+    const { connect, spare, topics, stateOf, ended } = this.#init
+    const isConnected = await connect()
+    this.#hasConnectFailed = !isConnected
+    // A server that keeps one peer id for each user has now forgotten the one in use.
+    const working = topics().find((topic) => stateOf(topic)?.status === 'live')
+    if (isConnected && spare() && working) {
+      this.#sync(working, false, ended).catch(() => {}) // Its status has the error.
+    } else if (isConnected) {
+      this.#recoverSoon()
+    }
+    return isConnected
+  }
+
+  async #sync(topic: Topic, isAsked: boolean, signal: AbortSignal): Promise<void> {
     const { sync, stateOf, resend } = this.#init
     const wasDenied = isDenied(stateOf(topic)?.error)
-    const isRenewed = await this.#ask(topic, () => sync(topic, signal), mayQuery(topic), signal)
+    const isRenewed = await this.#ask(() => sync(topic, signal), mayQuery(topic), isAsked, signal)
     if (isRenewed) {
       await sync(topic, signal)
     }
@@ -108,7 +157,7 @@ export class Login {
     }
   }
 
-  #recoverSoon(asked: string): void {
+  #recoverSoon(asked = ''): void {
     this.#recoverOthers(asked, this.#init.ended).catch(() => {}) // The status of each topic has its error.
   }
 
@@ -118,28 +167,19 @@ export class Login {
     const { status, error } = stateOf(topic) ?? {}
     const current = clients()
     if (isDenied(error) && !asked.includes(toKey(topic))) {
-      await this.#sync(topic, signal)
+      await this.#sync(topic, false, signal)
     } else if (current && (status === 'polling' || (status !== 'live' && isUnsupported(error)))) {
       const trial = maySubscribe(topic)
-      await this.#ask(topic, () => trial(current, signal), trial, signal)
+      await this.#ask(() => trial(current, signal), trial, false, signal)
       await sync(topic, signal)
-    }
-  }
-
-  /** A server that keeps one peer id for each user forgets the one in use when `connect` registers another. */
-  async #checkNode(registered: string): Promise<void> {
-    const { clients, topics, stateOf, ended } = this.#init
-    const working = topics().find((topic) => stateOf(topic)?.status === 'live')
-    if (working !== undefined && registered !== clients()?.node.peerId) {
-      await this.#sync(working, ended)
     }
   }
 
   /** Makes a request. Returns true if it was denied and the trial has passed, and otherwise throws its error. */
   async #ask(
-    topic: Topic,
     request: () => Promise<unknown>,
     trial: Trial,
+    isAsked: boolean,
     signal: AbortSignal
   ): Promise<boolean> {
     const asking = this.#init.clients()
@@ -147,10 +187,7 @@ export class Login {
       await request()
       return false
     } catch (error) {
-      if (
-        isDenied(error) &&
-        (await this.#renewal.retry(topic.contentTopic, asking, trial, signal))
-      ) {
+      if (isDenied(error) && (await this.#renewal.retry(asking, trial, isAsked, signal))) {
         return true
       }
       throw error
@@ -164,7 +201,11 @@ function isPushDenied({ status, attempts }: PushResult): boolean {
 
 function mayQuery({ contentTopic, pubsubTopic }: Topic): Trial {
   return async ({ store }, signal) => {
-    const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart: fromMilliseconds(wallNow()) }
+    const criteria = {
+      contentTopics: [contentTopic],
+      pubsubTopic,
+      timeStart: fromMilliseconds(wallNow())
+    }
     for await (const _ of store.queryHashes(criteria, { signal })) {
       break
     }

@@ -1,7 +1,8 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
+import { createRequestId } from '../../lib/bytes.ts'
 import { assertMethod } from '../../lib/checks.ts'
-import { delay, withSignals } from '../../lib/deadline.ts'
+import { withSignals } from '../../lib/deadline.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { addUser, type NodeUser } from './node-users.ts'
 
@@ -22,8 +23,10 @@ export interface Lease {
 
 /** Gets the nodes of a session from the app's `connect`, and releases them. */
 export class NodeSource {
-  /** Whether the last call of `connect` has failed. */
-  hasFailed = false
+  /** Identifies the last call of `connect`, if it has failed. */
+  failureId: string | undefined
+  /** A node that is open, but not in use. See {@link NodeSource.keep}. */
+  spare: Lease | undefined
   readonly #init: NodeSourceInit
   #isSparing = false
   /** The node that `connect` has returned twice. */
@@ -31,6 +34,7 @@ export class NodeSource {
 
   constructor(init: NodeSourceInit) {
     this.#init = init
+    init.ended.addEventListener('abort', () => this.keep(undefined))
   }
 
   /**
@@ -51,11 +55,14 @@ export class NodeSource {
       })
     try {
       const lease = await withSignals([signal], () => connecting)
-      this.hasFailed = false
+      this.failureId = undefined
+      this.keep(undefined)
       return lease
     } catch (error) {
-      this.hasFailed = true
-      connecting.then((lease) => this.giveBack(lease)).catch(() => {})
+      this.failureId = createRequestId()
+      connecting
+        .then((lease) => (this.#isSparing ? this.giveBack(lease) : lease.release()))
+        .catch(() => {})
       throw error
     }
   }
@@ -68,26 +75,36 @@ export class NodeSource {
     this.#isSparing = true
   }
 
-  /** Releases a node. Does not wait if it has to ask `connect` first. */
-  async giveBack({ node, release }: Lease): Promise<void> {
-    const mayBeShared = this.#isSparing && node !== this.#shared && node.state.status !== 'closed'
-    if (mayBeShared && !this.#init.ended.aborted) {
-      this.#keepIfShared(node)
-        .finally(release)
-        .catch(() => {})
-    } else {
-      await release()
+  /** Keeps a node open until `connect` returns one again, or the session ends. Apps keep the latest one for calls of their own. */
+  keep(lease: Lease | undefined): void {
+    this.spare?.release().catch(() => {})
+    this.spare = lease
+  }
+
+  /** Releases a node, and the spare one. Does not wait if it has to ask `connect` first. */
+  async giveBack(lease: Lease): Promise<void> {
+    const { node } = lease
+    const { ended } = this.#init
+    if (!this.#isSparing || node.state.status === 'closed' || ended.aborted) {
+      this.keep(undefined)
+      return await lease.release()
+    }
+    this.keep(lease)
+    // After a failure, this tab is probably not logged in, and asking would be polling.
+    if (node !== this.#shared && this.failureId === undefined) {
+      this.#keepIfShared(node).catch(() => {})
     }
   }
 
-  /** Calls `connect` until it returns a node. If that is the given one, waits for the end of the session. */
+  /** Calls `connect` until it returns a node. That releases the given one, unless it is the same. */
   async #keepIfShared(node: LightNode): Promise<void> {
     const { ended } = this.#init
     const next = await retry(new Pauses(), () => this.take(ended), ended)
-    await next.release()
-    if (next.node === node) {
+    if (next.node === node && !ended.aborted) {
       this.#shared = node
-      await delay(Infinity, ended)
+      this.keep(next)
+    } else {
+      await next.release()
     }
   }
 }

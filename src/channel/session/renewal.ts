@@ -1,7 +1,12 @@
+import { monotonicNow } from '../../lib/clock.ts'
 import { withSignals } from '../../lib/deadline.ts'
 import { isDenied } from '../../lib/verdict.ts'
+import type { LightNode } from '../../node/light-node.ts'
 import { type Clients, createClients } from './clients.ts'
-import type { Lease } from './node-source.ts'
+
+/** An app may call `synced` very often while another room stays forbidden. That leads to only this many calls of `connect` in a minute. */
+const MAX_UNASKED = 3
+const MINUTE_MS = 60_000
 
 /** Asks the service nodes for something. If they deny it, results in false or rejects with their answer. */
 export type Trial = (clients: Clients, signal: AbortSignal) => Promise<boolean>
@@ -9,118 +14,115 @@ export type Trial = (clients: Clients, signal: AbortSignal) => Promise<boolean>
 export interface RenewalInit {
   /** The clients in use. Undefined in a tab that does not lead. */
   readonly clients: () => Clients | undefined
-  /** Calls the app's `connect`. */
-  readonly take: () => Promise<Lease>
-  /** Replaces the node in use. */
-  readonly adopt: (lease: Lease) => void
-  /** Called when `connect` has got the peer id in use admitted. */
-  readonly onAdmitted: () => void
-  /** Closes a node that was not adopted. */
-  readonly discard: (lease: Lease) => Promise<void>
+  /** The latest node of `connect`, if it is not the one in use. */
+  readonly spare: () => LightNode | undefined
+  /** Calls the app's `connect`, whose node becomes the spare one or is the one in use. Results in false if it fails. */
+  readonly connect: () => Promise<boolean>
+  /** Replaces the node in use with the spare one. */
+  readonly adopt: () => void
 }
 
-/** One call of `connect`, shared by the requests that are refused at the same time. */
-interface Candidate {
-  /** Undefined if `connect` fails. */
-  readonly lease: Promise<Lease | undefined>
-  users: number
-  isAdopted?: true
+/** What follows one call of `synced`. */
+interface Round {
+  readonly atMs: number
+  connecting?: Promise<boolean>
+  isOver?: true
 }
 
 /**
- * Gives a refused request a second chance with a node from `connect`, which is where apps register their peer id. That node replaces
- * the one in use only if it is admitted, so a room that stays forbidden does not disturb the others.
+ * Gives refused requests a second chance. Each call of `synced` allows one call of `connect`, which is where apps register their peer id.
+ * Its node replaces the one in use only if it is admitted, so a room that stays forbidden does not disturb the others.
  */
 export class Renewal {
   readonly #init: RenewalInit
-  /** Content topics that a new node has not helped. Undefined while there is no reason to think that `connect` would do better. */
-  #tried: Set<string> | undefined
-  #candidate: Candidate | undefined
+  #round: Round | undefined
+  /** When `connect` was called lately. */
+  #connectedAtMs: readonly number[] = []
 
   constructor(init: RenewalInit) {
     this.#init = init
   }
 
+  /** True if a refusal would lead to a call of `connect`. */
+  get isDue(): boolean {
+    return this.#round !== undefined && this.#round.connecting === undefined
+  }
+
+  /** The time since the last call of `synced`. */
+  get ageMs(): number {
+    return monotonicNow() - (this.#round?.atMs ?? -Infinity)
+  }
+
   /** Notes that the app may have logged in just now. */
-  allow(contentTopic: string): void {
-    this.#tried ??= new Set()
-    this.#tried.delete(contentTopic)
-    this.#candidate = undefined // Its `connect` has begun too early.
+  allow(): void {
+    this.#round = { atMs: monotonicNow() }
   }
 
   /**
    * Returns whether the second chance has helped.
    *
    * @param refused - the clients that were refused
+   * @param isAsked - whether the app waits for this very request
    * @throws the signal's own reason, or the error of a trial that was not denied
    */
   async retry(
-    contentTopic: string,
+    refused: Clients | undefined,
+    trial: Trial,
+    isAsked: boolean,
+    signal: AbortSignal
+  ): Promise<boolean> {
+    const isFinal = this.#round?.isOver
+    if (await this.#tryNodes(refused, trial, signal)) {
+      return true
+    }
+    const round = this.#round
+    if (round === undefined || (isFinal && round.isOver)) {
+      return false
+    }
+    const connecting = (round.connecting ??= this.#connect(isAsked).finally(() => {
+      round.isOver = true
+    }))
+    if (!(await withSignals([signal], () => connecting))) {
+      return false
+    }
+    // Without a spare node, `connect` has registered the peer id in use.
+    return await this.#tryNodes(this.#init.spare() && refused, trial, signal)
+  }
+
+  async #connect(isAsked: boolean): Promise<boolean> {
+    const recent = this.#connectedAtMs.filter((atMs) => monotonicNow() - atMs < MINUTE_MS)
+    if (!isAsked && recent.length >= MAX_UNASKED) {
+      return false
+    }
+    this.#connectedAtMs = [...recent, monotonicNow()]
+    return await this.#init.connect()
+  }
+
+  /** Tries the node in use, unless it was refused, and then the spare one. An app may have registered that by itself. */
+  async #tryNodes(
     refused: Clients | undefined,
     trial: Trial,
     signal: AbortSignal
   ): Promise<boolean> {
-    const passes = (clients: Clients): Promise<boolean> =>
-      trial(clients, signal).catch((error: unknown) => {
+    const { clients, spare, adopt } = this.#init
+    const passes = (using: Clients): Promise<boolean> =>
+      trial(using, signal).catch((error: unknown) => {
         if (isDenied(error)) {
           return false
         }
         throw error
       })
-    const current = this.#init.clients()
+    const current = clients()
     if (current !== undefined && current !== refused && (await passes(current))) {
       return true
     }
-    if (this.#tried?.has(contentTopic) !== false) {
+    const node = spare()
+    if (node === undefined || !(await passes(createClients(node)))) {
       return false
     }
-    const candidate = (this.#candidate ??= this.#connect())
-    candidate.users++
-    try {
-      const lease = await withSignals([signal], () => candidate.lease)
-      if (lease === undefined) {
-        return false
-      }
-      // Service nodes keep one subscription for each peer id, so a second node with the same id must not touch it.
-      const isNew = current === undefined || lease.node.peerId !== current.node.peerId
-      if (!(await passes(isNew ? createClients(lease.node) : current))) {
-        if (this.#candidate === candidate) {
-          this.#tried?.add(contentTopic)
-        }
-        return false
-      }
-      this.#tried = new Set()
-      if (!isNew) {
-        this.#init.onAdmitted()
-      } else if (!candidate.isAdopted && this.#init.clients() === current) {
-        signal.throwIfAborted()
-        candidate.isAdopted = true
-        this.#init.adopt(lease)
-      }
-      return true
-    } finally {
-      this.#leave(candidate).catch(() => {})
+    if (node === spare()) {
+      adopt()
     }
-  }
-
-  #connect(): Candidate {
-    const lease = this.#init.take().catch(() => {
-      if (this.#candidate === candidate) {
-        this.#tried = undefined // Nobody has logged in.
-      }
-      return undefined
-    })
-    const candidate: Candidate = { lease, users: 0 }
-    return candidate
-  }
-
-  async #leave(candidate: Candidate): Promise<void> {
-    if (--candidate.users === 0) {
-      this.#candidate = this.#candidate === candidate ? undefined : this.#candidate
-      const lease = await candidate.lease
-      if (lease !== undefined && !candidate.isAdopted) {
-        await this.#init.discard(lease)
-      }
-    }
+    return true
   }
 }

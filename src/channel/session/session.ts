@@ -166,14 +166,17 @@ async function connectParts(
       now,
       isNodeAwaited,
       ended: ending.signal,
-      outbox: (): DurableOutbox => outbox
+      outbox: (): DurableOutbox => outbox,
+      tabs: (): TabGroup => tabs
     },
     init
   )
   const isShared = typeof init.storage === 'string'
   const tabs = new TabGroup({ scope, locks, isShared, stores, work: connection })
   tabs.messages.add(({ type }) => {
-    if (type === 'needs') {
+    if (type === 'leader') {
+      connection.login.check()
+    } else if (type === 'needs') {
       connection.wake()
     } else if (type === 'delete') {
       ending.abort(createDeletedError())

@@ -12,8 +12,8 @@ export interface LeaderState {
   readonly isConnected?: boolean | undefined
   /** Why the storage fails, or why there is no node. */
   readonly error?: Error | undefined
-  /** Whether its last call of `connect` has failed. It may still have a node from an earlier one. */
-  readonly hasConnectFailed?: boolean | undefined
+  /** Identifies its last call of `connect`, if that has failed. It may still have a node from an earlier one. */
+  readonly connectFailureId?: string | undefined
   /** How the service nodes disagree about the network. */
   readonly networkError?: Error | undefined
   /** How far the clock of this computer is ahead, if it is off by seconds. */
