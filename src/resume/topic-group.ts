@@ -88,7 +88,7 @@ export class TopicGroup {
     const { refusals } = this.#context.nodes
     const wasRefused = refusals.size > 0 // The app may have logged in since.
     refusals.clear()
-    await this.#update(signal, (topic) => topic.isBehind || wasRefused)
+    await this.#update(signal, (topic) => topic.isBehind || wasRefused || !!topic.state.error)
     await this.#load(scopes, signal)
     await this.#fillGaps(scopes, signal)
     await Promise.all([this.verify(signal), compareUnsettled(this.#context, scopes, signal)])

@@ -184,7 +184,7 @@ async function runHistory(world: World, random: Random): Promise<void> {
   await world.pass(3 * SECOND)
   if (setup.guarded !== ACTIONS) {
     // Only the push after `synced` shows that the session has ended, and it repeats temporary errors first.
-    await world.pass((setup.throws ? 7 : 2) * SECOND)
+    await world.pass((setup.throws || isOneDown ? 7 : 2) * SECOND)
   }
   expect(statesOf(rooms), about).to.deep.equal(['live', 'live', 'live'])
   await world.finish(loggingIn)
@@ -298,6 +298,18 @@ describe('a login', () => {
     expect(app.connects).to.equal(1)
     app.hangs = false
     await world.finish(chat.synced({ timeoutMs: 3 * SECOND }))
+  })
+
+  test('clears the error of a server that refuses by throwing', async (world) => {
+    const app = new App(world, { throws: true, isShared: true })
+    const chat = await app.join(ROOMS[0]!, world.browser.openTab())
+    await world.pass(5 * SECOND)
+    app.endSession(false)
+    await world.pass(100 * SECOND)
+    expect(chat.status.error?.message).to.include('cannot check permissions')
+    app.loggedIn = () => true
+    await world.finish(chat.synced())
+    expect(statesOf([chat])).to.deep.equal(['live'])
   })
 
   test('takes one call of connect for all rooms that ask at once', async (world) => {
