@@ -5,8 +5,8 @@ import type { ServiceNodeOptions } from './options.ts'
  * of signals are those of the program. Like it, this prints an error and sets `process.exitCode` instead of rejecting.
  *
  * @param args - the flags
- * @param options - each replaces what the flags say about it
- * @returns when the node has stopped
+ * @param options - are added to the flags, and win where both set a value
+ * @returns when the node has stopped or could not start. Then close whatever else keeps your program running
  * @example
  * ```ts
  * await runCommand(process.argv.slice(2), { authorize: ({ action }) => action !== 'push' })

@@ -207,6 +207,7 @@ class RunningNode implements ServiceNode {
     )
     this.#resume = new NodeResume({
       options,
+      faults,
       archive,
       store: this.#store,
       peers: this.#storePeers,
@@ -342,9 +343,10 @@ class RunningNode implements ServiceNode {
       archive,
       subscriptions: this.#subscriptions,
       serves: this.#relay.serves.bind(this.#relay),
-      publish: (pubsubTopic, message, ...rest) => {
-        this.#storageWatch.checkTimestamp(message)
-        return publisher.publish(pubsubTopic, message, ...rest)
+      publish: async (pubsubTopic, message, ...rest) => {
+        const outcome = await publisher.publish(pubsubTopic, message, ...rest)
+        this.#storageWatch.checkTimestamp(message) // Not for a client that is refused.
+        return outcome
       }
     })
     for (const service of services) {

@@ -6,6 +6,7 @@ import {
   linkSync,
   readdirSync,
   readFileSync,
+  statSync,
   writeFileSync
 } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -88,6 +89,7 @@ describe('the command copy', () => {
     expect(await copy(from, to)).to.equal(copied(5))
     expect(filesBeside(from)).to.deep.equal(before)
     expect(dump(to)).to.deep.equal(dump(from))
+    expect(process.platform === 'win32' ? 0 : statSync(to).mode & 0o077).to.equal(0)
   })
 
   it('reads beside a running node, and then adds only what is missing, also if it is older', async () => {

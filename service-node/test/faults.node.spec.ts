@@ -263,6 +263,8 @@ describe('a fault that the operator must act on', () => {
         resources.add(() => archive.close())
         await admin.query(harm)
         const row = toArchivedMessage(TOPIC, makeMessage(), encodeMessage(), NOW)
+        await archive.prune()
+        expect(archive.lastError?.message).to.include(cause)
         await archive.insert(row).catch(() => {})
         const first = archive.lastError
         await archive.insertAll([], new Map([['a', Uint8Array.of(1)]]))

@@ -1,10 +1,12 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { pipeline } from 'node:stream'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import FakeTimers from '@sinonjs/fake-timers'
 import { expect } from 'chai'
 import { findPort } from '../../scripts/lib/fleet.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
@@ -130,6 +132,36 @@ describe('a peer that is named by the URL of its clients', () => {
     resources.add(() => reconnector.close())
     reconnector.add('address')
     await waitFor('the second warning', () => lines.length === 2)
+  })
+
+  describe('in simulated time', () => {
+    async function dial(addresses: string[], reason: string): Promise<[string[], number]> {
+      const clock = FakeTimers.install({ toFake: ['setTimeout', 'clearTimeout'] })
+      syncBuiltinESMExports()
+      const { logger, lines } = recordLog()
+      let dials = 0
+      const reconnector = new Reconnector({
+        logger,
+        now: () => NOW,
+        connect: () => Promise.reject(new Error(reason, { cause: dials++ }))
+      })
+      addresses.forEach((address) => reconnector.add(address))
+      await clock.tickAsync(300_000)
+      await reconnector.close().finally(() => clock.uninstall())
+      syncBuiltinESMExports()
+      return [lines, dials]
+    }
+
+    it('is dialed every five seconds, because only a dial tells its peer id', async () => {
+      expect((await dial(['/dns4/a/tcp/1/ws'], 'refused'))[1]).to.be.within(60, 130)
+      expect((await dial(['/dns4/a/tcp/1/ws/p2p/id'], 'refused'))[1]).to.be.below(30)
+    })
+
+    it('is in the log if all lead to the key of this node', async () => {
+      const [lines] = await dial(['first', 'second'], 'Can not dial self')
+      expect(lines).to.have.length(1)
+      expect(lines[0]).to.include('--key-file')
+    })
   })
 
   for (const hasIds of [true, false]) {

@@ -88,8 +88,10 @@ describe('a node without relay peers, on a database that other nodes share', () 
 
   it('refuses only ephemeral messages while a node that it cannot reach is running, whatever its clock says', async () => {
     const other = await start({ now: () => NOW - HOUR })
-    const node = await start()
+    const { logger, lines } = recordLog()
+    const node = await start({ logger })
     expect(await answersOf(node)).to.deep.equal([200, 505])
+    expect(lines.join()).to.include('its users get the message late')
     await other.close()
     expect(await answersOf(node)).to.deep.equal([200, 200])
   })
@@ -167,6 +169,15 @@ describe('a node without relay peers, on a database that other nodes share', () 
       await again.close()
       const changed = await start({ ...keyed('key'), peers: ['/ip4/127.0.0.1/tcp/0'] })
       expect(await answersOf(changed)).to.deep.equal([505, 505])
+    })
+
+    it('remembers it if peers are only added', async () => {
+      const peers = ['/ip4/127.0.0.1/tcp/0']
+      const node = await start({ ...keyed('key'), peers })
+      await stopPeer(node, await start(naming(node)))
+      await node.close()
+      const more = await start({ ...keyed('key'), peers: [...peers, '/ip4/127.0.0.2/tcp/0'] })
+      expect(await answersOf(more)).to.deep.equal([200, 200])
     })
 
     it('forgets a node that has moved to a database of its own', async () => {

@@ -54,8 +54,8 @@ export interface NodeRecord {
   readonly isRunning: boolean
   readonly clusterId: number
   readonly shards: readonly number[]
-  /** Identifies the node's option `peers`. */
-  readonly peersDigest: string
+  /** The node's option `peers`. */
+  readonly peers: readonly string[]
   /** The peer ids of the nodes with which it has shared the database. */
   readonly members: readonly string[]
 }

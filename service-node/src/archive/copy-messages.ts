@@ -1,4 +1,5 @@
-import { existsSync, realpathSync, statSync } from 'node:fs'
+import { existsSync, realpathSync, statSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { InvalidArgumentError } from 'waku-light/errors'
 import { toHex } from 'waku-light/message'
 import { systemClock } from '../clock.ts'
@@ -109,6 +110,9 @@ async function findMissing({ pages }: Archive, keys: readonly Key[]): Promise<Ke
 
 /** Opens the target as a node does, but deletes nothing, and does not wait for a database that is down. */
 async function openTarget(database: string): Promise<Archive> {
+  if (!isPostgresUrl(database) && !existsSync(database) && existsSync(dirname(database))) {
+    writeFileSync(database, '', { mode: 0o600, flag: 'a' }) // As for a backup, other users cannot read it.
+  }
   const retention = { maxAgeMs: Infinity, maxCount: Infinity }
   const archive = await openArchive({ database, retention, now: systemClock })
   const { lastError } = archive

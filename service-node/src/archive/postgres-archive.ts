@@ -13,6 +13,8 @@ import { DIGEST_PREFIX, toColumn } from './postgres-topics.ts'
 import { createProbe } from './probe.ts'
 import { assertKeepsMessages, findRetentionStart, isNearLimit } from './retention.ts'
 
+const SMALL_PROBE_BYTES = 1_000
+
 const KEYS_SQL = toKeysSql(`starts_with(content_topic, '${DIGEST_PREFIX}')`)
 const INSERT = `
   INSERT INTO messages (timestamp, hash, received_time, digest, pubsub_topic, content_topic, message)
@@ -144,6 +146,8 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       return
     }
     await this.#deleteUntil(findRetentionStart(this.#init), new Uint8Array())
+    // Otherwise only the next push would show that nothing can be stored. It is small, because it leaves a dead row each time.
+    await this.#probe(SMALL_PROBE_BYTES).catch(() => {}) // `lastError` has the reason.
     if (this.#space !== undefined) {
       await this.#trim()
       return
@@ -183,10 +187,14 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   }
 
   /** Writes a message, and takes it back. The DELETE comes first, so that a role without that right does not leave a dead row each time. */
-  async #probe(): Promise<void> {
+  async #probe(maxMessageBytes = this.#init.maxMessageBytes): Promise<void> {
     await this.#database.transact(async (client) => {
       await client.query('DELETE FROM messages WHERE false; SAVEPOINT probe')
-      await insertMessages(client, [{ messages: [createProbe(this.#init)] }], false)
+      await insertMessages(
+        client,
+        [{ messages: [createProbe({ ...this.#init, maxMessageBytes })] }],
+        false
+      )
       await client.query('ROLLBACK TO probe')
     })
   }

@@ -19,7 +19,7 @@ const WATCH_INTERVAL_MS = 5_000
  * Runs the command line program.
  *
  * @param args - the arguments after the name of the script
- * @param options - replace those of the flags
+ * @param options - are added to those of the flags
  */
 export async function main(args: string[], options: ServiceNodeOptions = {}): Promise<void> {
   try {
@@ -34,7 +34,7 @@ export async function main(args: string[], options: ServiceNodeOptions = {}): Pr
     }
     const command = parseCommand(args)
     if (command.kind === 'run') {
-      await serve({ ...command, options: { ...command.options, ...options } })
+      await serve({ ...command, options: merge(command.options, options) })
     } else {
       process.stdout.write(command.kind === 'help' ? HELP : `${readVersion()}\n`)
     }
@@ -50,16 +50,32 @@ async function serve({ options, logLevel, tlsFiles }: RunCommand): Promise<void>
   const logger = pino({ level: logLevel, base: undefined }, pino.destination({ fd: 2, sync: true }))
   // Registered before the node starts, so that a signal during the start closes it afterwards.
   const stopped = Promise.withResolvers<void>()
-  process.once('SIGINT', () => stopped.resolve())
-  process.once('SIGTERM', () => stopped.resolve())
-  const { createServiceNode } = await import('../service-node.ts') // slow, and --help does not need it
-  const node = await createServiceNode({ ...options, logger: options.logger ?? logger })
-  process.stdout.write(`${node.multiaddrs.join('\n')}\n`)
-  if (tlsFiles !== undefined) {
-    watchCertificate(tlsFiles, node, logger)
+  const stop = (): void => stopped.resolve()
+  process.once('SIGINT', stop).once('SIGTERM', stop)
+  try {
+    const { createServiceNode } = await import('../service-node.ts') // slow, and --help does not need it
+    const node = await createServiceNode({ ...options, logger: options.logger ?? logger })
+    process.stdout.write(`${node.multiaddrs.join('\n')}\n`)
+    if (tlsFiles !== undefined) {
+      watchCertificate(tlsFiles, node, logger)
+    }
+    await stopped.promise
+    await node.close()
+  } finally {
+    process.off('SIGINT', stop).off('SIGTERM', stop)
   }
-  await stopped.promise
-  await node.close()
+}
+
+/** Overwrites the values that `added` defines. Groups such as `filter` keep their other values. */
+function merge<T extends object>(base: T, added: T): T {
+  const isGroup = (value: unknown): value is object => value?.constructor === Object
+  const entries = Object.entries(added)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]: [string, unknown]) => {
+      const earlier: unknown = base[name as keyof T]
+      return [name, isGroup(earlier) && isGroup(value) ? merge(earlier, value) : value] as const
+    })
+  return { ...base, ...Object.fromEntries(entries) }
 }
 
 /** Uses the new certificate when its files have changed. */

@@ -16,7 +16,7 @@ import { storeBeta2 } from './store-beta2.ts'
 import { storeBeta4 } from './store-beta4.ts'
 import type { StoreConfig } from './store-config.ts'
 import { storeQuery3 } from './store-query-3.ts'
-import { NOT_RELAYED, OTHER_SHARD } from './warnings.ts'
+import { CUT_OFF, NOT_RELAYED, OTHER_SHARD } from './warnings.ts'
 
 export interface ServicesInit extends Pick<LightPushConfig, 'serves' | 'publish'> {
   readonly access: Access
@@ -69,6 +69,8 @@ function reportFailures(
       const outcome = await publish(pubsubTopic, ...rest)
       if (outcome.status === 'not-relayed') {
         logger.warn({ pubsubTopic }, NOT_RELAYED)
+      } else if (outcome.isCutOff) {
+        logger.warn({ pubsubTopic }, CUT_OFF)
       }
       return outcome
     } catch (cause) {

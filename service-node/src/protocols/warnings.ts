@@ -13,6 +13,8 @@ export const OTHER_SHARD =
   'refused a pubsub topic that the node does not serve. If it is yours, check --cluster-id, --shard and --shard-count'
 export const NOT_RELAYED =
   'did not acknowledge a message, because no peer relays it. Check --peer, or set --standalone if this is your only node'
+export const CUT_OFF =
+  'another node on this database does not relay with this one, so its users get the message late. Check --peer'
 
 /** Returns the warning for a status of `waku_requests_total` that any protocol can have. */
 export function findWarning(protocol: string, status: string): string | undefined {

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import type { Archive, NodeRecords, SeenNode } from '../archive/archive.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { RelayNode } from './relay-node.ts'
@@ -31,8 +30,6 @@ const MAX_RECORDS = 100
 export class Fleet {
   readonly #init: FleetInit
   readonly #startedAtMs = performance.now()
-  /** When the operator changes `peers`, the members of earlier runs no longer count. */
-  readonly #peersDigest: string
   /** Undefined until the records have been read. */
   #members: Set<string> | undefined
   /** When each peer has connected, since the records were last read. */
@@ -42,9 +39,6 @@ export class Fleet {
 
   constructor(init: FleetInit) {
     this.#init = init
-    this.#peersDigest = createHash('sha256')
-      .update(init.options.peers.toSorted().join())
-      .digest('base64')
     init.node.addEventListener('peer:connect', ({ detail }) => {
       if (init.archive.nodes !== undefined) {
         this.#connectedAtMs.set(detail.toString(), performance.now())
@@ -100,7 +94,7 @@ export class Fleet {
         isRunning,
         clusterId: options.clusterId,
         shards: options.shards,
-        peersDigest: this.#peersDigest,
+        peers: options.peers,
         members: [...(this.#members ?? [])]
       })
       for (const oldest of others.slice(MAX_RECORDS).filter((node) => downForMs(node) >= 0)) {
@@ -113,7 +107,7 @@ export class Fleet {
 
   /** Returns the records of the other nodes, and updates the members. */
   async #read(nodes: NodeRecords): Promise<SeenNode[]> {
-    const { namedPeers } = this.#init
+    const { namedPeers, options } = this.#init
     const ownId = this.#init.node.peerId.toString()
     const uptimeMs = performance.now() - this.#startedAtMs
     const connectedAtMs = this.#connectedAtMs
@@ -126,7 +120,7 @@ export class Fleet {
     const own = all.find(({ peerId }) => peerId === ownId)
     const others = all.filter((node) => node !== own && !moved.includes(node))
     const known =
-      this.#members ?? new Set(own?.peersDigest === this.#peersDigest ? own.members : [])
+      this.#members ?? new Set(own && keepsPeers(own.peers, options.peers) ? own.members : [])
     const isMember = ({ peerId, ageMs }: SeenNode): boolean =>
       ageMs < uptimeMs || [known, namedPeers, connectedAtMs].some((ids) => ids.has(peerId))
     this.#members = new Set(others.filter(isMember).map(({ peerId }) => peerId))
@@ -135,6 +129,11 @@ export class Fleet {
     }
     return others
   }
+}
+
+/** The members of an earlier run count only while the operator has at most added to its peers. */
+function keepsPeers(before: readonly string[], now: readonly string[]): boolean {
+  return before.length === 0 ? now.length === 0 : before.every((address) => now.includes(address))
 }
 
 /** Negative while the node is running. */

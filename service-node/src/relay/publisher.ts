@@ -18,7 +18,12 @@ import { Unrelayed } from './unrelayed.ts'
 /** The result of a push. */
 export type PublishOutcome =
   /** The count is absent if it is unknown: for a duplicate that arrived by relay, and if there is no relay peer. */
-  | { readonly status: 'published'; readonly relayPeerCount?: number }
+  | {
+      readonly status: 'published'
+      readonly relayPeerCount?: number
+      /** It is in the shared database, but a node that is running there has not got it by relay. */
+      readonly isCutOff?: true
+    }
   | { readonly status: 'not-relayed' }
 
 export interface PublisherComponents {
@@ -76,8 +81,7 @@ export class Publisher {
       this.#unrelayed.add(toHex(row.hash), row)
     }
     // While the database fails, nothing is known about the other nodes.
-    const isServed = await this.#needsNoRelay(row, message, isKept).catch(() => false)
-    return isServed ? { status: 'published' } : outcome
+    return await this.#judgeUnrelayed(row, message, isKept).catch(() => outcome)
   }
 
   /** Relays the archived messages that have found no peer so far. */
@@ -134,19 +138,22 @@ export class Publisher {
     subscriptions.push(row)
   }
 
-  /** Whether the nodes that share the database all serve a message, or none of them could get an ephemeral one anyway. */
-  async #needsNoRelay(
+  /** A message needs no relay if the nodes that share the database all serve it, or none of them could get an ephemeral one anyway. */
+  async #judgeUnrelayed(
     row: ArchivedMessage,
     message: WakuMessage,
     isKept: boolean
-  ): Promise<boolean> {
+  ): Promise<PublishOutcome> {
     const { archive, fleet } = this.#components
     const state = await fleet.stateOf(row.pubsubTopic)
     if (message.ephemeral === true) {
-      return state === 'others-down'
+      return { status: state === 'others-down' ? 'published' : 'not-relayed' }
     }
     // A message that is too old to be archived now may have been archived at an earlier attempt.
-    return state !== 'alone' && (isKept || (await archive.pages.findHash(row.hash)) !== undefined)
+    if (state === 'alone' || !(isKept || (await archive.pages.findHash(row.hash)) !== undefined)) {
+      return { status: 'not-relayed' }
+    }
+    return { status: 'published', ...(state === 'others-running' && { isCutOff: true }) }
   }
 
   async #relayOnce({ hash, pubsubTopic, encoded }: ArchivedMessage): Promise<PublishOutcome> {

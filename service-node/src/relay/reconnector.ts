@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { findPeerId } from '../access/access.ts'
 import type { Clock } from '../clock.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
@@ -12,6 +13,8 @@ export interface ReconnectorInit {
 
 const MIN_BACKOFF_MS = 250
 const MAX_BACKOFF_MS = 30_000
+/** Until a dial has told the peer id of an address, a restricted node takes that peer for a stranger. */
+const MAX_BACKOFF_WITHOUT_ID_MS = 5_000
 const STABLE_MS = 10_000
 
 /** Each address is in the log at most once in this time while it cannot be dialed, in nanoseconds. */
@@ -25,6 +28,7 @@ export class Reconnector {
   readonly #init: ReconnectorInit
   readonly #stop = new AbortController()
   #loops: Promise<void>[] = []
+  #ownAddresses = 0
 
   constructor(init: ReconnectorInit) {
     this.#init = init
@@ -49,6 +53,7 @@ export class Reconnector {
     )
     const { logger, now } = this.#init
     let warnedAt: bigint | undefined
+    const maxMs = findPeerId(address) === undefined ? MAX_BACKOFF_WITHOUT_ID_MS : MAX_BACKOFF_MS
     for (let failures = 0, selfDials = 0; !signal.aborted && selfDials < MAX_SELF_DIALS; ) {
       const startedAtMs = performance.now()
       try {
@@ -67,12 +72,17 @@ export class Reconnector {
         }
       }
       failures = performance.now() - startedAtMs > STABLE_MS ? 0 : failures + 1
-      await delay(backoffMs(failures), undefined, { signal }).catch(() => undefined)
+      await delay(backoffMs(failures, maxMs), undefined, { signal }).catch(() => undefined)
+    }
+    if (!signal.aborted && ++this.#ownAddresses === this.#loops.length) {
+      const text =
+        "every --peer leads to this node's own peer id. If one is another machine, give that its own --key-file"
+      logger.warn({}, text)
     }
   }
 }
 
-function backoffMs(failures: number): number {
-  const fullMs = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** failures)
+function backoffMs(failures: number, maxMs: number): number {
+  const fullMs = Math.min(maxMs, MIN_BACKOFF_MS * 2 ** failures)
   return fullMs * (0.5 + Math.random() / 2)
 }

@@ -12,6 +12,7 @@ import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
 import { type DeprecatedResumed, ResumeObserver } from '../deprecated.ts'
 import { errorMessage } from '../errors.ts'
+import type { Logger } from '../logger.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { toResumeArchive } from './resume-archive.ts'
 import type { StorePeers } from './store-peers.ts'
@@ -32,6 +33,8 @@ export type Resumed =
   | { readonly status: 'ended'; readonly reason: unknown }
 
 export interface NodeResumeInit {
+  /** For lines that can repeat. */
+  readonly faults: Logger
   readonly options: ResolvedOptions
   readonly archive: Archive
   readonly store: StoreClient
@@ -75,7 +78,7 @@ export class NodeResume {
   }
 
   async #run(): Promise<void> {
-    const { options } = this.#init
+    const { options, faults } = this.#init
     if (options.resume === undefined) {
       this.#first.resolve({ status: 'off' })
       return
@@ -88,10 +91,7 @@ export class NodeResume {
         await resume.follow({ signal })
       } catch (error) {
         if (!signal.aborted) {
-          options.logger.error(
-            { reason: errorMessage(error) },
-            'resume starts again after an error'
-          )
+          faults.error({ reason: errorMessage(error) }, 'resume starts again after an error')
           await delay(RETRY_MS, undefined, { signal }).catch(() => {})
         }
       }
@@ -133,14 +133,14 @@ export class NodeResume {
   }
 
   #report({ status, gaps, error }: ResumeState): void {
-    const { options, metrics, peers } = this.#init
+    const { options, faults, metrics, peers } = this.#init
     const added = this.#added
     if (hasErrorCode(error, 'ERR_NO_USABLE_PEER') && error.failures.length === 0) {
       return // There was no peer to ask. The state keeps that error for a moment after one has come.
     }
     if (error !== undefined && !this.#stop.signal.aborted && peers.trusted().length > 0) {
       metrics.resumes.inc({ outcome: 'failed' })
-      options.logger.warn({ reason: errorMessage(error), added }, 'not resumed yet')
+      faults.warn({ reason: errorMessage(error), added }, 'not resumed yet')
     } else if (status !== 'offline' && gaps.length === 0 && (this.#isFirst || added > 0)) {
       metrics.resumes.inc({ outcome: 'done' })
       options.logger.info({ added }, 'resumed')
