@@ -34,11 +34,18 @@ describe('an operator who follows the guides [slow]', () => {
   const app = { host: '', isLoggedIn: true, sessions: new Set<string>(), nodes: [] as string[] }
 
   async function startApp(): Promise<void> {
-    const server = createServer(async (request, response) => {
+    const server = createServer((request, response) => {
       const peerId = new URL(request.url!, 'http://app').searchParams.get('peerId')
-      const isPost = request.method === 'POST'
-      if (isPost && app.isLoggedIn) app.sessions.add((await request.toArray()).join(''))
-      response.writeHead((isPost ? app.isLoggedIn : app.sessions.has(peerId!)) ? 204 : 403).end()
+      let body = ''
+      request
+        .on('data', (data) => (body += data))
+        .on('end', () => {
+          const isPost = request.method === 'POST'
+          if (isPost && app.isLoggedIn) app.sessions.add(body)
+          response
+            .writeHead((isPost ? app.isLoggedIn : app.sessions.has(peerId!)) ? 204 : 403)
+            .end()
+        })
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
     resources.add(() => server.close().closeAllConnections())
@@ -88,7 +95,9 @@ describe('an operator who follows the guides [slow]', () => {
     const sent: string[] = []
     const received = users.map((chat) => {
       const texts: string[] = []
-      void chat.consume('test', ({ data }) => texts.push(data))
+      chat
+        .consume('test', ({ data }) => texts.push(data))
+        .catch((error) => texts.push(String(error)))
       return texts
     })
     let isChatting = true

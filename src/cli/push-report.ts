@@ -15,7 +15,8 @@ const OUR_AGENT = 'waku-light-service-node'
 
 /** Adds the problem to a result. Needs the light node while it is still connected. */
 export async function explainPush(node: LightNode, result: PushResult): Promise<PushReport> {
-  const { status, attempts, error, hint } = result
+  const { status, attempts, hint } = result
+  const error: unknown = result.error
   if (status === 'published') {
     return result
   }
@@ -56,7 +57,8 @@ export async function reportPush(
   report: PushReport,
   lineNumber?: number
 ): Promise<void> {
-  const { status, messageHash, pubsubTopic, timestamp, error } = report
+  const { status, messageHash, pubsubTopic, timestamp } = report
+  const error: unknown = report.error
   const hash = messageHash && toHex(messageHash)
   const warn = (text: string): void =>
     terminal.warn(lineNumber === undefined ? text : `line ${lineNumber}: ${text}`)
