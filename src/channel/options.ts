@@ -45,7 +45,7 @@ export interface ChannelOptions<T> {
    * connection for ten seconds, the other tabs call it too, and one whose node connects takes over.
    *
    * After `synced`, it is also called if the service nodes refuse the peer id. The new node replaces the old one if they admit it,
-   * or if it has the same peer id. Otherwise both stay open, so you can always use the node that `connect` has returned last.
+   * or if it has the same peer id. Otherwise both stay open, so you can always use the node that `connect` has returned last. Leave it to the channel to close the earlier one.
    *
    * It may return the same node for several storages. The last one to use the node closes it, also when another tab takes over the
    * connection from a frozen one. After that, `connect` has to create a new node.

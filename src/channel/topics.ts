@@ -26,6 +26,12 @@ export function toKey({ contentTopic, pubsubTopic }: Topic): string {
   return JSON.stringify(pubsubTopic === undefined ? [contentTopic] : [contentTopic, pubsubTopic])
 }
 
+/** Reverses {@link toKey}. */
+export function fromKey(key: string): Topic {
+  const [contentTopic, pubsubTopic] = JSON.parse(key) as [string, string?]
+  return { contentTopic, pubsubTopic }
+}
+
 /** Names the mark of a consumer, or without a name that of `history: 'all'`. */
 export function toNeedKey(topic: Topic, consumer?: string): string {
   return NEEDS + toKey(topic) + (consumer === undefined ? '' : `/${consumer}`)

@@ -105,7 +105,7 @@ export async function startNode(
     FILTER_PUSH_PROTOCOL,
     (stream, connection) =>
       filterHost.receiver === undefined
-        ? stream.close()
+        ? stream.abort(new ClosedError('the subscription')) // A node might miss a close, and go on pushing into the stream.
         : filterHost.receiver.receive(stream, connection),
     { maxInboundStreams: MAX_INBOUND_STREAMS }
   )

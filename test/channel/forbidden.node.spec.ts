@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { generateKeyPair } from '@libp2p/crypto/keys'
 import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
 import { type Channel, type ChannelStorage, openChannel, text } from 'waku-light/channel'
@@ -157,6 +158,26 @@ describe('a client that a node refuses', () => {
       expect(nodes.map(({ state }) => state.status)).to.deep.equal(['ready', 'closed'])
     })
   }
+
+  it('gets pushes at a node whose peer id had subscribed before it had a subscription itself', async () => {
+    isAllowed = () => true
+    const privateKey = await generateKeyPair('Ed25519')
+    const twins = []
+    for (const _ of [0, 1]) {
+      const twin = await createLightNode({ serviceNodes: strict.multiaddrs, privateKey })
+      closables.push(twin)
+      await twin.ready('filter')
+      twins.push(twin)
+    }
+    const received: unknown[] = []
+    for (const twin of twins) {
+      const criteria = { contentTopics: [OPEN] }
+      await new FilterClient(twin).subscribe(criteria, (message) => received.push(message))
+      await new StoreClient(twins[1]!).last(criteria, 1) // The node's stream arrives before this answer.
+    }
+    await new LightPushClient(node).push({ contentTopic: OPEN, payload: new Uint8Array(1) })
+    await waitFor('the message', () => received.length > 0)
+  })
 
   it('sends and goes live by itself when authorize has stopped throwing', async () => {
     const failed = new Set<string>()

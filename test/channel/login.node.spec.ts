@@ -1,6 +1,7 @@
 // Sessions that end, and logins, in simulated time. forbidden.node.spec.ts has the real node.
 import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
+import { ConnectionError } from 'waku-light/errors'
 import type { LightNode } from 'waku-light/node'
 import {
   decodeFilterSubscribeRequest,
@@ -56,6 +57,7 @@ class App {
   readonly #world: World
   readonly #setup: Setup
   readonly #shared = new Map<Tab, LightNode>()
+  readonly #cutOff = new Set<string>()
   #nodes = 0
 
   constructor(world: World, setup: Setup = {}) {
@@ -73,6 +75,11 @@ class App {
     this.sessions.clear()
     this.loggedIn = () => false
     network.nodes.forEach((node) => isNoticed && network.restart(node, 0))
+  }
+
+  cutOff(node: LightNode): void {
+    Object.assign(node, { state: { status: 'connecting', services: [] } })
+    this.#cutOff.add(node.peerId)
   }
 
   async #connect(tab: Tab): Promise<LightNode> {
@@ -99,8 +106,9 @@ class App {
     const peerId = `light-${this.#setup.hasFixedKey ? 0 : this.#nodes++}`
     const guarded: Pick<Network, 'nodes' | 'isUp' | 'answer'> = {
       nodes: network.nodes,
-      isUp: (node) => network.isUp(node),
+      isUp: (node) => network.isUp(node) && !this.#cutOff.has(peerId),
       answer: async (node, link, request) => {
+        if (this.#cutOff.has(peerId)) throw new ConnectionError('the connection was lost')
         const refusal = this.#refuse(peerId, request)
         await new Promise((resolve) => setTimeout(resolve, refusal ? 50 : 0))
         return refusal ?? (await network.answer(node, link, request))
@@ -312,6 +320,51 @@ describe('a login', () => {
     expect(statesOf([chat])).to.deep.equal(['live'])
   })
 
+  test('puts off, but does not drop, a call of connect after many in vain', async (world) => {
+    const app = new App(world)
+    const tab = world.browser.openTab()
+    const rooms = [await app.join(ROOMS[0]!, tab), await app.join(SECRET, tab)]
+    for (let call = 0; call < 4; call++) {
+      await world.pass(2 * SECOND)
+      if (call === 3) app.members.add(`light-${app.connects}`)
+      await world.finish(rooms[0]!.synced())
+    }
+    await world.pass(20 * SECOND)
+    expect([statesOf(rooms), app.connects]).to.deep.equal([['live', 'live'], 5])
+  })
+
+  test('does not wait for a spare node that has lost its connection', async (world) => {
+    const app = new App(world)
+    const tab = world.browser.openTab()
+    const [chat, secret] = [await app.join(ROOMS[0]!, tab), await app.join(SECRET, tab)]
+    await world.failure(secret.synced())
+    await world.pass(5 * SECOND)
+    app.cutOff(app.last!)
+    app.sessions.clear()
+    await world.finish(chat.synced({ timeoutMs: 3 * SECOND }))
+  })
+
+  for (const asked of [[0, 1], [1]]) {
+    test(`works in the tab with the credentials, if a forbidden room is among the ${asked.length} that ask`, async (world) => {
+      const app = new App(world)
+      const lead = await app.join(ROOMS[0]!, world.browser.openTab())
+      const own = world.browser.openTab()
+      const rooms = [await app.join(ROOMS[0]!, own), await app.join(SECRET, own)]
+      await world.pass(5 * SECOND)
+      app.endSession(asked.length === 1)
+      await world.pass(5 * SECOND)
+      app.loggedIn = (tab) => tab === own
+      await world.finish(Promise.allSettled(asked.map((index) => rooms[index]!.synced())))
+      await world.pass(3 * SECOND)
+      expect([statesOf([lead]), app.sessions.size, app.last?.state.status]).to.deep.equal([
+        ['live'],
+        1,
+        'ready'
+      ])
+      await world.finish(lead.synced({ timeoutMs: SECOND }))
+    })
+  }
+
   test('takes one call of connect for all rooms that ask at once', async (world) => {
     const app = new App(world)
     const tab = world.browser.openTab()
@@ -340,8 +393,9 @@ describe('a login', () => {
         await world.pass(2 * SECOND)
         await world.finish(chat.synced())
       }
+      await world.pass(10 * MINUTE)
       expect([...seen]).to.deep.equal(['live'])
-      expect(app.connects).to.be.within(2, 4)
+      expect(app.connects).to.be.within(2, 7)
       expect([...app.open].map(({ peerId }) => peerId)).to.deep.equal(['light-0', app.last?.peerId])
     })
   }

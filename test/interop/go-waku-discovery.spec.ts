@@ -26,6 +26,9 @@ describe('go-waku: discovery', () => {
     const peers = [go.wsAddress]
     const ours = resources.add(await createServiceNode({ ...SERVICE_NETWORK, privateKey, peers }))
     oursId = ours.peerId
+    await waitFor('the relay', () =>
+      ours.pubsubTopics.every((topic) => ours.relayPeerCount(topic) > 0)
+    )
     const multiaddrs = ours.multiaddrs.filter((address) => address.includes('/ws'))
     let record = ''
     await waitFor('go-waku lists its addresses', async () => {

@@ -342,8 +342,8 @@ export class Connection implements LeaderWork {
       )
       if (lease.node === this.#node && this.#isLeading) {
         await lease.release()
-      } else if (lease.node.peerId === this.#clients?.node.peerId) {
-        // Service nodes push to the newest connection of a peer id, so the two cannot be open side by side.
+      } else if (this.#isLeading && (this.#node ?? lease.node).peerId === lease.node.peerId) {
+        // The node in use is gone, or has the same peer id. Service nodes push only to the newest connection of one.
         this.#offer(lease)
         const isOver = (): boolean => this.#next !== lease && this.#clients !== undefined
         await until(this, isOver, AbortSignal.any([options.signal, this.#term ?? options.signal]))

@@ -7,7 +7,8 @@ import type { PushResult } from '../../light-push/result.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import { shareCalls } from '../../resume/shared-calls.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
-import { type Topic, toKey } from '../topics.ts'
+import type { LeaderState } from '../tabs/tab-messages.ts'
+import { fromKey, type Topic, toKey } from '../topics.ts'
 import type { Clients } from './clients.ts'
 import { Renewal, type RenewalInit, type Trial } from './renewal.ts'
 
@@ -38,8 +39,10 @@ export class Login {
   readonly #init: LoginInit
   readonly #renewal: Renewal
   readonly #recoverOthers: (asked: string, signal: AbortSignal) => Promise<void>
-  /** The last call of `synced`, and the last failure of the leader's `connect` before it. */
-  #call: { readonly topic: Topic; readonly failureId: string | undefined } | undefined
+  /** The topics of the last calls of `synced`, and the last failure of the leader's `connect` before them. */
+  #call:
+    | { readonly topics: ReadonlyMap<string, Topic>; readonly failureId: string | undefined }
+    | undefined
   /** Whether a message may be pausing because it was denied. */
   #wasPushDenied = false
   #hasConnectFailed = false
@@ -57,8 +60,12 @@ export class Login {
 
   /** Notes a call of `synced`: in its own tab, and in the leading one. */
   expect(topic: Topic): void {
+    const topics = new Map(this.#renewal.ageMs < GATHER_MS ? this.#call?.topics : []).set(
+      toKey(topic),
+      topic
+    )
     this.#renewal.allow()
-    this.#call = { topic, failureId: this.#init.tabs().state.connectFailureId }
+    this.#call = { topics, failureId: this.#init.tabs().state.connectFailureId }
     this.takingOver = undefined
     if (this.#wasPushDenied) {
       this.#wasPushDenied = false
@@ -76,7 +83,12 @@ export class Login {
     }
     if (tabs().canTakeOver && connectFailureId && connectFailureId !== call.failureId) {
       this.takingOver ??= this.#renewal
-        .retry(undefined, mayQuery(call.topic), true, ended)
+        .retry(
+          undefined,
+          mayQueryAny([...call.topics.values(), ...listDenied(tabs().state)]),
+          true,
+          ended
+        )
         .then(
           (isAdmitted) =>
             isAdmitted &&
@@ -197,6 +209,18 @@ export class Login {
 
 function isPushDenied({ status, attempts }: PushResult): boolean {
   return status === 'failed' && attempts.some(isDenial)
+}
+
+function listDenied({ topics }: LeaderState): Topic[] {
+  return Object.keys(topics)
+    .filter((key) => isDenied(topics[key]?.error))
+    .map(fromKey)
+}
+
+/** Passes if one of the topics does, since others may stay forbidden. */
+function mayQueryAny(topics: readonly Topic[]): Trial {
+  return async (clients, signal) =>
+    await Promise.any(topics.map((topic) => mayQuery(topic)(clients, signal))).catch(() => false)
 }
 
 function mayQuery({ contentTopic, pubsubTopic }: Topic): Trial {

@@ -1,12 +1,12 @@
 import { monotonicNow } from '../../lib/clock.ts'
-import { withSignals } from '../../lib/deadline.ts'
+import { delay, withSignals } from '../../lib/deadline.ts'
 import { isDenied } from '../../lib/verdict.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { type Clients, createClients } from './clients.ts'
 
-/** An app may call `synced` very often while another room stays forbidden. That leads to only this many calls of `connect` in a minute. */
+/** An app may call `synced` very often while another room stays forbidden. That leads to only this many calls of `connect` in {@link WINDOW_MS}. */
 const MAX_UNASKED = 3
-const MINUTE_MS = 60_000
+const WINDOW_MS = 20_000
 
 /** Asks the service nodes for something. If they deny it, results in false or rejects with their answer. */
 export type Trial = (clients: Clients, signal: AbortSignal) => Promise<boolean>
@@ -36,16 +36,16 @@ interface Round {
 export class Renewal {
   readonly #init: RenewalInit
   #round: Round | undefined
-  /** When `connect` was called lately. */
+  /** When `connect` was last called, oldest first. */
   #connectedAtMs: readonly number[] = []
 
   constructor(init: RenewalInit) {
     this.#init = init
   }
 
-  /** True if a refusal would lead to a call of `connect`. */
+  /** True if a refusal would lead to a call of `connect` at once. */
   get isDue(): boolean {
-    return this.#round !== undefined && this.#round.connecting === undefined
+    return this.#isUnused && this.#waitMs <= 0
   }
 
   /** The time since the last call of `synced`. */
@@ -72,35 +72,47 @@ export class Renewal {
     signal: AbortSignal
   ): Promise<boolean> {
     const isFinal = this.#round?.isOver
-    if (await this.#tryNodes(refused, trial, signal)) {
+    const { spare } = this.#init
+    // A spare node that has lost its service node must not keep `connect` from being called.
+    const idle = spare()?.state.status === 'ready' ? spare() : undefined
+    if (await this.#tryNodes(refused, idle, trial, signal)) {
       return true
+    }
+    if (!isAsked && this.#isUnused && this.#waitMs > 0) {
+      await delay(this.#waitMs, signal)
     }
     const round = this.#round
     if (round === undefined || (isFinal && round.isOver)) {
       return false
     }
-    const connecting = (round.connecting ??= this.#connect(isAsked).finally(() => {
-      round.isOver = true
-    }))
+    const connecting = (round.connecting ??= this.#connect(round))
     if (!(await withSignals([signal], () => connecting))) {
       return false
     }
     // Without a spare node, `connect` has registered the peer id in use.
-    return await this.#tryNodes(this.#init.spare() && refused, trial, signal)
+    return await this.#tryNodes(spare() && refused, spare(), trial, signal)
   }
 
-  async #connect(isAsked: boolean): Promise<boolean> {
-    const recent = this.#connectedAtMs.filter((atMs) => monotonicNow() - atMs < MINUTE_MS)
-    if (!isAsked && recent.length >= MAX_UNASKED) {
-      return false
-    }
-    this.#connectedAtMs = [...recent, monotonicNow()]
-    return await this.#init.connect()
+  get #isUnused(): boolean {
+    return this.#round !== undefined && this.#round.connecting === undefined
+  }
+
+  /** How long a request that the app does not wait for has to put off a call of `connect`. */
+  get #waitMs(): number {
+    return (this.#connectedAtMs.at(-MAX_UNASKED) ?? -Infinity) + WINDOW_MS - monotonicNow()
+  }
+
+  async #connect(round: Round): Promise<boolean> {
+    this.#connectedAtMs = [...this.#connectedAtMs, monotonicNow()].slice(-MAX_UNASKED)
+    const isConnected = await this.#init.connect()
+    round.isOver = true
+    return isConnected
   }
 
   /** Tries the node in use, unless it was refused, and then the spare one. An app may have registered that by itself. */
   async #tryNodes(
     refused: Clients | undefined,
+    node: LightNode | undefined,
     trial: Trial,
     signal: AbortSignal
   ): Promise<boolean> {
@@ -116,7 +128,6 @@ export class Renewal {
     if (current !== undefined && current !== refused && (await passes(current))) {
       return true
     }
-    const node = spare()
     if (node === undefined || !(await passes(createClients(node)))) {
       return false
     }
