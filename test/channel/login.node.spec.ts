@@ -365,6 +365,19 @@ describe('a login', () => {
     })
   }
 
+  test('moves the lead to a tab whose node has the same peer id, since only that gets the pushes', async (world) => {
+    const app = new App(world, { hasFixedKey: true })
+    const lead = await app.join(ROOMS[0]!, world.browser.openTab())
+    const own = world.browser.openTab()
+    const secret = await app.join(SECRET, own)
+    await world.pass(5 * SECOND)
+    app.loggedIn = (tab) => tab === own
+    await world.failure(secret.synced())
+    await world.pass(3 * SECOND)
+    const { connection } = own.sessions.get(own.browser.name)!
+    expect([connection?.hasNode, statesOf([lead])]).to.deep.equal([true, ['live']])
+  })
+
   test('takes one call of connect for all rooms that ask at once', async (world) => {
     const app = new App(world)
     const tab = world.browser.openTab()

@@ -112,6 +112,7 @@ export class Connection implements LeaderWork {
       topics,
       isConnected: this.isConnected,
       error: this.#components.stores.error ?? this.#failure?.error,
+      peerId: this.#node?.peerId,
       connectFailureId: this.#nodes.failureId,
       networkError: this.#node?.state.networkError,
       clockSkewMs: toSkewMs(topics),

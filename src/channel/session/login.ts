@@ -83,12 +83,7 @@ export class Login {
     }
     if (tabs().canTakeOver && connectFailureId && connectFailureId !== call.failureId) {
       this.takingOver ??= this.#renewal
-        .retry(
-          undefined,
-          mayQueryAny([...call.topics.values(), ...listDenied(tabs().state)]),
-          true,
-          ended
-        )
+        .retry(undefined, mayLead(call.topics.values(), tabs().state), true, ended)
         .then(
           (isAdmitted) =>
             isAdmitted &&
@@ -211,16 +206,13 @@ function isPushDenied({ status, attempts }: PushResult): boolean {
   return status === 'failed' && attempts.some(isDenial)
 }
 
-function listDenied({ topics }: LeaderState): Topic[] {
-  return Object.keys(topics)
-    .filter((key) => isDenied(topics[key]?.error))
-    .map(fromKey)
-}
-
-/** Passes if one of the topics does, since others may stay forbidden. */
-function mayQueryAny(topics: readonly Topic[]): Trial {
+/** Passes if one of the asked or refused topics does, since others may stay forbidden. A node with the leader's peer id gets its pushes anyway. */
+function mayLead(asked: Iterable<Topic>, { topics, peerId }: LeaderState): Trial {
+  const denied = Object.keys(topics).filter((key) => isDenied(topics[key]?.error))
+  const trials = [...asked, ...denied.map(fromKey)].map(mayQuery)
   return async (clients, signal) =>
-    await Promise.any(topics.map((topic) => mayQuery(topic)(clients, signal))).catch(() => false)
+    clients.node.peerId === peerId ||
+    (await Promise.any(trials.map((trial) => trial(clients, signal))).catch(() => false))
 }
 
 function mayQuery({ contentTopic, pubsubTopic }: Topic): Trial {

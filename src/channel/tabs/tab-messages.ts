@@ -12,6 +12,8 @@ export interface LeaderState {
   readonly isConnected?: boolean | undefined
   /** Why the storage fails, or why there is no node. */
   readonly error?: Error | undefined
+  /** That of its node. Earlier releases leave it out. */
+  readonly peerId?: string | undefined
   /** Identifies its last call of `connect`, if that has failed. It may still have a node from an earlier one. */
   readonly connectFailureId?: string | undefined
   /** How the service nodes disagree about the network. */
