@@ -1,12 +1,13 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { type AddressInfo, connect } from 'node:net'
+import { type AddressInfo, connect, createServer as createTcpServer } from 'node:net'
 import { join } from 'node:path'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
+import { type Route, speaksLibp2p } from '../../src/cli/check/probes.ts'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 import { caught } from '../node/helpers/caught.ts'
@@ -143,6 +144,27 @@ describe('waku-light check', () => {
     await expectFailure([at(ws)], 'tcp', 'add /ws after')
     await expectFailure([at(wss)], 'tcp', 'add /wss after')
     await expectFailure([at(admin)], 'tcp', 'admin port')
+  })
+
+  it('checks only the websocket of a node that is given with both addresses', async () => {
+    const { ws, tcp } = await startAllPorts()
+    const both = [`/ip4/127.0.0.1/tcp/${tcp}`, `/ip4/127.0.0.1/tcp/${ws}/ws`]
+    const { code, stdout } = await command(['check', ...both, '--origin', 'https://app.example'])
+    expect([code, stdout.includes('plain tcp')]).to.deep.equal([0, false])
+  })
+
+  it("recognises libp2p's greeting if it comes in pieces", async () => {
+    const server = createTcpServer((socket) => {
+      socket.on('error', () => {}).write('\x13')
+      setTimeout(() => socket.end('/multistream/1.0.0\n'), 50)
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const route = { ip: '127.0.0.1', port: (server.address() as AddressInfo).port } as Route
+    const ending = new AbortController()
+    const isLibp2p = await speaksLibp2p(route, ending.signal)
+    ending.abort()
+    server.close()
+    expect(isLibp2p).to.equal(true)
   })
 
   it('says what is wrong with a certificate', async () => {

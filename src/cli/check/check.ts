@@ -22,7 +22,7 @@ export async function check(context: Context): Promise<number> {
     throw new UsageError('check needs the address of a node')
   }
   const exitCodes: number[] = []
-  for (const address of target.addresses) {
+  for (const address of withoutSpareTcp(target.addresses)) {
     context.signal.throwIfAborted()
     const steps = new Steps(context, address)
     await terminal.report(json === undefined ? [address] : [])
@@ -36,6 +36,15 @@ export async function check(context: Context): Promise<number> {
     await terminal.report(json === undefined ? [verdict] : [])
   }
   return exitCodes.includes(EXIT.failed) ? EXIT.failed : Math.max(...exitCodes)
+}
+
+/** Clients reach a node by websocket if it has one, so its TCP address says little. */
+function withoutSpareTcp(addresses: readonly string[]): string[] {
+  const webSockets = addresses.map(toEndpoint).filter(({ isWebSocket }) => isWebSocket)
+  return addresses.filter((address) => {
+    const { isWebSocket, peerId } = toEndpoint(address)
+    return isWebSocket || !webSockets.some((other) => other.peerId === peerId)
+  })
 }
 
 function readOrigin(text: string | undefined): string | undefined {

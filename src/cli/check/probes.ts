@@ -131,7 +131,14 @@ export async function speaksLibp2p(route: Route, signal: AbortSignal): Promise<b
   const socket = await openTcp(route, signal)
   socket.write(MULTISTREAM)
   return await new Promise((resolve) => {
-    socket.once('data', (data) => resolve(String(data).includes('/multistream/')))
+    let answer = ''
+    socket.on('data', (data) => {
+      answer += String(data)
+      if (answer.length >= MULTISTREAM.length || !MULTISTREAM.startsWith(answer)) {
+        resolve(answer.startsWith(MULTISTREAM))
+        socket.pause()
+      }
+    })
     socket.once('close', () => resolve(false))
   })
 }
