@@ -155,7 +155,10 @@ describe('waku-light check', () => {
 
   it("recognises libp2p's greeting if it comes in pieces", async () => {
     const server = createTcpServer((socket) => {
-      socket.on('error', () => {}).write('\x13')
+      socket
+        .on('error', () => {})
+        .resume()
+        .write('\x13')
       setTimeout(() => socket.end('/multistream/1.0.0\n'), 50)
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
