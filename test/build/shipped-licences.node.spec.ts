@@ -78,6 +78,7 @@ describe("the website's example page [slow]", () => {
       await buildExamplePage(folder)
       const { outputFiles } = await build({
         entryPoints: ['examples/chat/main.ts'],
+        tsconfigRaw: {}, // Like the page, it then takes the built package and its files for browsers.
         bundle: true,
         format: 'esm',
         write: false
