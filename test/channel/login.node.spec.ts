@@ -39,6 +39,8 @@ interface Setup {
   isShared?: boolean
   /** All nodes have the same peer id. */
   hasFixedKey?: boolean
+  /** The time that a registration, a refusal or a new node's first connection takes on top of the usual. */
+  lagMs?: () => number
 }
 
 /** An app with a login, and its server. */
@@ -83,14 +85,14 @@ class App {
   }
 
   async #connect(tab: Tab): Promise<LightNode> {
-    const { isShared, isCareless, replaces } = this.#setup
+    const { isShared, isCareless, replaces, lagMs = () => 0 } = this.#setup
     this.connects++
     if (this.hangs) await new Promise(() => {})
     const node = this.#shared.get(tab) ?? this.#createNode(tab)
     if (isShared) this.#shared.set(tab, node)
     this.last = node
     const isLoggedIn = this.loggedIn(tab)
-    await new Promise((resolve) => setTimeout(resolve, 100))
+    await new Promise((resolve) => setTimeout(resolve, 100 + lagMs()))
     if (isLoggedIn) {
       if (replaces) this.sessions.clear()
       this.sessions.add(node.peerId)
@@ -104,13 +106,16 @@ class App {
   #createNode(tab: Tab): LightNode {
     const { network } = this.#world
     const peerId = `light-${this.#setup.hasFixedKey ? 0 : this.#nodes++}`
+    const { lagMs } = this.#setup
+    const dialed = lagMs && new Promise((resolve) => setTimeout(resolve, lagMs()))
     const guarded: Pick<Network, 'nodes' | 'isUp' | 'answer'> = {
       nodes: network.nodes,
       isUp: (node) => network.isUp(node) && !this.#cutOff.has(peerId),
       answer: async (node, link, request) => {
+        await dialed
         if (this.#cutOff.has(peerId)) throw new ConnectionError('the connection was lost')
         const refusal = this.#refuse(peerId, request)
-        await new Promise((resolve) => setTimeout(resolve, refusal ? 50 : 0))
+        await new Promise((resolve) => setTimeout(resolve, refusal ? 50 + (lagMs?.() ?? 0) : 0))
         return refusal ?? (await network.answer(node, link, request))
       }
     }
@@ -118,12 +123,14 @@ class App {
     const node: LightNode = {
       ...inner,
       peerId,
+      state: { status: dialed ? 'connecting' : 'ready', services: [] },
       close: async () => {
         this.open.delete(node)
         Object.assign(node, { state: { status: 'closed', services: [] } })
         await inner.close()
       }
     }
+    dialed?.then(() => this.open.has(node) && Object.assign(node, { state: inner.state }))
     this.open.add(node)
     return node
   }
@@ -220,17 +227,51 @@ async function runHistory(world: World, random: Random): Promise<void> {
   expect(setup.isShared ? 0 : app.open.size, about).to.equal(0)
 }
 
-describe('a login', () => {
-  it('makes all rooms of all tabs work within three seconds of synced(), whatever came before [long]', async () => {
-    for (let seed = firstSeed; seed < firstSeed + runs(40); seed++) {
-      const world = new World()
-      await runHistory(world, new Random(seed))
-        .catch((error) =>
-          Promise.reject(new Error(`seed ${seed}: ${error.message}`, { cause: error }))
-        )
-        .finally(world.end)
+/** Pushes and queries are refused in any order, and the new node connects before or after that. */
+async function runRace(world: World, random: Random): Promise<void> {
+  const maxLagMs = random.pick([30, 300, 1_000, 2_000])
+  const app = new App(world, { lagMs: () => random.int(maxLagMs), replaces: random.chance(0.3) })
+  const tabs = [world.browser.openTab(), world.browser.openTab()]
+  const rooms = [await app.join(ROOMS[0]!, tabs[0]!), await app.join(ROOMS[1]!, random.pick(tabs))]
+  const chat = random.pick(rooms)
+  const sending: Promise<string>[] = []
+  const timer = setInterval(() => sending.push(random.pick(rooms).send('hello')), 300)
+  for (let login = 0; login < 2; login++) {
+    await world.pass(3 * maxLagMs + random.int(SECOND))
+    app.endSession(random.chance(0.2))
+    await world.pass(random.int(2 * SECOND))
+    app.loggedIn = () => true
+    await world.finish(chat.synced())
+    // All that was refused has failed by now, so the guide's loop finds it.
+    for (const { id, status } of chat.messages) {
+      if (status === 'failed') await world.finish(chat.retry(id))
     }
-  })
+  }
+  clearInterval(timer)
+  await world.finish(Promise.all(sending))
+  await world.finish(chat.flush())
+  await world.pass(10 * maxLagMs + 3 * SECOND)
+  expect(statesOf(rooms)).to.deep.equal(['live', 'live'])
+  expect(app.open.size).to.equal(1)
+}
+
+async function runSeeds(count: number, run: typeof runHistory): Promise<void> {
+  for (let seed = firstSeed; seed < firstSeed + runs(count); seed++) {
+    const world = new World()
+    await run(world, new Random(seed))
+      .catch((error) =>
+        Promise.reject(new Error(`seed ${seed}: ${error.message}`, { cause: error }))
+      )
+      .finally(world.end)
+  }
+}
+
+describe('a login', () => {
+  it('makes all rooms of all tabs work within three seconds of synced(), whatever came before [long]', () =>
+    runSeeds(40, runHistory))
+
+  it('works while the user keeps writing, however slow each step is [long]', () =>
+    runSeeds(40, runRace))
 
   test('is not polled for', async (world) => {
     const app = new App(world)

@@ -26,6 +26,7 @@ export interface RenewalInit {
 interface Round {
   readonly atMs: number
   connecting?: Promise<boolean>
+  /** Set when `connect` has failed, or its node has been answered. That node may need a while for its first connection. */
   isOver?: true
 }
 
@@ -85,12 +86,13 @@ export class Renewal {
     if (round === undefined || (isFinal && round.isOver)) {
       return false
     }
-    const connecting = (round.connecting ??= this.#connect(round))
-    if (!(await withSignals([signal], () => connecting))) {
-      return false
-    }
+    const connecting = (round.connecting ??= this.#connect())
     // Without a spare node, `connect` has registered the peer id in use.
-    return await this.#tryNodes(spare() && refused, spare(), trial, signal)
+    const isAdmitted =
+      (await withSignals([signal], () => connecting)) &&
+      (await this.#tryNodes(spare() && refused, spare(), trial, signal))
+    round.isOver = true
+    return isAdmitted
   }
 
   get #isUnused(): boolean {
@@ -102,11 +104,9 @@ export class Renewal {
     return (this.#connectedAtMs.at(-MAX_UNASKED) ?? -Infinity) + WINDOW_MS - monotonicNow()
   }
 
-  async #connect(round: Round): Promise<boolean> {
+  #connect(): Promise<boolean> {
     this.#connectedAtMs = [...this.#connectedAtMs, monotonicNow()].slice(-MAX_UNASKED)
-    const isConnected = await this.#init.connect()
-    round.isOver = true
-    return isConnected
+    return this.#init.connect()
   }
 
   /** Tries the node in use, unless it was refused, and then the spare one. An app may have registered that by itself. */
