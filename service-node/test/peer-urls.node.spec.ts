@@ -8,6 +8,8 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import FakeTimers from '@sinonjs/fake-timers'
 import { expect } from 'chai'
+import { createLightNode } from 'waku-light/node'
+import { WebSocketServer } from 'ws'
 import { findPort } from '../../scripts/lib/fleet.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { parseCommand } from '../src/cli/cli-options.ts'
@@ -92,6 +94,33 @@ describe('a peer that is named by the URL of its clients', () => {
     expect(proxy.paths).to.deep.equal(['/waku', '/waku/', '/waku/a%2Fb/c', '/waku/d'])
     await waitFor('the relay', () => node.relayPeerCount(TOPIC) === 1)
   })
+
+  for (const [dialer, dial] of Object.entries({
+    node: (url: string) => resources.node({ peers: [url] }),
+    client: async (url: string) => {
+      const client = await createLightNode({ serviceNodes: [url] })
+      resources.add(() => client.close())
+    }
+  })) {
+    it(`is heard by a ${dialer} if its first words come in one packet with its HTTP answer, as go-waku's do`, async () => {
+      const server = new WebSocketServer({ port: 0, host: '127.0.0.1' })
+      resources.add(() => server.close())
+      let received = ''
+      server.on('headers', (_, { socket }) => socket.cork())
+      server.on('connection', (peer, { socket }) => {
+        resources.add(() => peer.terminate())
+        peer.on('message', (data: Buffer) => {
+          received += data.toString('latin1')
+        })
+        peer.send(Buffer.from('\x13/multistream/1.0.0\n\x07/noise\n'))
+        socket.uncork()
+      })
+      await once(server, 'listening')
+      await dial(`ws://127.0.0.1:${(server.address() as AddressInfo).port}/p2p/${ID}`)
+      // The first message of a Noise handshake has 32 bytes.
+      await waitFor('the handshake', () => received.includes('/noise\n\x00\x20'))
+    })
+  }
 
   it('is reached by IPv6', async function () {
     const port = await findPort()

@@ -107,7 +107,8 @@ class App {
     const { network } = this.#world
     const peerId = `light-${this.#setup.hasFixedKey ? 0 : this.#nodes++}`
     const { lagMs } = this.#setup
-    const dialed = lagMs && new Promise((resolve) => setTimeout(resolve, lagMs()))
+    const dialMs = lagMs?.()
+    const dialed = lagMs && new Promise((resolve) => setTimeout(resolve, dialMs))
     const guarded: Pick<Network, 'nodes' | 'isUp' | 'answer'> = {
       nodes: network.nodes,
       isUp: (node) => network.isUp(node) && !this.#cutOff.has(peerId),
@@ -130,7 +131,9 @@ class App {
         await inner.close()
       }
     }
-    dialed?.then(() => this.open.has(node) && Object.assign(node, { state: inner.state }))
+    if (dialMs !== undefined) {
+      setTimeout(() => this.open.has(node) && Object.assign(node, { state: inner.state }), dialMs)
+    }
     this.open.add(node)
     return node
   }

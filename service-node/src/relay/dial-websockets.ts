@@ -46,6 +46,11 @@ async function openSocket(address: Multiaddr, signal: AbortSignal | undefined): 
   const socket = new WebSocket(url, { perMessageDeflate: false })
   socket.binaryType = 'arraybuffer'
   socket.on('error', () => {}) // `close` follows.
+  // `ws` would emit what came with the HTTP answer before libp2p listens. go-libp2p speaks that early.
+  socket.once('open', () => {
+    socket.pause()
+    setImmediate(() => socket.resume())
+  })
   const close = socket.close.bind(socket)
   socket.close = (code) => (code === ABNORMAL_CLOSURE ? socket.terminate() : close(code))
   try {
