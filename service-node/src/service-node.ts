@@ -28,6 +28,7 @@ import { PeerDialer } from './relay/peer-dialer.ts'
 import { Publisher } from './relay/publisher.ts'
 import { Relay, type RelayResult } from './relay/relay.ts'
 import { createRelayNode, type RelayNode } from './relay/relay-node.ts'
+import { repairRelay } from './relay/relay-repair.ts'
 import { NodeResume, type Resumed } from './resume/node-resume.ts'
 import { StorePeers } from './resume/store-peers.ts'
 import { startSync } from './sync/node-sync.ts'
@@ -168,6 +169,7 @@ class RunningNode implements ServiceNode {
     })
     this.#access = access
     relayWithNamedPeersOnly(node.services.pubsub, access)
+    repairRelay(node, options.pubsubTopics, access.namedPeers)
     this.#subscriptions = new FilterSubscriptions({
       limits: options.filter,
       idleTimeoutMs: options.idleTimeoutMs,

@@ -1,7 +1,7 @@
 import { noise } from '@chainsafe/libp2p-noise'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { GossipSub } from '@libp2p/gossipsub'
-import { identify } from '@libp2p/identify'
+import { type Identify, identify } from '@libp2p/identify'
 import type {
   ComponentLogger,
   Connection,
@@ -27,7 +27,7 @@ import { delayRejoining, USER_AGENT } from './rejoin-delay.ts'
 import { wakuGossipsub } from './relay.ts'
 
 /** A libp2p node with gossipsub. */
-export type RelayNode = Libp2p<{ pubsub: GossipSub }>
+export type RelayNode = Libp2p<{ pubsub: GossipSub; identify: Identify }>
 
 /** Internals of libp2p. */
 interface Components {
