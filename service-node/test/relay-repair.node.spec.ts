@@ -1,78 +1,32 @@
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { RPC } from '@libp2p/gossipsub/message'
+import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
+import { RELAY_PROTOCOL } from 'waku-light-service-node'
 import { findPort } from '../../scripts/lib/fleet.ts'
 import { sideBySide } from '../../test/helpers/side-by-side.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
+import { startFaultyLink } from './helpers/faulty-link.ts'
 import { recordLog } from './helpers/log.ts'
 import { encodeMessage, TOPIC } from './helpers/messages.ts'
 import { push } from './helpers/push.ts'
-import type { Resources } from './helpers/resources.ts'
 
 /** Longer than identify and gossipsub wait for an answer. */
 const FAULT_MS = 7000
 
 /** The handshake takes about eight chunks, and relay is set up after about eighteen. */
-const CHUNKS = [9, 11, 12, 14, 16, Infinity]
-
-/** `stalls` holds all bytes back. `is cut` ends the dialer's side at once, and the other side later. */
-type Fault = 'stalls' | 'is cut'
-
-/** Forwards to a port. The fault starts with the given chunk of the first connection, or else with `over()`. */
-async function startLink(resources: Resources, port: number, fault?: Fault, chunk = Infinity) {
-  let connections = 0
-  let start = async () => {}
-  const server = createServer({ noDelay: true }, (dialer) => {
-    const listener = connect({ port, host: '127.0.0.1', noDelay: true })
-    let held: Promise<void> | undefined
-    let chunks = 0
-    const isFirst = ++connections === 1
-    if (isFirst) {
-      start = () => {
-        if (fault === 'is cut') dialer.destroy()
-        return (held ??= sleep(FAULT_MS))
-      }
-    }
-    for (const [from, to] of [
-      [dialer, listener],
-      [listener, dialer]
-    ] as const) {
-      resources.add(() => from.destroy())
-      from.on('error', () => {})
-      from.on('data', async (bytes) => {
-        await (isFirst && ++chunks === chunk ? start() : held)
-        if (!dialer.destroyed) to.write(bytes)
-      })
-      from.on('close', async () => {
-        await held
-        to.destroy()
-      })
-    }
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  resources.add(() => server.close())
-  return {
-    url: `ws://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    connections: () => connections,
-    async over() {
-      await waitFor('the dial', () => connections > 0)
-      await sleep(3000)
-      await start()
-      await sleep(500)
-    }
-  }
-}
+const CHUNKS = [9, 11, 12, 14, 16, undefined]
 
 describe('relay between two nodes [slow]', () => {
   const it = sideBySide(200_000)
 
-  for (const fault of ['stalls', 'is cut'] as const) {
+  for (const kind of ['stalls', 'is cut'] as const) {
     for (const chunk of CHUNKS) {
-      it(`works both ways again if their link ${fault} at chunk ${chunk}`, async (resources) => {
+      it(`works both ways again if their link ${kind} ${chunk ? `at chunk ${chunk}` : 'later'}`, async (resources) => {
         const port = await findPort()
         const listener = await resources.node({ listen: [`/ip4/127.0.0.1/tcp/${port}/ws`] })
-        const link = await startLink(resources, port, fault, chunk)
+        const link = await startFaultyLink(port, { kind, ms: FAULT_MS, chunk })
+        resources.add(link.close)
         const dialer = await resources.node({ peers: [`${link.url}/p2p/${listener.peerId}`] })
         await link.over()
         const client = await resources.client()
@@ -93,6 +47,25 @@ describe('relay between two nodes [slow]', () => {
     }
   }
 
+  it('is told the topics again by a node to which it opens a new stream, since go-waku has forgotten them then', async (resources) => {
+    const node = await resources.node()
+    const peer = await resources.client()
+    let greetings = 0
+    await peer.libp2p.handle(RELAY_PROTOCOL, async (stream) => {
+      for (const frames = lpStream(stream); ; ) {
+        const { subscriptions } = RPC.decode(await frames.read())
+        greetings += subscriptions.filter(
+          ({ topic, subscribe }) => subscribe && topic === TOPIC
+        ).length
+      }
+    })
+    const hello = RPC.encode({ subscriptions: [{ topic: TOPIC, subscribe: true }], messages: [] })
+    for (const expected of [2, 3]) {
+      await lpStream(await peer.open(node.multiaddrs[0], RELAY_PROTOCOL)).write(hello)
+      await waitFor(`greeting ${expected}`, () => greetings >= expected)
+    }
+  })
+
   it('is left alone while it works', async (resources) => {
     const listener = await resources.node()
     const dialer = await resources.node({ peers: [listener.multiaddrs[0]!] })
@@ -108,7 +81,8 @@ describe('relay between two nodes [slow]', () => {
     const { logger, lines } = recordLog()
     const listen = [`/ip4/127.0.0.1/tcp/${port}/ws`]
     await resources.node({ listen, logger, applications: ['toychat'] })
-    const link = await startLink(resources, port)
+    const link = await startFaultyLink(port, { kind: 'stalls', ms: 0 })
+    resources.add(link.close)
     await resources.node({ peers: [link.url] })
     await sleep(32_000)
     expect(lines.filter((line) => line.includes('refused relay')).length).to.be.within(1, 3)

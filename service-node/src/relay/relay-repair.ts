@@ -1,4 +1,6 @@
+import { RPC } from '@libp2p/gossipsub/message'
 import type { Connection, Stream } from '@libp2p/interface'
+import { toFrame } from '../streams.ts'
 import { RELAY_PROTOCOL } from './relay.ts'
 import type { RelayNode } from './relay-node.ts'
 
@@ -6,9 +8,8 @@ import type { RelayNode } from './relay-node.ts'
 const CHECK_MS = 5_000
 
 /**
- * gossipsub (17.2.2) sets up the relay with a peer once. If an answer comes late then, or the peer connects again while its old connection
- * still seems open, the two stay connected and relay nothing. This sets it up anew, on the newest connection. A peer that refuses to
- * relay, or has other shards, looks the same, so the pauses double. Call this before the node starts.
+ * gossipsub (17.2.2) sets up the relay with a peer once. If an answer comes late then, or one side connects again while the other still
+ * holds the old connection, the two stay connected and relay nothing. This mends that. Call it before the node starts.
  */
 export function repairRelay(
   node: RelayNode,
@@ -16,34 +17,48 @@ export function repairRelay(
   namedPeers: ReadonlySet<string>
 ): void {
   const { pubsub, identify } = node.services
-  /** For the newest connection of each peer, how many checks in a row it has failed. */
-  let failures = new Map<Connection, number>()
+  const subscriptions = pubsubTopics.map((topic) => ({ topic, subscribe: true }))
+  const greeting = toFrame(RPC.encode({ subscriptions, messages: [] }))
+  const greeted = new WeakSet<Stream>()
+  /** For the newest connection of a peer, how many checks in a row it has failed. */
+  const failures = new WeakMap<Connection, number>()
 
   function check(): void {
     const subscribers = new Set(
       pubsubTopics.flatMap((topic) => pubsub.getSubscribers(topic)).map(String)
     )
-    const earlier = failures
-    failures = new Map()
-    for (const connection of node.getConnections()) {
-      const peerId = connection.remotePeer.toString()
-      if (!namedPeers.has(peerId) && !connection.streams.some(isRelay)) {
-        continue
+    for (const [peerId, newest] of findRelayPeers(node, namedPeers)) {
+      const streams = node.getConnections(newest.remotePeer).flatMap(relayStreamsOf)
+      const ours = streams.find(canSend)
+      if (ours !== undefined && subscribers.has(peerId)) {
+        failures.delete(newest)
+        greetAgain(ours, streams)
+      } else {
+        setUpAnew(newest, streams)
       }
-      const all = node.getConnections(connection.remotePeer)
-      const streams = all.flatMap((one) => one.streams.filter(isRelay))
-      const newest = all.findLast(({ status }) => status === 'open')
-      const works = subscribers.has(peerId) && streams.some(canSend)
-      if (works || newest === undefined || failures.has(newest)) {
-        continue
+    }
+  }
+
+  /** go-waku forgets this node's topics when it loses its stream, and does not ask for them when it opens the next. */
+  function greetAgain(ours: Stream, streams: readonly Stream[]): void {
+    if (!ours.writableNeedsDrain && streams.some((stream) => !greeted.has(stream))) {
+      streams.forEach((stream) => greeted.add(stream))
+      try {
+        ours.send(greeting)
+      } catch {
+        // That has reset the stream, which the next check finds.
       }
-      const count = (earlier.get(newest) ?? 0) + 1
-      failures.set(newest, count)
-      if (count > 1 && Number.isInteger(Math.log2(count))) {
-        // A reset makes the peer forget this node, and each new stream starts with the sender's topics.
-        streams.forEach((stream) => stream.abort(new Error('the relay is set up anew')))
-        identify.identify(newest).catch(() => {}) // Its answer makes gossipsub open a stream.
-      }
+    }
+  }
+
+  /** A peer that refuses to relay, or has other shards, looks broken too. So the pauses double. */
+  function setUpAnew(connection: Connection, streams: readonly Stream[]): void {
+    const count = (failures.get(connection) ?? 0) + 1
+    failures.set(connection, count)
+    if (count > 1 && Number.isInteger(Math.log2(count))) {
+      // A reset makes the peer start again too, and each new stream begins with the sender's topics.
+      streams.forEach((stream) => stream.abort(new Error('the relay is set up anew')))
+      identify.identify(connection).catch(() => {}) // Its answer makes gossipsub open a stream.
     }
   }
 
@@ -53,8 +68,22 @@ export function repairRelay(
   })
 }
 
-function isRelay({ protocol }: Stream): boolean {
-  return protocol === RELAY_PROTOCOL
+/** Returns the newest connection of each peer that is named or has a relay stream. */
+function findRelayPeers(node: RelayNode, namedPeers: ReadonlySet<string>): Map<string, Connection> {
+  const peers = new Map<string, Connection>()
+  for (const connection of node.getConnections()) {
+    const peerId = connection.remotePeer.toString()
+    const isWanted =
+      peers.has(peerId) || namedPeers.has(peerId) || relayStreamsOf(connection).length > 0
+    if (isWanted && connection.status === 'open') {
+      peers.set(peerId, connection)
+    }
+  }
+  return peers
+}
+
+function relayStreamsOf({ streams }: Connection): Stream[] {
+  return streams.filter(({ protocol }) => protocol === RELAY_PROTOCOL)
 }
 
 function canSend({ direction, writeStatus }: Stream): boolean {

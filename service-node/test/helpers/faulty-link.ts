@@ -1,0 +1,59 @@
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { waitFor } from '../../../test/helpers/wait-for.ts'
+
+export interface Fault {
+  /** `stalls` holds all bytes back. `is cut` ends the dialer's side at once, and the other side after `ms`. */
+  readonly kind: 'stalls' | 'is cut'
+  readonly ms: number
+  /** The fault starts with this chunk, or else with `over()`. */
+  readonly chunk?: number
+}
+
+/** Forwards to a port of a websocket node, with one fault in the first connection. */
+export async function startFaultyLink(port: number, { kind, ms, chunk }: Fault) {
+  const sockets: Socket[] = []
+  let start = async () => {}
+  const server = createServer({ noDelay: true }, (dialer) => {
+    const listener = connect({ port, host: '127.0.0.1', noDelay: true })
+    const isFirst = sockets.push(dialer, listener) === 2
+    let held: Promise<void> | undefined
+    let chunks = 0
+    if (isFirst) {
+      start = () => {
+        if (kind === 'is cut') dialer.destroy()
+        return (held ??= sleep(ms))
+      }
+    }
+    for (const [from, to] of [
+      [dialer, listener],
+      [listener, dialer]
+    ] as const) {
+      from.on('error', () => {})
+      from.on('data', async (bytes) => {
+        await (isFirst && ++chunks === chunk ? start() : held)
+        if (!dialer.destroyed) to.write(bytes)
+      })
+      from.on('close', async () => {
+        await held
+        to.destroy()
+      })
+    }
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return {
+    url: `ws://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    connections: () => sockets.length / 2,
+    async over() {
+      await waitFor('the dial', () => sockets.length > 0)
+      await sleep(2000)
+      await start()
+      await sleep(500)
+    },
+    async close() {
+      sockets.forEach((socket) => socket.destroy())
+      await once(server.close(), 'close')
+    }
+  }
+}
