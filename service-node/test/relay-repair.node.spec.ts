@@ -7,8 +7,8 @@ import { findPort } from '../../scripts/lib/fleet.ts'
 import { sideBySide } from '../../test/helpers/side-by-side.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { startFaultyLink } from './helpers/faulty-link.ts'
-import { recordLog } from './helpers/log.ts'
 import { encodeMessage, TOPIC } from './helpers/messages.ts'
+import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 
 /** Longer than identify and gossipsub wait for an answer. */
@@ -78,14 +78,14 @@ describe('relay between two nodes [slow]', () => {
 
   it('is asked for less and less often by a node that is refused, on one connection', async (resources) => {
     const port = await findPort()
-    const { logger, lines } = recordLog()
     const listen = [`/ip4/127.0.0.1/tcp/${port}/ws`]
-    await resources.node({ listen, logger, applications: ['toychat'] })
+    const node = await resources.node({ listen, admin: { port: 0 }, applications: ['toychat'] })
     const link = await startFaultyLink(port, { kind: 'stalls', ms: 0 })
     resources.add(link.close)
     await resources.node({ peers: [link.url] })
     await sleep(32_000)
-    expect(lines.filter((line) => line.includes('refused relay')).length).to.be.within(1, 3)
+    // At the start, and after 10 and 20 s. Without the pauses it would be six times.
+    expect(await metric(node, 'waku_refusals_total\\{reason="relay"\\}')).to.be.within(2, 4)
     expect(link.connections()).to.equal(1)
   })
 })
