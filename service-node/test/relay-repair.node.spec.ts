@@ -8,7 +8,6 @@ import { sideBySide } from '../../test/helpers/side-by-side.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { startFaultyLink } from './helpers/faulty-link.ts'
 import { encodeMessage, TOPIC } from './helpers/messages.ts'
-import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 
 /** Longer than identify and gossipsub wait for an answer. */
@@ -47,6 +46,18 @@ describe('relay between two nodes [slow]', () => {
     }
   }
 
+  it('does not break again when a half-open connection times out', async (resources) => {
+    const port = await findPort()
+    const listen = [`/ip4/127.0.0.1/tcp/${port}/ws`]
+    const listener = await resources.node({ listen, idleTimeoutMs: 32_000 })
+    const link = await startFaultyLink(port, { kind: 'is cut', ms: 32_000 })
+    resources.add(link.close)
+    const dialer = await resources.node({ peers: [`${link.url}/p2p/${listener.peerId}`] })
+    await waitFor('the relay', () => listener.relayPeerCount(TOPIC) === 1)
+    await link.over()
+    expect([dialer, listener].map((node) => node.relayPeerCount(TOPIC))).to.deep.equal([1, 1])
+  })
+
   it('is told the topics again by a node to which it opens a new stream, since go-waku has forgotten them then', async (resources) => {
     const node = await resources.node()
     const peer = await resources.client()
@@ -61,8 +72,10 @@ describe('relay between two nodes [slow]', () => {
     })
     const hello = RPC.encode({ subscriptions: [{ topic: TOPIC, subscribe: true }], messages: [] })
     for (const expected of [2, 3]) {
-      await lpStream(await peer.open(node.multiaddrs[0], RELAY_PROTOCOL)).write(hello)
+      const stream = await peer.open(node.multiaddrs[0], RELAY_PROTOCOL)
+      await lpStream(stream).write(hello)
       await waitFor(`greeting ${expected}`, () => greetings >= expected)
+      await stream.close()
     }
   })
 
@@ -76,16 +89,16 @@ describe('relay between two nodes [slow]', () => {
     }
   })
 
-  it('is asked for less and less often by a node that is refused, on one connection', async (resources) => {
-    const port = await findPort()
-    const listen = [`/ip4/127.0.0.1/tcp/${port}/ws`]
-    const node = await resources.node({ listen, admin: { port: 0 }, applications: ['toychat'] })
-    const link = await startFaultyLink(port, { kind: 'stalls', ms: 0 })
-    resources.add(link.close)
-    await resources.node({ peers: [link.url] })
+  it('is set up less and less often with a peer of other shards, on one connection', async (resources) => {
+    const peer = await resources.client()
+    let streams = 0
+    await peer.libp2p.handle(RELAY_PROTOCOL, () => {
+      streams++
+    })
+    const connection = await peer.dial((await resources.node()).multiaddrs[0])
     await sleep(32_000)
     // At the start, and after 10 and 20 s. Without the pauses it would be six times.
-    expect(await metric(node, 'waku_refusals_total\\{reason="relay"\\}')).to.be.within(2, 4)
-    expect(link.connections()).to.equal(1)
+    expect(streams).to.be.within(2, 4)
+    expect(connection.status).to.equal('open')
   })
 })

@@ -7,6 +7,9 @@ import type { RelayNode } from './relay-node.ts'
 /** The time between two checks. A relay is set up anew once two checks in a row have found it broken. */
 const CHECK_MS = 5_000
 
+/** About five minutes. */
+const MAX_PAUSE_CHECKS = 64
+
 /**
  * gossipsub (17.2.2) sets up the relay with a peer once. If an answer comes late then, or one side connects again while the other still
  * holds the old connection, the two stay connected and relay nothing. This mends that. Call it before the node starts.
@@ -30,7 +33,9 @@ export function repairRelay(
     for (const [peerId, newest] of findRelayPeers(node, namedPeers)) {
       const streams = node.getConnections(newest.remotePeer).flatMap(relayStreamsOf)
       const ours = streams.find(canSend)
-      if (ours !== undefined && subscribers.has(peerId)) {
+      // When a stream that the peer has replaced fails at last, gossipsub drops the working ones too.
+      const hasLeftover = streams.filter(({ direction }) => direction === 'inbound').length > 1
+      if (ours !== undefined && subscribers.has(peerId) && !hasLeftover) {
         failures.delete(newest)
         greetAgain(ours, streams)
       } else {
@@ -55,7 +60,7 @@ export function repairRelay(
   function setUpAnew(connection: Connection, streams: readonly Stream[]): void {
     const count = (failures.get(connection) ?? 0) + 1
     failures.set(connection, count)
-    if (count > 1 && Number.isInteger(Math.log2(count))) {
+    if ((count > 1 && Number.isInteger(Math.log2(count))) || count % MAX_PAUSE_CHECKS === 0) {
       // A reset makes the peer start again too, and each new stream begins with the sender's topics.
       streams.forEach((stream) => stream.abort(new Error('the relay is set up anew')))
       identify.identify(connection).catch(() => {}) // Its answer makes gossipsub open a stream.

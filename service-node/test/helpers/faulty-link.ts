@@ -31,13 +31,13 @@ export async function startFaultyLink(port: number, { kind, ms, chunk }: Fault) 
       [listener, dialer]
     ] as const) {
       from.on('error', () => {})
-      from.on('data', async (bytes) => {
-        await (isFirst && ++chunks === chunk ? start() : held)
-        if (!dialer.destroyed) to.write(bytes)
+      const afterFault = (action: () => unknown) => Promise.resolve(held).then(action)
+      from.on('data', (bytes) => {
+        if (isFirst && ++chunks === chunk) start().catch(() => {})
+        afterFault(() => dialer.destroyed || to.write(bytes)).catch(() => {})
       })
-      from.on('close', async () => {
-        await held
-        to.destroy()
+      from.on('close', () => {
+        afterFault(() => to.destroyed || to.resetAndDestroy()).catch(() => {})
       })
     }
   })
