@@ -63,7 +63,9 @@ export function repairRelay(
     if ((count > 1 && Number.isInteger(Math.log2(count))) || count % MAX_PAUSE_CHECKS === 0) {
       // A reset makes the peer start again too, and each new stream begins with the sender's topics.
       streams.forEach((stream) => stream.abort(new Error('the relay is set up anew')))
-      identify.identify(connection).catch(() => {}) // Its answer makes gossipsub open a stream.
+      for (const one of node.getConnections(connection.remotePeer)) {
+        identify.identify(one).catch(() => {}) // The first answer makes gossipsub open a stream there.
+      }
     }
   }
 
