@@ -97,7 +97,7 @@ describe('relay between two nodes [slow]', () => {
     })
     const connection = await peer.dial((await resources.node()).multiaddrs[0])
     await sleep(32_000)
-    // At the start, and after 10 and 20 s. Without the pauses it would be six times.
+    // At the start, and after about 10 and 20 s. Without the pauses it would be about six times.
     expect(streams).to.be.within(2, 4)
     expect(connection.status).to.equal('open')
   })

@@ -4,7 +4,7 @@ import { toFrame } from '../streams.ts'
 import { RELAY_PROTOCOL } from './relay.ts'
 import type { RelayNode } from './relay-node.ts'
 
-/** The time between two checks. A relay is set up anew once two checks in a row have found it broken. */
+/** The mean time between two checks. A relay is set up anew once two checks in a row have found it broken. */
 const CHECK_MS = 5_000
 
 /** About five minutes. */
@@ -69,10 +69,17 @@ export function repairRelay(
     }
   }
 
-  node.addEventListener('start', () => {
-    const timer = setInterval(check, CHECK_MS).unref()
-    node.addEventListener('stop', () => clearInterval(timer), { once: true })
-  })
+  let timer: NodeJS.Timeout | undefined
+  /** With jitter, because two nodes that reset in step would keep ending each other's new streams. */
+  function schedule(): void {
+    const pauseMs = CHECK_MS * (0.8 + 0.4 * Math.random())
+    timer = setTimeout(() => {
+      schedule()
+      check()
+    }, pauseMs).unref()
+  }
+  node.addEventListener('start', schedule)
+  node.addEventListener('stop', () => clearTimeout(timer))
 }
 
 /** Returns the newest connection of each peer that is named or has a relay stream. */
