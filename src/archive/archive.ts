@@ -1,5 +1,6 @@
 import type { TimeRange } from '../lib/ranges.ts'
 import type { TimeInput } from '../lib/time.ts'
+import type { Identity } from '../message/identity.ts'
 import type { StoredMessage } from '../message/message.ts'
 
 /** Options of every archive call. */
@@ -16,6 +17,12 @@ export interface ArchivedMessage extends StoredMessage {
   readonly isLate?: boolean | undefined
   /** Set if a channel has replaced an impossible timestamp by the time of arrival: the hash of the message as it was received. */
   readonly originalHash?: Uint8Array | undefined
+  /**
+   * Set if a channel has erased the payload, because the author has deleted the message.
+   *
+   * @internal
+   */
+  readonly erased?: Identity | undefined
 }
 
 /** Options of {@link Archive.putMany}. */

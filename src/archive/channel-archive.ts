@@ -1,4 +1,5 @@
 import type { DatabaseOptions } from '../lib/database.ts'
+import type { Identity } from '../message/identity.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { Archive, ArchivedMessage, ArchiveKey, Coverage } from './archive.ts'
 
@@ -8,6 +9,8 @@ export interface Receipt extends ArchiveKey {
   readonly seq: number
   /** What all copies of the message share; see {@link ChannelArchiveInit.identify}. */
   readonly id: string
+  /** What else {@link ChannelArchive.findReceipts} finds it by, such as a public id that differs from `id`. */
+  readonly names?: readonly string[] | undefined
   /** The size of the payload. */
   readonly sizeBytes: number
   /** By the local clock. 0 if the message was stored before the archive kept receipts. */
@@ -29,6 +32,10 @@ export interface Receipt extends ArchiveKey {
   readonly isDropped?: boolean | undefined
   /** The user has removed the message. Each further copy gets such a receipt instead of being stored. */
   readonly isRemoved?: boolean | undefined
+  /** See {@link ArchivedMessage.erased}. */
+  readonly erased?: Identity | undefined
+  /** The message deletes another one, which may be yet to come. */
+  readonly isDeletion?: boolean | undefined
 }
 
 /** Functions that compute new marks from the current ones, by key. They may run twice. */
@@ -54,12 +61,13 @@ export type ArrivalEvent = [
 export interface ChannelArchive extends Archive, Pick<ChannelArchiveInit, 'identify'> {
   /** Returns receipts in order of arrival. Without a query, returns those of all topics. */
   receipts(query?: ReceiptQuery): Promise<Receipt[]>
-  /** Returns the receipts that have one of these ids, in order of arrival. */
+  /** Returns the receipts that have one of these ids or {@link Receipt.names}, in order of arrival. */
   findReceipts(contentTopic: string, ids: readonly string[]): Promise<Receipt[]>
   /** Returns the highest {@link Receipt.seq} that a topic has ever had, or 0. */
   lastSeq(contentTopic: string): Promise<number>
   /**
-   * Changes receipts, every coverage and some marks in one transaction. Removes the message of each receipt that gains `prunedAtMs`.
+   * Changes receipts, every coverage and some marks in one transaction. Removes the message of each receipt that gains `prunedAtMs`,
+   * and the payload of each that gains `erased`.
    *
    * @param update - gets the receipt as it is stored now; returns undefined to forget that of a removed message
    */

@@ -276,13 +276,20 @@ export async function* walkMessages(
   }
 }
 
-/** Removes messages, a few at a time, because their chunks have to be read. */
-export async function removeMessages(store: IDBObjectStore, hashes: readonly Key[]): Promise<void> {
-  const removed = new Set(hashes.map(toHex))
+/**
+ * Changes the chunks of some messages, a few at a time, because they have to be read.
+ *
+ * @param change - gets each message of those chunks; returns undefined to remove it
+ */
+export async function changeMessages(
+  store: IDBObjectStore,
+  hashes: readonly Key[],
+  change: (message: ArchivedMessage) => ArchivedMessage | undefined
+): Promise<void> {
   for (let start = 0; start < hashes.length; start += MAX_READ_CHUNKS) {
     for (const chunk of await findChunks(store, hashes.slice(start, start + MAX_READ_CHUNKS))) {
       store.delete(chunk.start)
-      const kept = fromChunk(chunk).filter(({ messageHash }) => !removed.has(toHex(messageHash)))
+      const kept = fromChunk(chunk).flatMap((message) => change(message) ?? [])
       for (const rest of toChunks(kept, chunk.lacksReceipts)) {
         store.add(rest)
       }

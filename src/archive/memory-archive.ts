@@ -41,10 +41,15 @@ export function createMemoryArchive(): Archive & EarlierArchiveMethods {
 export interface MemoryStore {
   readonly archive: Archive
   readonly marks: Map<string, unknown>
-  /** Removes messages, and changes every coverage. */
+  /**
+   * Removes messages, and changes every coverage.
+   *
+   * @param toRest - returns what stays of the message at an index, if anything
+   */
   readonly remove: (
     messages: readonly ArchivePosition[],
-    updateCoverage?: (coverage: Coverage, name: string) => Coverage
+    updateCoverage?: (coverage: Coverage, name: string) => Coverage,
+    toRest?: (message: ArchivedMessage, index: number) => ArchivedMessage | undefined
   ) => void
 }
 
@@ -64,6 +69,11 @@ export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean)
     signal?.throwIfAborted()
   }
 
+  function replace(hash: string, entry: ArchivedMessage): void {
+    byHash.set(hash, entry)
+    sorted[countWhile(sorted, (other) => compareMessages(other, entry) < 0)] = entry
+  }
+
   /** Returns the messages that were not confirmed before. */
   function confirm(hashes: ReadonlySet<string>): ArchivedMessage[] {
     const changed: ArchivedMessage[] = []
@@ -71,8 +81,7 @@ export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean)
       const entry = byHash.get(hash)
       if (entry !== undefined && !entry.isConfirmed) {
         const confirmed = { ...entry, isConfirmed: true }
-        byHash.set(hash, confirmed)
-        sorted[countWhile(sorted, (other) => compareMessages(other, entry) < 0)] = confirmed
+        replace(hash, confirmed)
         changed.push(confirmed)
       }
     }
@@ -94,16 +103,22 @@ export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean)
     }
   }
 
-  const remove: MemoryStore['remove'] = (messages, updateCoverage) => {
+  const remove: MemoryStore['remove'] = (messages, updateCoverage, toRest) => {
     assertUsable()
     if (updateCoverage !== undefined) {
       coverage = new Map([...coverage].map(([name, value]) => [name, updateCoverage(value, name)]))
     }
     const removed = new Set<ArchivedMessage | undefined>()
-    for (const { messageHash } of messages) {
+    for (const [index, { messageHash }] of messages.entries()) {
       const hash = toHex(messageHash)
-      removed.add(byHash.get(hash))
-      byHash.delete(hash)
+      const entry = byHash.get(hash)
+      const rest = entry && toRest?.(entry, index)
+      if (rest === undefined) {
+        removed.add(entry)
+        byHash.delete(hash)
+      } else {
+        replace(hash, rest)
+      }
     }
     sorted = removed.size === 0 ? sorted : sorted.filter((entry) => !removed.has(entry))
   }

@@ -9,12 +9,20 @@ import type {
 } from './channel-archive.ts'
 import { toHashes } from './input.ts'
 import { createMemoryStore } from './memory-archive.ts'
-import { byTopic, isKept, pruneByReceipts, toReceipts } from './receipts.ts'
+import {
+  byTopic,
+  changesMessage,
+  namesOf,
+  pruneByReceipts,
+  toReceipts,
+  toRest
+} from './receipts.ts'
 import { toRemovalKey, toRemovalKeys, toRemoved } from './removals.ts'
 
 interface TopicReceipts {
   lastSeq: number
   readonly bySeq: Map<number, Receipt>
+  /** By id and by name. */
   readonly seqsById: Map<string, Set<number>>
 }
 
@@ -35,12 +43,18 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
     const topic = topicOf(contentTopic)
     const receipts = toReceipts(messages, topic.lastSeq, identify)
     for (const receipt of receipts) {
-      const { id, seq } = receipt
-      topic.lastSeq = seq
-      topic.bySeq.set(seq, receipt)
-      topic.seqsById.set(id, (topic.seqsById.get(id) ?? new Set<number>()).add(seq))
+      topic.lastSeq = receipt.seq
+      add(receipt)
     }
     return receipts
+  }
+
+  function add(receipt: Receipt): void {
+    const { bySeq, seqsById } = topicOf(receipt.contentTopic)
+    bySeq.set(receipt.seq, receipt)
+    for (const name of namesOf(receipt)) {
+      seqsById.set(name, (seqsById.get(name) ?? new Set<number>()).add(receipt.seq))
+    }
   }
 
   function admit(message: ArchivedMessage): boolean {
@@ -63,14 +77,16 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
   function replace(old: Receipt, receipt: Receipt | undefined): void {
     const { bySeq, seqsById } = topicOf(old.contentTopic)
     dropped[receipt?.isDropped ? 'add' : 'delete'](toHex(old.messageHash))
-    if (receipt !== undefined) {
-      bySeq.set(old.seq, receipt)
-      return
+    for (const name of namesOf(old)) {
+      const seqs = seqsById.get(name)
+      if (seqs?.delete(old.seq) && seqs.size === 0) {
+        seqsById.delete(name)
+      }
     }
-    bySeq.delete(old.seq)
-    const seqs = seqsById.get(old.id)
-    if (seqs?.delete(old.seq) && seqs.size === 0) {
-      seqsById.delete(old.id)
+    if (receipt === undefined) {
+      bySeq.delete(old.seq)
+    } else {
+      add(receipt)
     }
   }
 
@@ -100,8 +116,7 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
     },
     async findReceipts(contentTopic, ids) {
       const { bySeq, seqsById } = topicOf(contentTopic)
-      return [...new Set(ids)]
-        .flatMap((id) => [...(seqsById.get(id) ?? [])])
+      return [...new Set([...new Set(ids)].flatMap((id) => [...(seqsById.get(id) ?? [])]))]
         .sort((a, b) => a - b)
         .map((seq) => bySeq.get(seq) as Receipt)
     },
@@ -110,9 +125,11 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
       const changes = receipts
         .flatMap(({ contentTopic, seq }) => topicOf(contentTopic).bySeq.get(seq) ?? [])
         .map((old) => [old, update(old)] as const)
+      const changed = changes.filter((change) => changesMessage(...change))
       remove(
-        changes.flatMap(([old, receipt]) => (isKept(old) && !isKept(receipt) ? old : [])),
-        updateCoverage
+        changed.map(([old]) => old),
+        updateCoverage,
+        (message, index) => toRest(message, changed[index]?.[1])
       )
       for (const change of changes) {
         replace(...change)

@@ -8,8 +8,8 @@ import type {
   ReceiptQuery
 } from './channel-archive.ts'
 import { type Chunk, fromChunk } from './chunk.ts'
-import { MAX_READ_CHUNKS, removeMessages, STORES } from './chunk-store.ts'
-import { byTopic, isKept, toReceipts } from './receipts.ts'
+import { changeMessages, MAX_READ_CHUNKS, STORES } from './chunk-store.ts'
+import { byTopic, changesMessage, namesOf, toReceipts, toRest } from './receipts.ts'
 import { toRemovalKey, toRemovalKeys, toRemoved } from './removals.ts'
 
 /** Receipts with consecutive numbers share a record, for the same reason as messages do. Part of the format. */
@@ -20,7 +20,7 @@ const MAX_READ_PAGES = 128
 type PageKey = [string, number]
 
 interface Page {
-  /** Indexed: the id of each receipt, and the {@link toDroppedId} of each dropped message. */
+  /** Indexed: the id and the names of each receipt, and the {@link toDroppedId} of each dropped message. */
   readonly ids: readonly string[]
   /** In order of arrival; at least one. */
   readonly receipts: readonly Receipt[]
@@ -134,7 +134,9 @@ export async function findReceipts(
       .sort((a, b) => a - b)
       .map((page) => resultOf<Page>(store.get([contentTopic, page])))
   )
-  return pages.flatMap((page) => page.receipts).filter(({ id }) => wanted.has(id))
+  return pages
+    .flatMap((page) => page.receipts)
+    .filter((receipt) => namesOf(receipt).some((name) => wanted.has(name)))
 }
 
 /** See {@link Receipt.isDropped}. */
@@ -151,17 +153,22 @@ export async function updateReceipts(
     for (const [key, updateMark] of Object.entries(marks)) {
       markStore.put(updateMark(await resultOf(markStore.get(key))), key)
     }
-    const removed: Uint8Array<ArrayBuffer>[] = []
+    const hashes: Uint8Array<ArrayBuffer>[] = []
+    const changed = new Map<string, Receipt | undefined>()
     await changePages(pages, receipts, (all, wanted) =>
       all.flatMap((old) => {
         const receipt = wanted.some(({ seq }) => seq === old.seq) ? update(old) : old
-        if (isKept(old) && !isKept(receipt)) {
-          removed.push(old.messageHash)
+        if (changesMessage(old, receipt)) {
+          hashes.push(old.messageHash)
+          changed.set(toHex(old.messageHash), receipt)
         }
         return receipt ?? []
       })
     )
-    await removeMessages(chunks, removed)
+    await changeMessages(chunks, hashes, (message) => {
+      const hash = toHex(message.messageHash)
+      return changed.has(hash) ? toRest(message, changed.get(hash)) : message
+    })
     if (updateCoverage !== undefined) {
       for (const [name, old] of await readEntries<Coverage>(coverageStore)) {
         const coverage = updateCoverage(old, name)
@@ -196,7 +203,7 @@ async function changePages<T extends Pick<Receipt, 'contentTopic' | 'seq'>>(
       const page = await resultOf<Page | undefined>(store.get(key))
       const receipts = rewrite(page?.receipts ?? [], group)
       const ids = receipts.flatMap((receipt) =>
-        receipt.isDropped ? [receipt.id, toDroppedId(receipt.messageHash)] : receipt.id
+        namesOf(receipt).concat(receipt.isDropped ? toDroppedId(receipt.messageHash) : [])
       )
       if (receipts.length === 0) {
         store.delete(key)

@@ -1,4 +1,5 @@
 import { wallNow } from '../lib/clock.ts'
+import { aliasOf } from '../message/identity.ts'
 import { compareMessages } from '../message/order.ts'
 import type { ArchivedMessage, PruneLimits } from './archive.ts'
 import type { ChannelArchive, ChannelArchiveInit, Receipt } from './channel-archive.ts'
@@ -27,8 +28,35 @@ export function toReceipts(
     pubsubTopic: message.pubsubTopic,
     sizeBytes: message.payload.length,
     arrivedAtMs,
-    ...(message.originalHash && { isRedated: true })
+    ...(message.originalHash && { isRedated: true }),
+    ...toAlias(message)
   }))
+}
+
+/** Returns the part of a receipt that makes its message findable by its public id. */
+export function toAlias(message: ArchivedMessage): Pick<Receipt, 'names'> | undefined {
+  const alias = aliasOf(message)
+  return alias === undefined ? alias : { names: [alias] }
+}
+
+/** Returns everything that a receipt is found by. */
+export function namesOf({ id, names = [] }: Receipt): string[] {
+  return [id, ...names]
+}
+
+/** Whether the change of a receipt changes its message. */
+export function changesMessage(old: Receipt, receipt: Receipt | undefined): boolean {
+  return isKept(old) && (!isKept(receipt) || receipt?.erased !== old.erased)
+}
+
+/** Returns what is left of a message after such a change. */
+export function toRest(
+  message: ArchivedMessage,
+  receipt: Receipt | undefined
+): ArchivedMessage | undefined {
+  return isKept(receipt)
+    ? { ...message, payload: new Uint8Array(), erased: receipt?.erased }
+    : undefined
 }
 
 /** Whether the message of a receipt is still in the archive. */

@@ -10,7 +10,7 @@ const MIN_SPARED_BYTES = 2 ** 26
 const MAX_SPARED_BYTES = 2 ** 30
 /** The receipts of removed messages are kept for 90 days. */
 const REMEMBER_MS = 7_776_000_000
-/** Counted separately for undecodable messages, so that a flood of them does not make us forget the others. */
+/** Counted separately for undecodable messages, deletions and the rest, so that a flood of one kind does not make us forget the others. */
 const MAX_REMEMBERED = 50_000
 /** The newest undecodable messages of a topic stay. If a channel can decode one later, the key was wrong. */
 const UNDECODABLE_SAMPLES = 10
@@ -218,7 +218,9 @@ function selectForgotten(
     (receipt) => !isKept(receipt) && !(receipt.isRemoved && isNeeded(receipt))
   )
   removed.sort((a, b) => ageOf(a) - ageOf(b) || b.seq - a.seq)
-  return [...Map.groupBy(removed, isUndecodable).values()].flatMap((kind) =>
+  return [
+    ...Map.groupBy(removed, (one) => (one.isDeletion ? 'deletion' : isUndecodable(one))).values()
+  ].flatMap((kind) =>
     kind.filter(
       (receipt, index) =>
         (index >= MAX_REMEMBERED && !(receipt.isDecoded && isUnsettled(needs, receipt))) ||

@@ -2,15 +2,15 @@ import { resultOf } from '../lib/indexed-db.ts'
 import { type Chunk, fromChunk, toChunks } from './chunk.ts'
 import { MAX_READ_CHUNKS } from './chunk-store.ts'
 
-export const SCHEMA_VERSION = 5
+export const SCHEMA_VERSION = 6
 
 /** Creates or upgrades the object stores of an archive. */
 export async function upgradeSchema(
   { result, transaction }: IDBOpenDBRequest,
   oldVersion: number
 ): Promise<void> {
-  if (oldVersion === 4) {
-    return // Version 5 only keeps out releases that would fetch removed messages again.
+  if (oldVersion >= 4) {
+    return // Versions 5 and 6 only keep out releases that would fetch removed messages again, or drop names from the index.
   }
   if (oldVersion < 1) {
     result

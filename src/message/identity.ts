@@ -27,6 +27,8 @@ type IdentifiedFields = Pick<WakuMessage, 'meta' | 'payload' | 'version' | 'time
   readonly messageHash: Uint8Array
   /** The hash on the network, if this is a local copy with another timestamp. */
   readonly originalHash?: Uint8Array | undefined
+  /** Replaces the payload of a message that was deleted for everyone. */
+  readonly erased?: Identity | undefined
 }
 
 /** Identifies a message across its copies. */
@@ -70,8 +72,11 @@ export function createIdentity(
  * message is encrypted.
  */
 export function identify(message: IdentifiedFields, secret: Uint8Array): Identity {
-  const { meta, timestamp = 0n } = message
+  const { meta, timestamp = 0n, erased } = message
   const isEncrypted = message.version === ENCRYPTED
+  if (erased !== undefined) {
+    return erased
+  }
   if (!isOurs(meta)) {
     const writtenAt = isEncrypted || message.originalHash ? 0n : timestamp
     return { id: idOf(message), replayId: replayId(message), isOwn: false, writtenAt }
@@ -90,7 +95,12 @@ export function identify(message: IdentifiedFields, secret: Uint8Array): Identit
 
 /** Returns an id that a message shares with every copy that somebody without its key can make. */
 export function replayId(message: IdentifiedFields): string {
-  return idOfTwin(message) ?? idOf(message)
+  return message.erased?.replayId ?? idOfTwin(message) ?? idOf(message)
+}
+
+/** Returns the id of a message if that is not its {@link replayId}, as with half of the messages for a public key. */
+export function aliasOf(message: IdentifiedFields): string | undefined {
+  return idOfTwin(message) && idOf(message)
 }
 
 function idOf(message: IdentifiedFields): string {

@@ -7,7 +7,7 @@ import type {
 } from '../archive/channel-archive.ts'
 import { toKey, toTimeKey } from '../archive/chunk.ts'
 import type { PutInput, Selection } from '../archive/input.ts'
-import { byTopic, isKept, toReceipts } from '../archive/receipts.ts'
+import { byTopic, changesMessage, toReceipts, toRest } from '../archive/receipts.ts'
 import { toRemovalKey, toRemovalKeys, toRemoved } from '../archive/removals.ts'
 import { toHex } from '../lib/bytes.ts'
 import { compareMessages } from '../message/order.ts'
@@ -71,8 +71,24 @@ function addReceipts(
   for (const receipt of receipts) {
     const row = [receipt.contentTopic, receipt.seq, receipt.id, encode(receipt)]
     file.run('INSERT INTO receipts VALUES (?, ?, ?, NULL, ?)', ...row)
+    changeNames(file, receipt, [], receipt.names)
   }
   return receipts
+}
+
+function changeNames(
+  file: SqliteFile,
+  { contentTopic, seq }: Receipt,
+  before: readonly string[] = [],
+  after: readonly string[] = []
+): void {
+  for (const name of before.filter((one) => !after.includes(one))) {
+    const sql = 'DELETE FROM receipt_names WHERE topic = ? AND name = ? AND seq = ?'
+    file.run(sql, contentTopic, name, seq)
+  }
+  for (const name of after.filter((one) => !before.includes(one))) {
+    file.run('REPLACE INTO receipt_names VALUES (?, ?, ?)', contentTopic, name, seq)
+  }
 }
 
 /** Leaves out the copies of messages that the user has removed, and writes a receipt for each that is new. */
@@ -140,10 +156,10 @@ export function readReceipts(file: SqliteFile, query: ReceiptQuery | undefined):
 
 /** See {@link ChannelArchive.findReceipts}. */
 export function findReceipts(file: SqliteFile, topic: string, ids: readonly string[]): Receipt[] {
-  const sql = 'SELECT value FROM receipts WHERE topic = ? AND id = ?'
-  return [...new Set(ids)]
-    .flatMap((id) => file.values<Receipt>(sql, topic, id))
-    .sort((a, b) => a.seq - b.seq)
+  const sql = `SELECT value FROM receipts WHERE topic = ? AND id = ?
+    UNION ALL SELECT value FROM receipt_names CROSS JOIN receipts USING (topic, seq) WHERE topic = ? AND name = ?`
+  const found = [...new Set(ids)].flatMap((id) => file.values<Receipt>(sql, topic, id, topic, id))
+  return [...new Map(found.map((one) => [one.seq, one])).values()].sort((a, b) => a.seq - b.seq)
 }
 
 /** See {@link ChannelArchive.updateReceipts}. Runs in a transaction. */
@@ -169,8 +185,15 @@ export function updateReceipts(
         seq
       )
     }
-    if (isKept(old) && !isKept(receipt)) {
-      file.run('DELETE FROM messages WHERE hash = ?', old.messageHash)
+    changeNames(file, old, old.names, receipt?.names)
+    if (changesMessage(old, receipt)) {
+      const message = receipt?.erased && readMessage(file, old.messageHash)
+      const rest = message && toRest(message, receipt)
+      if (rest === undefined) {
+        file.run('DELETE FROM messages WHERE hash = ?', old.messageHash)
+      } else {
+        file.run('UPDATE messages SET value = ? WHERE hash = ?', encode(rest), old.messageHash)
+      }
     }
   }
   for (const [key, updateMark] of Object.entries(marks)) {

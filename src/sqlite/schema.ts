@@ -4,8 +4,10 @@ import { encode, UNSCRUBBED } from './sqlite-file.ts'
 
 /** "wlch", which tells our files from those of other programs. */
 const APPLICATION_ID = 0x776c6368
-/** Version 2 has the same tables. It keeps out releases that would fetch removed messages again. */
-const SCHEMA_VERSION = 2
+/** Version 2 keeps out releases that would fetch removed messages again. Version 3 adds {@link NAMES}. */
+const SCHEMA_VERSION = 3
+
+const NAMES = `CREATE TABLE IF NOT EXISTS receipt_names (topic TEXT, name TEXT, seq INTEGER, PRIMARY KEY (topic, name, seq)) WITHOUT ROWID;`
 
 /** Each `value` is a record made by `encode`. The other columns are there to find it. */
 const SCHEMA = `
@@ -14,6 +16,7 @@ const SCHEMA = `
   CREATE TABLE receipts (topic TEXT, seq INTEGER, id TEXT NOT NULL, dropped_hash BLOB, value BLOB NOT NULL, PRIMARY KEY (topic, seq));
   CREATE INDEX receipts_by_id ON receipts (topic, id);
   CREATE INDEX dropped_receipts ON receipts (dropped_hash) WHERE dropped_hash IS NOT NULL;
+  ${NAMES}
   CREATE TABLE last_seqs (key TEXT PRIMARY KEY, value BLOB NOT NULL);
   CREATE TABLE marks (key TEXT PRIMARY KEY, value BLOB NOT NULL);
   CREATE TABLE coverage (key TEXT PRIMARY KEY, value BLOB NOT NULL);
@@ -37,9 +40,11 @@ export function prepareSchema(database: DatabaseSync, path: string): void {
   } else if (read('PRAGMA user_version') > SCHEMA_VERSION) {
     throw new StorageError('newer-schema', `${path} was written by a newer version of this package`)
   } else if (read('PRAGMA user_version') < SCHEMA_VERSION) {
-    database.exec(`PRAGMA user_version = ${SCHEMA_VERSION}`)
-    database
-      .prepare('REPLACE INTO marks VALUES (?, ?)')
-      .run(JSON.stringify(UNSCRUBBED), encode(true))
+    if (read('PRAGMA user_version') < 2) {
+      database
+        .prepare('REPLACE INTO marks VALUES (?, ?)')
+        .run(JSON.stringify(UNSCRUBBED), encode(true))
+    }
+    database.exec(`${NAMES} PRAGMA user_version = ${SCHEMA_VERSION}`)
   }
 }

@@ -62,6 +62,7 @@ function forgetEntries(file: SqliteFile, topic: string): void {
 function forgetMessages(file: SqliteFile, topic: string, marks: readonly string[]): void {
   file.run('DELETE FROM messages WHERE topic = ?', topic)
   file.run('DELETE FROM receipts WHERE topic = ?', topic)
+  file.run('DELETE FROM receipt_names WHERE topic = ?', topic)
   file.set('last_seqs', topic, undefined)
   for (const name of file.keys('coverage').filter((one) => isCoverageOf(topic, one))) {
     file.set('coverage', name, undefined)

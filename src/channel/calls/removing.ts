@@ -1,6 +1,6 @@
+import { findCopies } from '../../archive/aliases.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { assertText } from '../../lib/checks.ts'
-import { identify } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
 import { assertRoom } from '../session/reserve.ts'
@@ -44,7 +44,7 @@ export async function cancelMessage<T>(
   if (
     state === 'published' ||
     state === 'stored' ||
-    (await findReplayId(context, id, view.list.replayIdOf(id)))
+    (await findReplayId(context, view.list.replayIdOf(id) ?? id))
   ) {
     return 'sent'
   }
@@ -71,25 +71,11 @@ async function stop(
   return entry
 }
 
-/**
- * Returns the id under which the archive knows a message. Only for an encrypted one can it differ from the public id.
- *
- * @param listed - the replay id, if the list has the message. Without it, the whole topic may be read
- */
+/** Returns the id under which the archive knows a message. Only for an encrypted one can it differ from the public id. */
 async function findReplayId(
-  { stores: { archive, secret }, topic: { contentTopic }, signal }: ChannelContext<unknown>,
-  id: string,
-  listed?: string
+  { stores, topic }: ChannelContext<unknown>,
+  id: string
 ): Promise<string | undefined> {
-  const [receipt] = await archive.findReceipts(contentTopic, [listed ?? id])
-  if (receipt ?? listed) {
-    return receipt?.id
-  }
-  for await (const message of archive.walk({ contentTopics: [contentTopic] }, { signal })) {
-    const identity = message.version ? identify(message, secret) : undefined
-    if (identity?.id === id) {
-      return identity.replayId
-    }
-  }
-  return undefined
+  const [receipt] = await findCopies(stores.archive, topic.contentTopic, id)
+  return receipt?.id
 }

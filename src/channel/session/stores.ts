@@ -1,3 +1,4 @@
+import { HAS_ALIASES } from '../../archive/aliases.ts'
 import type { ChannelArchive, ChannelArchiveInit } from '../../archive/channel-archive.ts'
 import { openChannelArchive } from '../../archive/indexed-db-channel-archive.ts'
 import { createMemoryChannelArchive } from '../../archive/memory-channel-archive.ts'
@@ -150,7 +151,7 @@ export class Stores {
       (await load()) ??
       (await keepLock(locks, `${SECRET}/${name}`, this.#ended, async () => {
         const created = (await load()) ?? randomBytes(SECRET_BYTES)
-        await this.archive.setMark(SECRET, created)
+        await this.archive.putMany([], { marks: { [SECRET]: created, [HAS_ALIASES]: true } })
         return created
       }))
     // Calls that wait behind a long write end together. The oldest one shows how long that was.
