@@ -16,7 +16,8 @@ export { openChannel } from './calls/channel.ts'
 export { deleteStorage } from './calls/delete-storage.ts'
 export { deleteConsumer, forgetTopic } from './calls/forget.ts'
 export { listTopics, type StoredTopic } from './calls/list-topics.ts'
-export { CHANNEL_DEFAULTS, type ChannelOptions } from './options.ts'
+export { type DeletionOptions, deleteForEveryone } from './deletion/delete-for-everyone.ts'
+export { CHANNEL_DEFAULTS, type ChannelOptions, type Deletion } from './options.ts'
 export type { ChannelStorage } from './session/stores.ts'
 export type {
   CancelOutcome,
@@ -27,4 +28,4 @@ export type {
   SendOptions,
   WaitOptions
 } from './types.ts'
-export type { ChannelMessage, MessageStatus } from './view/message-list.ts'
+export type { ChannelMessage, MessageStatus } from './view/channel-message.ts'

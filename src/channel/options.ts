@@ -36,6 +36,21 @@ export const CHANNEL_DEFAULTS = {
   maxAgeMs: 90 * 24 * 60 * 60 * 1_000
 } as const
 
+/** Declared as a method, so that options for one type of data are still options for `unknown`. */
+type About<T> = { about(data: T): string | null | undefined | false }['about']
+
+/** What {@link deleteForEveryone} returns. */
+export interface Deletion<T> {
+  /** The `data` of a deleted message. */
+  readonly placeholder: T
+  /**
+   * Starts to work in a channel, given its context, view and feed. They depend on this file, so their types cannot be named here.
+   *
+   * @internal
+   */
+  start(parts: object): void
+}
+
 /** Options of {@link openChannel}. */
 export interface ChannelOptions<T> {
   /** Turns the app's data into payloads, and back: {@link json}, {@link text}, {@link bytes}, or one of your own. */
@@ -73,6 +88,19 @@ export interface ChannelOptions<T> {
    * @default only messages that were sent from this storage are your own
    */
   readonly ownSigner?: Uint8Array | undefined
+  /**
+   * Returns the id of the message that some data is about, as with a reaction or an edit, and nothing for a post. Such a message is in
+   * the `related` of its target instead of in `messages`. It is never unread, and does not count towards `pageSize`. Consumers and
+   * `for await` get it like any other. If the function throws, the message is undecodable.
+   *
+   * A page ends early after 20 KiB of related messages for each message that it should have, but not before 1,000 KiB. One message keeps
+   * up to 1,000 related ones, and all of them together up to `maxListBytes`. Each counts as at least 512 bytes.
+   *
+   * @default every message is a post
+   */
+  readonly about?: About<T> | undefined
+  /** Lets only authors edit and delete their messages: {@link deleteForEveryone}. Needs `about`. */
+  readonly deletion?: Deletion<T> | undefined
   /** @default derived from the content topic */
   readonly pubsubTopic?: string | undefined
   /** How many messages {@link Channel.messages} has at first. @default 50 */
@@ -145,6 +173,8 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     history,
     ordered,
     ownSigner,
+    about,
+    deletion,
     maxMessageBytes = Infinity
   } = options
   if (typeof codec === 'function' && !('decode' in codec)) {
@@ -154,6 +184,12 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   assertMethod('options', { connect }, 'connect')
   if (clock !== undefined) {
     assertMethod('options', { clock }, 'clock')
+  }
+  if ((about ?? deletion) !== undefined) {
+    assertMethod('options', { about }, 'about')
+  }
+  if (deletion !== undefined) {
+    assertMethod('options.deletion', deletion, 'start')
   }
   if (ownSigner !== undefined && !(isBytes(ownSigner) && [33, 65].includes(ownSigner.length))) {
     throw new InvalidArgumentError('ownSigner', 'must be a public key of 33 or 65 bytes')
@@ -166,7 +202,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   assertKnownKeys(options, [
     ...names,
     ...['codec', 'connect', 'storage', 'pubsubTopic', 'clock', 'history', 'ordered', 'proof'],
-    'ownSigner'
+    ...['ownSigner', 'about', 'deletion']
   ])
   const settings = {
     ...CHANNEL_DEFAULTS,

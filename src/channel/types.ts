@@ -1,4 +1,4 @@
-import type { ChannelMessage } from './view/message-list.ts'
+import type { ChannelMessage } from './view/channel-message.ts'
 
 /** The state of a channel. Immutable: each change creates a new object. */
 export interface ChannelStatus {
@@ -26,7 +26,7 @@ export interface ChannelStatus {
    */
   readonly clockSkewMs: number | undefined
   /**
-   * How many messages of others have arrived since {@link Channel.markRead} was called in any tab. Late messages count, and so do those
+   * How many messages of others, except related ones, have arrived since {@link Channel.markRead} was called in any tab. Late messages count, and so do those
    * that only a new version of your app could decode. A first visit counts what it fetches: up to a few hundred messages of the last
    * six hours.
    */
@@ -110,6 +110,13 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    * @throws {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral message within five seconds
    */
   send(data: T, options?: SendOptions): Promise<string>
+  /**
+   * Returns a message by its id, for example to show a quote. Looks in the list, then in the index of the storage, and asks no node.
+   *
+   * @returns undefined if this device does not have the message, or cannot decode it; {@link Channel.loadOlder} may fetch it
+   * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}
+   */
+  get(id: string): Promise<ChannelMessage<T> | undefined>
   /** Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice. */
   retry(id: string): Promise<void>
   /**
@@ -123,8 +130,6 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   /**
    * Deletes a message from this device, in all tabs, and stops sending it. It is never fetched again. If the storage does not have it
    * yet, it is refused when it arrives. Nodes and other readers keep their copies.
-   *
-   * The call reads the whole topic if the message has not arrived yet, and for some encrypted messages that are not in `messages`.
    *
    * `remove` and `cancel` have to write, so a storage reserves 256 KiB for them in case the disk fills up (32 KiB in SQLite, which also
    * needs room for its log). Chromium frees deleted records late, so there the reserve may last for only one message.

@@ -3,7 +3,7 @@ import { reopenChannel } from '../channel/calls/reopen.ts'
 import { isLost } from '../channel/calls/visit-storage.ts'
 import type { ChannelOptions } from '../channel/options.ts'
 import type { Channel, ChannelStatus, SendOptions } from '../channel/types.ts'
-import type { ChannelMessage } from '../channel/view/message-list.ts'
+import type { ChannelMessage } from '../channel/view/channel-message.ts'
 import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
 import { after, type Cancel, timeoutSignal } from '../lib/clock.ts'
@@ -138,7 +138,10 @@ export function createChannelSource<T>(
   /** Without a storage, `close` waits for unsent messages itself. With one, they would wait for the next visit. */
   async function close(channel: Channel<T>): Promise<void> {
     if (options?.storage !== undefined) {
-      const isSent = (): boolean => channel.messages.every(({ status }) => status !== 'sending')
+      const isSent = (): boolean =>
+        channel.messages
+          .flatMap((one) => [one, ...(one.related ?? [])])
+          .every(({ status }) => status !== 'sending')
       await until(channel, isSent, timeoutSignal(FLUSH_MS)).catch(() => {}) // The storage keeps them.
     }
     await channel.close()

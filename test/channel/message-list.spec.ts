@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { type Copy, MessageList } from '../../src/channel/view/message-list.ts'
+import type { Copy } from '../../src/channel/view/channel-message.ts'
+import { MessageList } from '../../src/channel/view/message-list.ts'
 import { createIdentity, identify } from '../../src/message/identity.ts'
 import type { OutboxEntry } from '../../src/outbox/entry.ts'
 import { check, seed } from '../helpers/property.ts'

@@ -22,13 +22,14 @@ import type {
   SendOptions,
   WaitOptions
 } from '../types.ts'
+import type { ChannelMessage } from '../view/channel-message.ts'
 import { Decoder } from '../view/decoder.ts'
 import { Feed } from '../view/feed.ts'
-import type { ChannelMessage } from '../view/message-list.ts'
 import { View } from '../view/view.ts'
 import { consume } from './consumer.ts'
 import { receiveEphemeral } from './ephemeral.ts'
 import { flush } from './flush.ts'
+import { getMessage } from './get-message.ts'
 import { History } from './history.ts'
 import { iterateNews } from './iterate-news.ts'
 import { cancelMessage, removeMessage } from './removing.ts'
@@ -98,7 +99,7 @@ class OpenChannel<T> implements Channel<T> {
       topic,
       key: toKey(topic),
       settings,
-      decoder: new Decoder(settings.codec, settings.ownSigner),
+      decoder: new Decoder(settings),
       signal: this.#closing.signal,
       notify: () =>
         this.#show(
@@ -138,7 +139,7 @@ class OpenChannel<T> implements Channel<T> {
 
   /** Loads the messages of this browser, and starts to receive. */
   async load(): Promise<void> {
-    const { ended, signal, tabs, topic } = this.#context
+    const { ended, signal, tabs, topic, settings } = this.#context
     ended.throwIfAborted()
     const lose = (error: Error): void => {
       this.#end([], error)
@@ -159,6 +160,7 @@ class OpenChannel<T> implements Channel<T> {
       ended.removeEventListener('abort', onLost)
       remove()
     })
+    settings.deletion?.start({ context: this.#context, view: this.#view, feed: this.#feed })
     await this.#history.open()
   }
 
@@ -168,6 +170,10 @@ class OpenChannel<T> implements Channel<T> {
       throw new ClosedError('the channel')
     }
     return await (ephemeral ? this.#sender.sendEphemeral(data) : this.#sender.send(data, key))
+  }
+
+  async get(id: string): Promise<ChannelMessage<T> | undefined> {
+    return await getMessage(this.#context, this.#view, id)
   }
 
   async retry(id: string): Promise<void> {

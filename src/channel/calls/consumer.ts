@@ -19,9 +19,9 @@ import { RESUME_DEFAULTS } from '../../resume/options.ts'
 import type { ChannelContext } from '../context.ts'
 import type { Position } from '../session/needs.ts'
 import { isOnTopic, toNeedKey } from '../topics.ts'
+import { type ChannelMessage, fromCopy } from '../view/channel-message.ts'
 import { toCopy } from '../view/decoder.ts'
 import type { Feed } from '../view/feed.ts'
-import { type ChannelMessage, fromCopy } from '../view/message-list.ts'
 import { Backlog } from './backlog.ts'
 import { runHandler } from './handlers.ts'
 import { createHold } from './hold.ts'
@@ -121,9 +121,9 @@ async function run<T>(
       isOnTopic(topic, arrival) &&
       copy.timestamp >= position.skipBefore &&
       !copies.some((other) => wasDelivered(other) && !isOwedAgain(position, receipt, other))
-    const content = isWanted ? await context.decoder.decode(arrival, copy.replayId) : undefined
+    const content = isWanted ? await context.decoder.read(arrival, copy.replayId) : undefined
     signal.throwIfAborted()
-    if (content !== undefined && !feed.removed.has(receipt.id)) {
+    if (content !== undefined && !content.isDeleted && !feed.removed.has(receipt.id)) {
       await runHandler(context.settings.sessions, context.signal, () =>
         consumer.handler(fromCopy(copy, content))
       )

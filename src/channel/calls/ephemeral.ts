@@ -6,8 +6,8 @@ import type { StoredMessage } from '../../message/message.ts'
 import type { ChannelContext } from '../context.ts'
 import { isOnTopic } from '../topics.ts'
 import type { EphemeralMessage } from '../types.ts'
+import { fromCopy } from '../view/channel-message.ts'
 import { toCopy } from '../view/decoder.ts'
-import { fromCopy } from '../view/message-list.ts'
 
 /** How many ephemeral messages may wait for the codec, and how many are remembered to recognise copies. */
 const MAX_EPHEMERAL = 1_000

@@ -53,6 +53,7 @@ export class History<T> {
     const { history, pageSize } = this.#context.settings
     this.#spare(history === 'all' ? Infinity : pageSize)
     await this.#feed.open()
+    this.#spareList(pageSize)
     const loading = history === 'all' ? this.#keepWhole() : this.#fillPage()
     loading.catch(() => {}) // The channel is closed.
   }
@@ -114,14 +115,16 @@ export class History<T> {
     return this.#context.tabs.state.topics[this.#context.key]
   }
 
-  /** Whether older messages are wanted: for the whole history, or for a first page that the first fill has left short. */
+  /** Whether older messages are wanted: for the whole history, or for a first page that a first visit has left short. */
   get #isLacking(): boolean {
-    const { history, pageSize } = this.#context.settings
-    const { completeSince, skippedUntil = 0n } = this.#state ?? {}
-    const { since, list } = this.#view
+    const { history, pageSize, about } = this.#context.settings
+    const { completeSince, readSince = 0n, skippedUntil = 0n } = this.#state ?? {}
+    const { since, list, relatedRoom } = this.#view
+    // In a quiet room, the first fill ends after one page of the node's, which may be all reactions.
+    const unfetched = about && this.#feed.isFirstVisit ? readSince : skippedUntil
     return history
       ? completeSince !== 0n
-      : skippedUntil > 0n && since === 0n && list.size < pageSize
+      : unfetched > 0n && since === 0n && list.size < pageSize && relatedRoom > 0
   }
 
   #spare(count: number): void {
@@ -130,15 +133,24 @@ export class History<T> {
     topics.add({ ...topic, newest: Math.min(count, Number.MAX_SAFE_INTEGER) }, signal)
   }
 
+  /** Spares a list of some length, with the related messages in between. */
+  #spareList(wanted: number): void {
+    const count = wanted + this.#view.list.related.size
+    if (count > this.#spared) {
+      this.#spare(2 * count) // Leaves room for copies, and for the next pages.
+    }
+  }
+
   async #load(wanted: number): Promise<Loaded> {
     const { tabs, topic, signal } = this.#context
     const view = this.#view
-    if (wanted > this.#spared) {
-      this.#spare(2 * wanted) // Leaves room for copies, and for the next pages.
-    }
+    this.#spareList(wanted)
     // Messages may be missing before `readSince`, and are fetched first.
     await view.read(this.#state?.readSince)
-    for (let empty = 0; view.list.size < wanted && empty < MAX_EMPTY_REQUESTS; ) {
+    for (
+      let empty = 0;
+      view.list.size < wanted && view.relatedRoom > 0 && empty < MAX_EMPTY_REQUESTS;
+    ) {
       const { size } = view.list
       const count = Math.min((wanted - size) * 4 ** empty, MAX_REQUEST_MESSAGES)
       const hasMore = await withDeadline(
@@ -149,6 +161,7 @@ export class History<T> {
       ).catch(() => signal.throwIfAborted())
       await this.#feed.update()
       await view.read(hasMore === true ? this.#state?.readSince : 0n)
+      this.#spareList(wanted)
       if (hasMore !== true && !(hasMore === false && (await this.#isStartPruned()))) {
         const result = hasMore === false ? 'end' : 'offline'
         return view.since === 0n ? result : 'more'
@@ -196,6 +209,7 @@ export class History<T> {
       this.#loads.run(async () => this.#isLacking && (await tabs.call(call, signal)), signal)
     for (let hasMore: unknown = true; hasMore === true && this.error === undefined; ) {
       hasMore = await this.#repeat(load, signal, patienceMs)
+      this.#spareList(settings.pageSize)
     }
   }
 

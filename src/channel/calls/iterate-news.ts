@@ -2,8 +2,8 @@ import { monotonicNowWithSleep } from '../../lib/clock.ts'
 import { until } from '../../lib/deadline.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
+import { type ChannelMessage } from '../view/channel-message.ts'
 import type { Feed, News } from '../view/feed.ts'
-import { type ChannelMessage } from '../view/message-list.ts'
 
 /** Yields the messages that are sent from now on, until the channel is closed. Skips the oldest if more wait than a view holds. */
 export async function* iterateNews<T>(

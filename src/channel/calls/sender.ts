@@ -96,7 +96,7 @@ export class Sender<T> {
       : []
     const hashes = receipts.map(({ messageHash }) => messageHash)
     const copies = hashes.length > 0 ? await stores.archive.get(hashes) : []
-    const copy = copies.find((one) => one && identify(one, stores.secret).isOwn)
+    const copy = copies.find((one) => one && !one.erased && identify(one, stores.secret).isOwn)
     if (copy === undefined) {
       await outbox.retry(id)
     } else {

@@ -12,7 +12,7 @@ import type { View } from '../view/view.ts'
  * @param ownError - a problem of this channel, as opposed to one of its storage or connection
  */
 export function toStatus<T>(
-  { tabs: { state }, stores, key, topic, decoder }: ChannelContext<T>,
+  { tabs: { state }, stores, key, topic, decoder, settings }: ChannelContext<T>,
   { list, since }: View<T>,
   { checked, unread, forgotten, holes }: Feed<T>,
   ownError: Error | undefined
@@ -21,7 +21,7 @@ export function toStatus<T>(
   const { completeSince, checkedUntil, gaps = [] } = checked ?? {}
   const decodeError =
     decoder.error && list.messages.every(({ isOwn }) => isOwn) ? decoder.error : undefined
-  const missing = list.size > 1 ? holes.after(list.firstTime, since) : []
+  const missing = list.size > (settings.about ? 0 : 1) ? holes.after(list.firstTime, since) : []
   const loss = forgotten?.isLost ? toNotStoredError([], undefined, forgotten) : undefined
   const isChosen = topic.pubsubTopic !== undefined // The shards of the nodes do not move this topic.
   const networkError = isChosen ? undefined : state.networkError

@@ -1,13 +1,15 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { toHex } from '../../lib/bytes.ts'
+import { assertText } from '../../lib/checks.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import type { Codec } from '../../message/codec.ts'
 import { identify } from '../../message/identity.ts'
 import { toReaderId } from '../../message/key-id.ts'
 import type { WakuMessage } from '../../message/message.ts'
+import type { ChannelOptions } from '../options.ts'
 import { toError } from '../tabs/tab-errors.ts'
-import type { Content, Copy } from './message-list.ts'
+import type { Content, Copy } from './channel-message.ts'
 
 /** Undecodable messages are counted up to this number. */
 const MAX_UNDECODABLE = 10_000
@@ -22,13 +24,38 @@ export class Decoder<T> {
   readonly owner: string | undefined
   /** Differs between codecs that read different messages of a topic. Empty if the codec has no keys. */
   readonly reader: string
+  /** Has the last word on the content of a stored message. */
+  review?(
+    message: ArchivedMessage,
+    content: Content<T> | undefined
+  ): Promise<Content<T> | undefined>
   readonly #codec: Codec<T>
+  readonly #about: ChannelOptions<T>['about']
   readonly #slices = new TimeSlices()
 
-  constructor(codec: Codec<T>, ownSigner?: Uint8Array) {
+  constructor({
+    codec,
+    ownSigner,
+    about
+  }: Pick<ChannelOptions<T>, 'codec' | 'ownSigner' | 'about'>) {
     this.owner = ownSigner && toKeyName(ownSigner)
     this.reader = toReaderId(codec.keyId)
     this.#codec = codec
+    this.#about = about
+  }
+
+  /**
+   * Like {@link Decoder.decode}, for a message of the archive, which its author may have deleted.
+   *
+   * @param known - the content of another copy
+   */
+  async read(
+    message: ArchivedMessage,
+    id?: string,
+    known?: Content<T>
+  ): Promise<Content<T> | undefined> {
+    const content = message.erased ? undefined : (known ?? (await this.decode(message, id)))
+    return this.review ? await this.review(message, content) : content
   }
 
   /**
@@ -51,7 +78,11 @@ export class Decoder<T> {
         throw Object.assign(new Error('somebody has changed the flag'), { isForOthers: true })
       }
       const isOwn = this.owner !== undefined && this.owner === (signer && toKeyName(signer))
-      return { data, signer, writtenAt, isOwn, sizeBytes: message.payload.length }
+      const about = (!isEphemeral && this.#about?.(data)) || undefined
+      if (about !== undefined) {
+        assertText('the result of about', about)
+      }
+      return { data, signer, writtenAt, isOwn, about, sizeBytes: message.payload.length }
     } catch (error) {
       if (id !== undefined && this.undecodable.size < MAX_UNDECODABLE) {
         this.undecodable.add(id)
@@ -65,7 +96,7 @@ export class Decoder<T> {
 }
 
 /** The same for both forms of a public key: x, and whether y is odd. A compressed key says that in its first byte. */
-function toKeyName(key: Uint8Array): string {
+export function toKeyName(key: Uint8Array): string {
   return toHex(key.subarray(1, 33)) + ((key[64] ?? key[0] ?? 0) % 2)
 }
 

@@ -13,9 +13,9 @@ import { type Forgotten, readForgotten } from '../session/forgotten.ts'
 import { loadScope } from '../session/needs.ts'
 import type { TabMessage } from '../tabs/tab-messages.ts'
 import { isOnTopic, OVERFLOW, toKey } from '../topics.ts'
+import { type ChannelMessage, type Content, type Copy, fromCopy } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
 import { Holes } from './holes.ts'
-import { type ChannelMessage, type Copy, fromCopy } from './message-list.ts'
 import { Unread } from './unread.ts'
 import type { View } from './view.ts'
 
@@ -44,6 +44,8 @@ export class Feed<T> {
   /** The view has had all arrivals up to this one. */
   arrival = 0
   unread: Unread
+  /** Whether the storage had never had a message of the topic when the channel was opened. */
+  isFirstVisit = false
   /** The newest state of the topic whose messages have all reached the view. */
   checked: FollowerState | undefined
   /** Whether retention had to remove a part of a history that should be kept whole. */
@@ -98,6 +100,7 @@ export class Feed<T> {
     await this.#turns.run(async () => {
       known = await stores.archive.lastSeq(topic.contentTopic)
       this.arrival = known
+      this.isFirstVisit = known === 0
       await this.#view.open()
       this.#addEntries(outbox.list(), false)
       await this.#update()
@@ -240,7 +243,7 @@ export class Feed<T> {
       const copy = await this.#add(message, !isCopy && arrival > this.arrival)
       this.unread.add(
         arrival,
-        isCopy || copy?.isOwn ? undefined : copy?.timestamp,
+        isCopy || copy?.isOwn || copy?.about ? undefined : copy?.timestamp,
         copy === undefined
       )
       const result = copy === undefined ? undecodable : decoded
@@ -252,7 +255,10 @@ export class Feed<T> {
   }
 
   /** Returns undefined if the message is undecodable. */
-  async #add(message: ArchivedMessage, mayBeNew: boolean): Promise<Copy | undefined> {
+  async #add(
+    message: ArchivedMessage,
+    mayBeNew: boolean
+  ): Promise<(Copy & Pick<Content<T>, 'about'>) | undefined> {
     const view = this.#view
     const copy = toCopy(message, this.#context.stores.secret)
     const isNew = mayBeNew && view.list.get(copy.replayId) === undefined
@@ -261,11 +267,11 @@ export class Feed<T> {
       return undefined
     }
     await view.add(message, copy, content)
-    if (isNew) {
+    if (isNew && !content.isDeleted) {
       const storedAt = copy.isStored ? copy.timestamp : undefined
       this.#announce({ message: fromCopy(copy, content), sizeBytes: content.sizeBytes, storedAt })
     }
-    return content.isOwn ? { ...copy, isOwn: true } : copy
+    return { ...copy, isOwn: content.isOwn || copy.isOwn, about: content.about }
   }
 
   #announce(news: News<T>): void {

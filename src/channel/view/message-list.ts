@@ -1,98 +1,41 @@
-import { definedOnly } from '../../lib/checks.ts'
-import { fromMilliseconds, MAX_ARRIVAL, toDate } from '../../lib/time.ts'
-import type { DecodedContent } from '../../message/codec.ts'
-import type { Identity } from '../../message/identity.ts'
+import { isSame } from '../../lib/bytes.ts'
+import { MAX_ARRIVAL } from '../../lib/time.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
+import {
+  type ChannelMessage,
+  type Content,
+  type Copy,
+  END,
+  type Facts,
+  isBetter,
+  toMessage,
+  toOrder,
+  toPagedTime
+} from './channel-message.ts'
+import { RelatedItems } from './related-items.ts'
 import { SortedItems } from './sorted-items.ts'
 
-/**
- * The delivery status of an own message. One from another device is `published` or `stored`.
- *
- * - `sending`: stored here. It is sent as soon as there is a connection, and again until a node accepts it.
- * - `published`: a service node has accepted it and passed it on.
- * - `stored`: a store node has it, so that everybody can read it later.
- * - `unknown`: it may have been sent, but no store node has confirmed it.
- * - `failed`: it was not sent.
- */
-export type MessageStatus = 'sending' | 'published' | 'stored' | 'unknown' | 'failed'
-
-/** A message of a channel. Immutable: each change creates a new object. */
-export interface ChannelMessage<T> {
-  /** Identifies the message, also in other browsers. */
-  readonly id: string
-  readonly data: T
-  /** When the message was sent, by its author's clock; if it is encrypted, when it was written. If that clock is wrong, when it arrived. */
-  readonly sentAt: Date
-  /** True if the message was written in this browser, or signed by the channel's `ownSigner`. */
-  readonly isOwn: boolean
-  /** True if the message was inserted above messages that the user may have read already. Never set for your own messages. */
-  readonly isLate?: boolean | undefined
-  /** Public key of the author, if the codec checks signatures. */
-  readonly signer?: Uint8Array | undefined
-  /** Only set for your own messages. */
-  readonly status?: MessageStatus | undefined
-  /**
-   * What went wrong. It depends on the status:
-   *
-   * - `unknown` or `failed`: why the message has this status.
-   * - `published`: why no store node has kept it, for example because the upload was too slow.
-   * - `stored`: the node was not connected to other nodes, so their users may not get the message.
-   * - `sending`: what holds it up, such as the answer of a node, a missing connection or proof, or an earlier message.
-   */
-  readonly reason?: string | undefined
-  /** Set while the message waits because the quota of rate limit proofs is used up. */
-  readonly waitingUntil?: Date | undefined
-}
-
-/** A message as it was received. The same message can have several copies with different timestamps. */
-export interface Copy extends Identity {
-  /** In nanoseconds. */
-  readonly timestamp: bigint
-  /** A store node has this copy. */
-  readonly isStored: boolean
-  readonly isLate?: boolean | undefined
-}
-
-/** The decoded content of a message. */
-export interface Content<T> extends DecodedContent<T> {
-  /** Its signer is the channel's `ownSigner`. */
-  readonly isOwn?: boolean | undefined
-  /** Size of the payload. */
-  readonly sizeBytes: number
-}
-
-/** What is known about a message. */
-interface Facts<T> {
-  readonly id: string
-  readonly replayId: string
-  readonly isOwn: boolean
-  /** All copies so far were late. */
-  readonly isLate?: boolean | undefined
-  readonly content: Content<T>
-  /** The preferred copy; see {@link isBetter}. */
-  readonly copy?: Copy | undefined
-  readonly entry?: OutboxEntry | undefined
-  /** Why the last attempt has failed. An entry drops that when the next one starts. */
-  readonly holdUp?: string | undefined
-  /** The outbox keeps the entry of such a message until it is stored, or has to forget it. */
-  readonly isFromOutbox?: boolean | undefined
-}
+/** A message in the list has at most this many related ones. */
+const MAX_RELATED = 1_000
+/** Related messages are dropped down to this share of a limit, because that has to sort them. */
+const SHRINK = 0.9
 
 interface Item<T> extends Facts<T> {
   /** The sort key, in nanoseconds. */
   readonly order: bigint
   readonly message: ChannelMessage<T>
   /** The message as it was last shown while it waited for an earlier one. */
-  behind: ChannelMessage<T> | undefined
+  behind?: ChannelMessage<T> | undefined
+  /** The message with its related ones, until one of them changes. */
+  full?: ChannelMessage<T> | undefined
 }
 
-/** Later than every timestamp. */
-const END = 2n ** 63n
-/** Store nodes accept timestamps from 20 s before to 20 s after their own time, so a stored copy is at most this much earlier than its original. */
-const MAX_BACKDATING = 40_000_000_000n
-
-/** Merges the copies of each message, and sorts messages by time. */
+/** Merges the copies of each message, sorts messages by time, and puts related ones at their targets. */
 export class MessageList<T> {
+  /** These are not in {@link MessageList.messages}, and count towards no size of the list. */
+  readonly related = new RelatedItems<Item<T>>()
+  /** Has the last word on a message with its related ones. Without it, messages have no `related`. */
+  present?(message: ChannelMessage<T>): ChannelMessage<T>
   /** Size of all payloads. */
   sizeBytes = 0
   /** Ids and replay ids that the list refuses, because the user has removed their messages. */
@@ -106,7 +49,7 @@ export class MessageList<T> {
 
   /** All messages, oldest first; unsent messages come last. Stays the same array until a message changes. */
   get messages(): readonly ChannelMessage<T>[] {
-    this.#snapshot ??= toMessages(this.#shown.toArray())
+    this.#snapshot ??= this.#toMessages()
     return this.#snapshot
   }
 
@@ -128,6 +71,46 @@ export class MessageList<T> {
   /** Returns a message, by its id or its replay id. */
   get(id: string): ChannelMessage<T> | undefined {
     return this.#items.get(id)?.message
+  }
+
+  /** Returns a message with its related ones, as the app sees it. */
+  show(id: string): ChannelMessage<T> | undefined {
+    const item = this.#items.get(id)
+    return item && (item.behind ?? this.#toFull(item))
+  }
+
+  /** Gives a message the related ones that the list has. */
+  withRelated(message: ChannelMessage<T>, mayLackRelated: boolean): ChannelMessage<T> {
+    return (
+      this.present?.({
+        ...message,
+        related: this.related
+          .list(message.id)
+          .sort(compareItems)
+          .map((item) => item.message),
+        ...(mayLackRelated && { mayLackRelated })
+      }) ?? message
+    )
+  }
+
+  /** Replaces the content of a message. */
+  setContent(id: string, content: Content<T>): void {
+    const item = this.#items.get(id)
+    if (item !== undefined) {
+      this.#set({ ...item, content })
+    }
+  }
+
+  /**
+   * Drops related messages if they are too large together.
+   *
+   * @param since - earlier ones are no loss, because they are read again with their targets
+   */
+  trimRelated(maxBytes: number, since: bigint): void {
+    const { related } = this
+    if (related.sizeBytes > maxBytes) {
+      this.#drop(related.list(), () => related.sizeBytes > SHRINK * maxBytes, since)
+    }
   }
 
   replayIdOf(id: string): string | undefined {
@@ -217,122 +200,97 @@ export class MessageList<T> {
     if (isDiscarded || this.removed.has(id) || this.removed.has(replayId)) {
       return
     }
-    const item = { ...facts, order: toOrder(facts), message: toMessage(facts), behind: undefined }
-    this.#shown.add(item)
-    this.#paged.add(item)
-    this.#items.set(item.id, item).set(item.replayId, item)
-    this.sizeBytes += item.content.sizeBytes
-    this.#snapshot = undefined
+    const item = { ...facts, order: toOrder(facts), message: toMessage(facts) }
+    const { related } = this
+    const { about, sizeBytes } = item.content
+    const target = about ?? id
+    this.#items.set(id, item).set(replayId, item)
+    this.#noteChange(item)
+    if (about === undefined) {
+      this.#shown.add(item)
+      this.#paged.add(item)
+      this.sizeBytes += sizeBytes
+    } else {
+      related.add(item)
+    }
+    if (this.#items.has(target) && related.countOf(target) > MAX_RELATED) {
+      this.#drop(related.list(target), () => related.countOf(target) > SHRINK * MAX_RELATED, 0n)
+    }
   }
 
   #remove(item: Item<T>): void {
     const { id, replayId, content } = item
-    this.#shown.delete(item)
-    this.#paged.delete(item)
     this.#items.delete(id)
     this.#items.delete(replayId)
-    this.sizeBytes -= content.sizeBytes
-    this.#snapshot = undefined
-  }
-}
-
-/** Returns the message of a single copy, outside of any list. */
-export function fromCopy<T>(copy: Copy, content: Content<T>): ChannelMessage<T> {
-  return toMessage({ ...copy, copy, content })
-}
-
-/**
- * Whether copy `a` is preferred to copy `b`. A stored copy wins, then the one that is closest to the time of writing, because anybody can
- * publish a copy with a later or an earlier timestamp.
- */
-export function isBetter(a: Copy, b: Copy, content: Content<unknown>): boolean {
-  if (a.isStored !== b.isStored) {
-    return a.isStored
-  }
-  const difference = toDistance(a, content) - toDistance(b, content)
-  return (difference || a.timestamp - b.timestamp) < 0n
-}
-
-/**
- * How far a copy is from the time of writing, in nanoseconds. One from before that time has a handicap. It does not always lose, because
- * an author whose clock was corrected sends such a copy, and a replay could then move it at any time. As it is, a replay can move
- * such a message later by at most twice the error of that clock, plus 40 s.
- */
-export function toDistance(copy: Copy, { writtenAt = copy.writtenAt }: Content<unknown>): bigint {
-  const delay = copy.timestamp - writtenAt
-  return delay < 0n ? MAX_BACKDATING - delay : delay
-}
-
-/** Anybody can publish a payload again with a new timestamp, but only its author can set the time of writing. */
-function toTime({ copy, entry, content: { writtenAt = END } }: Facts<unknown>): bigint | undefined {
-  const timestamp = copy?.timestamp ?? entry?.sent.at(-1)?.timestamp
-  return timestamp !== undefined && writtenAt < timestamp ? writtenAt : timestamp
-}
-
-/** Returns {@link END} for a message that has to stay in the list: the archive lacks it, or it is still being sent. */
-function toPagedTime({ copy, entry }: Facts<unknown>): bigint {
-  return copy === undefined || (entry !== undefined && !isFinished(entry)) ? END : copy.timestamp
-}
-
-function toOrder(facts: Facts<unknown>): bigint {
-  const { entry } = facts
-  return (
-    toTime(facts) ??
-    (entry === undefined || entry.finishedAtMs !== undefined
-      ? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
-      : END + BigInt(entry.seq))
-  )
-}
-
-/** Gives the messages that wait for an earlier one the reason of that one. */
-function toMessages<T>(items: readonly Item<T>[]): ChannelMessage<T>[] {
-  let reason: string | undefined
-  return items.map((item) => {
-    const { message, entry } = item
-    if (message.status !== 'sending' || entry?.ordered === false) {
-      return message
+    this.#noteChange(item)
+    if (content.about === undefined) {
+      this.#shown.delete(item)
+      this.#paged.delete(item)
+      this.sizeBytes -= content.sizeBytes
+    } else {
+      this.related.delete(item)
     }
-    if (reason === undefined || message.reason !== undefined || entry?.state !== 'queued') {
-      reason ??= message.reason && `an earlier message is held up: ${message.reason}`
-      return message
+  }
+
+  /** The change also reaches the target of the target, because the author of a reaction can delete it. */
+  #noteChange(item: Item<T>): void {
+    const target = this.#targetOf(item)
+    for (const one of [item, target, this.#targetOf(target)]) {
+      if (one !== undefined) {
+        one.full = one.behind = undefined
+        this.#snapshot = one.content.about === undefined ? undefined : this.#snapshot
+      }
     }
-    item.behind = item.behind?.reason === reason ? item.behind : { ...message, reason }
-    return item.behind
-  })
+  }
+
+  #targetOf(item: Item<T> | undefined): Item<T> | undefined {
+    return this.#items.get(item?.content.about ?? '')
+  }
+
+  /** Drops the oldest: first those without a target, last the user's own and those by the author of the target. Unsent ones stay. */
+  #drop(items: Item<T>[], isTooMuch: () => boolean, since: bigint): void {
+    const ranks = Map.groupBy(items.sort(compareItems), (item) => {
+      const target = this.#targetOf(item)
+      return target && (item.message.isOwn || isSame(item.content.signer, target.content.signer))
+    })
+    for (const rank of [undefined, false, true]) {
+      for (const item of ranks.get(rank) ?? []) {
+        const time = toPagedTime(item)
+        if (time < END && isTooMuch()) {
+          this.#remove(item)
+          if (time >= since || rank !== undefined) {
+            this.related.noteLoss(item.content.about as string)
+          }
+        }
+      }
+    }
+  }
+
+  #toFull(item: Item<T>): ChannelMessage<T> {
+    item.full ??= this.withRelated(item.message, this.related.mayLack(item.id))
+    return item.full
+  }
+
+  /** Gives the messages that wait for an earlier one the reason of that one. */
+  #toMessages(): ChannelMessage<T>[] {
+    let reason: string | undefined
+    return this.#shown.toArray().map((item) => {
+      const { entry, behind } = item
+      const message = this.#toFull(item)
+      item.behind = undefined
+      if (message.status !== 'sending' || entry?.ordered === false) {
+        return message
+      }
+      if (reason === undefined || message.reason !== undefined || entry?.state !== 'queued') {
+        reason ??= message.reason && `an earlier message is held up: ${message.reason}`
+        return message
+      }
+      item.behind = behind?.reason === reason ? behind : { ...message, reason }
+      return item.behind
+    })
+  }
 }
 
-function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
-  const { id, content, copy, entry } = facts
-  const isOwn = content.isOwn || facts.isOwn
-  const time = toTime(facts) ?? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
-  const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_ARRIVAL
-  const status = isOwn ? toStatus(entry, copy) : undefined
-  const isFine = status === 'stored' && entry?.reason !== 'not-relayed'
-  const known = entry
-    ? (entry.detail ?? entry.reason)
-    : facts.isFromOutbox
-      ? 'unconfirmed'
-      : undefined
-  const reason = status === 'sending' ? facts.holdUp : known
-  return definedOnly({
-    id,
-    data: content.data,
-    sentAt: toDate(time),
-    isOwn,
-    isLate: (isLate && !isOwn) || undefined,
-    signer: content.signer,
-    status,
-    reason: isFine ? undefined : reason,
-    waitingUntil: entry?.waitingUntilMs === undefined ? undefined : new Date(entry.waitingUntilMs)
-  })
-}
-
-function toStatus(entry: OutboxEntry | undefined, copy: Copy | undefined): MessageStatus {
-  if (copy?.isStored || entry?.state === 'stored') {
-    return 'stored'
-  }
-  if (copy !== undefined) {
-    return 'published'
-  }
-  return entry === undefined || entry.state === 'queued' ? 'sending' : entry.state
+function compareItems(a: Item<unknown>, b: Item<unknown>): number {
+  return (a.order === b.order ? a.id < b.id : a.order < b.order) ? -1 : 1
 }

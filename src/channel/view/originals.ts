@@ -1,6 +1,6 @@
 import type { ChannelContext } from '../context.ts'
 import { isOnTopic } from '../topics.ts'
-import { type Content, type Copy, isBetter } from './message-list.ts'
+import { type Content, type Copy, isBetter } from './channel-message.ts'
 
 /** An earlier copy of a message that is preferred to a later one. */
 export interface Original {

@@ -10,8 +10,8 @@ import { later } from '../../lib/ranges.ts'
 import type { ChannelContext } from '../context.ts'
 import { type ReadMark, ReadMarks, toOpenedAt } from '../session/read-marks.ts'
 import { isOnTopic } from '../topics.ts'
+import type { Content } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
-import type { Content } from './message-list.ts'
 
 const TALLY = 'waku-light/channel/unread/'
 /** This many undecodable messages are tried again at each start. */
@@ -27,6 +27,8 @@ interface Tally {
   readonly removals?: number | undefined
   /** The `ownSigner` that it was counted with. */
   readonly owner?: string | undefined
+  /** It was counted with the option `about`. */
+  readonly hasAbout?: true | undefined
   /** The newest arrivals that could not be decoded, also from before `read`. Earlier releases saved none. */
   readonly skipped?: readonly number[] | undefined
 }
@@ -62,7 +64,7 @@ export class Unread {
    * @param removals - how many ids the topic has lost so far
    */
   async load(arrival: number, removals: number): Promise<void> {
-    const { stores, topic, decoder } = this.#context
+    const { stores, topic, decoder, settings } = this.#context
     const mark = (await this.#marks.read()) ?? (await this.#createMark(arrival))
     const fits = (tally: Tally): boolean =>
       tally.read === mark?.arrival &&
@@ -75,11 +77,13 @@ export class Unread {
         (one) => one <= read
       )
       const { owner } = decoder
-      const isCurrent = saved !== undefined && fits(saved) && saved.owner === owner
+      const hasAbout = settings.about && true
+      const isCurrent =
+        saved !== undefined && fits(saved) && saved.owner === owner && saved.hasAbout === hasAbout
       this.#mark = mark
       this.tally = isCurrent
         ? saved
-        : { read, round, owner, removals, until: read, count: 0, skipped }
+        : { read, round, owner, hasAbout, removals, until: read, count: 0, skipped }
     }
     if (this.tally.skipped === undefined) {
       const { until } = this.tally
@@ -102,7 +106,7 @@ export class Unread {
     for (const seq of arrivals) {
       const [message] = await readArrival(stores.archive, topic.contentTopic, seq)
       signal.throwIfAborted()
-      const content = message && (await decoder.decode(message))
+      const content = message && (await decoder.read(message))
       if (message !== undefined && content === undefined) {
         continue
       }
@@ -155,7 +159,7 @@ export class Unread {
         if (message === undefined || isDecodedLate) {
           return undefined
         }
-        count -= Number(this.#counts(message, await decoder.decode(message)))
+        count -= Number(this.#counts(message, await decoder.read(message)))
       }
     }
     removals += ids.length
@@ -191,10 +195,17 @@ export class Unread {
     return mark
   }
 
-  /** Whether an arrival is a new message of somebody else. */
+  /** Whether an arrival is a new message of somebody else, and not about another one. */
   #counts(message: Arrival | undefined, content: Content<unknown> | undefined): boolean {
     const { stores, topic } = this.#context
-    if (!message || !content || message.isCopy || content.isOwn || !isOnTopic(topic, message)) {
+    if (
+      !message ||
+      !content ||
+      message.isCopy ||
+      content.isOwn ||
+      content.about ||
+      !isOnTopic(topic, message)
+    ) {
       return false
     }
     const { isOwn, timestamp } = toCopy(message, stores.secret)

@@ -8,9 +8,11 @@ import { replayId } from '../../message/identity.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
+import { type Content, type Copy, MAX_BACKDATING, toDistance } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
-import { type Content, type Copy, MessageList, toDistance } from './message-list.ts'
+import { MessageList } from './message-list.ts'
 import { findOriginal } from './originals.ts'
+import { toRelatedBytes } from './related-items.ts'
 
 /** Later than every timestamp. */
 const MAX_TIME = 2n ** 63n - 1n
@@ -19,6 +21,11 @@ const MAX_TIME = 2n ** 63n - 1n
  * top of the list such a copy stands in for its original until `loadOlder` reaches that.
  */
 const USUAL_DELAY = 1_000_000_000n
+/** A page ends early after this much of related messages for each of its own, and a small page counts as one of 50. */
+const RELATED_BYTES_EACH = 20_480
+const USUAL_PAGE = 50
+/** How many messages before a page are searched for related ones from slow clocks. */
+const MAX_EARLY = 100
 
 /** The decoded messages of a channel: a window on the newest part of the archive, and the messages of the outbox. */
 export class View<T> {
@@ -30,6 +37,8 @@ export class View<T> {
   readonly #changes = new Semaphore(1, Infinity)
   /** The page that is being loaded. The list takes only `count` messages from before `end`, however many the nodes send. */
   #page: { readonly end: bigint; readonly count: number }
+  /** How much of related messages the page may still bring, in bytes. */
+  relatedRoom: number
   #isExtending = false
   #maxCount: number
   #maxBytes: number
@@ -37,11 +46,15 @@ export class View<T> {
   #hidden: (TimeRange & { readonly originalAt: bigint }) | undefined
 
   constructor(context: ChannelContext<T>) {
-    const { history, pageSize, maxMessages, maxListBytes } = context.settings
+    const { history, pageSize, maxMessages, maxListBytes, about } = context.settings
     this.#context = context
     this.#page = { end: MAX_TIME, count: history === 'all' ? Infinity : pageSize }
     this.#maxCount = Math.max(maxMessages, history === 'all' ? MAX_NEEDED_MESSAGES : pageSize)
     this.#maxBytes = maxListBytes
+    this.relatedRoom = toRelatedRoom(this.#page.count)
+    if (about !== undefined) {
+      this.list.present = (message) => message
+    }
   }
 
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
@@ -59,6 +72,7 @@ export class View<T> {
     const end = this.since > this.#page.end ? this.since : this.#page.end
     this.#page = { end, count: list.countBefore(end) + count }
     this.#maxCount = Math.max(this.#maxCount, list.size + count)
+    this.relatedRoom = toRelatedRoom(count)
     this.#isExtending = true
     try {
       return await load()
@@ -103,14 +117,21 @@ export class View<T> {
   }
 
   /** Returns the content of a message, from the list if possible. Undefined if it is undecodable. */
-  async decode(message: ArchivedMessage, { replayId }: Copy): Promise<Content<T> | undefined> {
-    return this.list.contentOf(replayId) ?? (await this.#context.decoder.decode(message, replayId))
+  async decode(message: ArchivedMessage, { id, replayId }: Copy): Promise<Content<T> | undefined> {
+    // A copy with another id has another payload, which the codec may refuse.
+    const known = this.list.get(replayId)?.id === id ? this.list.contentOf(id) : undefined
+    return await this.#context.decoder.read(message, replayId, known)
   }
 
   /** Adds a message if it belongs into the window. Call it within {@link View.change}. */
   async add(message: ArchivedMessage, copy: Copy, content: Content<T>): Promise<void> {
     const isKnown = this.list.get(copy.replayId) !== undefined
-    if (isKnown || copy.timestamp >= this.since || message.originalHash !== undefined) {
+    if (
+      isKnown ||
+      content.about ||
+      copy.timestamp >= this.since ||
+      message.originalHash !== undefined
+    ) {
       await this.#insert(message, copy, content)
       this.#trim()
     }
@@ -152,26 +173,20 @@ export class View<T> {
   }
 
   async #readPage(timeStart: bigint): Promise<bigint | undefined> {
-    const { stores, topic, signal } = this.#context
-    const criteria = {
-      contentTopics: [topic.contentTopic],
-      pubsubTopic: topic.pubsubTopic,
-      timeStart,
-      timeEnd: this.since
-    }
+    const { stores, settings } = this.#context
     const decoded: ArchivedMessage[] = []
     const future = fromMilliseconds(this.#context.now() + MAX_ARRIVAL_MS)
     let since = timeStart
-    for await (const message of stores.archive.walk(
-      { ...criteria, direction: 'backward' },
-      { signal }
-    )) {
-      this.since = (message.timestamp ?? 0n) + 1n
+    for await (const message of this.#walk(timeStart, this.since, 'backward')) {
+      const next = (message.timestamp ?? 0n) + 1n
+      // Ending among equal timestamps would make the next page start with the same messages.
+      const isSpent = this.relatedRoom <= 0 && next < this.since
+      this.since = next
       if (!message.isConfirmed && this.since > future) {
         // It was dated by a wrong clock. If such messages filled the page, new ones would be too old for it.
         this.#page = { ...this.#page, count: this.#page.count + 1 }
       }
-      if (this.#isOverLimit(1)) {
+      if (isSpent || this.#isOverLimit(1)) {
         since = this.since
         break
       }
@@ -181,7 +196,34 @@ export class View<T> {
     }
     this.since = since
     reportDecoding(stores.archive, decoded, []).catch(stores.report)
+    await (settings.about && this.#readEarlyRelated())
     return decoded.at(-1)?.timestamp
+  }
+
+  /** A reaction is dated before its target if the clock of its author is slow. */
+  async #readEarlyRelated(): Promise<void> {
+    let count = 0
+    for await (const message of this.#walk(this.since - MAX_BACKDATING, this.since, 'backward')) {
+      const copy = toCopy(message, this.#context.stores.secret)
+      const content = await this.decode(message, copy)
+      await (content?.about && this.#insert(message, copy, content))
+      if (++count === MAX_EARLY) {
+        break
+      }
+    }
+  }
+
+  #walk(
+    timeStart: bigint,
+    timeEnd: bigint,
+    direction?: 'backward'
+  ): AsyncIterable<ArchivedMessage> {
+    const { stores, topic, signal } = this.#context
+    const { contentTopic, pubsubTopic } = topic
+    return stores.archive.walk(
+      { contentTopics: [contentTopic], pubsubTopic, timeStart, timeEnd, direction },
+      { signal }
+    )
   }
 
   async #decodeAndAdd(message: ArchivedMessage): Promise<boolean> {
@@ -199,20 +241,15 @@ export class View<T> {
 
   /** Adds the copies whose original should be in the list by now. It may be gone, here and at the nodes. */
   async #retryReplays(): Promise<void> {
-    const { stores, topic, decoder, signal } = this.#context
+    const { decoder } = this.#context
     const hidden = this.#hidden
     if (hidden === undefined || hidden.originalAt < this.#fetchedSince) {
       return
     }
-    const criteria = {
-      contentTopics: [topic.contentTopic],
-      pubsubTopic: topic.pubsubTopic,
-      timeStart: earlier(later(hidden.from, this.since), hidden.to),
-      timeEnd: hidden.to
-    }
+    const timeStart = earlier(later(hidden.from, this.since), hidden.to)
     this.#hidden = undefined
     try {
-      for await (const message of stores.archive.walk(criteria, { signal })) {
+      for await (const message of this.#walk(timeStart, hidden.to)) {
         const id = replayId(message)
         if (this.list.get(id) === undefined && !decoder.undecodable.has(id)) {
           await this.#decodeAndAdd(message)
@@ -248,7 +285,11 @@ export class View<T> {
       // Anybody can write a message that is not encrypted, so there it matters more that all readers agree on its time.
       writtenAt ??= message.version ? original.timestamp : undefined
     }
+    if (content.about && this.list.get(copy.replayId) === undefined) {
+      this.relatedRoom -= toRelatedBytes(content)
+    }
     this.list.addCopy(copy, { ...content, writtenAt })
+    this.list.trimRelated(this.#context.settings.maxListBytes, this.since)
     const entry = this.#context.outbox.get(copy.id)
     if (entry !== undefined) {
       this.list.setEntry(entry)
@@ -293,4 +334,8 @@ export class View<T> {
       this.since = removed < this.since ? this.since : removed + 1n
     }
   }
+}
+
+function toRelatedRoom(count: number): number {
+  return Math.max(count, USUAL_PAGE) * RELATED_BYTES_EACH
 }

@@ -1,0 +1,74 @@
+import { readArrivals } from '../../archive/arrivals.ts'
+import { delay, until } from '../../lib/deadline.ts'
+import { isOnTopic } from '../topics.ts'
+import type { Eraser } from './eraser.ts'
+import type { Parts } from './parts.ts'
+
+/** Prefix of the marks that say up to which arrival all deletions have been obeyed. */
+const OBEYED = 'waku-light/channel/obeyed/'
+/** Limits how often that mark is written. */
+const PAUSE_MS = 2_000
+
+/**
+ * Gives the eraser what it has missed: messages that arrived before the app knew deletions, and those at which a tab crashed or the
+ * storage failed. Rejects when the channel is closed.
+ */
+export async function catchUp<T>(parts: Parts<T>, eraser: Eraser<T>): Promise<never> {
+  const { feed, context } = parts
+  const { stores, signal } = context
+  let calls = 0
+  await until(feed, () => calls++ > 0, signal) // The feed has started.
+  eraser.hasFailed = true // The last visit may have.
+  for (;;) {
+    const { arrival } = feed
+    const { hasFailed, hasMissed } = eraser
+    eraser.hasFailed = eraser.hasMissed = false
+    try {
+      await (hasMissed && checkList(parts, eraser))
+      await moveMark(parts, eraser, arrival, hasFailed)
+      eraser.hasMissed ||= hasMissed && eraser.hasFailed
+    } catch {
+      eraser.hasFailed = true
+    }
+    await delay(PAUSE_MS, signal)
+    const hasWork = (): boolean => eraser.hasFailed || eraser.hasMissed || feed.arrival !== arrival
+    await until(feed, () => stores.error === undefined && hasWork(), signal)
+  }
+}
+
+/** @param mustRead - otherwise the feed has given all arrivals up to `last` to the eraser */
+async function moveMark<T>(
+  { context, view }: Parts<T>,
+  eraser: Eraser<T>,
+  last: number,
+  mustRead: boolean
+): Promise<void> {
+  const { stores, topic, decoder, signal } = context
+  const { archive } = stores
+  const key = OBEYED + context.key + decoder.reader
+  for (let after = Number((await archive.getMark(key)) ?? 0); after < last; ) {
+    const arrivals = mustRead ? await readArrivals(archive, topic.contentTopic, after) : []
+    for (const message of arrivals.filter((one) => isOnTopic(topic, one))) {
+      signal.throwIfAborted()
+      await decoder.read(message, undefined, view.list.contentOf(message.receipt.id))
+    }
+    if (eraser.hasFailed) {
+      return
+    }
+    after = arrivals.at(-1)?.arrival ?? last
+    await archive.setMark(key, after, { signal })
+  }
+}
+
+async function checkList<T>(
+  { context, view: { list } }: Parts<T>,
+  eraser: Eraser<T>
+): Promise<void> {
+  for (const { id } of [...list.messages, ...list.related.list()]) {
+    const [replayId, content] = [list.replayIdOf(id), list.contentOf(id)]
+    context.signal.throwIfAborted()
+    if (replayId !== undefined && content?.signer !== undefined && !content.isDeleted) {
+      await eraser.check({ id, replayId }, content)
+    }
+  }
+}

@@ -1,0 +1,263 @@
+import { addName, findCopies } from '../../archive/aliases.ts'
+import type { ArchivedMessage } from '../../archive/archive.ts'
+import type { Arrival } from '../../archive/arrivals.ts'
+import type { Receipt } from '../../archive/channel-archive.ts'
+import { isKept } from '../../archive/receipts.ts'
+import { type Identity, identify } from '../../message/identity.ts'
+import { isFinished, isRetryable } from '../../outbox/entry.ts'
+import { assertRoom } from '../session/reserve.ts'
+import type { Content } from '../view/channel-message.ts'
+import { toKeyName } from '../view/decoder.ts'
+import { type Change, haveSameSigner, type Parts, type Rules } from './parts.ts'
+
+/** Prefix of the marks that say that a signer has deleted a message. They outlast the receipts, and so any flood. */
+const DELETED = 'waku-light/channel/deleted/'
+/** Any other target matches no message, and stays out of the index. */
+const MESSAGE_ID = /^[\da-f]{32,64}$/
+
+/** What the storage keeps of an erased message. Part of the format. */
+interface Erased extends Identity {
+  /** Channels with other keys cannot read the placeholder either; see {@link Decoder.reader}. */
+  readonly reader: string
+  readonly content: Pick<Content<unknown>, 'signer' | 'writtenAt' | 'about'>
+}
+
+type Ids = Pick<Identity, 'id' | 'replayId'>
+
+/**
+ * Applies one rule to the storage and the list: a deletion erases the messages of its own signer that are its target, or edit that.
+ *
+ * Edits and deletions get a name in the index, made of their target and their signer. So the order of arrival does not matter, and the
+ * messages of strangers have other names. Each side writes its name before it looks for the other, because tabs work at the same time.
+ */
+export class Eraser<T> {
+  /** The storage has failed, so a deletion may be unfinished. */
+  hasFailed = false
+  /** Retention has removed arrivals before this channel saw them. Another tab may have found a deletion among them. */
+  hasMissed = false
+  readonly #parts: Parts<T>
+  readonly #rules: Rules<T>
+  #arrival = 0
+
+  constructor(parts: Parts<T>, rules: Rules<T>) {
+    this.#parts = parts
+    this.#rules = rules
+  }
+
+  /** Obeys a message if it is a deletion. Returns its content, or the placeholder if it is deleted. Never rejects. */
+  async review(
+    message: ArchivedMessage & Partial<Arrival>,
+    content: Content<T> | undefined
+  ): Promise<Content<T> | undefined> {
+    const { context, feed, view } = this.#parts
+    const { arrival = 0 } = message
+    this.hasMissed ||= arrival > Math.max(this.#arrival, feed.arrival) + 1
+    this.#arrival = Math.max(this.#arrival, arrival)
+    const erased = message.erased as Erased | undefined
+    if (erased?.reader === context.decoder.reader) {
+      const placeholder = this.#toPlaceholder(erased.content)
+      if (view.list.contentOf(erased.replayId)?.isDeleted !== true) {
+        this.#show(erased.replayId, placeholder, false)
+      }
+      return placeholder
+    }
+    return content?.signer
+      ? await this.check(identify(message, context.stores.secret), content)
+      : content
+  }
+
+  /** The same for a signed message that is given by its ids. */
+  async check(ids: Ids, content: Content<T>): Promise<Content<T>> {
+    const { about = '', isDeleted } = content
+    const change = this.#changeOf(content)
+    if (change !== undefined) {
+      await this.#attempt(() => this.#index(ids, toName(change, about, content), change))
+    }
+    if (change === 'deletion') {
+      await this.#attempt(() => this.#obey(about, content))
+      return content
+    }
+    const targets = [ids.id, ids.replayId, ...(change === 'edit' ? [about] : [])]
+    const target =
+      (await this.#attempt(() => this.#findDeleted(targets, content))) ?? (isDeleted && ids.id)
+    if (!target) {
+      return content
+    }
+    await this.#attempt(() => this.#erase(ids, content, target))
+    return this.#toPlaceholder(content)
+  }
+
+  #changeOf({ about = '', data, isDeleted }: Content<T>): Change | undefined {
+    return MESSAGE_ID.test(about) && !isDeleted ? this.#rules.changeOf(data) : undefined
+  }
+
+  /** Live messages are shown even while the storage fails. It reports that itself. */
+  async #attempt<Result>(task: () => Promise<Result>): Promise<Result | undefined> {
+    try {
+      return await task()
+    } catch {
+      this.hasFailed = true
+      return undefined
+    }
+  }
+
+  async #index({ replayId }: Ids, name: string, change: Change): Promise<void> {
+    const { stores, topic, signal } = this.#parts.context
+    const receipts = await stores.archive.findReceipts(topic.contentTopic, [replayId])
+    const unnamed = receipts.filter(({ names }) => !names?.includes(name))
+    signal.throwIfAborted()
+    if (unnamed.length > 0) {
+      await stores.archive.updateReceipts(unnamed, (receipt) => ({
+        ...addName(receipt, name),
+        ...(change === 'deletion' && { isDeletion: true })
+      }))
+    }
+  }
+
+  /** Returns one of the targets, if the signer of a message has deleted it. */
+  async #findDeleted(targets: readonly string[], signed: Content<T>): Promise<string | undefined> {
+    const { stores, topic } = this.#parts.context
+    for (const target of new Set(targets)) {
+      const name = toName('deletion', target, signed)
+      const [mark, receipts] = await Promise.all([
+        stores.archive.getMark(this.#toMark(name)),
+        stores.archive.findReceipts(topic.contentTopic, [name])
+      ])
+      if (mark !== undefined || receipts.length > 0) {
+        return target
+      }
+    }
+    return undefined
+  }
+
+  /** Erases what a deletion applies to. The list may have messages that the archive lacks, and the other way round. */
+  async #obey(target: string, deletion: Content<T>): Promise<void> {
+    const { context, view } = this.#parts
+    const { list } = view
+    const { stores, topic } = context
+    const applies = ({ id, replayId }: Ids, content: Content<T>): boolean =>
+      haveSameSigner(content, deletion) &&
+      !content.isDeleted &&
+      (id === target || replayId === target
+        ? this.#changeOf(content) !== 'deletion'
+        : this.#changeOf(content) === 'edit')
+    const found = new Map<string, [Ids, Content<T>]>()
+    for (const id of [target, ...list.related.list(target).map((item) => item.id)]) {
+      const [replayId, content] = [list.replayIdOf(id), list.contentOf(id)]
+      if (replayId !== undefined && content !== undefined && applies({ id, replayId }, content)) {
+        found.set(replayId, [{ id, replayId }, content])
+        this.#show(replayId, this.#toPlaceholder(content), true) // Even if the storage fails.
+      }
+    }
+    const receipts = [
+      ...(await findCopies(stores.archive, topic.contentTopic, target)),
+      ...(await stores.archive.findReceipts(topic.contentTopic, [toName('edit', target, deletion)]))
+    ]
+    for (const [replayId, copies] of Map.groupBy(receipts.filter(hasPayload), ({ id }) => id)) {
+      const [ids, content] = (!found.has(replayId) && (await this.#decodeAny(copies))) || []
+      const isTarget = copies.some(({ names }) => names?.includes(target))
+      if (ids && content && applies(isTarget ? { id: target, replayId } : ids, content)) {
+        found.set(replayId, [ids, content])
+      }
+    }
+    for (const [ids, content] of found.values()) {
+      await this.#erase(ids, content, target)
+    }
+  }
+
+  async #decodeAny(copies: readonly Receipt[]): Promise<[Ids, Content<T>] | undefined> {
+    const { stores, decoder } = this.#parts.context
+    for (const { messageHash } of copies) {
+      const [message] = await stores.archive.get([messageHash])
+      const content = message && !message.erased && (await decoder.decode(message))
+      if (content) {
+        return [identify(message, stores.secret), content]
+      }
+    }
+    return undefined
+  }
+
+  /** Erases all copies of a message, and notes for good that its signer has deleted the target. */
+  async #erase(ids: Ids, content: Content<T>, target: string): Promise<void> {
+    const { stores, outbox, topic, decoder, signal } = this.#parts.context
+    const { archive } = stores
+    const { signer, writtenAt, about } = content
+    const rest = { reader: decoder.reader, content: { signer, writtenAt, about } }
+    const marks = [target, ...(about === target ? [] : [ids.replayId])].map(
+      (id) => [this.#toMark(toName('deletion', id, content)), (): boolean => true] as const
+    )
+    this.#show(ids.replayId, this.#toPlaceholder(content), true)
+    await stores.reserve.use(async () => {
+      const entry = outbox.get(ids.id)
+      if (entry !== undefined && (!isFinished(entry) || isRetryable(entry))) {
+        await outbox.cancel(ids.id, true)
+      }
+      const copies = (await archive.findReceipts(topic.contentTopic, [ids.replayId])).filter(
+        hasPayload
+      )
+      const erased = new Map<number, Erased>()
+      for (const { seq, messageHash } of copies) {
+        const [message] = await archive.get([messageHash])
+        if (message !== undefined) {
+          erased.set(seq, { ...identify(message, stores.secret), ...rest })
+        }
+      }
+      signal.throwIfAborted() // The topic may have been forgotten.
+      await assertRoom(archive)
+      await archive.updateReceipts(
+        copies.filter(({ seq }) => erased.has(seq)),
+        (receipt) =>
+          hasPayload(receipt)
+            ? { ...receipt, erased: erased.get(receipt.seq), sizeBytes: 0, isDecoded: true }
+            : receipt,
+        undefined,
+        Object.fromEntries(marks)
+      )
+      await archive.scrub?.()
+    }, signal)
+  }
+
+  /**
+   * Puts a placeholder into the list, after the change that is running.
+   *
+   * @param mayBeAdded - that change may be about to add the message
+   */
+  #show(replayId: string, placeholder: Content<T>, mayBeAdded: boolean): void {
+    const { view } = this.#parts
+    if (mayBeAdded || view.list.contentOf(replayId) !== undefined) {
+      view
+        .change(
+          async () =>
+            view.list.contentOf(replayId)?.isDeleted ?? view.list.setContent(replayId, placeholder)
+        )
+        .catch(() => {}) // The list has changed before anything can fail.
+    }
+  }
+
+  #toPlaceholder({ signer, writtenAt, about }: Erased['content']): Content<T> {
+    const { owner } = this.#parts.context.decoder
+    const isOwn = signer !== undefined && owner === toKeyName(signer)
+    return {
+      data: this.#rules.placeholder,
+      signer,
+      writtenAt,
+      about,
+      isOwn,
+      isDeleted: true,
+      sizeBytes: 0
+    }
+  }
+
+  #toMark(name: string): string {
+    return DELETED + JSON.stringify([this.#parts.context.topic.contentTopic]) + name
+  }
+}
+
+function hasPayload(receipt: Receipt): boolean {
+  return isKept(receipt) && receipt.erased === undefined
+}
+
+/** Names the edits or the deletions of a target that have the signer of a message. Part of the format. */
+function toName(change: Change, target: string, { signer }: Content<unknown>): string {
+  return `${change}/${target}/${signer && toKeyName(signer)}`
+}
