@@ -43,7 +43,7 @@ function group(text, pages, options) {
 
 export default {
   title: 'waku-light',
-  description: 'Lets web pages exchange messages without a server of your own',
+  description: 'Lets web pages send messages over Waku, and page through their history',
   lang: 'en',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
   srcDir: `../${PAGES}`,

@@ -48,6 +48,13 @@ interface Program {
 /** In the order of the README. */
 const PROGRAMS: readonly Program[] = [
   {
+    name: 'the two clients',
+    contentTopic: '/team-chat/1/lobby/plain',
+    write: (text, padding) => text + padding,
+    own: 'hello',
+    lines: (texts) => ['published', ...texts, 'hello', END]
+  },
+  {
     name: 'the chat',
     contentTopic: '/team-chat/1/lobby/json',
     write: (text, picture) => JSON.stringify({ nick: 'Grace', text, picture }),
@@ -58,13 +65,6 @@ const PROGRAMS: readonly Program[] = [
       ...texts.map((text) => `Grace: ${text} (received)`),
       'Ada: hello (stored)'
     ]
-  },
-  {
-    name: 'the two clients',
-    contentTopic: '/team-chat/1/lobby/plain',
-    write: (text, padding) => text + padding,
-    own: 'hello',
-    lines: (texts) => ['published', ...texts, 'hello', END]
   }
 ]
 

@@ -5,8 +5,8 @@ import type { Expectation, Sample } from './run.ts'
 /** What the first samples of each guide do. The first one of a guide that is not listed has to run to its end. */
 const GUIDES: Record<string, readonly Expectation[]> = {
   'README.md': [
-    { shows: /Grace: earlier[^]*Ada: hello/ },
-    { shows: /published[^]*earlier[^]*hello/ }
+    { shows: /published[^]*earlier[^]*hello/ },
+    { shows: /Grace: earlier[^]*Ada: hello/ }
   ],
   'docs/bots.md': [{ shows: /You said: earlier/, isEndless: true }],
   'docs/channel.md': [{ shows: /earlier[^]*"stored"/ }],

@@ -60,7 +60,8 @@ describe("the README's chat", () => {
 
 /** The bundle takes the address of its node from the fragment of the URL. */
 async function bundleChat(): Promise<string> {
-  const [, code = ''] = /^```ts\n([^]*?)^```/m.exec(readFileSync('README.md', 'utf8')) ?? []
+  const readme = readFileSync('README.md', 'utf8')
+  const [, code = ''] = /#region chat -->\s*^```ts\n([^]*?)^```/m.exec(readme) ?? []
   expect(code).to.include(README_ADDRESS)
   const contents = code.replace(README_ADDRESS, 'location.hash.slice(1)')
   const { outputFiles } = await build({
