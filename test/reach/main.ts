@@ -1,5 +1,6 @@
 // `npm run test:reach`: installs the packed package into a project, and runs the same few lines in every set-up: they publish a
-// message and read it back. `-- Deno` runs the set-ups with this word in their name. `-- all` runs all, and writes docs/platforms.md.
+// message and read it back. `-- Deno` runs the set-ups with this word in their name. `-- all` runs all, which docs/platforms.md
+// sums up, and compares the sizes of their bundles.
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -164,20 +165,18 @@ Object.assign(process.env, {
 install()
 const nodes = await startServiceNodes()
 const browser = await chromium.launch(chromiumOptions())
-const results: string[] = []
+let failing = 0
 const apart = setups.filter(({ isApart }) => isApart)
 await Promise.all([
   checkAll(apart),
   checkAll(setups.filter(({ isApart }) => !isApart)).then(() => checkAll(apart))
 ])
 if (isFull) {
-  writeTable('results', ['| set-up | result |', '|---|---|', ...results])
-  writeTable('sizes', await compareSizes())
+  console.table(await compareSizes())
 }
 await browser.close()
 await nodes.close()
-const failing = results.filter((row) => row.endsWith('fails |')).length
-console.log(`\n  ${results.length - failing} passing\n  ${failing} failing`)
+console.log(`\n  ${setups.length - failing} passing\n  ${failing} failing`)
 process.exit(failing === 0 ? 0 : 1)
 
 /** Takes one set-up after the other off a list. */
@@ -187,7 +186,7 @@ async function checkAll(waiting: Setup[]): Promise<void> {
     const problem = await check(setup, `setup-${index}`).catch(
       (error: Error & { stdout?: string }) => `${error.message}${error.stdout ?? ''}`
     )
-    results[index] = `| ${setup.name} | ${problem === undefined ? 'works' : 'fails'} |`
+    failing += problem === undefined ? 0 : 1
     const title = `${setup.name} (${Math.round((performance.now() - start) / 1_000)} s)`
     console.log(problem === undefined ? `ok      ${title}` : `FAILED  ${title}: ${problem}`)
   }
@@ -343,27 +342,18 @@ async function openPage({ page: file = '', call = 'run', csp }: Setup): Promise<
 }
 
 /** Returns a table of what a browser downloads for app.js, and for the same app with @waku/sdk. */
-async function compareSizes(): Promise<readonly string[]> {
+async function compareSizes(): Promise<Record<string, Record<string, string>>> {
   const bundlers = setups.filter(({ name }) => BUNDLERS.includes(name))
-  const sizes: string[][] = []
+  const sizes: Record<string, Record<string, string>> = {}
   for (const app of ['app.js', 'app-waku-sdk.js']) {
     cpSync(join(root, 'test/reach/project', app), join(project, 'app.js'))
-    for (const [index, setup] of bundlers.entries()) {
+    for (const setup of bundlers) {
       await runCommand(setup.command)
       const { scripts, close } = await openPage(setup)
       await close()
       const bytes = scripts.reduce((sum, script) => sum + brotliCompressSync(script).length, 0)
-      sizes[index] = [...(sizes[index] ?? [setup.name]), `${Math.round(bytes / 1_000)} kB`]
+      sizes[setup.name] = { ...sizes[setup.name], [app]: `${Math.round(bytes / 1_000)} kB` }
     }
   }
-  const rows = sizes.map((row) => `| ${row.join(' | ')} |`)
-  return ['| bundler | waku-light | `@waku/sdk` |', '|---|---:|---:|', ...rows]
-}
-
-/** Replaces a table in docs/platforms.md. */
-function writeTable(name: string, rows: readonly string[]): void {
-  const file = join(root, 'docs/platforms.md')
-  const table = [`<!-- ${name} -->\n`, ...rows, '\n<!--'].join('\n')
-  const text = readFileSync(file, 'utf8')
-  writeFileSync(file, text.replace(new RegExp(`<!-- ${name} -->[^]*?\n<!--`), table))
+  return sizes
 }
