@@ -53,10 +53,12 @@ function updateTables() {
   })
 }
 
-/** Lists the budgets, which `npm run check` holds the sizes to. */
+/** Lists the budgets that `npm run check` holds the sizes to, except those of whole subpaths, which no app imports. */
 function sizesTable() {
   const { table } = JSON.parse(readFileSync('bench/sizes.json', 'utf8'))
-  const rows = table.map(({ title, maxBytes }) => [title, `${(maxBytes / 1000).toFixed(1)} kB`])
+  const rows = table
+    .filter(({ title }) => !title.startsWith('everything of'))
+    .map(({ title, maxBytes }) => [title, `${(maxBytes / 1000).toFixed(1)} kB`])
   return markdownTable([['import', 'at most'], ...rows])
 }
 

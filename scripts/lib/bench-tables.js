@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 
 /**
  * The figures that each table shows, with their headings. A table that `isTurned` has a row for each figure. Its results
- * are in `files`, which default to the name of the table. `shows` chooses among their rows.
+ * are in `files`, which default to the name of the table. `shows` chooses among their rows, and `joins` merges those.
  *
- * @type {Record<string, { files?: string[], isTurned?: boolean, shows?: (row: object) => boolean, columns: Record<string, string> }>}
+ * @type {Record<string, { files?: string[], isTurned?: boolean, shows?: (row: object) => boolean, joins?: (rows: object[]) => object[], columns: Record<string, string> }>}
  */
 const TABLES = {
   visits: {
@@ -40,17 +40,17 @@ const TABLES = {
   },
   links: {
     shows: (row) => ['50', '1,600'].includes(row.kbitPerSecond) && !row.case.includes('channel'),
+    joins: joinClients,
     columns: {
       case: 'case',
       kbitPerSecond: 'link (kbit/s)',
-      client: 'client',
       limitSeconds: 'limit (s)',
-      seconds: 'time (s)',
-      result: 'result'
+      'waku-light': 'waku-light (s)',
+      '@waku/sdk': '@waku/sdk (s)'
     }
   },
   files: {
-    shows: ({ sizeMB }) => sizeMB !== 10,
+    shows: ({ sizeMB }) => sizeMB === 25,
     columns: {
       task: '',
       sizeMB: 'file (MB)',
@@ -79,10 +79,18 @@ const TABLES = {
       prover: '',
       warmUpCpuMs: 'CPU time to load the key and warm up (ms)',
       proofCpuMs: 'CPU time for a warm proof (ms)',
-      addedMB: 'added memory (MB)',
-      longTasks: 'tasks over 50 ms on the page'
+      addedMB: 'added memory (MB)'
     }
   }
+}
+
+/** Returns one row for each case and link, with each client's time or failure. */
+function joinClients(rows) {
+  const cases = Map.groupBy(rows, (row) => `${row.case} ${row.kbitPerSecond}`)
+  return [...cases.values()].map((runs) => ({
+    ...runs[0],
+    ...Object.fromEntries(runs.map(({ client, seconds, result }) => [client, seconds ?? result]))
+  }))
 }
 
 /**
@@ -91,12 +99,14 @@ const TABLES = {
  * @returns {{ name: string, cells: string[][], source: string }[]}
  */
 export function readBenchTables() {
-  return Object.entries(TABLES).map(([name, { files = [name], isTurned, shows, columns }]) => {
+  return Object.entries(TABLES).map(([name, table]) => {
+    const { files = [name], isTurned, shows, joins, columns } = table
     const results = files.map((file) =>
       JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
     )
     const [{ date, machine }] = results
-    const rows = results.flatMap((result) => result.rows).filter(shows ?? Boolean)
+    const shown = results.flatMap((result) => result.rows).filter(shows ?? Boolean)
+    const rows = joins?.(shown) ?? shown
     const turned = Object.entries(columns).map(([key, heading]) => {
       if (!rows.some((row) => key in row)) throw new Error(`the results of ${name} have no ${key}`)
       const values = rows.map((row) => (heading.endsWith('(%)') ? row[key] * 100 : row[key]))
