@@ -81,7 +81,7 @@ describe('the installed libp2p packages', () => {
         [
           'websocket listener',
           first(server, 'getListeners'),
-          ['server', 'onUpgrade', 'wsServer.options.maxPayload']
+          ['server', 'onUpgrade', 'onWsServerConnection', 'wsServer.options.maxPayload']
         ],
         [
           'websocket connection',
@@ -105,6 +105,8 @@ describe('the installed libp2p packages', () => {
             'mesh',
             'backoff',
             'msgIdToStrFn',
+            'onIncomingStream',
+            'onPeerConnected',
             'streamsOutbound',
             'decodeRpc',
             'decodeRpcLimits.maxControlMessages',
