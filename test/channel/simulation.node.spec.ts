@@ -1,14 +1,14 @@
 import { expect } from 'chai'
 import { isLong, seed } from '../helpers/property.ts'
-import { simulate } from './simulation.ts'
+import { type Extra, simulate } from './simulation.ts'
 
 /** After a large change, run `CHANNEL_RUNS=500`. A history takes over a second. */
 const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 8 : 1))
 /** Earlier versions lost or doubled messages, or ended the history early or never, with these seeds. */
 const INSTRUCTIVE = [11, 31, 35, 127, 201428, 747126444]
 
-async function expectNoProblems(next: number, withRemovals = false): Promise<void> {
-  const { problems, log } = await simulate(next, withRemovals)
+async function expectNoProblems(next: number, extra?: Extra): Promise<void> {
+  const { problems, log } = await simulate(next, extra)
   expect(problems, `FC_SEED=${next}\n${log.slice(-50).join('\n')}`).to.deep.equal([])
 }
 
@@ -24,7 +24,12 @@ describe('openChannel in simulated time', () => {
 
   for (let next = seed; next <= seed + RUNS / 4 + 1; next++) {
     it(`never shows a removed message again, and never sends a cancelled one (seed ${next}) [slow]`, () =>
-      expectNoProblems(next, true))
+      expectNoProblems(next, 'removals'))
+  }
+
+  for (let next = seed; next < seed + RUNS; next++) {
+    it(`shows the same reactions, edits and deletions everywhere, and keeps no deleted text (seed ${next}) [slow]`, () =>
+      expectNoProblems(next, 'related'))
   }
 
   it('plays the same history again for the same seed [slow]', async () => {

@@ -8,8 +8,10 @@ import {
 import { ConnectionError, hasErrorCode } from 'waku-light/errors'
 import { Random } from '../fuzz/random.ts'
 import { FakeClock } from '../helpers/fake-clock.ts'
+import { about, deletion, signerOf } from './related-texts.ts'
 import { Bot } from './simulated-bot.ts'
 import { Browser, simulateGlobals, type Tab } from './simulated-browser.ts'
+import { Commenter } from './simulated-commenter.ts'
 import { Eraser } from './simulated-eraser.ts'
 import { Link, Network } from './simulated-network.ts'
 import { JUNK, Stranger } from './simulated-stranger.ts'
@@ -45,13 +47,16 @@ export interface Outcome {
   readonly sent: number
 }
 
+/** What people also do: remove and cancel messages, or react to them, edit and delete them. */
+export type Extra = 'removals' | 'related'
+
 /** Plays a random conversation, and checks what each tab shows. */
-export async function simulate(seed: number, withRemovals = false): Promise<Outcome> {
+export async function simulate(seed: number, extra?: Extra): Promise<Outcome> {
   const time = new FakeClock({ startMs: START_MS })
   const random = new Random(seed)
   const restore = simulateGlobals(time, random)
   try {
-    return await new Conversation(time, random, withRemovals).play()
+    return await new Conversation(time, random, extra).play()
   } finally {
     restore()
   }
@@ -79,11 +84,12 @@ class Conversation {
   #beforeBot: ReadonlySet<string> | undefined
 
   readonly #eraser: Eraser
-  readonly #withRemovals: boolean
+  readonly #commenter: Commenter
+  readonly #extra: Extra | undefined
 
-  constructor(time: FakeClock, random: Random, withRemovals: boolean) {
+  constructor(time: FakeClock, random: Random, extra: Extra | undefined) {
     this.#eraser = new Eraser(random, (text) => this.#problem(text))
-    this.#withRemovals = withRemovals
+    this.#extra = extra
     this.#time = time
     this.#random = random
     this.#maxMessages = random.pick([10_000, 10_000, 15])
@@ -93,6 +99,7 @@ class Conversation {
       .slice(0, 2 + random.int(2))
       .map((name) => new Browser(name, time))
     this.#stranger = new Stranger(this.#network, random, TOPIC)
+    this.#commenter = new Commenter(random, this.#network, (text) => this.#problem(text))
     this.#bot = new Bot(random, (text) => this.#problem(text))
     this.#botBrowser = this.#browsers[0] as Browser
   }
@@ -109,7 +116,7 @@ class Conversation {
         if (data.startsWith(JUNK) || (data.startsWith(NEW_FORMAT) && !isUpgraded)) {
           throw new Error('unknown format')
         }
-        return { data }
+        return { data, signer: this.#extra === 'related' ? signerOf(data) : undefined }
       }
     }
   }
@@ -154,6 +161,7 @@ class Conversation {
     const opening = tab.run(() =>
       openChannel(TOPIC, {
         codec: this.#createCodec(isUpgraded),
+        ...(this.#extra === 'related' && { about, deletion }),
         storage: name,
         pageSize: 5,
         maxMessages: this.#maxMessages,
@@ -193,7 +201,8 @@ class Conversation {
     const { name } = tab.browser
     const checked = new WeakSet<ChannelMessage<string>>()
     const check = (): void => {
-      for (const message of channel.messages) {
+      const all = channel.messages.flatMap((one) => [one, ...(one.related ?? [])])
+      for (const message of all) {
         if (!checked.has(message)) {
           checked.add(message)
           const { data, status } = message
@@ -210,8 +219,8 @@ class Conversation {
           }
         }
       }
-      const ids = new Set(channel.messages.map(({ data }) => data))
-      if (ids.size !== channel.messages.length) {
+      const ids = new Set(all.map(({ id, data, isDeleted }) => (isDeleted ? id : data)))
+      if (ids.size !== all.length) {
         this.#problem(
           `${name} shows a message twice: ${channel.messages.map(({ data }) => data).join()}`
         )
@@ -242,11 +251,13 @@ class Conversation {
   }
 
   readonly #events = {
-    send: (): void => {
+    send: (isRelated = false): void => {
       const view = this.#pickView()
       if (view !== undefined) {
         const { browser } = view.tab
-        const data = `${browser.name}-${++this.#count}`
+        const data = isRelated
+          ? this.#commenter.invent(browser.name, ++this.#count, view.channel)
+          : `${browser.name}-${++this.#count}`
         this.#note(`${browser.name} sends ${data}`)
         view.tab
           .run(() => view.channel.send(data))
@@ -257,8 +268,9 @@ class Conversation {
       }
     },
     /** Sends a message as a client without this library would. */
-    foreign: (): void => {
-      const data = `${this.#random.chance(0.3) ? NEW_FORMAT : 'foreign'}-${++this.#count}`
+    foreign: (
+      data = `${this.#random.chance(0.3) ? NEW_FORMAT : 'foreign'}-${++this.#count}`
+    ): void => {
       this.#note(`${data} is sent`)
       const timestamp = BigInt(this.#time.nowMs + this.#random.int(10_000) - 5_000) * 1_000_000n
       this.#network.publish({
@@ -266,6 +278,18 @@ class Conversation {
         payload: encoder.encode(data),
         timestamp
       })
+    },
+    /** Eve signs with a key of her own, and the other one not at all. */
+    meddle: (): void => {
+      const view = this.#pickView()
+      if (view !== undefined) {
+        const name = this.#random.pick(['eve', 'eve', 'foreign'])
+        const isPost = this.#random.chance(0.3)
+        const number = ++this.#count
+        this.#events.foreign(
+          isPost ? `${name}-${number}` : this.#commenter.invent(name, number, view.channel)
+        )
+      }
     },
     stranger: (): void => {
       this.#stranger.act().then(
@@ -385,7 +409,11 @@ class Conversation {
     add(random.int(5), this.#events.foreign)
     add(random.int(4), this.#events.stranger)
     add(random.int(2), this.#events.retry)
-    add(this.#withRemovals ? random.int(10) : 0, this.#events.erase)
+    add(this.#extra === 'removals' ? random.int(10) : 0, this.#events.erase)
+    if (this.#extra === 'related') {
+      add(random.int(25), () => this.#events.send(true))
+      add(random.int(15), this.#events.meddle)
+    }
     for (const name of [
       'upgrade',
       'loadOlder',
@@ -476,7 +504,8 @@ class Conversation {
   #checkBot(): void {
     for (const [text, { isStored }] of this.#network.fates) {
       const isOwed = isStored && !text.startsWith(JUNK) && this.#beforeBot?.has(text) === false
-      if (isOwed && !this.#bot.handled.has(text) && !this.#eraser.touched.has(text)) {
+      const isGone = this.#eraser.touched.has(text) || this.#commenter.mayBeDeleted(text)
+      if (isOwed && !this.#bot.handled.has(text) && !isGone) {
         this.#problem(`the consumer lacks ${text} of ${this.#holders(text)}`)
       }
     }
@@ -484,8 +513,7 @@ class Conversation {
 
   async #check(): Promise<void> {
     const lists: string[][] = []
-    const { touched } = this.#eraser
-    const excused = new Set(touched)
+    const excused = new Set(this.#eraser.touched)
     for (const browser of this.#browsers) {
       const view = this.#openViews().find(({ tab }) => tab.browser === browser)
       if (view === undefined) {
@@ -496,13 +524,15 @@ class Conversation {
       await this.#scrollBack(view)
       const texts = channel.messages.map(({ data }) => data)
       await this.#eraser.check(browser, texts, this.#network)
+      await this.#commenter.check(browser, channel.messages)
       for (const text of this.#kept.get(browser) ?? []) {
         const isPruned = this.#maxMessages < this.#count && !this.#network.fates.get(text)?.isStored
-        if (!texts.includes(text) && !isPruned && !touched.has(text)) {
+        if (!texts.includes(text) && !isPruned && !this.#mayBeUnlisted(text)) {
           this.#problem(`${browser.name} lacks the own message ${text}`)
         }
       }
-      for (const { id, data, status, isOwn } of channel.messages) {
+      const all = channel.messages.flatMap((one) => [one, ...(one.related ?? [])])
+      for (const { id, data, status, isOwn } of all.filter(({ isDeleted }) => !isDeleted)) {
         if ((this.#bot.handled.get(data) ?? id) !== id) {
           this.#problem(`${browser.name} and the consumer know ${data} by different ids`)
         }
@@ -514,7 +544,7 @@ class Conversation {
           this.#problem(`${browser.name} shows ${data} as ${status} at the end, own: ${isOwn}`)
         }
       }
-      const stored = texts.filter((text) => this.#network.fates.get(text)?.isStored)
+      const stored = this.#commenter.toStoredTexts(channel.messages)
       const dropped = await this.#droppedBehindJunk(browser)
       dropped.forEach((text) => excused.add(text))
       for (const [text, { isStored }] of this.#network.fates) {
@@ -523,7 +553,7 @@ class Conversation {
           !texts.includes(text) &&
           !text.startsWith(JUNK) &&
           !dropped.includes(text) &&
-          !touched.has(text)
+          !this.#mayBeUnlisted(text)
         ) {
           this.#problem(`${browser.name} lacks ${text} of ${this.#holders(text)}`)
         }
@@ -542,6 +572,14 @@ class Conversation {
         this.#problem(`different lists:\n${lists.join('\n')}`)
       }
     }
+  }
+
+  /** The eraser and the commenter check these texts. */
+  #mayBeUnlisted(text: string): boolean {
+    const commenter = this.#commenter
+    return (
+      this.#eraser.touched.has(text) || commenter.texts.has(text) || commenter.mayBeDeleted(text)
+    )
   }
 
   /**
@@ -640,7 +678,7 @@ class Conversation {
           if (
             isOlder &&
             isReadable &&
-            !this.#eraser.touched.has(text) &&
+            !this.#mayBeUnlisted(text) &&
             !channel.messages.some(({ data }) => data === text)
           ) {
             this.#problem(`${tab.browser.name} got 'end' while ${node.peerId} has ${text}`)
