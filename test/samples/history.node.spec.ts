@@ -1,7 +1,5 @@
 // Runs the recipes of docs/history.md as they stand there.
-import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
-import { transformSync } from 'esbuild'
 import { chromium } from 'playwright-core'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient, type StoredMessage } from 'waku-light/store'
@@ -10,6 +8,9 @@ import { startHistoryNode, TOPIC, texts } from '../helpers/history-node.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import type * as historyPage from './history-page.ts'
+import { readRecipe, run } from './recipes.ts'
+
+const GUIDE = 'docs/history.md'
 
 declare const page: typeof historyPage
 
@@ -19,19 +20,6 @@ const codeOf = (call: Promise<unknown>) =>
     () => 'no error',
     ({ code }) => code
   )
-
-/** Returns the sample that contains a word, as JavaScript without imports. */
-function readRecipe(word: string): string {
-  const samples = readFileSync('docs/history.md', 'utf8').match(/(?<=^```ts\n)[^]*?(?=^```)/gm)
-  const code = samples!.find((sample) => sample.includes(word))!
-  return transformSync(code.replace(/^import .*/gm, ''), { loader: 'ts' }).code
-}
-
-function run(code: string, globals: object) {
-  const body = `return (async () => {${code}})()`
-  // oxlint-disable-next-line typescript/no-implied-eval -- runs a sample of the guide
-  return new Function(...Object.keys(globals), body)(...Object.values(globals))
-}
 
 describe('the recipes for reading history', () => {
   const cleanups: (() => unknown)[] = []
@@ -53,7 +41,7 @@ describe('the recipes for reading history', () => {
     const node = closeLater(await startHistoryNode(45))
     const shown: string[] = []
     const notes: string[] = []
-    const loadOlder = await run(`${readRecipe('loadOlder')}\nreturn loadOlder`, {
+    const loadOlder = await run(`${readRecipe(GUIDE, 'loadOlder')}\nreturn loadOlder`, {
       store: await connect(node.address),
       contentTopics: [TOPIC],
       show: (note: string) => notes.push(note),
@@ -78,7 +66,7 @@ describe('the recipes for reading history', () => {
     const saved = new Map<string, string>()
     const shown: string[] = []
     const visit = async () =>
-      await run(readRecipe('localStorage'), {
+      await run(readRecipe(GUIDE, 'localStorage'), {
         store: await connect(node.address),
         contentTopics: [TOPIC],
         localStorage: {
@@ -106,7 +94,7 @@ describe('the recipes for reading history', () => {
     tab.setDefaultTimeout(150_000)
     const open = async (aroundMs?: number) => {
       await tab.goto(url)
-      const args = [readRecipe('useInfiniteQuery'), node.address, TOPIC, aroundMs] as const
+      const args = [readRecipe(GUIDE, 'useInfiniteQuery'), node.address, TOPIC, aroundMs] as const
       await tab.evaluate((args) => page.mount(...args), args)
     }
     const button = (name: string) => tab.getByRole('button', { name })
