@@ -8,7 +8,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
     { shows: /published[^]*earlier[^]*hello/ },
     { shows: /Grace: earlier[^]*Ada: hello/ }
   ],
-  'docs/bots.md': [{ shows: /You said: earlier/, isEndless: true }],
+  'docs/bots.md': [{ shows: /You said: earlier/, isEndless: true }, {}],
   'docs/channel.md': [{ shows: /earlier[^]*"stored"/ }],
   'docs/connections.md': [{ append: 'retryButton.onclick(); await node.close()', shows: /closed/ }],
   'docs/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
