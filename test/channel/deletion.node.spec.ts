@@ -1,0 +1,282 @@
+import { expect } from 'chai'
+import { type Channel, deleteForEveryone } from 'waku-light/channel'
+import { StorageFullError } from 'waku-light/errors'
+import { about, DELETED, deletion, signed, signerOf } from './related-texts.ts'
+import { keep, shown, storedTexts } from './related-world.ts'
+import { Browser } from './simulated-browser.ts'
+import { DAY, HOUR, inBothRoles, MINUTE, SECOND, type World } from './simulated-world.ts'
+
+const obeying = { codec: signed, about, deletion }
+const GONE = `${DELETED} ben-gone`
+
+/** Ben has posted and edited a secret, an hour ago. Returns its id. */
+function keepSecret(world: World): string {
+  const id = keep(world, 'ben-secret', HOUR)
+  keep(world, `ben-secret2 edits ${id}`, HOUR - SECOND)
+  keep(world, `cat-1 likes ${id}`, HOUR - 2 * SECOND)
+  return id
+}
+
+/** Ben posts with this library, so that copies have the same id. */
+async function postSecret(world: World): Promise<{ id: string; replay(): Promise<void> }> {
+  const ben = await world.open(obeying, new Browser('ben', world.time).openTab())
+  const id = await world.finish(ben.send('ben-secret'))
+  await world.finish(ben.flush())
+  await world.finish(ben.close())
+  const original = world.network.published.at(-1)!
+  return { id, replay: () => world.publish('', { ...original, timestamp: world.ago(0) }) }
+}
+
+/** Returns a function that tells whether a channel has shown a secret since now. */
+function watch(channel: Channel<string>): () => boolean {
+  let wasShown = false
+  channel.onChange(() => {
+    wasShown ||= shown(channel).join().includes('secret')
+  })
+  return () => wasShown
+}
+
+async function expectErased(world: World): Promise<void> {
+  expect((await storedTexts(world)).filter((text) => text.includes('secret'))).to.eql([])
+}
+
+inBothRoles('deleting for everyone', (test) => {
+  test('erases a message and its edits, and keeps its place in all tabs and after a reload', async (world, open) => {
+    const id = keepSecret(world)
+    keep(world, 'cat-after', MINUTE)
+    const tabs = [await open(obeying), await open(obeying)]
+    await world.pass(5 * SECOND)
+    const { sentAt, signer, related } = tabs[0]!.messages[0]!
+    expect(shown(tabs[0]!)).to.eql(['ben-secret ben-secret2 cat-1', 'cat-after'])
+    await world.publish(`ben-gone deletes ${id}`)
+    await expectErased(world)
+    for (const channel of tabs) {
+      expect(shown(channel)).to.eql([GONE, 'cat-after'])
+      expect(await world.finish(channel.get(related![0]!.id))).to.include({ data: DELETED })
+    }
+    world.crash()
+    const channel = await open({ ...obeying, pageSize: 1 })
+    const placeholder = { id, sentAt, signer, data: DELETED, isDeleted: true }
+    expect(await world.finish(channel.get(id))).to.deep.include(placeholder)
+    await world.finish(channel.loadOlder())
+    expect(channel.messages[0]).to.deep.include(placeholder)
+    expect(channel.status).to.include({ unread: 2, undecodable: 0 })
+  })
+
+  test('never shows a message that arrives after its deletion, not even to a consumer', async (world, open) => {
+    const id = keep(world, 'ben-secret', 2 * DAY)
+    keep(world, `ben-secret2 edits ${id}`, 2 * DAY - SECOND)
+    for (let index = 0; index < 150; index++) {
+      keep(world, `cat-${index}`, DAY - index)
+    }
+    keep(world, `ben-gone deletes ${id}`, MINUTE)
+    const channel = await open(obeying)
+    const wasShown = watch(channel)
+    const handled: string[] = []
+    channel.consume('bot', ({ data }) => handled.push(data)).catch(() => {})
+    await world.pass(MINUTE)
+    await world.finish(channel.loadOlder(200))
+    await world.pass(MINUTE)
+    expect([shown(channel)[0], wasShown()]).to.eql([GONE, false])
+    expect(handled.filter((text) => !text.startsWith('cat'))).to.eql([`ben-gone deletes ${id}`])
+    await expectErased(world)
+  })
+
+  test('ignores the edits and deletions of others, and of unsigned messages', async (world, open) => {
+    const [id, unsigned] = [keep(world, 'ben-post', HOUR), keep(world, 'nobody-post', MINUTE)]
+    const channel = await open(obeying)
+    await world.finish(channel.synced())
+    for (const text of ['eve-1 edits', 'eve-2 deletes', 'nobody-3 edits', 'nobody-4 deletes']) {
+      await world.publish(`${text} ${id}`)
+      await world.publish(`${text} ${unsigned}`)
+    }
+    expect(shown(channel)).to.eql(['ben-post', 'nobody-post'])
+    expect(await storedTexts(world)).to.include.members(['ben-post', 'nobody-post'])
+  })
+
+  test('takes back a reaction or an edit, but no deletion', async (world, open) => {
+    const id = keep(world, 'ben-post', HOUR)
+    const edit = keep(world, `ben-secret edits ${id}`, 2 * MINUTE)
+    const first = keep(world, `ben-gone deletes ${edit}`, MINUTE)
+    keep(world, `ben-again deletes ${first}`, SECOND)
+    const channel = await open(obeying)
+    const like = await world.finish(channel.send(`ann-secret likes ${id}`))
+    await world.finish(channel.flush())
+    expect(shown(channel)).to.eql(['ben-post ann-secret'])
+    world.browser.isOffline = true
+    await world.finish(channel.send(`ann-undo deletes ${like}`))
+    expect(shown(channel)).to.eql(['ben-post'])
+    world.browser.isOffline = false
+    await world.pass(5 * MINUTE)
+    expect(await storedTexts(world)).to.have.members([
+      'ben-post',
+      'ben-gone',
+      'ben-again',
+      'ann-undo'
+    ])
+  })
+
+  test('shows an own deletion at once, and erases nothing while it can be cancelled', async (world, open) => {
+    const channel = await open(obeying)
+    const id = await world.finish(channel.send('ann-secret'))
+    await world.finish(channel.flush())
+    world.browser.isOffline = true
+    const first = await world.finish(channel.send(`ann-gone deletes ${id}`))
+    expect(channel.messages[0]).to.include({ isDeleted: true, isOwn: true })
+    expect(channel.messages[0]!.related![0]).to.include({ id: first, status: 'sending' })
+    await world.finish(channel.cancel(first))
+    expect(shown(channel)).to.eql(['ann-secret'])
+    await world.finish(channel.send(`ann-gone deletes ${id}`))
+    world.browser.isOffline = false
+    await world.pass(5 * MINUTE)
+    await expectErased(world)
+    world.crash()
+    expect((await open(obeying)).messages[0]).to.include({ isDeleted: true, isOwn: true })
+  })
+
+  test('erases an own message from the outbox if no store node has taken it', async (world, open) => {
+    const channel = await open({ ...obeying, ordered: false })
+    world.network.nodes.forEach((node) => (node.forgetsUntilMs = Infinity))
+    const id = await world.finish(channel.send('ann-secret'))
+    await world.pass(5 * SECOND)
+    await world.finish(channel.send(`ann-gone deletes ${id}`))
+    await world.pass(5 * SECOND)
+    world.network.nodes.forEach((node) => (node.forgetsUntilMs = 0))
+    await world.finish(channel.flush())
+    await world.pass(10 * MINUTE)
+    await expectErased(world)
+    expect(world.network.fates.get('ann-secret')).to.include({ isStored: false })
+  })
+
+  test('refuses a replay, also when retention has forgotten the message and its deletion', async (world, open) => {
+    const { id, replay } = await postSecret(world)
+    const first = await open(obeying)
+    await world.publish(`ben-gone deletes ${id}`)
+    const wasShown = watch(first)
+    await replay()
+    expect([shown(first), wasShown()]).to.eql([[GONE], false])
+    await expectErased(world)
+    await world.pass(2 * HOUR)
+    world.crash()
+    const { archive } = world.browser
+    await archive.updateReceipts(await archive.receipts(), () => undefined)
+    const second = await open(obeying)
+    await replay()
+    expect(shown(second)).to.eql([DELETED])
+    await expectErased(world)
+  })
+
+  test('survives floods of reactions and of false deletions in a small storage [slow]', async (world, open) => {
+    const id = keepSecret(world)
+    keep(world, `ben-gone deletes ${id}`, 30 * MINUTE)
+    for (let index = 0; index < 2_500; index++) {
+      keep(world, `eve${index}-x ${index % 2 ? 'likes' : 'deletes'} ${id}`, 20 * MINUTE - index)
+    }
+    const channel = await open({ ...obeying, maxMessages: 20, maxListBytes: 10_000 })
+    const wasShown = watch(channel)
+    while ((await world.finish(channel.loadOlder())) === 'more') {
+      await world.pass(MINUTE)
+    }
+    expect(channel.messages).to.have.length(1)
+    expect([channel.messages[0]!.isDeleted, wasShown()]).to.eql([true, false])
+    await expectErased(world)
+  })
+
+  test('reaches a tab that was frozen until retention had removed the deletion [slow]', async (world, open) => {
+    const id = keepSecret(world)
+    const options = { ...obeying, maxMessages: 5, pageSize: 1 }
+    await open(options)
+    const tab = world.browser.openTab()
+    const frozen = await world.open(options, tab)
+    await world.pass(MINUTE)
+    tab.freeze(10 * MINUTE)
+    await world.publish(`ben-gone deletes ${id}`)
+    for (let index = 0; index < 60; index++) {
+      await world.publish(`eve-${index} likes ${id}`)
+    }
+    await world.pass(5 * MINUTE)
+    expect(await storedTexts(world)).not.to.include('ben-gone')
+    await world.pass(5 * MINUTE)
+    expect(shown(frozen)).to.eql([DELETED])
+  })
+
+  test('obeys the deletions that the storage had before the app knew them', async (world, open) => {
+    const id = keepSecret(world)
+    keep(world, `ben-gone deletes ${id}`, 30 * MINUTE)
+    keep(world, 'cat-after', MINUTE)
+    const old = await open({ codec: signed, about })
+    await world.finish(old.synced())
+    await world.finish(old.markRead())
+    await world.finish(old.close())
+    expect(await storedTexts(world)).to.include('ben-secret')
+    const channel = await open({ ...obeying, pageSize: 1 })
+    await world.pass(5 * SECOND)
+    await expectErased(world)
+    expect(await world.finish(channel.get(id))).to.include({ isDeleted: true })
+  })
+
+  test('hides the text while the storage fails, and erases it afterwards', async (world, open) => {
+    const id = keepSecret(world)
+    const channel = await open(obeying)
+    await world.pass(5 * SECOND)
+    const { archive } = world.browser
+    const { updateReceipts } = archive
+    archive.updateReceipts = () => Promise.reject(new StorageFullError())
+    await world.publish(`ben-gone deletes ${id}`)
+    await world.publish('cat-after')
+    expect(shown(channel)).to.eql([GONE, 'cat-after'])
+    expect(await storedTexts(world)).to.include('ben-secret')
+    archive.updateReceipts = updateReceipts
+    await world.pass(MINUTE)
+    await expectErased(world)
+  })
+
+  test('is finished at the next start, wherever a tab has crashed [slow]', async (world, open) => {
+    for (let tasks = 1; tasks < 60; tasks += 2) {
+      const channel = await open({ ...obeying, pageSize: 1 })
+      const id = await world.finish(channel.send(`ann-secret${tasks}`))
+      await world.finish(channel.send(`ann-secret${tasks}b edits ${id}`))
+      await world.finish(channel.flush())
+      await world.pass(10 * SECOND)
+      const remove = world.browser.archive.onAdd(() => {
+        world.browser.tabs.forEach((tab) => (tab.tasksLeft = Math.min(tasks, tab.tasksLeft)))
+      })
+      await world.publish(`ann-gone deletes ${id}`)
+      remove()
+      world.crash()
+      await open({ ...obeying, pageSize: 1 })
+      await world.pass(10 * SECOND)
+      await expectErased(world)
+      world.crash()
+    }
+  })
+
+  test('shows no placeholder to a channel with other keys', async (world, open) => {
+    const id = keep(world, 'ben-secret', HOUR)
+    keep(world, `ben-gone deletes ${id}`, MINUTE)
+    const channel = await open({ ...obeying, ownSigner: signerOf('ben-x') })
+    await world.pass(5 * SECOND)
+    expect(channel.messages[0]).to.include({ isDeleted: true, isOwn: true })
+    const codec = { ...signed, keyId: 'other', decode: () => expect.fail() }
+    expect(shown(await open({ ...obeying, codec }))).to.eql([])
+  })
+
+  test('refuses wrong options', async (_, open) => {
+    const isDeletion = () => true
+    for (const options of [
+      undefined,
+      { isDeletion },
+      { placeholder: '' },
+      { isDeletion, placeholder: '', isEdit: 1 }
+    ]) {
+      expect(() => deleteForEveryone(options as never))
+        .to.throw()
+        .with.property('code', 'ERR_INVALID_ARGUMENT')
+    }
+    for (const options of [{ deletion }, { about, deletion: { isDeletion } as never }]) {
+      expect(await open(options).catch((one: unknown) => one)).to.include({
+        code: 'ERR_INVALID_ARGUMENT'
+      })
+    }
+  })
+})
