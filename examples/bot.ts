@@ -1,4 +1,4 @@
-// A bot that answers every message once, also those that arrive while it is not running: npx node examples/bot.ts MULTIADDR [KEY]
+// A bot that answers every post once, also those that arrive while it is not running: npx node examples/bot.ts MULTIADDR [KEY]
 // With a KEY, the part of an invitation after the #, it answers in the private room "bots".
 import { json, openChannel } from 'waku-light/channel'
 import { encrypted, parseKey } from 'waku-light/encryption'
@@ -14,7 +14,7 @@ if (!address?.trim() || address.startsWith('-')) {
 }
 
 // Anybody can publish anything on a topic.
-const codec = json<{ nick: string; text: string }>((value) => {
+const codec = json<{ nick: string; text: string; type?: unknown }>((value) => {
   const { nick, text } = Object(value) as Record<string, unknown>
   return typeof nick === 'string' && typeof text === 'string'
 })
@@ -40,6 +40,7 @@ try {
     'echo',
     async ({ id, data, isOwn }) => {
       if (isOwn || data.nick === 'Echo') return // Two of these bots would answer each other for ever.
+      if (data.type !== undefined && data.type !== 'reply') return // a reaction, edit or deletion
       console.log(`${data.nick}: ${data.text}`.replace(/\p{Cc}/gu, ' '))
       // After a crash, a message may come again. The key keeps its answer from being sent twice.
       await chat.send(

@@ -68,7 +68,7 @@ describe('the example bot', () => {
       const files = { url: join(folder, 'node.db'), directory: folder }
       const [node] = (await startFleet(1, files as Parameters<typeof startFleet>[1])) as [FleetNode]
       const args = [node.address, ...(key ? [`#${formatKey(key)}\n`] : [])]
-      const codec = json<{ nick: string; text: string }>()
+      const codec = json<{ nick: string; text: string; type?: string; target?: string }>()
       const chat = await openChannel(`/waku-light-chat/1/bots/${key ? 'rfc26' : 'json'}`, {
         codec: key ? encrypted(codec, { key }) : codec,
         history: 'all',
@@ -82,7 +82,7 @@ describe('the example bot', () => {
       const replies = (): string[] =>
         chat.messages.filter(({ isOwn }) => !isOwn).map(({ data }) => data.text)
       try {
-        await chat.send({ nick: 'Ada', text: 'history' })
+        const target = await chat.send({ nick: 'Ada', text: 'history' })
         await chat.flush()
         for (let round = 1; round <= kills; round++) {
           const bot = startBot(args, `${round}/${(round * 7) % COMMANDS_PER_KILL}.`)
@@ -101,6 +101,10 @@ describe('the example bot', () => {
           }
         }
         startBot(args)
+        for (const type of ['reaction', 'edit', 'deletion', 'reply']) {
+          await chat.send({ nick: 'Ada', text: type, type, target })
+        }
+        expected.push('You said: reply')
         await command('last') // A second reply to an earlier one would be sent before this one's.
         await waitFor('all replies', () => new Set(replies()).size >= expected.length)
         await chat.synced()
