@@ -66,7 +66,7 @@ async function enterRoom(): Promise<void> {
   const key = location.hash.slice(1).replace(/^([\w-]{43})[^\w-].*/, '$1')
   const room = await open({ name: roomName, key, serviceNodes: nodes })
   showPresence(room, nick)
-  new MessagesView(room, `#${roomName}`)
+  new MessagesView(room, `#${roomName}`, nick)
   showStatus(room)
   room.onChange(() => showStatus(room))
   addEventListener('offline', () => showStatus(room))

@@ -12,6 +12,7 @@ const NEAR_BEGINNING_PX = 600
 export class MessagesView {
   readonly #room: Room
   readonly #title: string
+  readonly #nick: string
   readonly #authors: Authors
   readonly #scroller = find('#scroller', HTMLElement)
   readonly #list = find('#messages', HTMLElement)
@@ -25,9 +26,10 @@ export class MessagesView {
   /** What the last attempt to load older messages came to. */
   #older: 'more' | 'end' | 'offline' = 'more'
 
-  constructor(room: Room, title: string) {
+  constructor(room: Room, title: string, nick: string) {
     this.#room = room
     this.#title = title
+    this.#nick = nick
     this.#authors = new Authors(title)
     this.#scroller.addEventListener('scroll', () => this.#onScroll())
     document.addEventListener('visibilitychange', () => this.#onScroll())
@@ -38,6 +40,8 @@ export class MessagesView {
     // The keyboard of a phone must not cover the newest message.
     new ResizeObserver(() => this.#isAtEnd && this.#scrollToEnd()).observe(this.#scroller)
     room.onChange(() => this.#onChange())
+    // The room does not report changes to a quoted message that is older than its list.
+    setInterval(() => this.#onChange(), 2_000)
     this.#onChange()
   }
 
@@ -46,6 +50,7 @@ export class MessagesView {
     if (messages !== this.#messages) {
       this.#show(messages)
     }
+    for (const view of this.#views.values()) view.showQuote(this.#room).catch(reportError)
     if (this.#older === 'offline' && status.connection !== 'offline') {
       this.#older = 'more'
     }
@@ -85,7 +90,7 @@ export class MessagesView {
     for (const [index, message] of messages.entries()) {
       const view =
         this.#views.get(message.id) ??
-        new MessageView(message, this.#authors.of(message), this.#room)
+        new MessageView(message, this.#authors.of(message), this.#room, this.#nick)
       this.#views.set(message.id, view)
       view.update(message, previous)
       previous = view

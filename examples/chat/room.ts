@@ -3,6 +3,7 @@ import {
   type Channel,
   type ChannelMessage,
   type Codec,
+  deleteForEveryone,
   json,
   openChannel
 } from 'waku-light/channel'
@@ -11,7 +12,11 @@ import { createLightNode, type LightNode } from 'waku-light/node'
 /** What a message carries, as JSON. */
 export interface Chat {
   readonly nick: string
+  /** Of a reaction: `👍`, or `none` to take that back. */
   readonly text: string
+  /** What this is to the message with the id `target`. A plain post has neither. */
+  readonly type?: 'reply' | 'reaction' | 'edit' | 'deletion' | undefined
+  readonly target?: string
 }
 export type Room = Channel<Chat>
 export type Message = ChannelMessage<Chat>
@@ -32,6 +37,13 @@ export async function openRoom({ name, key, serviceNodes, storage }: RoomOptions
   return await openChannel(`/waku-light-chat/1/${encodeURIComponent(name)}/${encoding}`, {
     codec: key === '' ? codec : await encrypt(codec, key, storage),
     storage,
+    about: ({ type, target }) => type !== 'reply' && target, // A reply is a post of its own.
+    // Also in public rooms: nothing is signed there, so this keeps all edits and deletions out.
+    deletion: deleteForEveryone<Chat>({
+      isDeletion: ({ type }) => type === 'deletion',
+      isEdit: ({ type }) => type === 'edit',
+      placeholder: { nick: '', text: 'This message was deleted.' }
+    }),
     connect: () => connect(serviceNodes)
   })
 }
@@ -72,6 +84,10 @@ export async function createRoomKey(): Promise<string> {
 
 /** Anybody can publish anything on a content topic. */
 function isChat(value: unknown): boolean {
-  const { nick, text } = (value ?? {}) as Partial<Record<string, unknown>>
-  return typeof nick === 'string' && typeof text === 'string' && nick !== '' && text !== ''
+  const { nick, text, type, target } = (value ?? {}) as Partial<Record<string, unknown>>
+  const hasText = typeof nick === 'string' && typeof text === 'string' && nick !== '' && text !== ''
+  const hasTarget = typeof target === 'string' && /^[\da-f]{32,64}$/.test(target)
+  const isReaction = type === 'reaction' && (text === '👍' || text === 'none')
+  const isKnown = isReaction || type === 'reply' || type === 'edit' || type === 'deletion'
+  return hasText && (type === undefined ? target === undefined : isKnown && hasTarget)
 }

@@ -131,6 +131,51 @@ describe('the example page [slow]', () => {
     await Promise.all([ada, grace, other, stranger, inPublic].map((page) => page.context().close()))
   })
 
+  it('lets people react, reply, edit and delete, and shows the same after a reload', async () => {
+    const enter = (nick: string): Promise<Page> =>
+      open({ nick, room: 'plans', node: addressOf(first!) }, `#${'Z'.repeat(42)}E`)
+    const [ada, grace] = await Promise.all([enter('Ada'), enter('Grace')])
+    const post = (page: Page): Locator => page.locator('#messages li').first()
+    const like = (page: Page, name: string): Locator =>
+      post(page).getByRole('button', { name, exact: true })
+    const quote = (page: Page): Locator => message(page, 'Fine').getByRole('blockquote')
+    const choose = async (page: Page, name: string, answer?: string): Promise<void> => {
+      await post(page).getByRole('button', { name: 'Actions' }).press('Enter')
+      await Promise.all([
+        page.waitForEvent('dialog').then((dialog) => dialog.accept(answer)),
+        post(page).getByRole('button', { name }).press('Enter')
+      ])
+    }
+    await say(ada, 'Tea at five?')
+    await like(grace, 'Like').click()
+    await like(ada, 'Like 1').click()
+    await like(grace, 'Like 2').click() // takes hers back
+    await like(ada, 'Like 1').waitFor()
+
+    await choose(grace, 'Reply', 'Fine')
+    await quote(ada).getByText('Tea at five?').waitFor()
+    expect(await post(grace).locator('.for-author').getAttribute('hidden')).to.equal('')
+    await choose(ada, 'Edit', 'Tea at <b>six</b>?')
+    await quote(grace).getByText('Tea at <b>six</b>?').waitFor()
+    await grace.reload()
+    await like(grace, 'Like 1').waitFor()
+    await post(grace).getByText('edited').waitFor()
+    expect(await grace.locator('.text').allInnerTexts()).to.deep.equal([
+      'Tea at <b>six</b>?',
+      'Fine'
+    ])
+
+    await choose(ada, 'Delete')
+    await quote(grace).getByText('This message was deleted.').waitFor()
+    expect(await grace.content()).not.to.contain('Tea at')
+    for (const page of [ada, grace]) {
+      await page.reload()
+      await quote(page).getByText('This message was deleted.').waitFor()
+      expect(await page.content()).not.to.contain('Tea at')
+      await page.context().close()
+    }
+  })
+
   it('keeps the brackets of a link, but not those of the sentence around it', async () => {
     const links = {
       'https://wiki.example/Rust_(language)': 'https://wiki.example/Rust_(language)',
