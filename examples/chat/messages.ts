@@ -40,8 +40,6 @@ export class MessagesView {
     // The keyboard of a phone must not cover the newest message.
     new ResizeObserver(() => this.#isAtEnd && this.#scrollToEnd()).observe(this.#scroller)
     room.onChange(() => this.#onChange())
-    // The room does not report changes to a quoted message that is older than its list.
-    setInterval(() => this.#onChange(), 2_000)
     this.#onChange()
   }
 
@@ -49,8 +47,8 @@ export class MessagesView {
     const { messages, status } = this.#room
     if (messages !== this.#messages) {
       this.#show(messages)
+      for (const view of this.#views.values()) view.showQuote(this.#room).catch(reportError)
     }
-    for (const view of this.#views.values()) view.showQuote(this.#room).catch(reportError)
     if (this.#older === 'offline' && status.connection !== 'offline') {
       this.#older = 'more'
     }

@@ -112,6 +112,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
   send(data: T, options?: SendOptions): Promise<string>
   /**
    * Returns a message by its id, for example to show a quote. Looks in the list, then in the index of the storage, and asks no node.
+   * Call it again when `messages` changes, which it does with every related message, also one about a message outside the list.
    *
    * @returns undefined if this device does not have the message, or cannot decode it; {@link Channel.loadOlder} may fetch it
    * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}

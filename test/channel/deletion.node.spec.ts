@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { type Channel, deleteForEveryone } from 'waku-light/channel'
 import { StorageFullError } from 'waku-light/errors'
-import { about, DELETED, deletion, signed, signerOf } from './related-texts.ts'
+import { about, DELETED, deletion, describeMessage, signed, signerOf } from './related-texts.ts'
 import { keep, shown, storedTexts } from './related-world.ts'
 import { Browser } from './simulated-browser.ts'
 import { DAY, HOUR, inBothRoles, MINUTE, SECOND, type World } from './simulated-world.ts'
@@ -117,17 +117,20 @@ inBothRoles('deleting for everyone', (test) => {
   })
 
   test('shows an own deletion at once, and erases nothing while it can be cancelled', async (world, open) => {
+    const online = await open(obeying)
+    const id = await world.finish(online.send('ann-secret'))
+    await world.finish(online.flush())
+    await world.pass(5 * SECOND)
+    world.crash()
+    world.connectError = new Error('offline')
     const channel = await open(obeying)
-    const id = await world.finish(channel.send('ann-secret'))
-    await world.finish(channel.flush())
-    world.browser.isOffline = true
     const first = await world.finish(channel.send(`ann-gone deletes ${id}`))
     expect(channel.messages[0]).to.include({ isDeleted: true, isOwn: true })
     expect(channel.messages[0]!.related![0]).to.include({ id: first, status: 'sending' })
-    await world.finish(channel.cancel(first))
+    expect(await world.finish(channel.cancel(first))).to.equal('cancelled')
     expect(shown(channel)).to.eql(['ann-secret'])
     await world.finish(channel.send(`ann-gone deletes ${id}`))
-    world.browser.isOffline = false
+    world.connectError = undefined
     await world.pass(5 * MINUTE)
     await expectErased(world)
     world.crash()
@@ -151,6 +154,8 @@ inBothRoles('deleting for everyone', (test) => {
   test('refuses a replay, also when retention has forgotten the message and its deletion', async (world, open) => {
     const { id, replay } = await postSecret(world)
     const first = await open(obeying)
+    await world.finish(first.synced())
+    world.network.nodes.forEach((node) => (node.forgetsUntilMs = world.time.nowMs + SECOND))
     await world.publish(`ben-gone deletes ${id}`)
     const wasShown = watch(first)
     await replay()
@@ -174,7 +179,8 @@ inBothRoles('deleting for everyone', (test) => {
     }
     const channel = await open({ ...obeying, maxMessages: 20, maxListBytes: 10_000 })
     const wasShown = watch(channel)
-    while ((await world.finish(channel.loadOlder())) === 'more') {
+    for (let calls = 1; (await world.finish(channel.loadOlder())) === 'more'; calls++) {
+      expect(calls).to.be.below(10)
       await world.pass(MINUTE)
     }
     expect(channel.messages).to.have.length(1)
@@ -191,8 +197,8 @@ inBothRoles('deleting for everyone', (test) => {
     await world.pass(MINUTE)
     tab.freeze(10 * MINUTE)
     await world.publish(`ben-gone deletes ${id}`)
-    for (let index = 0; index < 60; index++) {
-      await world.publish(`eve-${index} likes ${id}`)
+    for (let index = 0; index < 200; index++) {
+      keep(world, `eve-${index} likes ${id}`, SECOND - index)
     }
     await world.pass(5 * MINUTE)
     expect(await storedTexts(world)).not.to.include('ben-gone')
@@ -249,6 +255,28 @@ inBothRoles('deleting for everyone', (test) => {
       await expectErased(world)
       world.crash()
     }
+  })
+
+  test('keeps a quote from outside the list up to date', async (world, open) => {
+    const id = keepSecret(world)
+    keep(world, `eve-false edits ${id}`, 30 * MINUTE)
+    keep(world, 'cat-after', MINUTE)
+    await open(obeying)
+    await world.pass(MINUTE)
+    world.crash()
+    const channel = await open({ ...obeying, pageSize: 1 })
+    const quotes = new Set<string>()
+    const quote = async () => quotes.add(describeMessage((await channel.get(id))!))
+    await world.finish(quote())
+    await world.pass(MINUTE)
+    channel.onChange(() => void quote())
+    await world.publish(`ben-third edits ${id}`)
+    await world.publish(`ben-gone deletes ${id}`)
+    expect([...quotes]).to.eql([
+      'ben-secret ben-secret2 …',
+      'ben-secret ben-secret2 ben-third …',
+      GONE
+    ])
   })
 
   test('shows no placeholder to a channel with other keys', async (world, open) => {

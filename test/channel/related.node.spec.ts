@@ -72,7 +72,7 @@ inBothRoles('a channel with the option about', (test) => {
     await world.pass(MINUTE)
     const before = channel.messages
     await world.publish(`cat-x likes ${MISSING}`)
-    expect(channel.messages).to.equal(before)
+    expect(channel.messages).to.have.ordered.members([...before])
     await world.publish(`cat-x likes ${id}`)
     expect(channel.messages[0]!.related).to.have.length(2)
     expect(before[0]!.related).to.have.length(1)

@@ -33,6 +33,6 @@ export async function getMessage<T>(
         }
       }
     }
-    return message
+    return (best && message && (await view.complete?.(message))) ?? message
   })
 }

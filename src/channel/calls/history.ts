@@ -10,7 +10,7 @@ import type { ChannelContext } from '../context.ts'
 import { loadScope } from '../session/needs.ts'
 import { NEEDS } from '../topics.ts'
 import type { Feed } from '../view/feed.ts'
-import type { View } from '../view/view.ts'
+import { RELATED_EACH, type View } from '../view/view.ts'
 
 /** Limit of requests per `loadOlder` call that add nothing, in case the messages that arrive cannot be decoded. */
 const MAX_EMPTY_REQUESTS = 5
@@ -52,8 +52,8 @@ export class History<T> {
   async open(): Promise<void> {
     const { history, pageSize } = this.#context.settings
     this.#spare(history === 'all' ? Infinity : pageSize)
+    this.#feed.onChange(() => this.#spareList(pageSize, RELATED_EACH * pageSize))
     await this.#feed.open()
-    this.#spareList(pageSize)
     const loading = history === 'all' ? this.#keepWhole() : this.#fillPage()
     loading.catch(() => {}) // The channel is closed.
   }
@@ -134,8 +134,8 @@ export class History<T> {
   }
 
   /** Spares a list of some length, with the related messages in between. */
-  #spareList(wanted: number): void {
-    const count = wanted + this.#view.list.related.size
+  #spareList(wanted: number, maxRelated = Infinity): void {
+    const count = wanted + Math.min(this.#view.relatedCount, maxRelated)
     if (count > this.#spared) {
       this.#spare(2 * count) // Leaves room for copies, and for the next pages.
     }
@@ -209,7 +209,6 @@ export class History<T> {
       this.#loads.run(async () => this.#isLacking && (await tabs.call(call, signal)), signal)
     for (let hasMore: unknown = true; hasMore === true && this.error === undefined; ) {
       hasMore = await this.#repeat(load, signal, patienceMs)
-      this.#spareList(settings.pageSize)
     }
   }
 

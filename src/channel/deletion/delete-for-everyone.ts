@@ -3,6 +3,7 @@ import { assertKnownKeys, assertMethod, assertObject, definedOnly } from '../../
 import type { Deletion } from '../options.ts'
 import type { ChannelMessage } from '../view/channel-message.ts'
 import type { MessageList } from '../view/message-list.ts'
+import { addEdits } from './add-edits.ts'
 import { catchUp } from './catch-up.ts'
 import { Eraser } from './eraser.ts'
 import { type Change, haveSameSigner, type Parts, type Rules } from './parts.ts'
@@ -26,7 +27,7 @@ export interface DeletionOptions<T> {
  * be neither edited nor deleted. Consumers and `for await` still get them, and have to compare the signers themselves.
  *
  * Your own deletion shows at once, with its status in the placeholder's `related`. The text is erased when the deletion comes back from a
- * node. Until then, the message returns if the deletion fails or you cancel it.
+ * node. Until then, the message returns if the deletion fails, or {@link Channel.cancel} stops it in time.
  *
  * @throws {@link InvalidArgumentError} for wrong options
  *
@@ -75,6 +76,7 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
       const eraser = new Eraser(parts, rules)
       parts.context.decoder.review = (message, content) => eraser.review(message, content)
       list.present = (message) => present(list, rules, message)
+      parts.view.complete = (message) => addEdits(parts, message)
       catchUp(parts, eraser).catch(() => {}) // The channel is closed.
     }
   }

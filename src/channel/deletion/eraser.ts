@@ -8,7 +8,7 @@ import { isFinished, isRetryable } from '../../outbox/entry.ts'
 import { assertRoom } from '../session/reserve.ts'
 import type { Content } from '../view/channel-message.ts'
 import { toKeyName } from '../view/decoder.ts'
-import { type Change, haveSameSigner, type Parts, type Rules } from './parts.ts'
+import { type Change, haveSameSigner, type Parts, type Rules, toName } from './parts.ts'
 
 /** Prefix of the marks that say that a signer has deleted a message. They outlast the receipts, and so any flood. */
 const DELETED = 'waku-light/channel/deleted/'
@@ -255,9 +255,4 @@ export class Eraser<T> {
 
 function hasPayload(receipt: Receipt): boolean {
   return isKept(receipt) && receipt.erased === undefined
-}
-
-/** Names the edits or the deletions of a target that have the signer of a message. Part of the format. */
-function toName(change: Change, target: string, { signer }: Content<unknown>): string {
-  return `${change}/${target}/${signer && toKeyName(signer)}`
 }

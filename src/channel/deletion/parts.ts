@@ -28,3 +28,8 @@ interface Signed {
 export function haveSameSigner({ signer: a }: Signed, { signer: b }: Signed): boolean {
   return a !== undefined && b !== undefined && toKeyName(a) === toKeyName(b)
 }
+
+/** Names the edits or the deletions of a target that have the signer of a message. Part of the format. */
+export function toName(change: Change, target: string, { signer }: Signed): string {
+  return `${change}/${target}/${signer && toKeyName(signer)}`
+}

@@ -43,7 +43,8 @@ export interface ChannelMessage<T> {
   readonly waitingUntil?: Date | undefined
   /**
    * The messages about this one, such as reactions and edits, oldest first. Set in `messages` and by `get`, if the channel has the
-   * option `about`. Like the list itself, they are complete from `status.completeSince` on, except in `status.gaps`.
+   * option `about`. Like the list itself, they are complete from `status.completeSince` on, except in `status.gaps`. Your own are
+   * here whatever their `status`, so leave out an edit that has `failed`.
    */
   readonly related?: readonly ChannelMessage<T>[] | undefined
   /** True if `related` may be incomplete for another reason: there were too many, or the message is not in `messages`. */

@@ -93,9 +93,10 @@ export class MessageList<T> {
     )
   }
 
-  /** Replaces the content of a message. */
+  /** Replaces the content of a message. That counts as a change even if the list does not have it. */
   setContent(id: string, content: Content<T>): void {
     const item = this.#items.get(id)
+    this.#snapshot = undefined
     if (item !== undefined) {
       this.#set({ ...item, content })
     }
@@ -238,9 +239,9 @@ export class MessageList<T> {
     for (const one of [item, target, this.#targetOf(target)]) {
       if (one !== undefined) {
         one.full = one.behind = undefined
-        this.#snapshot = one.content.about === undefined ? undefined : this.#snapshot
       }
     }
+    this.#snapshot = undefined // Also if the target is not in the list, because the app may quote it.
   }
 
   #targetOf(item: Item<T> | undefined): Item<T> | undefined {

@@ -1,5 +1,5 @@
 /** A related message counts as at least this large, so that one limit in bytes also limits their number. */
-const MIN_RELATED_BYTES = 512
+export const MIN_RELATED_BYTES = 512
 
 /** The part of a message's content that matters here. */
 interface Relation {
@@ -10,7 +10,6 @@ interface Relation {
 
 /** The messages that are about other messages, by the id of their target. Remembers for which targets some were dropped. */
 export class RelatedItems<Item extends { readonly content: Relation }> {
-  size = 0
   /** The sum of {@link toRelatedBytes}. */
   sizeBytes = 0
   /** None is empty. */
@@ -31,7 +30,6 @@ export class RelatedItems<Item extends { readonly content: Relation }> {
   add(item: Item): void {
     const { about } = item.content
     this.#groups.set(about, (this.#groups.get(about) ?? new Set<Item>()).add(item))
-    this.size++
     this.sizeBytes += toRelatedBytes(item.content)
   }
 
@@ -42,7 +40,6 @@ export class RelatedItems<Item extends { readonly content: Relation }> {
     if (group?.delete(item) && group.size === 0) {
       this.#groups.delete(about)
     }
-    this.size--
     this.sizeBytes -= toRelatedBytes(item.content)
   }
 

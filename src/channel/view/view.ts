@@ -8,11 +8,17 @@ import { replayId } from '../../message/identity.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
-import { type Content, type Copy, MAX_BACKDATING, toDistance } from './channel-message.ts'
+import {
+  type ChannelMessage,
+  type Content,
+  type Copy,
+  MAX_BACKDATING,
+  toDistance
+} from './channel-message.ts'
 import { toCopy } from './decoder.ts'
 import { MessageList } from './message-list.ts'
 import { findOriginal } from './originals.ts'
-import { toRelatedBytes } from './related-items.ts'
+import { MIN_RELATED_BYTES, toRelatedBytes } from './related-items.ts'
 
 /** Later than every timestamp. */
 const MAX_TIME = 2n ** 63n - 1n
@@ -21,8 +27,8 @@ const MAX_TIME = 2n ** 63n - 1n
  * top of the list such a copy stands in for its original until `loadOlder` reaches that.
  */
 const USUAL_DELAY = 1_000_000_000n
-/** A page ends early after this much of related messages for each of its own, and a small page counts as one of 50. */
-const RELATED_BYTES_EACH = 20_480
+/** A page ends early after this many small related messages for each of its own, and a small page counts as one of 50. */
+export const RELATED_EACH = 40
 const USUAL_PAGE = 50
 /** How many messages before a page are searched for related ones from slow clocks. */
 const MAX_EARLY = 100
@@ -39,6 +45,8 @@ export class View<T> {
   #page: { readonly end: bigint; readonly count: number }
   /** How much of related messages the page may still bring, in bytes. */
   relatedRoom: number
+  /** How many related messages the list has got, whether it has kept them or not. */
+  relatedCount = 0
   #isExtending = false
   #maxCount: number
   #maxBytes: number
@@ -56,6 +64,9 @@ export class View<T> {
       this.list.present = (message) => message
     }
   }
+
+  /** Adds the related messages that an index has to a message from outside the list. */
+  complete?(message: ChannelMessage<T>): Promise<ChannelMessage<T>>
 
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
   async open(): Promise<void> {
@@ -287,6 +298,7 @@ export class View<T> {
     }
     if (content.about && this.list.get(copy.replayId) === undefined) {
       this.relatedRoom -= toRelatedBytes(content)
+      this.relatedCount++
     }
     this.list.addCopy(copy, { ...content, writtenAt })
     this.list.trimRelated(this.#context.settings.maxListBytes, this.since)
@@ -337,5 +349,5 @@ export class View<T> {
 }
 
 function toRelatedRoom(count: number): number {
-  return Math.max(count, USUAL_PAGE) * RELATED_BYTES_EACH
+  return Math.max(count, USUAL_PAGE) * RELATED_EACH * MIN_RELATED_BYTES
 }

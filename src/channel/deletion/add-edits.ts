@@ -1,0 +1,41 @@
+import { isKept } from '../../archive/receipts.ts'
+import { isOnTopic } from '../topics.ts'
+import { type ChannelMessage, fromCopy } from '../view/channel-message.ts'
+import { toCopy } from '../view/decoder.ts'
+import { type Parts, toName } from './parts.ts'
+
+/** A quote only needs the last edit, but that may be deleted or undecodable. */
+const MAX_EDITS = 10
+
+/** Gives a message from outside the list the newest edits of its author, which may be older than the list too. */
+export async function addEdits<T>(
+  { context: { stores, topic }, view }: Parts<T>,
+  message: ChannelMessage<T>
+): Promise<ChannelMessage<T>> {
+  if (message.isDeleted) {
+    return message
+  }
+  const { archive, secret } = stores
+  const receipts = await archive.findReceipts(topic.contentTopic, [
+    toName('edit', message.id, message)
+  ])
+  // Anybody can send an old edit again, so each counts with its earliest copy.
+  const edits = Map.groupBy(
+    receipts
+      .filter((one) => isKept(one) && !one.erased && isOnTopic(topic, one))
+      .sort((a, b) => Number(a.timestamp - b.timestamp)),
+    ({ id }) => id
+  )
+  const related = [...(message.related ?? [])]
+  for (const [replayId, copies] of [...edits].slice(-MAX_EDITS)) {
+    const hashes = view.list.get(replayId) ? [] : copies.slice(0, 1).map((one) => one.messageHash)
+    for (const stored of (await archive.get(hashes)).filter((one) => one !== undefined)) {
+      const copy = toCopy(stored, secret)
+      const content = await view.decode(stored, copy)
+      if (content !== undefined && !content.isDeleted) {
+        related.push(fromCopy(copy, content))
+      }
+    }
+  }
+  return { ...message, related: related.sort((a, b) => a.sentAt.getTime() - b.sentAt.getTime()) }
+}
