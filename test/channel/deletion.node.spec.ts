@@ -196,6 +196,7 @@ inBothRoles('deleting for everyone', (test) => {
     const frozen = await world.open(options, tab)
     await world.pass(MINUTE)
     tab.freeze(10 * MINUTE)
+    world.network.nodes.forEach((node) => (node.forgetsUntilMs = world.time.nowMs + SECOND))
     await world.publish(`ben-gone deletes ${id}`)
     for (let index = 0; index < 200; index++) {
       keep(world, `eve-${index} likes ${id}`, SECOND - index)
