@@ -9,6 +9,7 @@ const docs = (...names) => names.map((name) => `docs/${name}`)
 const START = ['start', 'docs/concepts', 'live', ...docs('from-waku-sdk', 'porting')]
 const BUILD = docs(
   'channel',
+  'related',
   'react',
   'storage',
   'bots',

@@ -9,7 +9,7 @@ export interface Receipt extends ArchiveKey {
   readonly seq: number
   /** What all copies of the message share; see {@link ChannelArchiveInit.identify}. */
   readonly id: string
-  /** What else {@link ChannelArchive.findReceipts} finds it by, such as a public id that differs from `id`. */
+  /** What else {@link ChannelArchive.findReceipts} finds it by, such as the second id of a message for a public key. */
   readonly names?: readonly string[] | undefined
   /** The size of the payload. */
   readonly sizeBytes: number

@@ -37,6 +37,8 @@ export interface Identity {
   readonly id: string
   /** See {@link replayId}. */
   readonly replayId: string
+  /** See {@link aliasOf}. */
+  readonly alias?: string | undefined
   /** True if the message was marked with this browser's secret. */
   readonly isOwn: boolean
   /**
@@ -77,15 +79,17 @@ export function identify(message: IdentifiedFields, secret: Uint8Array): Identit
   if (erased !== undefined) {
     return erased
   }
+  const alias = aliasOf(message)
   if (!isOurs(meta)) {
     const writtenAt = isEncrypted || message.originalHash ? 0n : timestamp
-    return { id: idOf(message), replayId: replayId(message), isOwn: false, writtenAt }
+    return { id: idOf(message), replayId: replayId(message), alias, isOwn: false, writtenAt }
   }
   const hash = hashContent(message, meta)
   const id = toId(hash)
   return {
     id,
     replayId: idOfTwin(message) ?? id,
+    alias,
     isOwn: isSame(meta.subarray(MARK_START), createMark(hash, secret)),
     writtenAt: isEncrypted
       ? 0n
@@ -98,9 +102,12 @@ export function replayId(message: IdentifiedFields): string {
   return message.erased?.replayId ?? idOfTwin(message) ?? idOf(message)
 }
 
-/** Returns the id of a message if that is not its {@link replayId}, as with half of the messages for a public key. */
+/**
+ * A message for a public key has two ids, because anybody can make its twin: the {@link replayId}, and this one. Nobody can tell which
+ * is the original, so readers may know the message by either.
+ */
 export function aliasOf(message: IdentifiedFields): string | undefined {
-  return idOfTwin(message) && idOf(message)
+  return idOfTwin(message) ? idOf(message) : idOfTwin(message, 1n)
 }
 
 function idOf(message: IdentifiedFields): string {
@@ -112,14 +119,16 @@ function idOf(message: IdentifiedFields): string {
 /**
  * A payload for a public key starts with a point (x, y), and also decrypts with (x, -y). If y is odd, this returns the id of that twin.
  * Just skipping the point would let a forgery that nobody can decrypt pass for the real message.
+ *
+ * @param parity - of the twin's y; 1 asks for the twin of a payload whose y is even
  */
-function idOfTwin({ payload, version }: EncodedContent): string | undefined {
+function idOfTwin({ payload, version }: EncodedContent, parity = 0n): string | undefined {
   if (version !== ENCRYPTED || payload[0] !== UNCOMPRESSED || payload.length < POINT_BYTES) {
     return undefined
   }
   const x = BigInt(`0x${toHex(payload.subarray(1, Y_START))}`)
   const y = BigInt(`0x${toHex(payload.subarray(Y_START, POINT_BYTES))}`)
-  if (y % 2n === 0n || y >= FIELD_PRIME || (x * x * x + 7n - y * y) % FIELD_PRIME !== 0n) {
+  if (y % 2n === parity || y >= FIELD_PRIME || (x * x * x + 7n - y * y) % FIELD_PRIME !== 0n) {
     return undefined
   }
   const twin = new Uint8Array(payload)

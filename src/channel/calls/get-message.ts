@@ -2,7 +2,13 @@ import { findCopies } from '../../archive/aliases.ts'
 import { assertText } from '../../lib/checks.ts'
 import type { ChannelContext } from '../context.ts'
 import { isOnTopic } from '../topics.ts'
-import { type ChannelMessage, type Copy, fromCopy, isBetter } from '../view/channel-message.ts'
+import {
+  type ChannelMessage,
+  type Copy,
+  fromCopy,
+  idsOf,
+  isBetter
+} from '../view/channel-message.ts'
 import { toCopy } from '../view/decoder.ts'
 import type { View } from '../view/view.ts'
 
@@ -25,14 +31,14 @@ export async function getMessage<T>(
       const [stored] = count < MAX_COPIES ? await archive.get([messageHash]) : []
       if (stored !== undefined && isOnTopic(topic, stored)) {
         const copy = toCopy(stored, secret)
-        const content = copy.id === id && (await view.decode(stored, copy))
-        count += Number(content !== false)
+        const content = idsOf(copy).includes(id) && (await view.decode(stored, copy))
+        count++
         if (content && (best === undefined || isBetter(copy, best, content))) {
           best = copy
-          message = view.list.withRelated(fromCopy(copy, content), true)
+          message = view.list.withRelated(fromCopy(copy, content), idsOf(copy))
         }
       }
     }
-    return (best && message && (await view.complete?.(message))) ?? message
+    return (best && message && (await view.complete?.(message, idsOf(best)))) ?? message
   })
 }

@@ -16,7 +16,7 @@ export async function removeMessage<T>(
   feed: Feed<T>,
   id: string
 ): Promise<void> {
-  const replayId = list.replayIdOf(id) // Now, because stopping a message takes it off the list.
+  const replayId = list.factsOf(id)?.replayId // Now, because stopping a message takes it off the list.
   const { archive, reserve } = context.stores
   await reserve.use(async () => {
     await stop(context, id, true)
@@ -44,7 +44,7 @@ export async function cancelMessage<T>(
   if (
     state === 'published' ||
     state === 'stored' ||
-    (await findReplayId(context, view.list.replayIdOf(id) ?? id))
+    (await findReplayId(context, view.list.factsOf(id)?.replayId ?? id))
   ) {
     return 'sent'
   }

@@ -92,7 +92,7 @@ export class Sender<T> {
     const { list } = this.#view
     const isForgotten = outbox.get(id) === undefined && list.get(id)?.reason !== undefined
     const receipts = isForgotten
-      ? await stores.archive.findReceipts(topic.contentTopic, [list.replayIdOf(id) ?? id])
+      ? await stores.archive.findReceipts(topic.contentTopic, [list.factsOf(id)?.replayId ?? id])
       : []
     const hashes = receipts.map(({ messageHash }) => messageHash)
     const copies = hashes.length > 0 ? await stores.archive.get(hashes) : []

@@ -10,15 +10,17 @@ const MAX_EDITS = 10
 /** Gives a message from outside the list the newest edits of its author, which may be older than the list too. */
 export async function addEdits<T>(
   { context: { stores, topic }, view }: Parts<T>,
-  message: ChannelMessage<T>
+  message: ChannelMessage<T>,
+  ids: readonly string[]
 ): Promise<ChannelMessage<T>> {
   if (message.isDeleted) {
     return message
   }
   const { archive, secret } = stores
-  const receipts = await archive.findReceipts(topic.contentTopic, [
-    toName('edit', message.id, message)
-  ])
+  const receipts = await archive.findReceipts(
+    topic.contentTopic,
+    ids.map((id) => toName('edit', id, message))
+  )
   // Anybody can send an old edit again, so each counts with its earliest copy.
   const edits = Map.groupBy(
     receipts

@@ -65,10 +65,10 @@ async function checkList<T>(
   eraser: Eraser<T>
 ): Promise<void> {
   for (const { id } of [...list.messages, ...list.related.list()]) {
-    const [replayId, content] = [list.replayIdOf(id), list.contentOf(id)]
+    const facts = list.factsOf(id)
     context.signal.throwIfAborted()
-    if (replayId !== undefined && content?.signer !== undefined && !content.isDeleted) {
-      await eraser.check({ id, replayId }, content)
+    if (facts?.content.signer !== undefined && !facts.content.isDeleted) {
+      await eraser.check(facts, facts.content)
     }
   }
 }

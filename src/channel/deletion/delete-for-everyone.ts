@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { assertKnownKeys, assertMethod, assertObject, definedOnly } from '../../lib/checks.ts'
 import type { Deletion } from '../options.ts'
-import type { ChannelMessage } from '../view/channel-message.ts'
+import { type ChannelMessage, idsOf } from '../view/channel-message.ts'
 import type { MessageList } from '../view/message-list.ts'
 import { addEdits } from './add-edits.ts'
 import { catchUp } from './catch-up.ts'
@@ -76,7 +76,7 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
       const eraser = new Eraser(parts, rules)
       parts.context.decoder.review = (message, content) => eraser.review(message, content)
       list.present = (message) => present(list, rules, message)
-      parts.view.complete = (message) => addEdits(parts, message)
+      parts.view.complete = (message, ids) => addEdits(parts, message, ids)
       catchUp(parts, eraser).catch(() => {}) // The channel is closed.
     }
   }
@@ -90,13 +90,12 @@ function present<T>(
 ): ChannelMessage<T> {
   const deletes = (one: ChannelMessage<T>, target: ChannelMessage<T>): boolean =>
     !one.isDeleted && changeOf(one.data) === 'deletion' && haveSameSigner(one, target)
-  const isDeleted = (target: ChannelMessage<T>): boolean =>
-    target.isDeleted ??
-    list.related
-      .list(target.id)
-      .some((item) => item.message.status !== 'failed' && deletes(item.message, target))
+  const isDeleted = (target: ChannelMessage<T>, others: readonly ChannelMessage<T>[]): boolean =>
+    target.isDeleted ?? others.some((one) => one.status !== 'failed' && deletes(one, target))
+  const relatedTo = ({ id }: ChannelMessage<T>): ChannelMessage<T>[] =>
+    list.related.list(idsOf(list.factsOf(id) ?? { id, replayId: id })).map((item) => item.message)
   const { id, sentAt, isOwn, isLate, signer, related = [] } = message
-  if (isDeleted(message)) {
+  if (isDeleted(message, related)) {
     const rest = {
       id,
       sentAt,
@@ -108,6 +107,7 @@ function present<T>(
     return { ...definedOnly(rest), data: placeholder, isDeleted: true }
   }
   const counts = (one: ChannelMessage<T>): boolean =>
-    !isDeleted(one) && (changeOf(one.data) === undefined || haveSameSigner(one, message))
+    !isDeleted(one, relatedTo(one)) &&
+    (changeOf(one.data) === undefined || haveSameSigner(one, message))
   return { ...message, related: related.filter(counts) }
 }

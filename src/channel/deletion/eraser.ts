@@ -6,7 +6,7 @@ import { isKept } from '../../archive/receipts.ts'
 import { type Identity, identify } from '../../message/identity.ts'
 import { isFinished, isRetryable } from '../../outbox/entry.ts'
 import { assertRoom } from '../session/reserve.ts'
-import type { Content } from '../view/channel-message.ts'
+import { type Content, idsOf } from '../view/channel-message.ts'
 import { toKeyName } from '../view/decoder.ts'
 import { type Change, haveSameSigner, type Parts, type Rules, toName } from './parts.ts'
 
@@ -22,7 +22,8 @@ interface Erased extends Identity {
   readonly content: Pick<Content<unknown>, 'signer' | 'writtenAt' | 'about'>
 }
 
-type Ids = Pick<Identity, 'id' | 'replayId'>
+type Ids = Pick<Identity, 'id' | 'replayId' | 'alias'>
+type Found<T> = readonly [Ids, Content<T>]
 
 /**
  * Applies one rule to the storage and the list: a deletion erases the messages of its own signer that are its target, or edit that.
@@ -77,7 +78,7 @@ export class Eraser<T> {
       await this.#attempt(() => this.#obey(about, content))
       return content
     }
-    const targets = [ids.id, ids.replayId, ...(change === 'edit' ? [about] : [])]
+    const targets = [...idsOf(ids), ...(change === 'edit' ? [about] : [])]
     const target =
       (await this.#attempt(() => this.#findDeleted(targets, content))) ?? (isDeleted && ids.id)
     if (!target) {
@@ -117,7 +118,7 @@ export class Eraser<T> {
   /** Returns one of the targets, if the signer of a message has deleted it. */
   async #findDeleted(targets: readonly string[], signed: Content<T>): Promise<string | undefined> {
     const { stores, topic } = this.#parts.context
-    for (const target of new Set(targets)) {
+    for (const target of targets) {
       const name = toName('deletion', target, signed)
       const [mark, receipts] = await Promise.all([
         stores.archive.getMark(this.#toMark(name)),
@@ -130,42 +131,58 @@ export class Eraser<T> {
     return undefined
   }
 
-  /** Erases what a deletion applies to. The list may have messages that the archive lacks, and the other way round. */
+  /** Erases what a deletion applies to. */
   async #obey(target: string, deletion: Content<T>): Promise<void> {
-    const { context, view } = this.#parts
-    const { list } = view
-    const { stores, topic } = context
-    const applies = ({ id, replayId }: Ids, content: Content<T>): boolean =>
-      haveSameSigner(content, deletion) &&
-      !content.isDeleted &&
-      (id === target || replayId === target
-        ? this.#changeOf(content) !== 'deletion'
-        : this.#changeOf(content) === 'edit')
-    const found = new Map<string, [Ids, Content<T>]>()
-    for (const id of [target, ...list.related.list(target).map((item) => item.id)]) {
-      const [replayId, content] = [list.replayIdOf(id), list.contentOf(id)]
-      if (replayId !== undefined && content !== undefined && applies({ id, replayId }, content)) {
-        found.set(replayId, [{ id, replayId }, content])
-        this.#show(replayId, this.#toPlaceholder(content), true) // Even if the storage fails.
-      }
-    }
-    const receipts = [
-      ...(await findCopies(stores.archive, topic.contentTopic, target)),
-      ...(await stores.archive.findReceipts(topic.contentTopic, [toName('edit', target, deletion)]))
-    ]
-    for (const [replayId, copies] of Map.groupBy(receipts.filter(hasPayload), ({ id }) => id)) {
-      const [ids, content] = (!found.has(replayId) && (await this.#decodeAny(copies))) || []
-      const isTarget = copies.some(({ names }) => names?.includes(target))
-      if (ids && content && applies(isTarget ? { id: target, replayId } : ids, content)) {
-        found.set(replayId, [ids, content])
-      }
-    }
-    for (const [ids, content] of found.values()) {
+    const { stores, topic } = this.#parts.context
+    const found = await this.#find(
+      [target],
+      () => findCopies(stores.archive, topic.contentTopic, target),
+      (content) => haveSameSigner(content, deletion) && this.#changeOf(content) !== 'deletion'
+    )
+    await this.#eraseEdits(target, deletion)
+    for (const [ids, content] of found) {
       await this.#erase(ids, content, target)
     }
   }
 
-  async #decodeAny(copies: readonly Receipt[]): Promise<[Ids, Content<T>] | undefined> {
+  async #eraseEdits(target: string, signed: Content<T>): Promise<void> {
+    const { context, view } = this.#parts
+    const { stores, topic } = context
+    const found = await this.#find(
+      view.list.related.list([target]).map(({ id }) => id),
+      () => stores.archive.findReceipts(topic.contentTopic, [toName('edit', target, signed)]),
+      (content) => haveSameSigner(content, signed) && this.#changeOf(content) === 'edit'
+    )
+    for (const [ids, content] of found) {
+      await this.#erase(ids, content, target)
+    }
+  }
+
+  /** Returns the messages that have to be erased. The list may have some that the archive lacks, and the other way round. */
+  async #find(
+    listed: readonly string[],
+    findStored: () => Promise<Receipt[]>,
+    isMeant: (content: Content<T>) => boolean
+  ): Promise<Iterable<Found<T>>> {
+    const { list } = this.#parts.view
+    const found = new Map<string, Found<T>>()
+    for (const facts of listed.flatMap((id) => list.factsOf(id) ?? [])) {
+      if (!facts.content.isDeleted && isMeant(facts.content)) {
+        found.set(facts.replayId, [facts, facts.content])
+        this.#show(facts.replayId, this.#toPlaceholder(facts.content), true) // Even if the storage fails.
+      }
+    }
+    const stored = Map.groupBy((await findStored()).filter(hasPayload), ({ id }) => id)
+    for (const [replayId, copies] of stored) {
+      const one = found.get(replayId) ?? (await this.#decodeAny(copies))
+      if (one !== undefined && isMeant(one[1])) {
+        found.set(replayId, one)
+      }
+    }
+    return found.values()
+  }
+
+  async #decodeAny(copies: readonly Receipt[]): Promise<Found<T> | undefined> {
     const { stores, decoder } = this.#parts.context
     for (const { messageHash } of copies) {
       const [message] = await stores.archive.get([messageHash])
@@ -183,10 +200,14 @@ export class Eraser<T> {
     const { archive } = stores
     const { signer, writtenAt, about } = content
     const rest = { reader: decoder.reader, content: { signer, writtenAt, about } }
-    const marks = [target, ...(about === target ? [] : [ids.replayId])].map(
+    const targets = about === target ? [target] : idsOf(ids)
+    const marks = targets.map(
       (id) => [this.#toMark(toName('deletion', id, content)), (): boolean => true] as const
     )
     this.#show(ids.replayId, this.#toPlaceholder(content), true)
+    for (const other of targets.filter((id) => id !== target)) {
+      await this.#eraseEdits(other, content) // First, because afterwards nothing leads to them.
+    }
     await stores.reserve.use(async () => {
       const entry = outbox.get(ids.id)
       if (entry !== undefined && (!isFinished(entry) || isRetryable(entry))) {

@@ -78,6 +78,7 @@ export interface Content<T> extends DecodedContent<T> {
 export interface Facts<T> {
   readonly id: string
   readonly replayId: string
+  readonly alias?: string | undefined
   readonly isOwn: boolean
   /** All copies so far were late. */
   readonly isLate?: boolean | undefined
@@ -95,6 +96,15 @@ export interface Facts<T> {
 export const END = 2n ** 63n
 /** Store nodes accept timestamps from 20 s before to 20 s after their own time, so a stored copy is at most this much earlier than its original. */
 export const MAX_BACKDATING = 40_000_000_000n
+
+/** Returns all ids by which others may know a message. */
+export function idsOf({
+  id,
+  replayId,
+  alias = id
+}: Pick<Identity, 'id' | 'replayId' | 'alias'>): string[] {
+  return [...new Set([id, replayId, alias])]
+}
 
 /** Returns the message of a single copy, outside of any list. */
 export function fromCopy<T>(copy: Copy, content: Content<T>): ChannelMessage<T> {

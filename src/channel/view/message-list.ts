@@ -7,6 +7,7 @@ import {
   type Copy,
   END,
   type Facts,
+  idsOf,
   isBetter,
   toMessage,
   toOrder,
@@ -40,7 +41,7 @@ export class MessageList<T> {
   sizeBytes = 0
   /** Ids and replay ids that the list refuses, because the user has removed their messages. */
   readonly removed = new Set<string>()
-  /** By id, and by replay id. */
+  /** By each of their ids. */
   readonly #items = new Map<string, Item<T>>()
   /** Messages are shown in one order and paged in another, because the archive does not know the time of writing. */
   readonly #shown = new SortedItems<Item<T>>(({ order }) => order)
@@ -79,13 +80,20 @@ export class MessageList<T> {
     return item && (item.behind ?? this.#toFull(item))
   }
 
-  /** Gives a message the related ones that the list has. */
-  withRelated(message: ChannelMessage<T>, mayLackRelated: boolean): ChannelMessage<T> {
+  /** Returns what is known about a message, by any of its ids. */
+  factsOf(id: string): Facts<T> | undefined {
+    return this.#items.get(id)
+  }
+
+  /** Gives a message the related ones that the list has for its ids. */
+  withRelated(message: ChannelMessage<T>, ids: readonly string[]): ChannelMessage<T> {
+    const mayLackRelated =
+      ids.some((id) => this.related.mayLack(id)) || !this.#items.has(message.id)
     return (
       this.present?.({
         ...message,
         related: this.related
-          .list(message.id)
+          .list(ids)
           .sort(compareItems)
           .map((item) => item.message),
         ...(mayLackRelated && { mayLackRelated })
@@ -114,10 +122,6 @@ export class MessageList<T> {
     }
   }
 
-  replayIdOf(id: string): string | undefined {
-    return this.#items.get(id)?.replayId
-  }
-
   /** Removes a message for good, by its id or its replay id. */
   remove(id: string): void {
     const item = this.#items.get(id)
@@ -134,7 +138,7 @@ export class MessageList<T> {
 
   /** Adds a copy of a message. */
   addCopy(copy: Copy, content: Content<T>): void {
-    const { replayId } = copy
+    const { replayId, alias } = copy
     const item = this.#items.get(replayId)
     const isOwn = copy.isOwn || item?.isOwn === true
     const isLate = copy.isLate === true && item?.isLate !== false
@@ -146,6 +150,7 @@ export class MessageList<T> {
         ...item,
         id: item?.entry?.id ?? best.id,
         replayId,
+        alias,
         isOwn,
         isLate,
         isFromOutbox: isOwn,
@@ -205,7 +210,7 @@ export class MessageList<T> {
     const { related } = this
     const { about, sizeBytes } = item.content
     const target = about ?? id
-    this.#items.set(id, item).set(replayId, item)
+    idsOf(item).forEach((one) => this.#items.set(one, item))
     this.#noteChange(item)
     if (about === undefined) {
       this.#shown.add(item)
@@ -215,14 +220,13 @@ export class MessageList<T> {
       related.add(item)
     }
     if (this.#items.has(target) && related.countOf(target) > MAX_RELATED) {
-      this.#drop(related.list(target), () => related.countOf(target) > SHRINK * MAX_RELATED, 0n)
+      this.#drop(related.list([target]), () => related.countOf(target) > SHRINK * MAX_RELATED, 0n)
     }
   }
 
   #remove(item: Item<T>): void {
-    const { id, replayId, content } = item
-    this.#items.delete(id)
-    this.#items.delete(replayId)
+    const { content } = item
+    idsOf(item).forEach((id) => this.#items.delete(id))
     this.#noteChange(item)
     if (content.about === undefined) {
       this.#shown.delete(item)
@@ -268,7 +272,7 @@ export class MessageList<T> {
   }
 
   #toFull(item: Item<T>): ChannelMessage<T> {
-    item.full ??= this.withRelated(item.message, this.related.mayLack(item.id))
+    item.full ??= this.withRelated(item.message, idsOf(item))
     return item.full
   }
 

@@ -17,10 +17,9 @@ export class RelatedItems<Item extends { readonly content: Relation }> {
   /** Only has the first digits of each id, so that it stays small in a flood. It then errs towards "may lack". */
   readonly #lacking = new Set<number>()
 
-  /** Returns the items of a target, or without one all items. */
-  list(target?: string): Item[] {
-    const groups = target === undefined ? [...this.#groups.values()] : [this.#groups.get(target)]
-    return groups.flatMap((group = new Set()) => [...group])
+  /** Returns the items of some targets, by default of all. */
+  list(targets: Iterable<string | undefined> = this.#groups.keys()): Item[] {
+    return [...targets].flatMap((target) => [...(this.#groups.get(target) ?? [])])
   }
 
   countOf(target: string): number {

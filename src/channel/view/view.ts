@@ -66,7 +66,7 @@ export class View<T> {
   }
 
   /** Adds the related messages that an index has to a message from outside the list. */
-  complete?(message: ChannelMessage<T>): Promise<ChannelMessage<T>>
+  complete?(message: ChannelMessage<T>, ids: readonly string[]): Promise<ChannelMessage<T>>
 
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
   async open(): Promise<void> {
@@ -128,10 +128,8 @@ export class View<T> {
   }
 
   /** Returns the content of a message, from the list if possible. Undefined if it is undecodable. */
-  async decode(message: ArchivedMessage, { id, replayId }: Copy): Promise<Content<T> | undefined> {
-    // A copy with another id has another payload, which the codec may refuse.
-    const known = this.list.get(replayId)?.id === id ? this.list.contentOf(id) : undefined
-    return await this.#context.decoder.read(message, replayId, known)
+  async decode(message: ArchivedMessage, { replayId }: Copy): Promise<Content<T> | undefined> {
+    return await this.#context.decoder.read(message, replayId, this.list.contentOf(replayId))
   }
 
   /** Adds a message if it belongs into the window. Call it within {@link View.change}. */
