@@ -63,6 +63,46 @@ export function channelArchiveContract(
       expect(recent).to.include.members(removed.map(identify))
     })
 
+    it('finds receipts by their names for as long as they have them', async () => {
+      await archive.putMany(history(40))
+      const receipts = await archive.receipts()
+      const some = [receipts[3]!, receipts[30]!]
+      const find = async (topic: string, ...ids: string[]) =>
+        (await archive.findReceipts(topic, ids)).map(({ seq }) => seq)
+      await archive.updateReceipts(some, (receipt) => ({
+        ...receipt,
+        names: ['both', `n${receipt.seq}`]
+      }))
+      expect(await find(A, 'n31', 'both', some[0]!.id)).to.deep.equal([4, 31])
+      expect(await find(B, 'both')).to.deep.equal([])
+      await archive.updateReceipts(some, (receipt) =>
+        receipt.seq === 4 ? { ...receipt, names: ['n4'] } : undefined
+      )
+      expect([await find(A, 'both', 'n31'), await find(A, 'n4')]).to.deep.equal([[], [4]])
+    })
+
+    it('erases a payload, and keeps the message in its place', async () => {
+      const all = history(3)
+      await archive.putMany(all)
+      const erased = { id: 'm1', replayId: 'm1', isOwn: false, writtenAt: 1n }
+      for (const update of [{ erased }, { isDecoded: true }]) {
+        await archive.updateReceipts([{ contentTopic: A, seq: 2 }], (receipt) => ({
+          ...receipt,
+          ...update
+        }))
+      }
+      expect(await archive.putMany(all, { confirmed: all })).to.deep.equal([])
+      const messages = await collect(archive.walk())
+      expect(textsOf(messages)).to.deep.equal(['m0', '', 'm2'])
+      expect(messages[1]).to.deep.include({
+        erased,
+        isConfirmed: true,
+        messageHash: all[1]!.messageHash
+      })
+      await keep(1)
+      expect(textsOf(await collect(archive.walk()))).to.deep.equal(['m2'])
+    })
+
     it('removes a message that arrives while it is being removed', async () => {
       const [message] = history(1)
       const racing: ChannelArchive = {

@@ -155,6 +155,13 @@ describe('planRetention', () => {
     ])
   })
 
+  it('remembers a deletion, whatever the number of other messages', () => {
+    const deletion = topic('a', 1, 2, () => ({ prunedAtMs: NOW_MS - DAY_MS, isDeletion: true }))
+    const flood = topic('a', 50_001, 1, () => ({ prunedAtMs: NOW_MS }))
+    const { forgotten } = planRetention([...deletion, ...flood], LIMITS, [], NOW_MS)
+    expect(forgotten).to.have.members([flood[0]])
+  })
+
   it(`removes just the excess, and leaves no hole among the readable messages (seed ${seed}) [long]`, () => {
     const topics = fc.array(
       fc.array(fc.constantFrom(true, false, undefined), { maxLength: 60, size: 'max' })

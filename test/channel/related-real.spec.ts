@@ -1,3 +1,4 @@
+import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { expect } from 'chai'
 import {
   type Channel,
@@ -7,11 +8,13 @@ import {
   openChannel
 } from 'waku-light/channel'
 import { createKeyPair, encrypted } from 'waku-light/encryption'
+import { messageHash } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { memoryStorage } from 'waku-light/outbox'
 import { HAS_ALIASES } from '../../src/archive/aliases.ts'
 import type { ChannelArchive } from '../../src/archive/channel-archive.ts'
 import { openStorage } from '../../src/channel/session/stores.ts'
+import { identify } from '../../src/message/identity.ts'
 import { serviceNodes } from '../browser/service-nodes.ts'
 import type { ServiceNodes } from '../browser/start-service-nodes.ts'
 import { collect } from '../helpers/collect.ts'
@@ -23,8 +26,8 @@ interface Data {
   readonly target?: string
 }
 
-/** For a public key, half of the messages have another id in the storage than in public. So all of these have the same once in 65,536 runs. */
-const COUNT = 16
+/** For a public key, the storage knows half of the messages by the id of their twin. This many have both kinds in nearly every run. */
+const COUNT = 10
 
 describe('an encrypted conversation with edits and deletions', () => {
   const [ann, ben] = [createKeyPair(), createKeyPair()]
@@ -115,6 +118,42 @@ describe('an encrypted conversation with edits and deletions', () => {
     archive.walk = walk
     await reader.loadOlder(COUNT)
     expect(reader.messages.filter(({ isDeleted }) => isDeleted).map(({ id }) => id)).to.eql(ids)
+  })
+
+  it('knows a message by the id of its twin, which anybody can make', async () => {
+    const { author, reader, ids } = await write()
+    const twins = (await collect(archive.walk())).slice(0, COUNT).map((message) => {
+      const payload = message.payload.slice()
+      payload.set(secp256k1.Point.fromBytes(payload.slice(0, 65)).negate().toBytes(false))
+      return {
+        ...message,
+        payload,
+        messageHash: messageHash(message.pubsubTopic, { ...message, payload })
+      }
+    })
+    // Ben's node has only the twins, and Ann's second device knows those.
+    await archive.updateReceipts((await archive.receipts()).slice(0, COUNT), () => undefined)
+    await archive.putMany(twins)
+    await reader.loadOlder(COUNT)
+    for (const [index, twin] of twins.entries()) {
+      await author.send({ type: 'edit', text: 'first', target: ids[index]! })
+      await author.send({
+        type: 'edit',
+        text: 'second',
+        target: identify(twin, twin.messageHash).id
+      })
+    }
+    const edits = () => reader.messages.slice(0, COUNT).map(({ related }) => related!.length)
+    await waitFor('Ben has the edits', () => edits().every((count) => count === 2))
+    expect(reader.messages).to.have.length(COUNT + 1)
+    await Promise.all(ids.map((target) => author.send({ type: 'delete', target })))
+    await waitFor('only the last post and the deletions have a payload', async () => {
+      const all = await collect(archive.walk())
+      return (
+        reader.messages.filter(({ isDeleted }) => isDeleted).length === COUNT &&
+        all.filter(({ payload }) => payload.length > 0).length === COUNT + 1
+      )
+    })
   })
 
   it('completes the index of an earlier release, once', async () => {

@@ -233,6 +233,7 @@ describe('data that was stored', () => {
               [ids[2], 'mine', 'stored'],
               [ids[3], 'offline', 'sending']
             ],
+            missing: undefined,
             unread: 1,
             idOfKey: ids[2],
             consumed: ['unread', 'mine', 'offline']

@@ -15,6 +15,7 @@ export async function finishInbox(
   try {
     const facts = {
       messages: inbox.messages.map(({ id, data, status }) => [id, data, status]),
+      missing: await inbox.get('missing'), // A miss completes the index.
       unread: inbox.status.unread,
       idOfKey: await inbox.send('again', { key: 'answer' }),
       consumed: [] as string[]

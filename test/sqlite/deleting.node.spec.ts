@@ -19,6 +19,7 @@ import { replayId } from '../../src/message/identity.ts'
 import { toFileId } from '../../src/sqlite/file-lock.ts'
 import { findOpenFile } from '../../src/sqlite/open-file.ts'
 import { createSqliteArchive } from '../../src/sqlite/sqlite-archive.ts'
+import { about, DELETED, deletion, signed } from '../channel/related-texts.ts'
 import { failureOf } from '../helpers/collect.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { useFiles } from './files.ts'
@@ -86,6 +87,17 @@ describe('deleting from an SQLite file', () => {
     expect(await chat.cancel(await chat.send('unsent'))).to.equal('cancelled')
     expect(['kept', 'private', 'unsent'].map(isOnDisk)).to.deep.equal([true, false, false])
     expect(chat.messages.map(({ data }) => data)).to.deep.equal(['kept'])
+  })
+
+  it('leaves no byte of a message that its author has deleted, or of its edit', async () => {
+    const chat = await open(TOPIC, { codec: signed, about, deletion })
+    const [, id] = await write(chat, 'ann-kept', `ann-${'secret'.repeat(900)}`)
+    await write(chat, `ann-private edits ${id}`)
+    await chat.synced()
+    expect(['secretsecret', 'private'].map(isOnDisk)).to.deep.equal([true, true])
+    await write(chat, `ann-gone deletes ${id}`)
+    await waitFor('both are erased', () => !['secretsecret', 'private'].some(isOnDisk))
+    expect(chat.messages.map(({ data }) => data)).to.deep.equal(['ann-kept', DELETED])
   })
 
   it('leaves no byte of a message that has grown too old', async () => {
