@@ -33,8 +33,8 @@ export function toReceipts(
   }))
 }
 
-/** Returns the part of a receipt that makes its message findable by its public id. */
-export function toAlias(message: ArchivedMessage): Pick<Receipt, 'names'> | undefined {
+/** Returns the part of a receipt that makes its message findable by its second id. */
+function toAlias(message: ArchivedMessage): Pick<Receipt, 'names'> | undefined {
   const alias = aliasOf(message)
   return alias === undefined ? alias : { names: [alias] }
 }

@@ -270,7 +270,9 @@ inBothRoles('deleting for everyone', (test) => {
     const quote = async () => quotes.add(describeMessage((await channel.get(id))!))
     await world.finish(quote())
     await world.pass(MINUTE)
-    channel.onChange(() => void quote())
+    channel.onChange(() => {
+      quote().catch(() => {})
+    })
     await world.publish(`ben-third edits ${id}`)
     await world.publish(`ben-gone deletes ${id}`)
     expect([...quotes]).to.eql([

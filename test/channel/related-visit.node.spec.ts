@@ -39,7 +39,13 @@ async function fill(database: string, codec: Codec<Data>): Promise<void> {
       const timestamp = BigInt(atMs) * 1_000_000n
       const content = await encoder.encode(data, { contentTopic: TOPIC, writtenAt: timestamp })
       const { id, meta } = createIdentity(content, new Uint8Array(32), atMs)
-      const message = { ...content, contentTopic: TOPIC, meta, timestamp }
+      const message = {
+        ...content,
+        payload: content.payload.slice(),
+        contentTopic: TOPIC,
+        meta,
+        timestamp
+      }
       rows.push(toArchivedMessage(PUBSUB_TOPIC, message, encodeWakuMessage(message), now))
       data = { nick: `Reader ${count}`, text: '👍', target: data.target ?? id }
     }
