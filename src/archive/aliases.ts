@@ -22,13 +22,18 @@ export async function findCopies(
       aliases.set(archive.identify(message), alias)
     }
   }
-  await archive.updateReceipts(
-    (await archive.receipts()).filter((receipt) => aliases.has(receipt.id)),
-    (receipt) => addName(receipt, aliases.get(receipt.id) as string),
-    undefined,
-    { [HAS_ALIASES]: () => true }
+  await archive
+    .updateReceipts(
+      (await archive.receipts()).filter((receipt) => aliases.has(receipt.id)),
+      (receipt) => addName(receipt, aliases.get(receipt.id) as string),
+      undefined,
+      { [HAS_ALIASES]: () => true }
+    )
+    .catch(() => {}) // The disk may be full. The next miss tries again.
+  return await archive.findReceipts(
+    contentTopic,
+    [...aliases.keys()].filter((key) => aliases.get(key) === id).concat(id)
   )
-  return await archive.findReceipts(contentTopic, [id])
 }
 
 /** Returns a receipt that is also found by a name. */

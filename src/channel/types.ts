@@ -115,7 +115,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    * Call it again when `messages` changes, which it does with every related message, also one about a message outside the list.
    *
    * @returns undefined if this device does not have the message, or cannot decode it; {@link Channel.loadOlder} may fetch it
-   * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}
+   * @throws {@link StorageError} or {@link ClosedError}
    */
   get(id: string): Promise<ChannelMessage<T> | undefined>
   /** Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice. */

@@ -1,4 +1,4 @@
-import { openChannel } from '../channel/calls/channel.ts'
+import { isSending, openChannel } from '../channel/calls/channel.ts'
 import { reopenChannel } from '../channel/calls/reopen.ts'
 import { isLost } from '../channel/calls/visit-storage.ts'
 import type { ChannelOptions } from '../channel/options.ts'
@@ -138,10 +138,7 @@ export function createChannelSource<T>(
   /** Without a storage, `close` waits for unsent messages itself. With one, they would wait for the next visit. */
   async function close(channel: Channel<T>): Promise<void> {
     if (options?.storage !== undefined) {
-      const isSent = (): boolean =>
-        channel.messages
-          .flatMap((one) => [one, ...(one.related ?? [])])
-          .every(({ status }) => status !== 'sending')
+      const isSent = (): boolean => !isSending(channel)
       await until(channel, isSent, timeoutSignal(FLUSH_MS)).catch(() => {}) // The storage keeps them.
     }
     await channel.close()

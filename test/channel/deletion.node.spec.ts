@@ -82,6 +82,53 @@ inBothRoles('deleting for everyone', (test) => {
     await expectErased(world)
   })
 
+  test('does not show the text for a moment if the deletion is in the same page', async (world, open) => {
+    const id = keepSecret(world)
+    for (let index = 0; index < 20; index++) {
+      keep(world, `cat-${index}`, MINUTE + index)
+    }
+    keep(world, `ben-gone deletes ${id}`, SECOND)
+    world.browser.archiveMs = 100
+    const channel = await open(obeying)
+    const wasShown = watch(channel)
+    await world.pass(MINUTE)
+    expect([shown(channel)[0], wasShown()]).to.eql([GONE, false])
+  })
+
+  test('keeps an erased text from a loop that has fallen behind', async (world, open) => {
+    const channel = await open(obeying)
+    await world.finish(channel.synced())
+    const loop = channel[Symbol.asyncIterator]()
+    const first = loop.next()
+    await world.publish('cat-first')
+    await world.finish(first)
+    await world.publish('ben-secret')
+    const { id } = channel.messages[1]!
+    await world.publish(`ben-secret2 edits ${id}`)
+    await world.publish(`ben-secret3 edits ${channel.messages[1]!.related![0]!.id}`)
+    await world.publish(`ben-gone deletes ${id}`)
+    expect((await world.finish(loop.next())).value.data).to.equal(`ben-gone deletes ${id}`)
+    await expectErased(world)
+  })
+
+  test('decodes a message once, however many strangers try to delete it', async (world, open) => {
+    const id = keep(world, 'ben-post', HOUR)
+    for (let index = 0; index < 20; index++) {
+      keep(world, `eve${index}-x deletes ${id}`, MINUTE + index)
+    }
+    let count = 0
+    const decode: typeof signed.decode = (message) => {
+      count += Number(message.payload.length === 'ben-post'.length)
+      return signed.decode(message)
+    }
+    for (const visit of [1, 2]) {
+      await open({ ...obeying, codec: { ...signed, decode } })
+      await world.pass(MINUTE)
+      expect(count).to.equal(visit)
+      world.crash()
+    }
+  })
+
   test('ignores the edits and deletions of others, and of unsigned messages', async (world, open) => {
     const [id, unsigned] = [keep(world, 'ben-post', HOUR), keep(world, 'nobody-post', MINUTE)]
     const channel = await open(obeying)

@@ -8,6 +8,7 @@ import {
   openChannel
 } from 'waku-light/channel'
 import { createKeyPair, encrypted } from 'waku-light/encryption'
+import { StorageFullError } from 'waku-light/errors'
 import { messageHash } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { memoryStorage } from 'waku-light/outbox'
@@ -156,11 +157,15 @@ describe('an encrypted conversation with edits and deletions', () => {
     })
   })
 
-  it('completes the index of an earlier release, once', async () => {
+  it('completes the index of an earlier release once, and does without on a full disk [slow]', async () => {
     const { reader, ids } = await write()
     await archive.updateReceipts(await archive.receipts(), ({ names: _, ...receipt }) => receipt)
     await archive.setMark(HAS_ALIASES, undefined)
-    expect(await textsOf(reader, ids)).to.eql(ids.map((_, index) => `post ${index}`))
+    const { updateReceipts } = archive
+    for (const update of [() => Promise.reject(new StorageFullError()), updateReceipts]) {
+      archive.updateReceipts = update
+      expect(await textsOf(reader, ids)).to.eql(ids.map((_, index) => `post ${index}`))
+    }
     await reader.get('missing')
     archive.walk = () => expect.fail('walks through the archive')
     expect(await reader.get('missing')).to.equal(undefined)

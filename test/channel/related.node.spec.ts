@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
 import { hasErrorCode } from 'waku-light/errors'
+import { stored } from '../archive/messages.ts'
 import { countServed } from '../resume/served.ts'
 import { about, signed } from './related-texts.ts'
 import { keep, prepare, shown } from './related-world.ts'
@@ -19,10 +20,16 @@ import {
 const related = { codec: signed, about }
 const MISSING = 'f'.repeat(32)
 
-/** Stores posts a second apart, each with some reactions, and returns their ids. */
-function keepPosts(world: World, count: number, reactions: number, ageMs: number): string[] {
+/** Stores posts, each with some reactions, and returns their ids. */
+function keepPosts(
+  world: World,
+  count: number,
+  reactions: number,
+  ageMs: number,
+  stepMs = SECOND
+): string[] {
   return Array.from({ length: count }, (_, index) => {
-    const postAgeMs = ageMs + (count - index) * SECOND
+    const postAgeMs = ageMs + (count - index) * stepMs
     const id = keep(world, `ben-${index}`, postAgeMs)
     for (let one = 1; one <= reactions; one++) {
       keep(world, `cat-${one} likes ${id}`, postAgeMs - one)
@@ -121,9 +128,9 @@ inBothRoles('a channel with the option about', (test) => {
     }
   })
 
-  for (const ageMs of [MINUTE, 2 * DAY]) {
-    test(`fills pages with posts of ${ageMs / MINUTE} minutes ago, each with all of its reactions`, async (world, open) => {
-      keepPosts(world, 70, 10, ageMs)
+  for (const stepMs of [SECOND, HOUR]) {
+    test(`fills pages with posts that are ${stepMs / SECOND} s apart, each with all of its reactions`, async (world, open) => {
+      keepPosts(world, 70, 10, MINUTE, stepMs)
       const channel = await open({ ...related, pageSize: 25 })
       await world.pass(20 * SECOND)
       for (const count of [25, 50, 70]) {
@@ -139,6 +146,20 @@ inBothRoles('a channel with the option about', (test) => {
       }
     })
   }
+
+  test('fills a page that an earlier visit has left short, but not with what is too old to keep', async (world, open) => {
+    keepPosts(world, 70, 10, 2 * DAY, HOUR)
+    for (const [options, count] of [
+      [{}, 50],
+      [{ about, maxAgeMs: DAY }, 9],
+      [{ about }, 50]
+    ] as const) {
+      const channel = await open(options)
+      await world.pass(5 * SECOND)
+      expect(channel.messages).to.have.length(count)
+      world.crash()
+    }
+  })
 
   test('keeps its page in a full storage, and scrolls on from there [slow]', async (world, open) => {
     keepPosts(world, 60, 10, MINUTE)
@@ -203,6 +224,30 @@ inBothRoles('a flood of related messages', (test) => {
     expect(decoded).to.be.below(4_400)
     await scrollBack(world, second)
     expect(second.messages).to.have.length(3)
+  })
+
+  test('that are copies of one ends a visit early too, and looks for their original once [slow]', async (world, open) => {
+    const author = await world.open({}, new Browser('eve', world.time).openTab())
+    await world.finish(author.send(`eve-x likes ${MISSING}`))
+    await world.finish(author.flush())
+    await world.finish(author.close())
+    await world.pass(HOUR)
+    const [original] = world.network.published
+    const copies = Array.from({ length: 2_500 }, (_, index) =>
+      stored(world.ago(index), '', { ...original, timestamp: world.ago(index) })
+    )
+    const { archive } = world.browser
+    await archive.putMany([stored(0n, '', original), ...copies])
+    const { findReceipts } = archive
+    let lookUps = 0
+    archive.findReceipts = (...args) => {
+      lookUps++
+      return findReceipts(...args)
+    }
+    const channel = await open({ about })
+    expect(lookUps).to.be.below(10)
+    await world.pass(5 * SECOND)
+    expect(channel.status.completeSince!.getTime()).to.be.above(world.time.nowMs - MINUTE)
   })
 
   test("at one message keeps the newest 1,000, the author's and the own ones, and says so [slow]", async (world, open) => {

@@ -41,11 +41,17 @@ export class Commenter {
 
   /** Whether a reader may have erased a text. */
   mayBeDeleted(text: string): boolean {
-    return this.#deletionsOf(text).length > 0
+    const { kind, target = '' } = parse(text)
+    const edited = kind === 'edits' ? this.#targets.get(target) : undefined
+    return (
+      this.#deletionsOf(text).length > 0 ||
+      (edited !== undefined && isByAuthor(text, edited) && this.mayBeDeleted(edited))
+    )
   }
 
   /**
-   * Returns what all readers have to agree on, in order: the stored messages, with their related ones. A placeholder counts as its
+   * Returns what all readers have to agree on, in order: the stored messages, each followed by itself, a tab and a related one.
+   * A placeholder counts as its
    * text. Leaves out what depends on a deletion that only some readers got, because no store node has it.
    */
   toStoredTexts(messages: readonly ChannelMessage<string>[]): string[] {
@@ -57,19 +63,36 @@ export class Commenter {
       return isStored(text)
         ? [
             text,
-            ...(isOpen ? [] : this.toStoredTexts(related).filter((one) => !this.mayBeDeleted(one)))
+            ...(isOpen
+              ? []
+              : this.toStoredTexts(related)
+                  .filter((one) => !this.mayBeDeleted(one))
+                  .map((one) => `${text}\t${one}`))
           ]
         : []
     })
   }
 
-  /** Compares a whole list and its storage with what the store nodes have. */
-  async check(browser: Browser, messages: readonly ChannelMessage<string>[]): Promise<void> {
+  /**
+   * Compares a whole list and its storage with what the store nodes have.
+   *
+   * @param dropped - texts that junk has pushed out of the storage
+   */
+  async check(
+    browser: Browser,
+    messages: readonly ChannelMessage<string>[],
+    dropped: readonly string[]
+  ): Promise<void> {
     const problem = (text: string): void => this.#problem(`${browser.name} ${text}`)
     const isStored = (text: string): boolean => this.#network.fates.get(text)?.isStored === true
     const isDeleted = (text: string): boolean => this.#deletionsOf(text).some(isStored)
     for (const [id, text] of this.#targets) {
-      if (isStored(text) && !this.texts.has(text) && !messages.some((one) => one.id === id)) {
+      if (
+        isStored(text) &&
+        !this.texts.has(text) &&
+        !dropped.includes(text) &&
+        !messages.some((one) => one.id === id)
+      ) {
         problem(`has neither ${text} nor its placeholder`)
       }
     }

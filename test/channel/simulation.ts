@@ -524,7 +524,6 @@ class Conversation {
       await this.#scrollBack(view)
       const texts = channel.messages.map(({ data }) => data)
       await this.#eraser.check(browser, texts, this.#network)
-      await this.#commenter.check(browser, channel.messages)
       for (const text of this.#kept.get(browser) ?? []) {
         const isPruned = this.#maxMessages < this.#count && !this.#network.fates.get(text)?.isStored
         if (!texts.includes(text) && !isPruned && !this.#mayBeUnlisted(text)) {
@@ -546,6 +545,7 @@ class Conversation {
       }
       const stored = this.#commenter.toStoredTexts(channel.messages)
       const dropped = await this.#droppedBehindJunk(browser)
+      await this.#commenter.check(browser, channel.messages, dropped)
       dropped.forEach((text) => excused.add(text))
       for (const [text, { isStored }] of this.#network.fates) {
         if (
@@ -566,7 +566,7 @@ class Conversation {
       lists.push(stored)
     }
     const toText = (list: string[] = []): string =>
-      String(list.filter((text) => !excused.has(text)))
+      String(list.filter((text) => !excused.has(text.split('\t')[0]!)))
     for (const list of lists) {
       if (toText(list) !== toText(lists[0])) {
         this.#problem(`different lists:\n${lists.join('\n')}`)

@@ -5,6 +5,7 @@ import { warnOnce } from '../../lib/input.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import { toNanoseconds } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
+import type { Parts } from '../deletion/parts.ts'
 import {
   type ChannelOptions,
   type ChannelSettings,
@@ -33,7 +34,7 @@ import { getMessage } from './get-message.ts'
 import { History } from './history.ts'
 import { iterateNews } from './iterate-news.ts'
 import { cancelMessage, removeMessage } from './removing.ts'
-import { Sender } from './sender.ts'
+import { listEntries, Sender } from './sender.ts'
 import { isSameStatus, toStatus } from './status.ts'
 
 /** How long `close` waits for a message that is being saved. */
@@ -74,7 +75,14 @@ export async function openChannel<T>(
 
 /** Returns when the topic of a channel was first opened in its storage. That changes if either is deleted. */
 export function openedAtOf(channel: Channel<unknown>): Promise<bigint> {
-  return OpenChannel.openedAtOf(channel as OpenChannel<unknown>)
+  return OpenChannel.partsOf(channel as OpenChannel<unknown>).feed.unread.openedAt()
+}
+
+/** Whether a channel has messages that no node has answered yet. Related ones may be nowhere in `messages`. */
+export function isSending(channel: Channel<unknown>): boolean {
+  return listEntries(OpenChannel.partsOf(channel as OpenChannel<unknown>).context).some(
+    ({ state }) => state === 'queued' || state === 'sending'
+  )
 }
 
 /** The public face of a channel: checks arguments, passes each call to the part that does the work, and ends them all. */
@@ -101,11 +109,15 @@ class OpenChannel<T> implements Channel<T> {
       settings,
       decoder: new Decoder(settings),
       signal: this.#closing.signal,
-      notify: () =>
-        this.#show(
-          this.#view.list.messages,
-          toStatus(context, this.#view, this.#feed, this.#history.error)
-        )
+      notify: () => {
+        // Half of a change may have a message without its deletion. Its end notifies too.
+        if (!(settings.deletion && this.#view.isChanging)) {
+          this.#show(
+            this.#view.list.messages,
+            toStatus(context, this.#view, this.#feed, this.#history.error)
+          )
+        }
+      }
     }
     this.#session = session
     this.#context = context
@@ -118,8 +130,8 @@ class OpenChannel<T> implements Channel<T> {
     this.onEphemeral = (listener) => ephemeral.add(listener)
   }
 
-  static openedAtOf(channel: OpenChannel<unknown>): Promise<bigint> {
-    return channel.#feed.unread.openedAt()
+  static partsOf<T>(channel: OpenChannel<T>): Parts<T> {
+    return { context: channel.#context, view: channel.#view, feed: channel.#feed }
   }
 
   /** Keeps Vue from wrapping the channel in a proxy, through which private fields cannot be read. */
@@ -160,7 +172,7 @@ class OpenChannel<T> implements Channel<T> {
       ended.removeEventListener('abort', onLost)
       remove()
     })
-    settings.deletion?.start({ context: this.#context, view: this.#view, feed: this.#feed })
+    settings.deletion?.start(OpenChannel.partsOf(this))
     await this.#history.open()
   }
 

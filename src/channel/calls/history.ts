@@ -115,16 +115,17 @@ export class History<T> {
     return this.#context.tabs.state.topics[this.#context.key]
   }
 
-  /** Whether older messages are wanted: for the whole history, or for a first page that a first visit has left short. */
+  /** Whether older messages are wanted: for the whole history, or for a first page that the first fill has left short. */
   get #isLacking(): boolean {
-    const { history, pageSize, about } = this.#context.settings
+    const { history, pageSize, maxAgeMs } = this.#context.settings
     const { completeSince, readSince = 0n, skippedUntil = 0n } = this.#state ?? {}
-    const { since, list, relatedRoom } = this.#view
-    // In a quiet room, the first fill ends after one page of the node's, which may be all reactions.
-    const unfetched = about && this.#feed.isFirstVisit ? readSince : skippedUntil
+    const { since, list, relatedRoom, relatedCount } = this.#view
+    // In a quiet room, the first fill ends after one page of the node's, which may be all reactions. What is too old to keep stays there.
+    const isShort =
+      relatedCount > 0 && Number(readSince) / 1e6 > Math.max(0, this.#context.now() - maxAgeMs)
     return history
       ? completeSince !== 0n
-      : unfetched > 0n && since === 0n && list.size < pageSize && relatedRoom > 0
+      : (isShort || skippedUntil > 0n) && since === 0n && list.size < pageSize && relatedRoom > 0
   }
 
   #spare(count: number): void {
@@ -180,8 +181,12 @@ export class History<T> {
 
   /** Goes on after the first fill if the page is larger, or if too many messages were undecodable. */
   async #fillPage(): Promise<void> {
-    const { tabs, signal } = this.#context
-    await until(tabs, () => this.#state?.checkedAtMs !== undefined && this.#isLacking, signal)
+    const { signal } = this.#context
+    await until(
+      this.#changes,
+      () => this.#state?.checkedAtMs !== undefined && this.#isLacking,
+      signal
+    )
     await this.#feed.update()
     await this.#loadLacking(signal, Infinity)
   }

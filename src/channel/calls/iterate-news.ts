@@ -11,7 +11,7 @@ export async function* iterateNews<T>(
   { news, removed }: Feed<T>
 ): AsyncGenerator<ChannelMessage<T>> {
   const startMs = monotonicNowWithSleep()
-  const waiting: News<T>[] = []
+  let waiting: News<T>[] = []
   let sizeBytes = 0
   const take = (): ChannelMessage<T> | undefined => {
     const first = waiting.shift()
@@ -19,6 +19,11 @@ export async function* iterateNews<T>(
     return first?.message
   }
   const remove = news.add((next) => {
+    if (next.message.isDeleted) {
+      waiting = waiting.filter(({ message }) => message.id !== next.message.id)
+      sizeBytes = waiting.reduce((sum, one) => sum + one.sizeBytes, 0)
+      return
+    }
     const start = fromMilliseconds(now() - (monotonicNowWithSleep() - startMs)) // The skew of the clock may be known only now.
     if ((next.storedAt ?? start) >= start) {
       while (waiting.length >= settings.maxMessages || sizeBytes > settings.maxListBytes) {

@@ -15,7 +15,7 @@ export interface DeletionOptions<T> {
   /** Whether the data edits its target. Deleting a message also erases its edits. @default there are no edits */
   readonly isEdit?: ((data: T) => boolean) | undefined
   /** The `data` of a deleted message. */
-  readonly placeholder: T
+  readonly placeholder: NoInfer<T>
 }
 
 /**
@@ -24,10 +24,10 @@ export interface DeletionOptions<T> {
  * programs keep their copies.
  *
  * Edits and deletions only count if they have the `signer` of their target. Others are left out of `related`, so unsigned messages can
- * be neither edited nor deleted. Consumers and `for await` still get them, and have to compare the signers themselves.
+ * be neither edited nor deleted. Consumers and `for await` still get them, and have to compare the signers themselves. They do not get a message that is erased before its turn.
  *
  * Your own deletion shows at once, with its status in the placeholder's `related`. The text is erased when the deletion comes back from a
- * node. Until then, the message returns if the deletion fails, or {@link Channel.cancel} stops it in time.
+ * node. Until then, the message returns if the deletion fails, or {@link Channel.cancel} stops it in time. To keep an unsent message from leaving at all, cancel that instead.
  *
  * @throws {@link InvalidArgumentError} for wrong options
  *

@@ -3,10 +3,11 @@ import type { ArchivedMessage } from '../../archive/archive.ts'
 import type { Arrival } from '../../archive/arrivals.ts'
 import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
+import { TimeSlices } from '../../lib/time-slices.ts'
 import { type Identity, identify } from '../../message/identity.ts'
 import { isFinished, isRetryable } from '../../outbox/entry.ts'
 import { assertRoom } from '../session/reserve.ts'
-import { type Content, idsOf } from '../view/channel-message.ts'
+import { type Content, idsOf, toMessage } from '../view/channel-message.ts'
 import { toKeyName } from '../view/decoder.ts'
 import { type Change, haveSameSigner, type Parts, type Rules, toName } from './parts.ts'
 
@@ -38,6 +39,7 @@ export class Eraser<T> {
   hasMissed = false
   readonly #parts: Parts<T>
   readonly #rules: Rules<T>
+  readonly #slices = new TimeSlices()
   #arrival = 0
 
   constructor(parts: Parts<T>, rules: Rules<T>) {
@@ -55,33 +57,42 @@ export class Eraser<T> {
     this.hasMissed ||= arrival > Math.max(this.#arrival, feed.arrival) + 1
     this.#arrival = Math.max(this.#arrival, arrival)
     const erased = message.erased as Erased | undefined
-    if (erased?.reader === context.decoder.reader) {
-      const placeholder = this.#toPlaceholder(erased.content)
-      if (view.list.contentOf(erased.replayId)?.isDeleted !== true) {
-        this.#show(erased.replayId, placeholder, false)
+    // Neither an erased message nor a known one passes the codec, which lets the page breathe.
+    return await this.#slices.run(async () => {
+      if (erased?.reader === context.decoder.reader) {
+        const placeholder = this.#toPlaceholder(erased.content)
+        const listed = view.list.contentOf(erased.replayId)
+        if (listed !== undefined && !listed.isDeleted) {
+          this.#show(erased, placeholder)
+        }
+        return placeholder
       }
-      return placeholder
-    }
-    return content?.signer
-      ? await this.check(identify(message, context.stores.secret), content)
-      : content
+      return content?.signer
+        ? await this.check(identify(message, context.stores.secret), content, message.receipt)
+        : content
+    })
   }
 
-  /** The same for a signed message that is given by its ids. */
-  async check(ids: Ids, content: Content<T>): Promise<Content<T>> {
+  /**
+   * The same for a signed message that is given by its ids.
+   *
+   * @param receipt - of an arrival. Each stored message is one once, so a deletion without it only has to look at the list
+   */
+  async check(ids: Ids, content: Content<T>, receipt?: Receipt): Promise<Content<T>> {
     const { about = '', isDeleted } = content
     const change = this.#changeOf(content)
-    if (change !== undefined) {
-      await this.#attempt(() => this.#index(ids, toName(change, about, content), change))
+    if (change !== undefined && receipt !== undefined) {
+      await this.#attempt(() => this.#index(receipt, toName(change, about, content), change))
     }
     if (change === 'deletion') {
-      await this.#attempt(() => this.#obey(about, content))
+      await this.#attempt(() => this.#obey(about, content, receipt === undefined))
       return content
     }
     const targets = [...idsOf(ids), ...(change === 'edit' ? [about] : [])]
-    const target =
-      (await this.#attempt(() => this.#findDeleted(targets, content))) ?? (isDeleted && ids.id)
-    if (!target) {
+    const target = isDeleted
+      ? ids.id
+      : await this.#attempt(() => this.#findDeleted(targets, content))
+    if (target === undefined) {
       return content
     }
     await this.#attempt(() => this.#erase(ids, content, target))
@@ -102,14 +113,12 @@ export class Eraser<T> {
     }
   }
 
-  async #index({ replayId }: Ids, name: string, change: Change): Promise<void> {
-    const { stores, topic, signal } = this.#parts.context
-    const receipts = await stores.archive.findReceipts(topic.contentTopic, [replayId])
-    const unnamed = receipts.filter(({ names }) => !names?.includes(name))
+  async #index(receipt: Receipt, name: string, change: Change): Promise<void> {
+    const { stores, signal } = this.#parts.context
     signal.throwIfAborted()
-    if (unnamed.length > 0) {
-      await stores.archive.updateReceipts(unnamed, (receipt) => ({
-        ...addName(receipt, name),
+    if (!receipt.names?.includes(name)) {
+      await stores.archive.updateReceipts([receipt], (stored) => ({
+        ...addName(stored, name),
         ...(change === 'deletion' && { isDeletion: true })
       }))
     }
@@ -132,17 +141,17 @@ export class Eraser<T> {
   }
 
   /** Erases what a deletion applies to. */
-  async #obey(target: string, deletion: Content<T>): Promise<void> {
+  async #obey(target: string, deletion: Content<T>, isListOnly: boolean): Promise<void> {
     const { stores, topic } = this.#parts.context
     const found = await this.#find(
       [target],
-      () => findCopies(stores.archive, topic.contentTopic, target),
+      async () => (isListOnly ? [] : await findCopies(stores.archive, topic.contentTopic, target)),
       (content) => haveSameSigner(content, deletion) && this.#changeOf(content) !== 'deletion'
     )
-    await this.#eraseEdits(target, deletion)
     for (const [ids, content] of found) {
       await this.#erase(ids, content, target)
     }
+    await (isListOnly || this.#eraseEdits(target, deletion)) // There may be edits without their target.
   }
 
   async #eraseEdits(target: string, signed: Content<T>): Promise<void> {
@@ -169,12 +178,14 @@ export class Eraser<T> {
     for (const facts of listed.flatMap((id) => list.factsOf(id) ?? [])) {
       if (!facts.content.isDeleted && isMeant(facts.content)) {
         found.set(facts.replayId, [facts, facts.content])
-        this.#show(facts.replayId, this.#toPlaceholder(facts.content), true) // Even if the storage fails.
+        this.#show(facts, this.#toPlaceholder(facts.content)) // Even if the storage fails.
       }
     }
     const stored = Map.groupBy((await findStored()).filter(hasPayload), ({ id }) => id)
     for (const [replayId, copies] of stored) {
-      const one = found.get(replayId) ?? (await this.#decodeAny(copies))
+      const facts = list.factsOf(replayId)
+      const one: Found<T> | undefined =
+        facts && !facts.content.isDeleted ? [facts, facts.content] : await this.#decodeAny(copies)
       if (one !== undefined && isMeant(one[1])) {
         found.set(replayId, one)
       }
@@ -194,19 +205,18 @@ export class Eraser<T> {
     return undefined
   }
 
-  /** Erases all copies of a message, and notes for good that its signer has deleted the target. */
+  /** Erases all copies of a message and its edits, and notes for good that its signer has deleted the target. */
   async #erase(ids: Ids, content: Content<T>, target: string): Promise<void> {
     const { stores, outbox, topic, decoder, signal } = this.#parts.context
     const { archive } = stores
     const { signer, writtenAt, about } = content
     const rest = { reader: decoder.reader, content: { signer, writtenAt, about } }
-    const targets = about === target ? [target] : idsOf(ids)
-    const marks = targets.map(
+    const marks = [target, ...idsOf(ids)].map(
       (id) => [this.#toMark(toName('deletion', id, content)), (): boolean => true] as const
     )
-    this.#show(ids.replayId, this.#toPlaceholder(content), true)
-    for (const other of targets.filter((id) => id !== target)) {
-      await this.#eraseEdits(other, content) // First, because afterwards nothing leads to them.
+    this.#show(ids, this.#toPlaceholder(content))
+    for (const id of idsOf(ids)) {
+      await this.#eraseEdits(id, content) // First, because afterwards nothing leads to them.
     }
     await stores.reserve.use(async () => {
       const entry = outbox.get(ids.id)
@@ -238,21 +248,19 @@ export class Eraser<T> {
     }, signal)
   }
 
-  /**
-   * Puts a placeholder into the list, after the change that is running.
-   *
-   * @param mayBeAdded - that change may be about to add the message
-   */
-  #show(replayId: string, placeholder: Content<T>, mayBeAdded: boolean): void {
-    const { view } = this.#parts
-    if (mayBeAdded || view.list.contentOf(replayId) !== undefined) {
-      view
-        .change(
-          async () =>
-            view.list.contentOf(replayId)?.isDeleted ?? view.list.setContent(replayId, placeholder)
-        )
-        .catch(() => {}) // The list has changed before anything can fail.
+  /** Puts a placeholder into the list, and takes back the news. Waits for the running change, which may be about to add the message. */
+  #show(ids: Ids, placeholder: Content<T>): void {
+    const { view, feed } = this.#parts
+    const show = async (): Promise<void> => {
+      if (!view.list.contentOf(ids.replayId)?.isDeleted) {
+        view.list.setContent(ids.replayId, placeholder)
+      }
+      for (const id of idsOf(ids)) {
+        const message = toMessage({ id, replayId: id, isOwn: false, content: placeholder })
+        feed.news.emit({ message, sizeBytes: 0 })
+      }
     }
+    view.change(show).catch(() => {}) // The list has changed before anything can fail.
   }
 
   #toPlaceholder({ signer, writtenAt, about }: Erased['content']): Content<T> {

@@ -27,7 +27,7 @@ const MAX_FRESH_BYTES = 2_000_000
 /** Own messages are never unread, so a reload may as well count this many again. */
 const MAX_UNSAVED_OWN = 100
 
-/** A message that this storage has not had before. */
+/** A message that this storage has not had before. One with `isDeleted` takes back the news with its id. */
 export interface News<T> {
   readonly message: ChannelMessage<T>
   readonly sizeBytes: number
@@ -44,8 +44,6 @@ export class Feed<T> {
   /** The view has had all arrivals up to this one. */
   arrival = 0
   unread: Unread
-  /** Whether the storage had never had a message of the topic when the channel was opened. */
-  isFirstVisit = false
   /** The newest state of the topic whose messages have all reached the view. */
   checked: FollowerState | undefined
   /** Whether retention had to remove a part of a history that should be kept whole. */
@@ -100,7 +98,6 @@ export class Feed<T> {
     await this.#turns.run(async () => {
       known = await stores.archive.lastSeq(topic.contentTopic)
       this.arrival = known
-      this.isFirstVisit = known === 0
       await this.#view.open()
       this.#addEntries(outbox.list(), false)
       await this.#update()

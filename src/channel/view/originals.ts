@@ -1,3 +1,4 @@
+import type { Receipt } from '../../archive/channel-archive.ts'
 import type { ChannelContext } from '../context.ts'
 import { isOnTopic } from '../topics.ts'
 import { type Content, type Copy, isBetter } from './channel-message.ts'
@@ -14,13 +15,20 @@ export interface Original {
  * Looks in the archive for the original of a copy. Returns undefined if the copy is the best so far, as after an attempt that was lost.
  *
  * The copy of a pruned original stays hidden until the original's time is fetched again. It is shown if no node has the original by then.
+ *
+ * @param cache - the receipts of earlier calls, by replay id
  */
 export async function findOriginal<T>(
   { stores: { archive }, topic }: ChannelContext<T>,
   copy: Copy,
-  content: Content<T>
+  content: Content<T>,
+  cache: Map<string, Receipt[]>
 ): Promise<Original | undefined> {
-  for (const receipt of await archive.findReceipts(topic.contentTopic, [copy.replayId])) {
+  const { replayId } = copy
+  const receipts =
+    cache.get(replayId) ?? (await archive.findReceipts(topic.contentTopic, [replayId]))
+  cache.set(replayId, receipts)
+  for (const receipt of receipts) {
     const { timestamp, messageHash, isRedated, isDecoded } = receipt
     if (
       timestamp < copy.timestamp &&

@@ -1,5 +1,6 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import type { Arrival } from '../../archive/arrivals.ts'
+import type { Receipt } from '../../archive/channel-archive.ts'
 import { MAX_NEEDED_MESSAGES, reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { earlier, later, type TimeRange } from '../../lib/ranges.ts'
@@ -38,6 +39,7 @@ export class View<T> {
   readonly list = new MessageList<T>()
   /** The list has every message of the archive since this time, in nanoseconds. */
   since = MAX_TIME
+  isChanging = false
   readonly #context: ChannelContext<T>
   /** Changes run one after the other, because decoding takes time. */
   readonly #changes = new Semaphore(1, Infinity)
@@ -45,11 +47,13 @@ export class View<T> {
   #page: { readonly end: bigint; readonly count: number }
   /** How much of related messages the page may still bring, in bytes. */
   relatedRoom: number
-  /** How many related messages the list has got, whether it has kept them or not. */
+  /** How many copies of related messages the list has got, whether it has kept them or not. */
   relatedCount = 0
   #isExtending = false
   #maxCount: number
   #maxBytes: number
+  /** The receipts that the running change has looked up, by replay id. Otherwise each copy in a flood would read them all. */
+  readonly #receipts = new Map<string, Receipt[]>()
   /** The time in which copies are hidden, because their original is not in the list, and the time of the newest such original. */
   #hidden: (TimeRange & { readonly originalAt: bigint }) | undefined
 
@@ -105,11 +109,14 @@ export class View<T> {
   async change<Result>(change: () => Promise<Result>): Promise<Result> {
     const { signal, notify } = this.#context
     return await this.#changes.run(async () => {
+      this.isChanging = true
       try {
         const result = await change()
         await this.#retryReplays()
         return result
       } finally {
+        this.isChanging = false
+        this.#receipts.clear()
         this.#trim()
         notify()
       }
@@ -259,8 +266,8 @@ export class View<T> {
     this.#hidden = undefined
     try {
       for await (const message of this.#walk(timeStart, hidden.to)) {
-        const id = replayId(message)
-        if (this.list.get(id) === undefined && !decoder.undecodable.has(id)) {
+        // Also if the list has got a copy by now, because this one may be better.
+        if (!decoder.undecodable.has(replayId(message))) {
           await this.#decodeAndAdd(message)
         }
       }
@@ -276,11 +283,15 @@ export class View<T> {
     content: Content<T>
   ): Promise<void> {
     let { writtenAt } = content
+    if (content.about && this.list.factsOf(copy.replayId)?.copy?.timestamp !== copy.timestamp) {
+      this.relatedRoom -= toRelatedBytes(content)
+      this.relatedCount++
+    }
     const mayBeReplay = message.arrival ? message.isCopy : toDistance(copy, content) > USUAL_DELAY
     const original =
       mayBeReplay &&
       this.list.get(copy.replayId) === undefined &&
-      (await findOriginal(this.#context, copy, content).catch(() => undefined))
+      (await findOriginal(this.#context, copy, content, this.#receipts).catch(() => undefined))
     if (original) {
       if (!original.isPruned || original.timestamp < this.#fetchedSince) {
         const { from = MAX_TIME, to = 0n, originalAt = 0n } = this.#hidden ?? {}
@@ -293,10 +304,6 @@ export class View<T> {
       }
       // Anybody can write a message that is not encrypted, so there it matters more that all readers agree on its time.
       writtenAt ??= message.version ? original.timestamp : undefined
-    }
-    if (content.about && this.list.get(copy.replayId) === undefined) {
-      this.relatedRoom -= toRelatedBytes(content)
-      this.relatedCount++
     }
     this.list.addCopy(copy, { ...content, writtenAt })
     this.list.trimRelated(this.#context.settings.maxListBytes, this.since)
