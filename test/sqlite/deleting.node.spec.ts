@@ -96,7 +96,8 @@ describe('deleting from an SQLite file', () => {
     await chat.synced()
     expect(['secretsecret', 'private'].map(isOnDisk)).to.deep.equal([true, true])
     await write(chat, `ann-gone deletes ${id}`)
-    await waitFor('both are erased', () => !['secretsecret', 'private'].some(isOnDisk))
+    await chat.synced()
+    expect(['secretsecret', 'private'].map(isOnDisk)).to.deep.equal([false, false])
     expect(chat.messages.map(({ data }) => data)).to.deep.equal(['ann-kept', DELETED])
   })
 
