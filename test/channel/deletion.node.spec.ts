@@ -263,10 +263,37 @@ inBothRoles('deleting for everyone', (test) => {
     await world.finish(old.markRead())
     await world.finish(old.close())
     expect(await storedTexts(world)).to.include('ben-secret')
+    world.browser.archiveMs = 100
     const channel = await open({ ...obeying, pageSize: 1 })
-    await world.pass(5 * SECOND)
-    await expectErased(world)
     expect(await world.finish(channel.get(id))).to.include({ isDeleted: true })
+    await expectErased(world)
+  })
+
+  test('erases the edits that the storage had before the app knew them', async (world, open) => {
+    const id = keepSecret(world)
+    keep(world, 'cat-between', 30 * MINUTE)
+    keep(world, 'cat-after', MINUTE)
+    await open({
+      ...obeying,
+      deletion: deleteForEveryone({ isDeletion: () => false, placeholder: '' })
+    })
+    await world.pass(MINUTE)
+    world.crash()
+    await open({ ...obeying, pageSize: 1 })
+    await world.publish(`ben-gone deletes ${id}`)
+    await expectErased(world)
+  })
+
+  test('reports the connection while the codec waits', async (world, open) => {
+    const channel = await open({
+      ...obeying,
+      codec: { ...signed, decode: () => new Promise(() => {}) }
+    })
+    await world.pass(5 * SECOND)
+    await world.publish('ben-post')
+    world.browser.isOffline = true
+    await world.pass(10 * MINUTE)
+    expect(channel.status.connection).to.equal('offline')
   })
 
   test('hides the text while the storage fails, and erases it afterwards', async (world, open) => {

@@ -161,6 +161,18 @@ inBothRoles('a channel with the option about', (test) => {
     }
   })
 
+  test('does not read a long undecodable history because of one reaction', async (world, open) => {
+    for (let index = 0; index < 500; index++) {
+      keep(world, 'junk', DAY + index * HOUR)
+    }
+    keepPosts(world, 1, 1, MINUTE)
+    const channel = await open({ about: (data) => (data === 'junk' ? expect.fail() : about(data)) })
+    await world.pass(MINUTE)
+    await world.finish(channel.synced())
+    expect(shown(channel)).to.eql(['ben-0 cat-1'])
+    expect(await world.browser.archive.count()).to.equal(100)
+  })
+
   test('keeps its page in a full storage, and scrolls on from there [slow]', async (world, open) => {
     keepPosts(world, 60, 10, MINUTE)
     const options = { ...related, pageSize: 20, maxMessages: 30 }

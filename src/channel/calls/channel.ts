@@ -110,12 +110,13 @@ class OpenChannel<T> implements Channel<T> {
       decoder: new Decoder(settings),
       signal: this.#closing.signal,
       notify: () => {
+        const status = toStatus(context, this.#view, this.#feed, this.#history.error)
+        const { connection, error } = status
         // Half of a change may have a message without its deletion. Its end notifies too.
-        if (!(settings.deletion && this.#view.isChanging)) {
-          this.#show(
-            this.#view.list.messages,
-            toStatus(context, this.#view, this.#feed, this.#history.error)
-          )
+        if (settings.deletion && this.#view.isChanging) {
+          this.#show(this.#messages, { ...this.#status, connection, error })
+        } else {
+          this.#show(this.#view.list.messages, status)
         }
       }
     }

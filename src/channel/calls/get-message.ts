@@ -22,6 +22,7 @@ export async function getMessage<T>(
   id: string
 ): Promise<ChannelMessage<T> | undefined> {
   assertText('id', id)
+  await (view.list.get(id) ?? view.indexed)
   return await view.change(async () => {
     let message = view.list.show(id)
     let best: Copy | undefined

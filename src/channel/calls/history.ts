@@ -117,12 +117,15 @@ export class History<T> {
 
   /** Whether older messages are wanted: for the whole history, or for a first page that the first fill has left short. */
   get #isLacking(): boolean {
-    const { history, pageSize, maxAgeMs } = this.#context.settings
+    const { settings, decoder, now } = this.#context
+    const { history, pageSize, maxAgeMs } = settings
     const { completeSince, readSince = 0n, skippedUntil = 0n } = this.#state ?? {}
     const { since, list, relatedRoom, relatedCount } = this.#view
-    // In a quiet room, the first fill ends after one page of the node's, which may be all reactions. What is too old to keep stays there.
+    // In a quiet room, the first fill ends after one page of the node's, which may be all reactions. That is no reason to read on
+    // through messages that are mostly undecodable, or too old to keep.
     const isShort =
-      relatedCount > 0 && Number(readSince) / 1e6 > Math.max(0, this.#context.now() - maxAgeMs)
+      relatedCount > decoder.undecodable.size &&
+      Number(readSince) / 1e6 > Math.max(0, now() - maxAgeMs)
     return history
       ? completeSince !== 0n
       : (isShort || skippedUntil > 0n) && since === 0n && list.size < pageSize && relatedRoom > 0

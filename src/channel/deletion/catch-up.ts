@@ -12,8 +12,14 @@ const PAUSE_MS = 2_000
 /**
  * Gives the eraser what it has missed: messages that arrived before the app knew deletions, and those at which a tab crashed or the
  * storage failed. Rejects when the channel is closed.
+ *
+ * @param onRound - called after each attempt to catch up
  */
-export async function catchUp<T>(parts: Parts<T>, eraser: Eraser<T>): Promise<never> {
+export async function catchUp<T>(
+  parts: Parts<T>,
+  eraser: Eraser<T>,
+  onRound: () => void
+): Promise<never> {
   const { feed, context } = parts
   const { stores, signal } = context
   let calls = 0
@@ -30,6 +36,7 @@ export async function catchUp<T>(parts: Parts<T>, eraser: Eraser<T>): Promise<ne
     } catch {
       eraser.hasFailed = true
     }
+    onRound()
     await delay(PAUSE_MS, signal)
     const hasWork = (): boolean => eraser.hasFailed || eraser.hasMissed || feed.arrival !== arrival
     await until(feed, () => stores.error === undefined && hasWork(), signal)
@@ -45,7 +52,7 @@ async function moveMark<T>(
 ): Promise<void> {
   const { stores, topic, decoder, signal } = context
   const { archive } = stores
-  const key = OBEYED + context.key + decoder.reader
+  const key = OBEYED + context.key + decoder.reader + (eraser.rules.hasEdits ? '/edits' : '')
   for (let after = Number((await archive.getMark(key)) ?? 0); after < last; ) {
     const arrivals = mustRead ? await readArrivals(archive, topic.contentTopic, after) : []
     for (const message of arrivals.filter((one) => isOnTopic(topic, one))) {

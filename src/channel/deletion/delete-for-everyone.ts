@@ -68,7 +68,7 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
       return 'edit' // That keeps strangers out, and deletes nothing.
     }
   }
-  const rules = { placeholder, changeOf }
+  const rules = { placeholder, changeOf, hasEdits: options.isEdit !== undefined }
   return {
     placeholder,
     start(parts: Parts<T>) {
@@ -77,7 +77,9 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
       parts.context.decoder.review = (message, content) => eraser.review(message, content)
       list.present = (message) => present(list, rules, message)
       parts.view.complete = (message, ids) => addEdits(parts, message, ids)
-      catchUp(parts, eraser).catch(() => {}) // The channel is closed.
+      parts.view.indexed = new Promise<void>((resolve) => {
+        catchUp(parts, eraser, resolve).catch(() => resolve()) // The channel is closed.
+      })
     }
   }
 }

@@ -37,14 +37,14 @@ export class Eraser<T> {
   hasFailed = false
   /** Retention has removed arrivals before this channel saw them. Another tab may have found a deletion among them. */
   hasMissed = false
+  readonly rules: Rules<T>
   readonly #parts: Parts<T>
-  readonly #rules: Rules<T>
   readonly #slices = new TimeSlices()
   #arrival = 0
 
   constructor(parts: Parts<T>, rules: Rules<T>) {
     this.#parts = parts
-    this.#rules = rules
+    this.rules = rules
   }
 
   /** Obeys a message if it is a deletion. Returns its content, or the placeholder if it is deleted. Never rejects. */
@@ -100,7 +100,7 @@ export class Eraser<T> {
   }
 
   #changeOf({ about = '', data, isDeleted }: Content<T>): Change | undefined {
-    return MESSAGE_ID.test(about) && !isDeleted ? this.#rules.changeOf(data) : undefined
+    return MESSAGE_ID.test(about) && !isDeleted ? this.rules.changeOf(data) : undefined
   }
 
   /** Live messages are shown even while the storage fails. It reports that itself. */
@@ -267,7 +267,7 @@ export class Eraser<T> {
     const { owner } = this.#parts.context.decoder
     const isOwn = signer !== undefined && owner === toKeyName(signer)
     return {
-      data: this.#rules.placeholder,
+      data: this.rules.placeholder,
       signer,
       writtenAt,
       about,

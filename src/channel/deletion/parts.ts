@@ -16,6 +16,8 @@ export type Change = 'edit' | 'deletion'
 /** What the app's data means. */
 export interface Rules<T> {
   readonly placeholder: T
+  /** An app that learns edits has to go through its stored messages again. */
+  readonly hasEdits: boolean
   /** Only asked about related messages. Never throws. */
   readonly changeOf: (data: T) => Change | undefined
 }

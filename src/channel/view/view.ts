@@ -40,6 +40,8 @@ export class View<T> {
   /** The list has every message of the archive since this time, in nanoseconds. */
   since = MAX_TIME
   isChanging = false
+  /** Settles when the index has the edits and deletions that the storage had at the start. */
+  indexed: Promise<unknown> | undefined
   readonly #context: ChannelContext<T>
   /** Changes run one after the other, because decoding takes time. */
   readonly #changes = new Semaphore(1, Infinity)
