@@ -1,8 +1,9 @@
 // How the website renders Markdown.
 import { toHeadingId } from '../../scripts/lib/headings.js'
 
-/** A phone has room for a column of text and two of cells this short. */
+/** A phone has room for a column of names and two of cells this short. Sentences leave room for only one. */
 const MAX_SHORT_CHARACTERS = 10
+const MAX_NAME_CHARACTERS = 40
 
 export const markdown = {
   anchor: { slugify: toHeadingId },
@@ -14,7 +15,11 @@ function stackTables(tokens) {
   for (const { table, rows } of readTables(tokens)) {
     const [head, ...body] = rows
     const values = body.flatMap((row) => row.slice(1))
-    if (head.length <= 3 && values.every(({ text }) => text.length <= MAX_SHORT_CHARACTERS))
+    const maxColumns = body.some(([{ text }]) => text.length > MAX_NAME_CHARACTERS) ? 2 : 3
+    if (
+      head.length <= maxColumns &&
+      values.every(({ text }) => text.length <= MAX_SHORT_CHARACTERS)
+    )
       continue
     table.attrJoin('class', 'stacked')
     for (const row of body) {
