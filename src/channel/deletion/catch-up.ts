@@ -23,8 +23,8 @@ export async function catchUp<T>(
   const { feed, context } = parts
   const { stores, signal } = context
   let calls = 0
-  await until(feed, () => calls++ > 0, signal) // The feed has started.
-  eraser.hasFailed = true // The last visit may have.
+  await until(feed, () => calls++ > 0, signal) // Waits for the feed's first update.
+  eraser.hasFailed = true // The last visit may have ended in the middle of a deletion.
   for (;;) {
     const { arrival } = feed
     const { hasFailed, hasMissed } = eraser

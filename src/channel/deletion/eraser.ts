@@ -27,7 +27,7 @@ type Ids = Pick<Identity, 'id' | 'replayId' | 'alias'>
 type Found<T> = readonly [Ids, Content<T>]
 
 /**
- * Applies one rule to the storage and the list: a deletion erases the messages of its own signer that are its target, or edit that.
+ * Applies one rule to the storage and the list: a deletion erases the messages of its own signer that are its target, or edits of it.
  *
  * Edits and deletions get a name in the index, made of their target and their signer. So the order of arrival does not matter, and the
  * messages of strangers have other names. Each side writes its name before it looks for the other, because tabs work at the same time.
@@ -57,7 +57,7 @@ export class Eraser<T> {
     this.hasMissed ||= arrival > Math.max(this.#arrival, feed.arrival) + 1
     this.#arrival = Math.max(this.#arrival, arrival)
     const erased = message.erased as Erased | undefined
-    // Neither an erased message nor a known one passes the codec, which lets the page breathe.
+    // The decoder pauses between slices, but erased and known messages skip it. A flood of them would block the page.
     return await this.#slices.run(async () => {
       if (erased?.reader === context.decoder.reader) {
         const placeholder = this.#toPlaceholder(erased.content)
@@ -76,7 +76,7 @@ export class Eraser<T> {
   /**
    * The same for a signed message that is given by its ids.
    *
-   * @param receipt - of an arrival. Each stored message is one once, so a deletion without it only has to look at the list
+   * @param receipt - given when a message arrives, which is when a deletion changes the storage. Without it, a deletion only checks the list
    */
   async check(ids: Ids, content: Content<T>, receipt?: Receipt): Promise<Content<T>> {
     const { about = '', isDeleted } = content
