@@ -11,6 +11,7 @@ import { waitFor } from '../helpers/wait-for.ts'
 import { restoreDatabases } from './indexed-db-dump.ts'
 
 export { finishInbox } from './inbox.ts'
+export { continueRoom } from './room.ts'
 
 let node: LightNode
 

@@ -6,7 +6,8 @@ import { expect } from 'chai'
 import { build } from 'esbuild'
 import { Client } from 'pg'
 import { type Browser, chromium, type Page } from 'playwright-core'
-import { formatKey } from 'waku-light/encryption'
+import { text } from 'waku-light/channel'
+import { encrypted, formatKey } from 'waku-light/encryption'
 import { describeFile, downloadFile } from 'waku-light/files'
 import { loadKeyFile } from 'waku-light/key-file'
 import { LightPushClient } from 'waku-light/light-push'
@@ -21,11 +22,13 @@ import { waitFor } from '../helpers/wait-for.ts'
 import { readQuotas } from './counters.ts'
 import type * as dataPage from './data-page.ts'
 import { finishInbox } from './inbox.ts'
+import { continueRoom, type SavedRoom } from './room.ts'
+import { toBytes } from './room-options.ts'
 
 declare const page: typeof dataPage
 
 /** One release for each variant of a format. 182939a added fields to the records of 3108709, without a new version. */
-const RELEASES = ['9615d23', 'e4b5b28', '3108709', '182939a', 'abe9f3f']
+const RELEASES = ['9615d23', 'e4b5b28', '3108709', '182939a', 'abe9f3f', '7602a70']
 const HISTORY = '/release/1/history/plain'
 const THREE_DAYS_MS = 3 * 24 * 3_600_000
 /** More than a page. */
@@ -98,6 +101,13 @@ describe('data that was stored', () => {
           nowMs
         ] as const)
         return tab
+      }
+
+      /** Returns the options of a channel in the SQLite file of the release. Its clock is as slow as that of the page. */
+      function inFile() {
+        const startMs = Date.now()
+        const clock = () => nowMs + Math.floor((Date.now() - startMs) / 4)
+        return { storage: sqliteStorage(join(folder, 'channel.db')), clock }
       }
 
       async function read(contentTopic: string, position?: string): Promise<string[]> {
@@ -220,12 +230,7 @@ describe('data that was stored', () => {
             const args = [topic, multiaddrs, { storage: 'inbox' }] as const
             return await tab.evaluate((args) => page.finishInbox(...args), args)
           }
-          const inNode = () => {
-            const storage = sqliteStorage(join(folder, 'channel.db'))
-            const startMs = Date.now()
-            const clock = () => nowMs + Math.floor((Date.now() - startMs) / 4) // as slow as in the page
-            return finishInbox(topic, multiaddrs, { storage, clock })
-          }
+          const inNode = () => finishInbox(topic, multiaddrs, inFile())
           expect(await (kind === 'SQLite' ? inNode() : inPage())).to.deep.equal({
             messages: [
               [ids[0], 'read', undefined],
@@ -239,6 +244,68 @@ describe('data that was stored', () => {
             consumed: ['unread', 'mine', 'offline']
           })
           expect(await read(topic)).to.deep.equal(['read', 'unread', 'mine', 'offline'])
+        })
+      }
+
+      if (facts.anchors !== undefined) {
+        it('has the places of anchors', async () => {
+          const { start, end } = facts.anchors
+          const pages = [{ before: start }, { after: start }, { before: end }, { after: end }].map(
+            async (options) => {
+              const { messages } = await new StoreClient(node).page(
+                { contentTopics: [HISTORY] },
+                options
+              )
+              return messages.map(({ payload }) => new TextDecoder().decode(payload))
+            }
+          )
+          expect(await Promise.all(pages)).to.deep.equal([
+            countTo(7),
+            countTo(12).slice(7),
+            countTo(12),
+            []
+          ])
+        })
+      }
+
+      for (const [data, payload] of Object.entries<string>(facts.lifetimes ?? {})) {
+        it(`has the lifetime ${data} in an encrypted message`, async () => {
+          const codec = encrypted(text(), { key: new Uint8Array(32).fill(9) })
+          const message = {
+            contentTopic: '/release/1/lifetime/text',
+            payload: toBytes(payload),
+            version: 1
+          }
+          expect(await codec.decode(message)).to.include({ data, ephemeral: data === 'wlbrief1' })
+        })
+      }
+
+      for (const room of (facts.rooms ?? []) as SavedRoom[]) {
+        const tag = room.storage === 'SQLite' ? '' : ' [slow]'
+        describe(`a room in ${room.storage} with ${room.rsaKeys ? 'RSA' : 'secp256k1'} keys${tag}`, () => {
+          async function show(publish: string[], get: string[], pageSize = 50): Promise<string[]> {
+            const args = [room, { publish, get }, serviceNode.multiaddrs] as const
+            return room.storage === 'SQLite'
+              ? await continueRoom(...args, { ...inFile(), pageSize })
+              : await (await visit()).evaluate((args) => page.continueRoom(...args), [
+                  ...args,
+                  { storage: 'inbox', pageSize }
+                ] as const)
+          }
+
+          it('has its reactions and edits, and its deletions hold for replays and late targets', async () => {
+            const deleted = ['erased', 'edits erased', 'disliked', 'late']
+            const [kept, ...others] = await show(deleted, ['kept', ...deleted])
+            expect(kept).to.match(/^kept, edited, .*\bliked$/)
+            expect(others).to.deep.equal(deleted.map(() => '(deleted)'))
+          })
+
+          it('lets the author delete a post from outside the list, with its edit', async () => {
+            expect(await show(['deletes kept'], ['kept', 'edited'], 1)).to.deep.equal([
+              '(deleted)',
+              '(deleted)'
+            ])
+          })
         })
       }
 

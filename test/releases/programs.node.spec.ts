@@ -102,6 +102,15 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
     'docs/slow-links.md:5': READS,
     'docs/storage.md:6': READS,
     'docs/sync.md:5': { append: 'show(outcome)', shows: SYNCS }
+  },
+  '7602a70': {
+    'README.md:9': { shows: /published[^]*earlier[^]*hello/ },
+    'docs/history.md:5': READS,
+    'docs/history.md:49': { append: 'await loadOlder()', shows: /payload/ },
+    'docs/history.md:83': READS,
+    'docs/live-messages.md:5': FOLLOWS,
+    'docs/publishing.md:5': PUBLISHES,
+    'docs/related.md:5': { shows: /Helo[^]*Hello[^]*was deleted/ }
   }
 }
 
@@ -138,6 +147,12 @@ NOT_RUN.push(
     'resume.md:49',
     'which-node.md:95'
   ].map((name) => `docs/${name} of abe9f3f`)
+)
+// These need a framework, a command line or a public network.
+NOT_RUN.push(
+  ...['channel.md:128', 'history.md:66', 'operating.md:116', 'which-node.md:63'].map(
+    (name) => `docs/${name} of 7602a70`
+  )
 )
 
 /** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */

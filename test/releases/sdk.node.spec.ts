@@ -4,6 +4,7 @@ import * as sdk from 'waku-light-sdk'
 import { BEHAVIOURS } from '../../sdk/test/behaviours/index.ts'
 import { type Behaviour, observe } from '../../sdk/test/rig.ts'
 import { collectWarnings } from '../../sdk/test/warnings.ts'
+import * as third from './7602a70/sdk/index.ts'
 import * as first from './3108709/sdk/index.ts'
 import * as second from './abe9f3f/sdk/index.ts'
 import { OF_3108709, OF_ABE9F3F } from './sdk-exceptions.ts'
@@ -11,7 +12,8 @@ import { OF_3108709, OF_ABE9F3F } from './sdk-exceptions.ts'
 /** Each release's folder `sdk` is a copy of its sdk/test/behaviours. */
 const RELEASES = [
   ['3108709', first.BEHAVIOURS, OF_3108709],
-  ['abe9f3f', second.BEHAVIOURS, OF_ABE9F3F]
+  ['abe9f3f', second.BEHAVIOURS, OF_ABE9F3F],
+  ['7602a70', third.BEHAVIOURS, {} as typeof OF_ABE9F3F]
 ] as const
 
 const toCode = ({ run, expected }: Behaviour) => `${String(run)} ${inspect(expected, { depth: 9 })}`

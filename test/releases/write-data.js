@@ -3,6 +3,7 @@
 //
 //   npx node test/releases/write-data.js COMMIT FOLDER     FOLDER is a built checkout of that commit
 import { execFileSync } from 'node:child_process'
+import { generateKeyPairSync } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -10,6 +11,7 @@ import { chromium } from 'playwright-core'
 import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
+import { toRoomOptions } from './room-options.ts'
 
 const [release, checkout] = process.argv.slice(2)
 /** It has no channels, encryption or PostgreSQL, and other names for some options. */
@@ -27,6 +29,8 @@ const importAll = async (...names) =>
     {},
     ...(await Promise.all(names.map((name) => import(inCheckout(exports[name].default)))))
   )
+/** It has related messages, deletion, anchors, and the lifetime in the padding. */
+const hasRooms = hasInbox && 'deleteForEveryone' in (await importAll('./channel'))
 rmSync(data, { recursive: true, force: true })
 mkdirSync(data, { recursive: true })
 
@@ -60,16 +64,21 @@ const folders = [
 ]
 const site = await serveTestPage(
   new URL('indexed-db-dump.ts', import.meta.url),
+  new URL('room-options.ts', import.meta.url),
   ...folders.map((folder) => inCheckout(exports[`./${folder}`][isFirst ? 'import' : 'default'])),
   ...(hasCounters ? ['counter', 'platform.browser'].map(inRln) : [])
 )
 const browser = await chromium.launch(chromiumOptions())
 const tab = await browser.newPage()
 await tab.goto(site.url)
+globalThis.page = hasInbox && (await importAll('./node', './channel', './sqlite'))
+const rooms = hasRooms ? await writeRooms() : undefined // First, because they would send the unsent messages of the inboxes.
 const inboxIds = hasInbox ? await writeInboxes() : undefined
 const facts = {
   peerId: node.peerId,
   inboxIds,
+  rooms,
+  lifetimes: hasRooms ? await writeLifetimes() : undefined,
   counters: hasCounters ? await writeCounters() : undefined,
   ...('./files' in exports && (await writeFiles())),
   ...(await tab.evaluate(writeArchive, node.multiaddrs)),
@@ -84,6 +93,7 @@ await browser.close()
 site.close()
 await node.close()
 await peer.close()
+rmSync(`${data}/sqlite.db-lock`, { force: true })
 if (postgres !== undefined) {
   const dump = execFileSync('pg_dump', ['--inserts', '--no-owner', postgres.url], {
     encoding: 'utf8'
@@ -92,7 +102,7 @@ if (postgres !== undefined) {
   await postgres.stop()
 }
 
-/** Publishes "0" to "11", fetches them with resume, and keeps the position after the first five. */
+/** Publishes "0" to "11", fetches them with resume, and keeps the position after the first five, and the anchors around the last five. */
 async function writeArchive(serviceNodes) {
   const node = await page.createLightNode({ serviceNodes })
   const store = new page.StoreClient(node)
@@ -106,9 +116,10 @@ async function writeArchive(serviceNodes) {
   await page.createResume({ archive, store, node }, { contentTopics, name: 'history' }).run()
   await archive.setMark('read-until', 7)
   const { value } = await store.queryPages({ contentTopics }, { pageLimit: 5 }).next()
+  const last = await store.page?.({ contentTopics }, { size: 5 })
   await archive.close()
   await node.close()
-  return { position: value.position }
+  return { position: value.position, anchors: last && { start: last.start, end: last.end } }
 }
 
 /** Leaves an encrypted channel with somebody else's message, an own one, and one that was written offline. */
@@ -137,7 +148,6 @@ async function writeChannel(serviceNodes) {
 }
 
 async function writeInboxes() {
-  globalThis.page = await importAll('./node', './channel', './sqlite')
   const file = page.sqliteStorage(`${data}/channel.db`)
   return {
     IndexedDB: await tab.evaluate(writeInbox, [
@@ -173,6 +183,83 @@ async function writeInbox([topic, serviceNodes, storage]) {
   ids.push(await offline.send('offline'))
   await offline.close()
   return ids
+}
+
+/** Adds rooms to the storages of the inboxes. Their node is not saved, so tests cannot fetch what a storage has lost. */
+async function writeRooms() {
+  Object.assign(page, await importAll('./encryption', './light-push'), { toRoomOptions })
+  const node = await createServiceNode(options)
+  const rooms = []
+  for (const rsaKeys of [undefined, [createRsaKey(), createRsaKey()]]) {
+    for (const storage of ['IndexedDB', 'SQLite']) {
+      const room = { topic: `/release/1/room-${rooms.length}/json`, storage, rsaKeys }
+      const messages = await (storage === 'SQLite'
+        ? writeRoom([room, node.multiaddrs, page.sqliteStorage(`${data}/channel.db`)])
+        : tab.evaluate(writeRoom, [room, node.multiaddrs, 'inbox']))
+      rooms.push({ ...room, messages })
+    }
+  }
+  await node.close()
+  return rooms
+}
+
+/** Release 7602a70 takes all these keys for one signer. */
+function createRsaKey() {
+  const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
+  const key = publicKey.export({ type: 'spki', format: 'der' })
+  return key[64] % 2 === 0 ? key.toString('base64') : createRsaKey()
+}
+
+/** Leaves a channel with reactions, edits and deletions. Returns its messages, and some that have not arrived. */
+async function writeRoom([room, serviceNodes, storage]) {
+  const [ada, eve] = [0, 1].map((user) => page.toRoomOptions(page, room, user))
+  const contentTopic = room.topic
+  const node = await page.createLightNode({ serviceNodes })
+  const chat = await page.openChannel(contentTopic, { ...ada, storage, connect: async () => node })
+  const messages = {}
+  const prepare = async ({ codec }, type, text, target) => {
+    const encoded = await codec.encode({ type, text, target: messages[target]?.id })
+    const hash = new Uint8Array(await crypto.subtle.digest('SHA-256', encoded.payload), 0, 16)
+    const id = Array.from(hash, (byte) => byte.toString(16).padStart(2, '0')).join('')
+    messages[text] = { id, payload: btoa(String.fromCharCode(...encoded.payload)) }
+    return encoded
+  }
+  const send = async (...args) => {
+    await new page.LightPushClient(node).push({ contentTopic, ...(await prepare(...args)) })
+    await chat.synced()
+  }
+  await send(ada, 'post', 'kept')
+  await send(ada, 'edit', 'edited', 'kept')
+  await send(eve, 'edit', 'forged', 'kept')
+  await send(eve, 'reaction', 'liked', 'kept')
+  await send(eve, 'reaction', 'disliked', 'kept')
+  await send(eve, 'delete', 'deletes disliked', 'disliked')
+  await prepare(ada, 'delete', 'deletes kept', 'kept')
+  await prepare(eve, 'delete', 'attacks kept', 'kept')
+  await send(ada, 'post', 'erased')
+  await send(ada, 'edit', 'edits erased', 'erased')
+  await send(ada, 'delete', 'deletes erased', 'erased')
+  await prepare(ada, 'post', 'late')
+  await send(ada, 'delete', 'deletes late', 'late')
+  await prepare(ada, 'post', 'attacked')
+  await send(eve, 'edit', 'edits attacked', 'attacked') // Erasing this leaves a mark for its target.
+  await send(eve, 'delete', 'deletes attacked', 'attacked')
+  await send(ada, 'post', 'last')
+  await new Promise((done) => setTimeout(done, 2_500)) // for the mark that says what has been obeyed
+  await chat.close()
+  return messages
+}
+
+/** Encrypts a lasting and an ephemeral message, whose texts are the words in their padding. */
+async function writeLifetimes() {
+  const codec = page.encrypted(page.text(), { key: new Uint8Array(32).fill(9) })
+  const context = {
+    contentTopic: '/release/1/lifetime/text',
+    writtenAt: 1_700_000_000_000_000_000n
+  }
+  const encode = async (text, ephemeral) =>
+    Buffer.from((await codec.encode(text, { ...context, ephemeral })).payload).toString('base64')
+  return { wlstays1: await encode('wlstays1', false), wlbrief1: await encode('wlbrief1', true) }
 }
 
 /** Uploads a file, and creates the key file of a bot. */
