@@ -7,7 +7,9 @@ import { Random } from '../fuzz/random.ts'
 import { collect } from '../helpers/collect.ts'
 import { runs, seed } from '../helpers/property.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { HOUR, numbered, SECOND, textsOf, World } from './simulated-world.ts'
+import { about, DELETED, deletion, signed, signerOf } from './related-texts.ts'
+import { prepare, storedTexts } from './related-world.ts'
+import { HOUR, MINUTE, numbered, type Options, SECOND, textsOf, World } from './simulated-world.ts'
 
 const RESERVE = 'waku-light/channel/reserve'
 
@@ -37,15 +39,15 @@ function watchDisk({ browser: { archive } }: World) {
 type Parts = Awaited<ReturnType<typeof fill>>
 
 /** Runs a test with two tabs that show twelve messages, on a full disk. */
-async function onFullDisk(test: (parts: Parts) => Promise<void>) {
+async function onFullDisk(test: (parts: Parts) => Promise<void>, options?: Options) {
   const world = new World()
-  await fill(world).then(test).finally(world.end)
+  await fill(world, options).then(test).finally(world.end)
 }
 
-async function fill(world: World) {
+async function fill(world: World, options?: Options) {
   const disk = watchDisk(world)
   world.store(numbered('text', 12), HOUR)
-  const chats = [await world.open(), await world.open()] as const
+  const chats = [await world.open(options), await world.open(options)] as const
   await world.finish(Promise.all(chats.map((chat) => chat.synced())))
   expect(disk.hasReserve).to.equal(true)
   disk.isFull = true
@@ -134,6 +136,102 @@ describe('removing messages from a full disk', () => {
       await world.finish(removing)
       expect(disk.hasReserve).to.equal(true)
     }))
+})
+
+describe('removing messages from a full disk while their author deletes some', () => {
+  /** Ben has signed every message. */
+  const decode: typeof signed.decode = async (message) => ({
+    ...(await signed.decode(message)),
+    signer: signerOf('ben-x')
+  })
+  const obeying = { codec: { ...signed, decode }, about, deletion }
+
+  for (const closes of [false, true]) {
+    it(`ends every call${closes ? ', also if a channel closes meanwhile' : ''} (seed ${seed}) [long]`, async () => {
+      for (let next = seed; next < seed + runs(30); next++) {
+        await onFullDisk(async ({ world, disk, chats, ids }) => {
+          const random = new Random(next)
+          const draw = (count: number) => Math.floor(random.next() * count)
+          const [first] = world.browser.tabs
+          const closesAt = closes ? draw(6) : -1
+          const calls: Promise<unknown>[] = []
+          world.browser.archiveMs = 1 + draw(100)
+          for (const [index, id] of ids.slice(0, 6).entries()) {
+            // A deletion arrives while a removal has the reserve. Some of the deleted messages are removed later.
+            const message = prepare(world, `ben-gone deletes ${ids[index + 3]}`)
+            disk.onRelease = () => {
+              disk.onRelease = () => {}
+              world.network.publish(message)
+            }
+            calls.push(...chats.map((chat) => chat.remove(id).catch(({ code }) => code)))
+            if (index === closesAt) {
+              await world.pass(draw(20 * world.browser.archiveMs))
+              calls.push(chats[0].close())
+            }
+            await world.finish(Promise.race(calls.slice(-2)).then(() => disk.onRelease()))
+          }
+          const codes = (await world.finish(Promise.all(calls))).filter(Boolean)
+          expect(
+            codes.filter((code) => !closes || code !== 'ERR_CLOSED'),
+            `FC_SEED=${next}`
+          ).to.eql([])
+          disk.isFull = false
+          await world.pass(MINUTE)
+          await world.finish(chats[1].send('sent'))
+          await world.publish('later')
+          await world.pass(10 * SECOND)
+          for (const chat of chats.slice(Number(closes))) {
+            expect(textsOf(chat), `FC_SEED=${next}`).to.have.members([
+              DELETED,
+              DELETED,
+              DELETED,
+              'text 9',
+              'text 10',
+              'text 11',
+              'sent',
+              'later'
+            ])
+          }
+          expect((await storedTexts(world)).filter((word) => word === 'text')).to.have.length(3)
+          expect([disk.hasReserve, world.browser.locks.isUsedBy(first!)]).to.eql([true, !closes])
+        }, obeying)
+      }
+    })
+  }
+
+  it('removes an unread message that has yet to be erased', () =>
+    onFullDisk(async ({ world, disk, chats: [chat], ids }) => {
+      const { archive } = world.browser
+      const { setMark } = archive
+      // The deletion is saved, but erasing fails even in the room of the reserve.
+      disk.isFull = false
+      archive.setMark = () => Promise.reject(new StorageFullError())
+      await world.publish(`ben-gone deletes ${ids[0]}`)
+      expect(await world.failure(chat.remove(ids[0]!))).to.include({ code: 'ERR_STORAGE_FULL' })
+      // The room of the reserve is enough for one check.
+      disk.onRelease = () => {
+        const refuse = archive.setMark
+        archive.setMark = (...args) => ((archive.setMark = refuse), setMark(...args))
+      }
+      await world.finish(chat.remove(ids[0]!))
+      expect(chat.messages).to.have.length(11)
+    }, obeying))
+
+  it('keeps the reserve free while a removal waits for a codec', async () => {
+    const slow: typeof decode = (message) =>
+      message.payload.length === 1 ? new Promise(() => {}) : decode(message)
+    await onFullDisk(
+      async ({ world, disk, chats: [chat], ids }) => {
+        await world.publish('x')
+        const removing = chat.remove(ids[0]!).catch(({ code }) => code)
+        await world.pass(10 * SECOND)
+        expect(disk.hasReserve).to.equal(true)
+        await world.finish(chat.close())
+        expect(await world.finish(removing)).to.equal('ERR_CLOSED')
+      },
+      { ...obeying, codec: { ...signed, decode: slow } }
+    )
+  })
 })
 
 describe('a storage that has room again', () => {

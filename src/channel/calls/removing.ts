@@ -1,9 +1,11 @@
 import { findCopies } from '../../archive/aliases.ts'
+import type { MarkUpdates } from '../../archive/channel-archive.ts'
+import { removeForGood } from '../../archive/removals.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { assertText } from '../../lib/checks.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
-import { assertRoom } from '../session/reserve.ts'
+import { assertRoom, rethrowUnlessFull } from '../session/reserve.ts'
 import { toKey } from '../topics.ts'
 import type { CancelOutcome } from '../types.ts'
 import type { Feed } from '../view/feed.ts'
@@ -17,15 +19,45 @@ export async function removeMessage<T>(
   id: string
 ): Promise<void> {
   const replayId = list.factsOf(id)?.replayId // Now, because stopping a message takes it off the list.
-  const { archive, reserve } = context.stores
-  await reserve.use(async () => {
-    await stop(context, id, true)
+  const {
+    stores: { archive, reserve },
+    tabs,
+    topic: { contentTopic },
+    signal
+  } = context
+  const toIds = (other = id): string[] => [...new Set([id, other])]
+  const findIds = async (): Promise<string[]> =>
+    toIds(replayId ?? (await findReplayId(context, id)))
+  const write = async (ids: readonly string[], marks: MarkUpdates | undefined): Promise<void> => {
+    signal.throwIfAborted() // The topic may have been forgotten.
+    await removeForGood(archive, contentTopic, ids, marks)
+    tabs.emit({ type: 'marked', contentTopic })
+  }
+  try {
+    await tellLeader(context, await stop(context, id, true))
     if (!list.removed.has(id)) {
       await assertRoom(archive)
-      await feed.remove([...new Set([id, replayId ?? (await findReplayId(context, id)) ?? id])])
+      const ids = await findIds()
+      await feed.betweenUpdates(async () => write(ids, await feed.unread.without(ids)))
     }
     await archive.scrub?.()
-  }, context.signal)
+  } catch (error) {
+    rethrowUnlessFull(error)
+    // Counting decodes the message, which may need the reserve to erase it. If the tally is outdated by then, the feed counts again.
+    const marks = await feed.unread.without(toIds(replayId))
+    let entry: OutboxEntry | undefined
+    await reserve
+      .spend(async () => {
+        entry = await stop(context, id, true)
+        if (!list.removed.has(id)) {
+          await assertRoom(archive)
+          await write(await findIds(), marks)
+        }
+        await archive.scrub?.()
+      }, signal)
+      .finally(() => tellLeader(context, entry))
+  }
+  await feed.update()
 }
 
 /** See {@link Channel.cancel}. */
@@ -35,6 +67,7 @@ export async function cancelMessage<T>(
   id: string
 ): Promise<CancelOutcome> {
   const entry = await context.stores.reserve.use(() => stop(context, id, false), context.signal)
+  await tellLeader(context, entry)
   const shown = await view.change(async () => view.list.get(id)?.status)
   const state = entry?.state ?? shown // The outbox forgets finished entries.
   if (state === 'failed') {
@@ -56,19 +89,24 @@ export async function cancelMessage<T>(
 
 /** Ends the sending of a message, if this topic has it in the outbox. Returns its final entry. */
 async function stop(
-  { stores, outbox, tabs, topic, key, signal }: ChannelContext<unknown>,
+  { stores, outbox, key, signal }: ChannelContext<unknown>,
   id: string,
   dropContent: boolean
 ): Promise<OutboxEntry | undefined> {
   assertText('id', id)
   signal.throwIfAborted()
   const known = await stores.outbox.entry(id)
-  const entry = known && toKey(known) === key ? await outbox.cancel(id, dropContent) : undefined
+  return known && toKey(known) === key ? await outbox.cancel(id, dropContent) : undefined
+}
+
+/** Ends an attempt to send a stopped message. It runs in the leading tab, and would go on to other nodes. */
+async function tellLeader(
+  { tabs, topic, signal }: ChannelContext<unknown>,
+  entry: OutboxEntry | undefined
+): Promise<void> {
   if (entry?.isCancelled && entry.state !== 'failed') {
-    // An attempt that is running in the leading tab would go on to other nodes.
     await tabs.call({ name: 'refresh', topic }, signal).catch(() => signal.throwIfAborted())
   }
-  return entry
 }
 
 /** Returns the id under which the archive knows a message. Only for an encrypted one can it differ from the public id. */

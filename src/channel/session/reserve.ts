@@ -18,6 +18,9 @@ const MAX_WAIT_MS = 15_000
 /**
  * Room that a storage holds back, because deleting a message has to write as well. Whatever gives up this room or could take it runs
  * in turn, across all tabs. Otherwise the room could be gone again before the deletion has used it.
+ *
+ * This is the innermost lock: the feed and the view hold theirs while they erase. So a task may wait only for the storage, and never for
+ * the feed, the view, the decoder or another tab.
  */
 export class Reserve {
   readonly #archive: ChannelArchive
@@ -45,13 +48,14 @@ export class Reserve {
 
   /** Runs a task that deletes something. If the disk is full, runs it again in the room of the reserve. */
   async use<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    try {
-      return await task()
-    } catch (error) {
-      if (!hasErrorCode(error, 'ERR_STORAGE_FULL')) {
-        throw error
-      }
-    }
+    return await task().catch((error: unknown) => {
+      rethrowUnlessFull(error)
+      return this.spend(task, signal)
+    })
+  }
+
+  /** Runs a task in the room of the reserve, and fills that again. */
+  async spend<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
     return await this.inTurn(async () => {
       await this.#archive.scrub?.().catch(() => {}) // Frees the room of the log.
       await this.#archive.putMany([], {
@@ -118,6 +122,13 @@ export class Reserve {
         // A smaller one may fit.
       }
     }
+  }
+}
+
+/** Throws an error that the reserve cannot cure. */
+export function rethrowUnlessFull(error: unknown): void {
+  if (!hasErrorCode(error, 'ERR_STORAGE_FULL')) {
+    throw error
   }
 }
 

@@ -1,7 +1,7 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import { type Arrival, type FreshReceipt, readArrivals } from '../../archive/arrivals.ts'
 import type { ArrivalEvent, Receipt } from '../../archive/channel-archive.ts'
-import { readRemovals, removeForGood } from '../../archive/removals.ts'
+import { readRemovals } from '../../archive/removals.ts'
 import { reportDecoding } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { Listeners } from '../../lib/listeners.ts'
@@ -111,16 +111,9 @@ export class Feed<T> {
     await this.#schedule(true)
   }
 
-  /** Removes a message from the storage and the views of all tabs, given all its ids. */
-  async remove(ids: readonly string[]): Promise<void> {
-    const { stores, tabs, topic, signal } = this.#context
-    const { contentTopic } = topic
-    await this.#turns.run(async () => {
-      const marks = await this.unread.without(ids)
-      await removeForGood(stores.archive, contentTopic, ids, marks)
-      tabs.emit({ type: 'marked', contentTopic })
-    }, signal)
-    await this.update()
+  /** Runs a task between two updates, so that none of them overwrites a tally that it saves. */
+  async betweenUpdates(task: () => Promise<void>): Promise<void> {
+    await this.#turns.run(task, this.#context.signal)
   }
 
   /** Calls a listener when {@link Feed.arrival} may have grown, and after each update. Returns a function that removes it. */
