@@ -2,7 +2,7 @@ import { resultOf } from '../lib/indexed-db.ts'
 import { type Chunk, fromChunk, toChunks } from './chunk.ts'
 import { MAX_READ_CHUNKS } from './chunk-store.ts'
 
-export const SCHEMA_VERSION = 6
+export const SCHEMA_VERSION = 7
 
 /** Creates or upgrades the object stores of an archive. */
 export async function upgradeSchema(
@@ -10,7 +10,7 @@ export async function upgradeSchema(
   oldVersion: number
 ): Promise<void> {
   if (oldVersion >= 4) {
-    return // Versions 5 and 6 only keep out releases that would fetch removed messages again, or drop names from the index.
+    return // Versions 5 to 7 only keep out releases that would fetch removed messages again, drop names from the index, or shorten signers.
   }
   if (oldVersion < 1) {
     result

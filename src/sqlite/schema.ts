@@ -4,8 +4,11 @@ import { encode, UNSCRUBBED } from './sqlite-file.ts'
 
 /** "wlch", which tells our files from those of other programs. */
 const APPLICATION_ID = 0x776c6368
-/** Version 2 keeps out releases that would fetch removed messages again. Version 3 adds {@link NAMES}. */
-const SCHEMA_VERSION = 3
+/**
+ * Version 2 keeps out releases that would fetch removed messages again. Version 3 adds {@link NAMES}. Version 4 keeps out releases
+ * that shorten the signers of deletions.
+ */
+const SCHEMA_VERSION = 4
 
 const NAMES = `CREATE TABLE IF NOT EXISTS receipt_names (topic TEXT, name TEXT, seq INTEGER, PRIMARY KEY (topic, name, seq)) WITHOUT ROWID;`
 

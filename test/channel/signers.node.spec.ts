@@ -1,7 +1,10 @@
+import { createECDH } from 'node:crypto'
 import { expect } from 'chai'
 import { type Codec, text } from 'waku-light/channel'
 import { createKeyPair } from 'waku-light/encryption'
 import { hasErrorCode } from 'waku-light/errors'
+import { about, DELETED, deletion } from './related-texts.ts'
+import { keep, shown, storedTexts } from './related-world.ts'
 import { HOUR, inBothRoles, MINUTE, numbered, textsOf } from './simulated-world.ts'
 
 const [me, other] = [createKeyPair(), createKeyPair()]
@@ -87,4 +90,80 @@ inBothRoles('a topic with messages for others', (test) => {
       expect(channel.status.error).to.equal(undefined)
     })
   }
+})
+
+/** Returns both forms of a public key. */
+function toForms(curve: string): [Uint8Array, Uint8Array] {
+  const pair = createECDH(curve)
+  pair.setPrivateKey(new Uint8Array(32).fill(1))
+  return [
+    new Uint8Array(pair.getPublicKey()),
+    new Uint8Array(pair.getPublicKey(null, 'compressed'))
+  ]
+}
+
+const [full, compressed] = toForms('secp256k1')
+const flip = (key: Uint8Array, index: number, bits = 2) => key.with(index, key.at(index)! ^ bits)
+const filled = (length: number) => new Uint8Array(length).fill(4)
+
+type Pair = [title: string, ben: Uint8Array, eve: Uint8Array, isSame?: boolean]
+const PAIRS: Pair[] = [
+  ...[32, 33, 64, 65, 294].flatMap((length): Pair[] => [
+    [`${length} equal bytes`, filled(length), filled(length), true],
+    [`${length} bytes with another first one`, filled(length), flip(filled(length), 0)],
+    [`${length} bytes with another last one`, filled(length), flip(filled(length), -1)]
+  ]),
+  ['both forms of a secp256k1 key', full, compressed, true],
+  ['both forms of a P-256 key', ...toForms('prime256v1'), true],
+  ['a key and its negation', full, flip(compressed, 0, 1)],
+  ['a key and a point off the curve', compressed, flip(full, 40)],
+  ['a key and its point with another prefix', compressed, flip(full, 0)],
+  ['a key and a longer one', compressed, Uint8Array.of(...compressed, 0)],
+  ['empty keys', filled(0), filled(0)]
+]
+
+inBothRoles('comparing signers', (test) => {
+  for (const [title, ben, eve, isSame = false] of PAIRS) {
+    test(`takes ${title} for ${isSame ? 'one signer' : 'two signers'}`, async (world, open) => {
+      const decode: Codec<string>['decode'] = ({ payload }) => {
+        const data = new TextDecoder().decode(payload)
+        return { data, signer: data.startsWith('ben') ? ben : eve }
+      }
+      keep(world, `eve-edit edits ${keep(world, 'ben-1', 9 * MINUTE)}`, 8 * MINUTE)
+      keep(world, `eve-after deletes ${keep(world, 'ben-2', 7 * MINUTE)}`, 6 * MINUTE)
+      keep(world, `eve-before deletes ${keep(world, 'ben-3', 4 * MINUTE)}`, 5 * MINUTE)
+      const ownSigner = [33, 65].includes(eve.length) ? eve : undefined
+      const channel = await open({ codec: { ...codec, decode }, about, deletion, ownSigner })
+      await world.finish(channel.synced())
+      const posts = ['ben-1', 'ben-2', 'ben-3']
+      expect(shown(channel)).to.eql(
+        isSame ? ['ben-1 eve-edit', `${DELETED} eve-after`, `${DELETED} eve-before`] : posts
+      )
+      expect((await storedTexts(world)).filter((one) => posts.includes(one))).to.eql(
+        isSame ? ['ben-1'] : posts
+      )
+      expect(channel.messages.map(({ isOwn }) => isOwn)).to.eql(
+        posts.map(() => isSame && ownSigner !== undefined)
+      )
+    })
+  }
+
+  test('saves no deleted text with a signer that is a view of the payload', async (world, open) => {
+    const decode: Codec<string>['decode'] = ({ payload }) => ({
+      data: new TextDecoder().decode(payload),
+      signer: payload.subarray(0, 3)
+    })
+    keep(world, `ben-gone deletes ${keep(world, 'ben-secret', HOUR)}`, MINUTE)
+    const options = { codec: { ...codec, decode }, about, deletion }
+    await world.finish((await open(options)).synced())
+    const saved = JSON.stringify(await world.browser.archive.receipts(), (_, value) =>
+      // A storage saves the whole buffer of a view.
+      value instanceof Uint8Array
+        ? Buffer.from(value.buffer).toString()
+        : typeof value === 'bigint'
+          ? 0
+          : value
+    )
+    expect(saved).to.include('erased').and.not.include('secret')
+  })
 })

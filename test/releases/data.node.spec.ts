@@ -16,6 +16,7 @@ import { sqliteStorage } from 'waku-light/sqlite'
 import { StoreClient } from 'waku-light/store'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
+import { replayId } from '../../src/message/identity.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -296,9 +297,49 @@ describe('data that was stored', () => {
           it('has its reactions and edits, and its deletions hold for replays and late targets', async () => {
             const deleted = ['erased', 'edits erased', 'disliked', 'late']
             const [kept, ...others] = await show(deleted, ['kept', ...deleted])
-            expect(kept).to.match(/^kept, edited, .*\bliked$/)
+            expect(kept).to.equal('kept, edited, liked')
             expect(others).to.deep.equal(deleted.map(() => '(deleted)'))
           })
+
+          it('obeys no deletion of a stranger, whether it is saved or new', async () => {
+            expect(await show(['attacked', 'attacks kept'], ['attacked', 'kept'])).to.deep.equal([
+              'attacked',
+              'kept, edited, liked'
+            ])
+          })
+
+          it('has the edit of a post from outside the list', async () => {
+            const [kept] = await show([], ['kept'], 1)
+            expect(kept).to.match(/^kept, edited(, liked)?$/)
+          })
+
+          if (room.storage === 'SQLite') {
+            /** Removes all messages, as retention does. At last, it also forgets their receipts. */
+            async function prune(forgets = false): Promise<void> {
+              const { archive, outbox } = await inFile().storage.open({ identify: replayId })
+              await archive.prune({ maxCount: 0 })
+              await archive.updateReceipts(forgets ? await archive.receipts() : [], () => undefined)
+              await Promise.all([archive.close(), outbox.close?.()])
+            }
+
+            it('obeys a deletion of which only the receipt is left', async () => {
+              await prune()
+              expect(await show(['late'], ['late'])).to.deep.equal(['(deleted)'])
+            })
+
+            it('refuses a replay of which only the mark is left', async () => {
+              await prune(true)
+              expect(await show(['erased'], ['erased'])).to.deep.equal(['(deleted)'])
+            })
+
+            it('knows the signers of deletions that are pruned after the first visit', async () => {
+              await show([], ['late'], 1)
+              nowMs += 60_000 // The clock of the next visit must not go back.
+              await prune()
+              const texts = ['late', 'attacked']
+              expect(await show(texts, texts)).to.deep.equal(['(deleted)', 'attacked'])
+            })
+          }
 
           it('lets the author delete a post from outside the list, with its edit', async () => {
             expect(await show(['deletes kept'], ['kept', 'edited'], 1)).to.deep.equal([

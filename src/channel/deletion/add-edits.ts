@@ -1,8 +1,11 @@
+import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
 import { isOnTopic } from '../topics.ts'
 import { type ChannelMessage, fromCopy } from '../view/channel-message.ts'
 import { toCopy } from '../view/decoder.ts'
-import { type Parts, toName } from './parts.ts'
+import { haveSameSigner } from '../view/signers.ts'
+import { namesWholeSigner, toName, toShortName } from './names.ts'
+import type { Parts } from './parts.ts'
 
 /** A quote only needs the last edit, but that may be deleted or undecodable. */
 const MAX_EDITS = 10
@@ -17,10 +20,14 @@ export async function addEdits<T>(
     return message
   }
   const { archive, secret } = stores
-  const receipts = await archive.findReceipts(
-    topic.contentTopic,
-    ids.map((id) => toName('edit', id, message))
-  )
+  const find = (name: typeof toName): Promise<Receipt[]> =>
+    archive.findReceipts(
+      topic.contentTopic,
+      ids.map((id) => name('edit', id, message))
+    )
+  const [whole, short] = await Promise.all([find(toName), find(toShortName)])
+  // On a full disk, edits may still have only their short names.
+  const receipts = [...whole, ...short.filter((one) => !namesWholeSigner(one))]
   // Anybody can send an old edit again, so each counts with its earliest copy.
   const edits = Map.groupBy(
     receipts
@@ -34,7 +41,7 @@ export async function addEdits<T>(
     for (const stored of (await archive.get(hashes)).filter((one) => one !== undefined)) {
       const copy = toCopy(stored, secret)
       const content = await view.decode(stored, copy)
-      if (content !== undefined && !content.isDeleted) {
+      if (content !== undefined && !content.isDeleted && haveSameSigner(content, message)) {
         related.push(fromCopy(copy, content))
       }
     }

@@ -1,11 +1,13 @@
-import { readArrivals } from '../../archive/arrivals.ts'
+import { type Arrival, readArrivals } from '../../archive/arrivals.ts'
 import { delay, until } from '../../lib/deadline.ts'
 import { isOnTopic } from '../topics.ts'
 import type { Eraser } from './eraser.ts'
 import type { Parts } from './parts.ts'
 
 /** Prefix of the marks that say up to which arrival all deletions have been obeyed. */
-const OBEYED = 'waku-light/channel/obeyed/'
+const OBEYED = 'waku-light/channel/obeyed-2/'
+/** The same in archive 6 and SQLite file 3. Of the arrivals up to there, only those with names are decoded again, to get new ones. */
+const OBEYED_WITH_SHORT_NAMES = 'waku-light/channel/obeyed/'
 /** Limits how often that mark is written. */
 const PAUSE_MS = 2_000
 
@@ -52,10 +54,14 @@ async function moveMark<T>(
 ): Promise<void> {
   const { stores, topic, decoder, signal } = context
   const { archive } = stores
-  const key = OBEYED + context.key + decoder.reader + (eraser.rules.hasEdits ? '/edits' : '')
+  const scope = context.key + decoder.reader + (eraser.rules.hasEdits ? '/edits' : '')
+  const key = OBEYED + scope
+  const named = Number((mustRead && (await archive.getMark(OBEYED_WITH_SHORT_NAMES + scope))) ?? 0)
+  const isDue = (one: Arrival): boolean =>
+    isOnTopic(topic, one) && (one.arrival > named || one.receipt.names !== undefined)
   for (let after = Number((await archive.getMark(key)) ?? 0); after < last; ) {
     const arrivals = mustRead ? await readArrivals(archive, topic.contentTopic, after) : []
-    for (const message of arrivals.filter((one) => isOnTopic(topic, one))) {
+    for (const message of arrivals.filter(isDue)) {
       signal.throwIfAborted()
       await decoder.read(message, undefined, view.list.contentOf(message.receipt.id))
     }

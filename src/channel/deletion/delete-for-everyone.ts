@@ -3,10 +3,11 @@ import { assertKnownKeys, assertMethod, assertObject, definedOnly } from '../../
 import type { Deletion } from '../options.ts'
 import { type ChannelMessage, idsOf } from '../view/channel-message.ts'
 import type { MessageList } from '../view/message-list.ts'
+import { haveSameSigner } from '../view/signers.ts'
 import { addEdits } from './add-edits.ts'
 import { catchUp } from './catch-up.ts'
 import { Eraser } from './eraser.ts'
-import { type Change, haveSameSigner, type Parts, type Rules } from './parts.ts'
+import type { Change, Parts, Rules } from './parts.ts'
 
 /** Options of {@link deleteForEveryone}. The functions are only asked about related messages. */
 export interface DeletionOptions<T> {

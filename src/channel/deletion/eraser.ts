@@ -3,13 +3,15 @@ import type { ArchivedMessage } from '../../archive/archive.ts'
 import type { Arrival } from '../../archive/arrivals.ts'
 import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
+import { copyBytes } from '../../lib/bytes.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import { type Identity, identify } from '../../message/identity.ts'
 import { isFinished, isRetryable } from '../../outbox/entry.ts'
 import { assertRoom } from '../session/reserve.ts'
 import { type Content, idsOf, toMessage } from '../view/channel-message.ts'
-import { toKeyName } from '../view/decoder.ts'
-import { type Change, haveSameSigner, type Parts, type Rules, toName } from './parts.ts'
+import { haveSameSigner, toKeyName } from '../view/signers.ts'
+import { namesWholeSigner, toName, toShortName } from './names.ts'
+import type { Change, Parts, Rules } from './parts.ts'
 
 /** Prefix of the marks that say that a signer has deleted a message. They outlast the receipts, and so any flood. */
 const DELETED = 'waku-light/channel/deleted/'
@@ -99,8 +101,10 @@ export class Eraser<T> {
     return this.#toPlaceholder(content)
   }
 
-  #changeOf({ about = '', data, isDeleted }: Content<T>): Change | undefined {
-    return MESSAGE_ID.test(about) && !isDeleted ? this.rules.changeOf(data) : undefined
+  #changeOf({ about = '', data, isDeleted, signer }: Content<T>): Change | undefined {
+    return MESSAGE_ID.test(about) && !isDeleted && signer?.length
+      ? this.rules.changeOf(data)
+      : undefined
   }
 
   /** Live messages are shown even while the storage fails. It reports that itself. */
@@ -129,15 +133,45 @@ export class Eraser<T> {
     const { stores, topic } = this.#parts.context
     for (const target of targets) {
       const name = toName('deletion', target, signed)
-      const [mark, receipts] = await Promise.all([
+      const short = toShortName('deletion', target, signed)
+      const [mark, shortMark, receipts] = await Promise.all([
         stores.archive.getMark(this.#toMark(name)),
-        stores.archive.findReceipts(topic.contentTopic, [name])
+        stores.archive.getMark(this.#toMark(short)),
+        stores.archive.findReceipts(topic.contentTopic, [name, short])
       ])
-      if (mark !== undefined || receipts.length > 0) {
+      if (
+        mark !== undefined ||
+        receipts.some(({ names }) => names?.includes(name)) ||
+        (await this.#holdsByShortName(target, signed, receipts, shortMark !== undefined))
+      ) {
         return target
       }
     }
     return undefined
+  }
+
+  /** A deletion that was saved under a short name holds, unless the storage shows that it has another signer. */
+  async #holdsByShortName(
+    target: string,
+    signed: Content<T>,
+    deletions: readonly Receipt[],
+    hasMark: boolean
+  ): Promise<boolean> {
+    const { stores, topic } = this.#parts.context
+    for (const receipt of deletions.filter((one) => !namesWholeSigner(one))) {
+      const found = await this.#decodeAny([receipt])
+      if (found === undefined || haveSameSigner(found[1], signed)) {
+        return true
+      }
+    }
+    // Strangers get a mark for the target by erasing their own edit of it. The target itself then has no erased copy.
+    return (
+      hasMark &&
+      (deletions.length === 0 ||
+        (await stores.archive.findReceipts(topic.contentTopic, [target])).some(
+          ({ erased }) => erased
+        ))
+    )
   }
 
   /** Erases what a deletion applies to. */
@@ -209,7 +243,8 @@ export class Eraser<T> {
   async #erase(ids: Ids, content: Content<T>, target: string): Promise<void> {
     const { stores, outbox, topic, decoder, signal } = this.#parts.context
     const { archive } = stores
-    const { signer, writtenAt, about } = content
+    const { writtenAt, about } = content
+    const signer = content.signer && copyBytes(content.signer) // A view of the payload would be saved with all of it.
     const rest = { reader: decoder.reader, content: { signer, writtenAt, about } }
     const marks = [target, ...idsOf(ids)].map(
       (id) => [this.#toMark(toName('deletion', id, content)), (): boolean => true] as const

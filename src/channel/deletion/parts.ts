@@ -1,5 +1,4 @@
 import type { ChannelContext } from '../context.ts'
-import { toKeyName } from '../view/decoder.ts'
 import type { Feed } from '../view/feed.ts'
 import type { View } from '../view/view.ts'
 
@@ -20,18 +19,4 @@ export interface Rules<T> {
   readonly hasEdits: boolean
   /** Only asked about related messages. Never throws. */
   readonly changeOf: (data: T) => Change | undefined
-}
-
-interface Signed {
-  readonly signer?: Uint8Array | undefined
-}
-
-/** Whether one key has signed both. */
-export function haveSameSigner({ signer: a }: Signed, { signer: b }: Signed): boolean {
-  return a !== undefined && b !== undefined && toKeyName(a) === toKeyName(b)
-}
-
-/** Names the edits or the deletions of a target that have the signer of a message. Part of the format. */
-export function toName(change: Change, target: string, { signer }: Signed): string {
-  return `${change}/${target}/${signer && toKeyName(signer)}`
 }

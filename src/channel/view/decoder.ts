@@ -1,6 +1,5 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import { toHex } from '../../lib/bytes.ts'
 import { assertText } from '../../lib/checks.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import type { Codec } from '../../message/codec.ts'
@@ -10,6 +9,7 @@ import type { WakuMessage } from '../../message/message.ts'
 import type { ChannelOptions } from '../options.ts'
 import { toError } from '../tabs/tab-errors.ts'
 import type { Content, Copy } from './channel-message.ts'
+import { toKeyName } from './signers.ts'
 
 /** Undecodable messages are counted up to this number. */
 const MAX_UNDECODABLE = 10_000
@@ -93,11 +93,6 @@ export class Decoder<T> {
       return undefined
     }
   }
-}
-
-/** The same for both forms of a public key: x, and whether y is odd. A compressed key says that in its first byte. */
-export function toKeyName(key: Uint8Array): string {
-  return toHex(key.subarray(1, 33)) + ((key[64] ?? key[0] ?? 0) % 2)
 }
 
 /** Describes a message as one of its copies. */

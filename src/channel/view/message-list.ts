@@ -1,4 +1,3 @@
-import { isSame } from '../../lib/bytes.ts'
 import { MAX_ARRIVAL } from '../../lib/time.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
 import {
@@ -14,6 +13,7 @@ import {
   toPagedTime
 } from './channel-message.ts'
 import { RelatedItems } from './related-items.ts'
+import { haveSameSigner } from './signers.ts'
 import { SortedItems } from './sorted-items.ts'
 
 /** A message in the list has at most this many related ones. */
@@ -256,7 +256,7 @@ export class MessageList<T> {
   #drop(items: Item<T>[], isTooMuch: () => boolean, since: bigint): void {
     const ranks = Map.groupBy(items.sort(compareItems), (item) => {
       const target = this.#targetOf(item)
-      return target && (item.message.isOwn || isSame(item.content.signer, target.content.signer))
+      return target && (item.message.isOwn || haveSameSigner(item.content, target.content))
     })
     for (const rank of [undefined, false, true]) {
       for (const item of ranks.get(rank) ?? []) {
