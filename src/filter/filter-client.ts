@@ -2,7 +2,7 @@ import { InvalidArgumentError } from '../errors.ts'
 import {
   assertInteger,
   assertKnownKeys,
-  assertMethod,
+  assertNode,
   assertObject,
   assertText
 } from '../lib/checks.ts'
@@ -48,7 +48,7 @@ export class FilterClient {
    * @throws {@link InvalidArgumentError} if `servicePeers` or `filterHost` is missing
    */
   constructor(components: FilterComponents, { platform }: FilterClientInit = {}) {
-    assertMethod('components.servicePeers', components?.servicePeers, 'request', components)
+    assertNode(components)
     assertObject('components.filterHost', components.filterHost)
     this.#subscribe = createSubscribe(components, platform)
   }

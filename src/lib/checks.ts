@@ -73,6 +73,22 @@ export function assertMethod(
 }
 
 /**
+ * Checks the first argument of a client.
+ *
+ * @throws {@link InvalidArgumentError} unless it has service peers
+ */
+export function assertNode(components: { readonly servicePeers: unknown }): void {
+  const parameter = 'components.servicePeers'
+  if (components?.servicePeers === undefined && tagOf(components) !== '[object Promise]') {
+    throw new InvalidArgumentError(
+      parameter,
+      'is missing; pass a light node, as from await createLightNode({ serviceNodes: [address] })'
+    )
+  }
+  assertMethod(parameter, components.servicePeers, 'request', components)
+}
+
+/**
  * Checks an object.
  *
  * @throws {@link InvalidArgumentError} unless it is an object

@@ -67,16 +67,22 @@ export class Deadline implements Work {
    *
    * @param operation - named in the {@link TimeoutError}
    * @param defaultTimeoutMs - used if the options have no `timeoutMs`. Only this one is renewed
+   * @param closing - ends the call too
    * @throws {@link InvalidArgumentError} for invalid options
    */
-  static start(operation: string, options: DeadlineOptions, defaultTimeoutMs: number): Deadline {
+  static start(
+    operation: string,
+    options: DeadlineOptions,
+    defaultTimeoutMs: number,
+    closing?: Caller
+  ): Deadline {
     const { signal, timeoutMs = defaultTimeoutMs } = options
     assertTimeoutMs(timeoutMs)
     // The shape, not the class, because a signal may come from another realm.
     if (signal !== undefined && typeof (signal as Partial<AbortSignal>)?.aborted !== 'boolean') {
       throw new InvalidArgumentError('signal', 'must be an AbortSignal')
     }
-    const deadline = new Deadline([signal])
+    const deadline = new Deadline([signal, closing])
     deadline.#timeoutMs = timeoutMs
     deadline.#isFixed = options.timeoutMs !== undefined
     deadline.#expireAt(deadline.#startedAtMs + timeoutMs, timeoutMs, operation)

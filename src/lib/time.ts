@@ -11,6 +11,9 @@ export const MAX_ARRIVAL_MS = 20_000
 /** The same in nanoseconds. */
 export const MAX_ARRIVAL = /* @__PURE__ */ fromMilliseconds(MAX_ARRIVAL_MS)
 
+/** A message is not sent later than this after its timestamp, which leaves it two seconds to arrive. In milliseconds. */
+export const MAX_AGE_MS = 18_000
+
 /** Dates from 2001 to 2286 have this many digits in other units. As nanoseconds, they are all in 1970. */
 const UNIT_BY_DIGITS: Readonly<Record<number, string>> = {
   10: 'seconds',

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../errors.ts'
-import { assertKnownKeys, assertMethod, assertPositive, definedOnly } from '../lib/checks.ts'
+import { assertKnownKeys, assertNode, assertPositive, definedOnly } from '../lib/checks.ts'
 import { toMonotonic, wallNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { distinctTimes, type TimeInput } from '../lib/time.ts'
@@ -178,7 +178,7 @@ export function toSettings(
   components: LightPushComponents,
   { platform, ...options }: LightPushClientInit
 ): PushSettings {
-  assertMethod('components.servicePeers', components?.servicePeers, 'request', components)
+  assertNode(components)
   assertKnownKeys(options, [...Object.keys(LIGHT_PUSH_DEFAULTS), 'protocols'])
   const settings = createSettings(components, options, platform)
   if (settings.protocols.length === 0) {
@@ -210,7 +210,7 @@ export function createSettings(
     createTimestamp: distinctTimes(now),
     given: options,
     clock,
-    proofs: new ProofQueue(clock.now),
+    proofs: new ProofQueue(clock),
     queue:
       (platform?.now ?? platform?.sleep) ? new PushQueue(clock) : queueOf(components.servicePeers),
     ...platform

@@ -2,7 +2,7 @@ import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { assertObject, assertPositive, assertText } from '../lib/checks.ts'
 import type { Deadline } from '../lib/deadline.ts'
-import { fromMilliseconds, MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../lib/time.ts'
+import { fromMilliseconds, MAX_AGE_MS, MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../lib/time.ts'
 import { assertMessage, messageHash, type WakuMessage } from '../message/message.ts'
 import { type NetworkConfig, parseContentTopic, toPubsubTopic } from '../message/topics.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
@@ -10,10 +10,7 @@ import { encodeWakuMessage } from '../wire/message.ts'
 import type { LightPushComponents, OutgoingMessage, PushOptions, PushSettings } from './options.ts'
 import { assertProver } from './proof.ts'
 import type { PreparedMessage, PushAttempt } from './result.ts'
-import { warnAboutKeys, warnAboutMessage, warnAboutSwitch } from './slips.ts'
-
-/** A message is not sent later than this. */
-export const MAX_AGE_MS = MAX_ARRIVAL_MS - 2_000
+import { warnAboutKeys, warnAboutMessage, warnAboutSwitch, warnAboutTimestamp } from './slips.ts'
 
 const PUSH_OPTIONS: readonly (keyof PushOptions)[] = [
   'signal',
@@ -79,6 +76,9 @@ export function checkMessage(
     )
   }
   warnAboutMessage(message, pubsubTopic)
+  if (options.sender === undefined) {
+    warnAboutTimestamp(copy, settings.now())
+  }
   warnAboutKeys(options, PUSH_OPTIONS, 'the push option ')
   warnAboutSwitch('retry', options.retry)
   return copy
@@ -114,10 +114,12 @@ export function copyOptions(options: PushOptions): PushOptions {
 /**
  * Adds timestamp, pubsub topic and rate limit proof to a message, and encodes it.
  *
+ * @param time - the timestamp, unless the app has chosen one
  * @throws what `proof` or the sender throws, and {@link InvalidArgumentError} for a wrong proof or if the network has no topic for the message
  */
 export async function encodeMessage(
   message: WakuMessage,
+  time: bigint,
   network: NetworkConfig,
   options: PushOptions,
   settings: PushSettings,
@@ -125,9 +127,9 @@ export async function encodeMessage(
 ): Promise<EncodedMessage> {
   const { proof, sender } = options
   const { contentTopic } = message
-  const { now, createTimestamp } = sender ?? settings
+  const { now } = sender ?? settings
   const chosen = sender ? undefined : message.timestamp
-  const timestamp = chosen ?? createTimestamp()
+  const timestamp = chosen ?? time
   const pubsubTopic =
     options.pubsubTopic ?? toPubsubTopic(contentTopic, network, 'message.contentTopic')
   // The timestamp is in the future if the clock was set back.

@@ -1,10 +1,11 @@
-import { monotonicNow } from '../lib/clock.ts'
-import { Semaphore, SharedTask } from '../lib/concurrency.ts'
 import { type Deadline, delay } from '../lib/deadline.ts'
-import { createPaces, type Pace, type PaceOf, takePlace } from '../peers/pace.ts'
+import { createPaces, type Pace, type PaceOf } from '../peers/pace.ts'
 import type { Clock } from '../peers/rate-limit.ts'
 import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import { PushLine } from './push-line.ts'
 import type { PushAttempt } from './result.ts'
+import { SharedPause } from './shared-pause.ts'
+import { type PendingPush, TopicOrder } from './topic-order.ts'
 
 /** How many pushes look for a node at a time. The others choose later, when they know better which nodes are busy. */
 const MAX_CHOOSING = 16
@@ -12,22 +13,21 @@ const MAX_CHOOSING = 16
 /** What the pushes of one light node share before they have chosen a node. */
 export class PushQueue {
   readonly paceOf: PaceOf
-  readonly #choosing = new Semaphore(MAX_CHOOSING, Infinity)
-  /** The sizes of the pushes that wait in that line. */
-  readonly #waiting = new Map<Deadline, number>()
-  /** For small pushes, while a node refuses large ones, which may fill the other line. */
-  readonly #passing = new Semaphore(MAX_CHOOSING, Infinity)
+  readonly order = new TopicOrder()
+  readonly choosing = new PushLine(MAX_CHOOSING)
+  /** Where pushes wait because no node could be reached. */
+  readonly redialing: SharedPause
+  /** The pushes that wait in a main line, each with a function that takes it out of there. */
+  readonly #waiting = new Map<PendingPush, () => void>()
   /** Nodes that could not be reached since there was last no push. */
   readonly #unreachable = new Set<string>()
-  readonly #pausing: SharedTask<void>
-  #pause = { ms: 0, untilMs: 0, place: 0 }
   /** Of the last node that has refused only large pushes. */
   #refusing: Pace | undefined
   #pushes = 0
 
   constructor(clock?: Clock) {
     this.paceOf = createPaces(clock)
-    this.#pausing = new SharedTask((signal) => (clock?.sleep ?? delay)(this.#pause.ms, signal))
+    this.redialing = new SharedPause(clock?.sleep ?? delay)
   }
 
   /** Counts a push that begins, or one that ends. */
@@ -38,36 +38,21 @@ export class PushQueue {
     }
   }
 
-  /** Waits until a push may look for a node. {@link PushQueue.leave} must follow. */
-  async enter(push: Deadline, bytes: number): Promise<void> {
-    if (this.#refusing?.letsPass(bytes) !== true) {
-      this.#waiting.set(push, bytes)
-      await this.#choosing.enter(push).finally(() => this.#waiting.delete(push))
+  /** Waits in a line, or beside it as soon as the push may pass. {@link PushLine.leave} must follow. */
+  async enter({ main, passing }: PushLine, push: PendingPush, deadline: Deadline): Promise<void> {
+    if (!this.#refusing || !this.order.mayPass(push, this.#refusing)) {
+      this.#waiting.set(push, () => main.has(deadline) || main.leave(deadline))
+      await main.enter(deadline).finally(() => this.#waiting.delete(push))
     }
-    if (!this.#choosing.has(push)) {
-      await this.#passing.enter(push)
+    if (!main.has(deadline)) {
+      await passing.enter(deadline)
     }
   }
 
-  /** Lets the next push go on. Safe to call again. */
-  leave(push: Deadline): void {
-    this.#choosing.leave(push)
-    this.#passing.leave(push)
-  }
-
-  /** True if pushes pause because no node could be reached, and the push with this place was waiting when they began to. */
-  isPausedAt(place: number): boolean {
-    return this.#pausing.isRunning && place < this.#pause.place
-  }
-
-  /** Pauses until the first of the pushes that pause wants to go on. They then do so together, and keep their order. */
-  pause(ms: number, place: number, signal: AbortSignal): Promise<void> {
-    const untilMs = monotonicNow() + ms
-    if (!this.#pausing.isRunning || untilMs < this.#pause.untilMs) {
-      this.#pause = { ms, untilMs, place: takePlace() }
-      this.#pausing.restart()
-    }
-    return this.#pausing.join(signal, place)
+  /** Records that a push is published or has ended, so that it holds up no other. Safe to call again. */
+  settle(push: PendingPush): void {
+    this.order.delete(push)
+    this.#letPass()
   }
 
   /** Leaves out dead nodes while a working one is only busy, because each push of a burst would lose time on them. */
@@ -83,9 +68,17 @@ export class PushQueue {
       this.#unreachable.add(peerId)
     } else if (status === 'published') {
       this.#unreachable.delete(peerId)
-    } else if (pace.letsPass(0)) {
+    } else if (pace.sizeLimit.letsPass(0)) {
       this.#refusing = pace
-      this.#waiting.forEach((bytes, push) => pace.letsPass(bytes) && this.#choosing.leave(push))
+      this.#letPass()
+    }
+  }
+
+  #letPass(): void {
+    const pace = this.#refusing
+    if (pace?.sizeLimit.letsPass(0)) {
+      pace.admit()
+      this.#waiting.forEach((pass, push) => this.order.mayPass(push, pace) && pass())
     }
   }
 }

@@ -7,15 +7,23 @@ import { judge } from '../lib/verdict.ts'
 import type { WakuMessage } from '../message/message.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { type Turn, takePlace } from '../peers/pace.ts'
-import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import {
+  hasId,
+  type ManagedServicePeers,
+  type ServicePeer,
+  type ServicePeers
+} from '../peers/service-peers.ts'
 import { askNode, type Slot, toStatus, toUnsent } from './attempt.ts'
 import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
 import type { Confirmation } from './confirmation.ts'
-import { toDeprecatedProgress, toTimeLeft } from './deprecated.ts'
+import { toTimeLeft } from './deprecated.ts'
 import type { PushOptions, PushSettings } from './options.ts'
-import { type EncodedMessage, encodeMessage } from './prepare.ts'
-import { isProofRefused, isProofTaken, prepareProver, toWaitUntilMs } from './proof.ts'
+import type { EncodedMessage } from './prepare.ts'
+import { isProofRefused, isProofTaken, toWaitUntilMs } from './proof.ts'
 import type { PushResult } from './result.ts'
+import type { SharedPause } from './shared-pause.ts'
+import { Stamper } from './stamper.ts'
+import type { PendingPush } from './topic-order.ts'
 
 /** What a push is doing. With `redundancy`, it has one state for each node that must accept the message. */
 type State =
@@ -23,8 +31,13 @@ type State =
   | { readonly name: 'queued' }
   /** Waits for the network and a connection. */
   | { readonly name: 'connecting'; readonly hasPaused?: boolean }
-  /** Pauses with all other pushes, because no node could be reached. */
-  | { readonly name: 'redialing'; readonly pauseMs: number }
+  /** Pauses with other pushes, because no node could be reached or the quota of proofs is used up. */
+  | {
+      readonly name: 'held'
+      readonly pause: SharedPause
+      readonly ms: number
+      readonly next: State
+    }
   /** Waits for the prover to be free and ready. */
   | { readonly name: 'proving' }
   /** Picks the next node, a pause, or the end. */
@@ -40,6 +53,7 @@ type State =
   | { readonly name: 'checking' }
   | { readonly name: 'done' }
 
+const QUEUED: State = { name: 'queued' }
 const CONNECTING: State = { name: 'connecting' }
 const RECONNECTING: State = { name: 'connecting', hasPaused: true }
 const DONE: State = { name: 'done' }
@@ -49,7 +63,8 @@ export class Push {
   readonly #peers: ServicePeers & Partial<ManagedServicePeers>
   readonly #settings: PushSettings
   readonly #options: PushOptions
-  readonly #draft: WakuMessage
+  readonly #stamper: Stamper
+  readonly #pending: PendingPush
   readonly #confirmation: Confirmation | undefined
   readonly #protocols: readonly string[]
   readonly #place = takePlace()
@@ -62,18 +77,12 @@ export class Push {
   readonly #log: AttemptLog
   /** Given back when the push ends, in case it has not used them. */
   readonly #turns: Turn[] = []
-  #state: State = { name: 'queued' }
+  /** Its waits for a turn. */
+  readonly #waits = new Set<Deadline>()
+  #state = QUEUED
   #network: NetworkConfig | undefined
   #mayAskSecond = true
   #pauses = 0
-  /** The message with its latest timestamp. */
-  #message: EncodedMessage | undefined
-  /** The message to send, which may still be getting a new timestamp or proof. */
-  #encoding: Promise<EncodedMessage> | undefined
-  /** How many attempts came before the latest timestamp. */
-  #stampedAfter = 0
-  #isRestamped = false
-  #isProofRenewed = false
 
   /** @throws {@link InvalidArgumentError} for an invalid signal or timeout */
   constructor(
@@ -87,25 +96,45 @@ export class Push {
     this.#peers = peers
     this.#settings = settings
     this.#options = options
-    this.#draft = draft
+    const { contentTopic, payload } = draft
+    const wake = (): unknown =>
+      this.#candidates.length > 1 && this.#waits.forEach((wait) => wait.abort(null))
+    this.#pending = { contentTopic, bytes: payload.length, needsProof: this.#needsProver, wake }
     this.#confirmation = confirmation
     this.#protocols = settings.protocols.map(({ protocol }) => protocol)
     this.#startedAtMs = settings.clock.now()
     this.#timeoutMs = timeoutMs ?? settings.timeoutMs
     const limit = { signal, timeoutMs: sender ? undefined : timeoutMs }
-    this.#deadline = Deadline.start('push', limit, this.#timeoutMs)
+    this.#deadline = Deadline.start('push', limit, this.#timeoutMs, peers.closing)
     this.#timeLeftMs = toTimeLeft(this.#deadline, settings.clock)
     this.#log = new AttemptLog(options, settings)
+    this.#stamper = new Stamper({
+      draft,
+      options,
+      settings,
+      pending: this.#pending,
+      deadline: this.#deadline,
+      log: this.#log
+    })
+  }
+
+  get #message(): EncodedMessage | undefined {
+    return this.#stamper.message
   }
 
   /** See {@link LightPushClient.push}. */
   async run(): Promise<PushResult> {
     const log = this.#log
     let error: unknown
-    this.#settings.queue.count(1)
+    const { queue } = this.#settings
+    queue.count(1)
+    if (this.#options.sender === undefined) {
+      queue.order.add(this.#pending) // A sender keeps its own order.
+    }
     try {
       await this.#deadline.run(async (deadline) => {
         await this.#walk(this.#state)
+        queue.settle(this.#pending)
         await Promise.all(log.running.values())
         if (this.#message !== undefined && toStatus(log.ended) !== 'failed') {
           await this.#confirmation?.run(this.#message, log.ended, deadline.signal)
@@ -125,7 +154,8 @@ export class Push {
       this.#addFailuresOf(reason)
     } finally {
       this.#release()
-      this.#settings.queue.count(-1)
+      queue.settle(this.#pending)
+      queue.count(-1)
     }
     return log.toResult(this.#message, this.#confirmation?.stored, error)
   }
@@ -147,10 +177,8 @@ export class Push {
     switch (state.name) {
       case 'queued':
         return this.#queue()
-      case 'redialing':
-        return this.#settings.queue
-          .pause(state.pauseMs, this.#place, this.#deadline.signal)
-          .then(() => RECONNECTING)
+      case 'held':
+        return state.pause.join(state.ms, this.#place, this.#deadline.signal).then(() => state.next)
       case 'connecting':
         return this.#connect(state.hasPaused)
       case 'proving':
@@ -194,8 +222,7 @@ export class Push {
     } else if (waitUntilMs !== undefined && this.#options.sender === undefined) {
       const pauseMs = Math.max(this.#settings.minBackoffMs, waitUntilMs - this.#settings.now())
       if (pauseMs < this.#timeLeftMs()) {
-        this.#release()
-        return { name: 'pausing', pauseMs, next: { name: 'queued' } }
+        return this.#waitForQuota(pauseMs)
       }
     }
     throw error
@@ -203,9 +230,10 @@ export class Push {
 
   async #queue(): Promise<State> {
     const { queue, maxBackoffMs } = this.#settings
-    await queue.enter(this.#deadline, this.#draft.payload.length)
-    const mustPause = queue.isPausedAt(this.#place) && this.#log.left > 1
-    return mustPause ? { name: 'redialing', pauseMs: maxBackoffMs } : CONNECTING
+    await queue.enter(queue.choosing, this.#pending, this.#deadline)
+    const pause = queue.redialing
+    const mustPause = pause.includes(this.#place) && this.#log.left > 1
+    return mustPause ? { name: 'held', pause, ms: maxBackoffMs, next: RECONNECTING } : CONNECTING
   }
 
   async #connect(hasPaused: boolean | undefined): Promise<State> {
@@ -232,11 +260,24 @@ export class Push {
   }
 
   async #waitForProver(): Promise<State> {
-    const { proof, sender = this.#settings } = this.#options
+    const { proof, sender } = this.#options
+    const { queue, proofs } = this.#settings
     this.#release()
-    await this.#settings.proofs.enter(this.#deadline)
-    await prepareProver(proof, this.#deadline.signal, sender.now())
+    await queue.enter(proofs, this.#pending, this.#deadline)
+    // The new quota belongs to the pushes that wait for it, even if it has just begun.
+    const { leftMs = Infinity } = proofs.quotaPauseOf(proof)
+    if (sender === undefined && leftMs < this.#timeLeftMs()) {
+      return this.#waitForQuota(leftMs)
+    }
+    await proofs.prepare(this.#deadline, proof, (sender ?? this.#settings).now)
     return { name: 'choosing' }
+  }
+
+  #waitForQuota(ms: number): State {
+    this.#release()
+    this.#reportPause(ms)
+    const pause = this.#settings.proofs.quotaPauseOf(this.#options.proof)
+    return { name: 'held', pause, ms, next: QUEUED }
   }
 
   #choose(hasPaused: boolean): State {
@@ -245,8 +286,8 @@ export class Push {
     if (candidates.length === 0 && this.#message === undefined) {
       throw new NoUsablePeerError([])
     }
-    const peer = log.next(candidates)
-    const tooOld = peer && !this.#mayRestamp && this.#message?.checkAge()
+    const peer = this.#keepBehind(log.next(candidates), candidates)
+    const tooOld = peer && !this.#stamper.mayRestamp && this.#message?.checkAge()
     this.#log.tooOld ??= tooOld || undefined
     if (peer === undefined || tooOld) {
       return DONE
@@ -260,12 +301,26 @@ export class Push {
       return DONE
     }
     if (mustPause) {
+      this.#settings.queue.order.moveTo(this.#pending, undefined)
       const next: State = attempts.some(isUnknown) ? { name: 'checking' } : RECONNECTING
       const isDown = next === RECONNECTING && this.#peers.isConnected === false
       return isDown ? this.#redial(pauseMs) : { name: 'pausing', pauseMs, next }
     }
     log.waiting.add(peer)
+    this.#settings.queue.order.moveTo(this.#pending, peer.peerId)
     return { name: 'waiting', peer, hasPaused }
+  }
+
+  /** Under a rate limit, prefers the node at which the first push of the topic waits. See {@link TopicOrder}. */
+  #keepBehind(
+    best: ServicePeer | undefined,
+    candidates: readonly ServicePeer[]
+  ): ServicePeer | undefined {
+    const { order, paceOf } = this.#settings.queue
+    const peerId = order.nodeAhead(this.#pending) ?? ''
+    const ahead = this.#log.next(candidates.filter((peer) => hasId(peer, peerId)))
+    const isLimited = [best, ahead].some((peer) => peer && paceOf(peer).isLimited)
+    return isLimited && ahead && this.#log.at(ahead).every(isRateLimited) ? ahead : best
   }
 
   /** Waits for a turn at a node. Returns undefined if another node may be the better choice now. */
@@ -279,10 +334,12 @@ export class Push {
       callers.push(this.#published)
     }
     const waiting = new Deadline(callers)
+    this.#waits.add(waiting)
     const ticket = {
       place: this.#place,
-      bytes: () => this.#draft.payload.length,
-      onRefusal: () => this.#candidates.length > 1 && waiting.abort(null)
+      bytes: () => this.#pending.bytes,
+      mayPass: () => this.#settings.queue.order.mayPass(this.#pending, pace),
+      onRefusal: this.#pending.wake
     }
     try {
       const turn = await pace.enter(ticket, waiting)
@@ -299,20 +356,19 @@ export class Push {
       }
       return undefined
     } finally {
+      this.#waits.delete(waiting)
       waiting.close()
     }
   }
 
   async #stamp(slot: Slot): Promise<State> {
     const current = this.#message
-    if (current === undefined || (current.checkAge() && this.#mayRestamp)) {
-      this.#isRestamped = current !== undefined
-      this.#encoding = this.#encode()
-    } else if (this.#log.outdated.size > 0 && !this.#isProofRenewed && !current.checkAge()) {
-      this.#isProofRenewed = true
-      this.#encoding = current.renewProof()
+    const proofMs = this.#settings.proofs.proofMsSince(this.#startedAtMs)
+    if (this.#needsProver && current === undefined && proofMs >= this.#timeLeftMs()) {
+      const message = 'the push has no time left for a proof'
+      throw Object.assign(new TimeoutError('push', this.#timeoutMs), { message })
     }
-    const message = (await this.#encoding) as EncodedMessage
+    const message = await this.#stamper.next(this.#network as NetworkConfig, slot.turn.pace)
     const tooOld = message.checkAge()
     if (tooOld !== undefined) {
       this.#log.tooOld ??= tooOld
@@ -328,44 +384,6 @@ export class Push {
     const others = Array.from({ length }, (): State => ({ name: 'choosing' }))
     await Promise.all([sending, ...others].map((state) => this.#walk(state)))
     return DONE
-  }
-
-  /** A message that no node has read may get a new timestamp. With a proof, that is done once. A sender does it by itself. */
-  get #mayRestamp(): boolean {
-    const { ended, running } = this.#log
-    const { sender, proof } = this.#options
-    return (
-      sender === undefined &&
-      !(proof && this.#isRestamped) &&
-      running.size === 0 &&
-      ended.every((attempt) => isRateLimited(attempt) || attempt.reason === 'not-sent') &&
-      ended.length > this.#stampedAfter
-    )
-  }
-
-  /** Gives the message a timestamp and a proof, and lets the next push go on. */
-  async #encode(): Promise<EncodedMessage> {
-    const deadline = this.#deadline
-    const network = this.#network as NetworkConfig
-    const encode = (): Promise<EncodedMessage> =>
-      encodeMessage(this.#draft, network, this.#options, this.#settings, deadline)
-    const { queue, proofs } = this.#settings
-    if (
-      this.#needsProver &&
-      this.#message === undefined &&
-      proofs.proofMsSince(this.#startedAtMs) >= this.#timeLeftMs()
-    ) {
-      const message = 'the push has no time left for a proof'
-      throw Object.assign(new TimeoutError('push', this.#timeoutMs), { message })
-    }
-    this.#stampedAfter = this.#log.ended.length
-    const message = await proofs.prove(deadline, this.#options.proof, encode)
-    deadline.throwIfAborted()
-    queue.leave(deadline)
-    this.#message = message
-    report(this.#options.onProgress, { type: 'light-push:prepared', detail: message.info })
-    report(this.#options.onProgress, toDeprecatedProgress(message.info))
-    return message
   }
 
   async #send(slot: Slot, message: EncodedMessage): Promise<State> {
@@ -421,13 +439,14 @@ export class Push {
     if (hasErrorCode(attempt.error, 'ERR_CLOSED')) {
       throw attempt.error
     }
-    const isFirstProof = message.hasProof && !this.#isProofRenewed
+    const isFirstProof = message.hasProof && !this.#stamper.isProofRenewed
     if (isFirstProof && isProofRefused(attempt) && !log.at(peer).some(isProofTaken)) {
       log.outdated.add(attempt)
     }
     if (attempt.status !== 'published') {
       return undefined
     }
+    this.#settings.queue.settle(this.#pending)
     this.#published.abort(null) // Without a reason, it would create a costly error.
     return true
   }
@@ -442,7 +461,7 @@ export class Push {
 
   #redial(pauseMs: number): State {
     this.#reportPause(pauseMs)
-    return { name: 'redialing', pauseMs }
+    return { name: 'held', pause: this.#settings.queue.redialing, ms: pauseMs, next: RECONNECTING }
   }
 
   #reportPause(pauseMs: number): void {
@@ -467,13 +486,13 @@ export class Push {
   #waitMs(peer: ServicePeer): number {
     const { queue, maxBackoffMs } = this.#settings
     const pace = queue.paceOf(peer)
-    return pace.letsPass(this.#draft.payload.length)
+    return queue.order.mayPass(this.#pending, pace)
       ? 0
       : Math.max(pace.retryAfterMs, Math.min(peer.retryAfterMs ?? 0, maxBackoffMs))
   }
 
   #release(): void {
-    this.#settings.queue.leave(this.#deadline)
+    this.#settings.queue.choosing.leave(this.#deadline)
     this.#settings.proofs.leave(this.#deadline)
     this.#log.waiting.clear()
     this.#turns.splice(0).forEach((turn) => turn.cancel())

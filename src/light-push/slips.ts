@@ -1,4 +1,6 @@
 import { warnOnce } from '../lib/input.ts'
+import { MAX_ARRIVAL_MS, toDate } from '../lib/time.ts'
+import type { WakuMessage } from '../message/message.ts'
 import { warnAboutTopic } from '../message/topics.ts'
 import type { OutgoingMessage } from './options.ts'
 
@@ -19,6 +21,15 @@ export function warnAboutMessage(message: OutgoingMessage, pubsubTopic: string |
   warnAboutTopic(pubsubTopic, 'pubsubTopic')
   if (!('messageHash' in message)) {
     warnAboutKeys(message, FIELDS, 'message.')
+  }
+}
+
+/** Such a message is published, so nothing else tells the app that it will not be in history. */
+export function warnAboutTimestamp({ timestamp, ephemeral }: WakuMessage, nowMs: number): void {
+  if (timestamp && !ephemeral && Math.abs(toDate(timestamp).getTime() - nowMs) > MAX_ARRIVAL_MS) {
+    warnOnce(
+      "message.timestamp is more than 20 s off this device's clock, so store nodes may drop the message; leave it out, and put your own time into the payload"
+    )
   }
 }
 

@@ -83,7 +83,10 @@ export function assertMessage(
 ): void {
   assertObject('message', message)
   if (!isBytes(message.payload)) {
-    throw new InvalidArgumentError('message.payload', 'must be a Uint8Array')
+    throw new InvalidArgumentError(
+      'message.payload',
+      'must be a Uint8Array; for text, use new TextEncoder().encode(text)'
+    )
   }
   assertText('message.contentTopic', message.contentTopic)
   if (!message.contentTopic.isWellFormed()) {

@@ -1,6 +1,6 @@
 import { hasErrorCode, isWakuLightError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
-import { MAX_AGE_MS } from '../light-push/prepare.ts'
+import { MAX_AGE_MS } from '../lib/time.ts'
 import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
 import type { PushResult } from '../light-push/result.ts'
 import { isRejected } from './push-entry.ts'

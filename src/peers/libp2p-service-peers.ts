@@ -44,6 +44,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
   readonly #discovery: Discovery | undefined
   readonly #connector: Connector
   readonly #closing = new Deadline()
+  readonly closing = this.#closing.signal
 
   constructor(libp2p: DialingLibp2p, settings: PeerSettings, others?: OtherTransports) {
     const { network } = settings

@@ -1,9 +1,10 @@
-import { hasErrorCode, LimitExceededError } from '../errors.ts'
+import { hasErrorCode, LimitExceededError, type RemoteStatusError } from '../errors.ts'
 import { monotonicNow, toMonotonic } from '../lib/clock.ts'
 import { type Caller, Deadline, delay } from '../lib/deadline.ts'
 import { isRateLimit } from '../lib/verdict.ts'
 import { LARGE_BYTES } from './link.ts'
 import { type Clock, RateLimit } from './rate-limit.ts'
+import { SizeLimit } from './size-limit.ts'
 
 /** Requests at a time until the node has shown that it takes more. All of them may be refused. */
 const FIRST_WINDOW = 16
@@ -21,9 +22,6 @@ const BACKGROUND_PLACES = 256
 /** A success renews the deadlines of the requests behind it at most this often, in milliseconds. */
 const RENEW_MS = 500
 
-/** From this size on, a request may have been refused for its bytes. Requests of less than half its size then go on. */
-const MIN_REFUSED_BYTES = 1_024
-
 /** What a request asks of a {@link Pace}. */
 export interface Ticket {
   /** From {@link takePlace}. A retry that keeps its place goes before later requests. @default a new one */
@@ -34,6 +32,8 @@ export interface Ticket {
   readonly isBackground?: boolean | undefined
   /** The shortest time between requests once the node has refused one, in milliseconds. */
   readonly gapMs?: number | undefined
+  /** Tells whether the request may go on while the node refuses others. @default if those are much larger */
+  readonly mayPass?: (() => boolean) | undefined
   /** Called if the node refuses another request while this one waits. */
   readonly onRefusal?: (() => void) | undefined
 }
@@ -78,6 +78,7 @@ export function takePlace(): number {
 export class Pace {
   /** What the link has carried when it last held a request up, or more recently, in bytes per millisecond. */
   bytesPerMs = Infinity
+  readonly sizeLimit: SizeLimit
   readonly #maxRunning: number
   readonly #maxWaiting: number
   readonly #limit: RateLimit
@@ -88,8 +89,6 @@ export class Pace {
   #runningBytes = 0
   #carriedBytes = 0
   #bestBytesPerMs = FIRST_BYTES_PER_MS
-  /** The smallest request that the node has refused since it began to, or 0 if that says nothing. */
-  #refusedBytes = 0
   /** The last useful work of the requests that have ended. */
   #workedAtMs = -Infinity
   #renewedAtMs = -Infinity
@@ -97,7 +96,9 @@ export class Pace {
   constructor(maxRunning: number, maxWaiting: number, clock?: Partial<Clock>) {
     this.#maxRunning = maxRunning
     this.#maxWaiting = maxWaiting
-    this.#limit = new RateLimit({ now: toMonotonic(clock?.now), sleep: clock?.sleep ?? delay })
+    const now = toMonotonic(clock?.now)
+    this.#limit = new RateLimit({ now, sleep: clock?.sleep ?? delay })
+    this.sizeLimit = new SizeLimit(now)
   }
 
   /** Requests that have their turn. */
@@ -123,11 +124,6 @@ export class Pace {
   /** True if the node has refused requests lately. */
   get isLimited(): boolean {
     return this.#limit.isActive
-  }
-
-  /** True if the node has only refused much larger requests, so that one of this size need not wait. */
-  letsPass(bytes: number): boolean {
-    return 2 * bytes < this.#refusedBytes
   }
 
   #movedAtMs(cutoffMs: number): number {
@@ -160,14 +156,14 @@ export class Pace {
     const turn = Promise.withResolvers<Turn>()
     Object.assign(request, { deadline, turn })
     queue.splice(queue.findLastIndex((other) => other.place <= place) + 1, 0, request)
-    this.#admit()
+    this.admit()
     try {
       return await deadline.run(() => turn.promise)
     } catch (error) {
       const index = queue.indexOf(request)
       if (index >= 0) {
         queue.splice(index, 1)
-        this.#admit()
+        this.admit()
       }
       turn.promise.then(
         (started) => started.cancel(), // It was started and aborted at the same time.
@@ -189,7 +185,7 @@ export class Pace {
     for (const { turn } of this.#queue.splice(0)) {
       turn?.reject(error)
     }
-    this.#admit()
+    this.admit()
   }
 
   /**
@@ -199,8 +195,12 @@ export class Pace {
    */
   report(error?: unknown, bytes?: number): void {
     if (isRateLimit(error)) {
-      if (bytes !== undefined && (!this.#limit.isPausing || bytes < this.#refusedBytes)) {
-        this.#refusedBytes = bytes < MIN_REFUSED_BYTES ? 0 : bytes
+      if (bytes !== undefined) {
+        this.sizeLimit.refuse(
+          bytes,
+          (error as RemoteStatusError).statusDesc,
+          !this.#limit.isPausing
+        )
       }
       this.#limit.refuse()
       this.#window = FIRST_WINDOW
@@ -208,15 +208,16 @@ export class Pace {
         onRefusal?.()
       }
     } else if (error === undefined || hasErrorCode(error, 'ERR_REMOTE_STATUS')) {
-      if (!this.letsPass(bytes ?? 0)) {
+      if (!this.sizeLimit.letsPass(bytes ?? 0)) {
         this.#limit.accept(this.running === 0)
       }
-      this.#refusedBytes = this.#limit.isPausing ? this.#refusedBytes : 0
+      this.sizeLimit.accept(bytes ?? 0, !this.#limit.isPausing)
     }
-    this.#admit()
+    this.admit()
   }
 
-  #admit(): void {
+  /** Starts the requests that may start. Call it when the answer of a {@link Ticket.mayPass} may have changed. */
+  admit(): void {
     const queue = this.#queue
     while (queue.length > 0) {
       const isPaused = this.#limit.waitMs > 0
@@ -224,7 +225,7 @@ export class Pace {
       const next = queue[index]
       if (next === undefined || !this.#hasRoom(next)) {
         if (isPaused) {
-          this.#limit.callWhenDue(() => this.#admit())
+          this.#limit.callWhenDue(() => this.admit())
         }
         return
       }
@@ -234,8 +235,12 @@ export class Pace {
     this.#limit.cancelCall()
   }
 
-  #passes({ isDirect, bytes }: Request): boolean {
-    return isDirect === true || (this.#refusedBytes > 0 && this.letsPass(bytes?.() ?? 0))
+  #passes({ isDirect, bytes, mayPass }: Request): boolean {
+    const { sizeLimit } = this
+    return (
+      isDirect === true ||
+      (sizeLimit.letsPass(0) && (mayPass?.() ?? sizeLimit.letsPass(bytes?.() ?? 0)))
+    )
   }
 
   #hasRoom({ isDirect, bytes }: Request): boolean {
@@ -284,7 +289,7 @@ export class Pace {
         if (this.#running.delete(turn)) {
           this.#keepWork(request.deadline)
           this.#runningBytes -= bytes
-          this.#admit()
+          this.admit()
         }
       }
     }

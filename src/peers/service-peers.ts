@@ -72,6 +72,8 @@ export interface PeerResponse {
 export interface ServicePeers extends DeprecatedServicePeers {
   /** Largest encoded message that the network relays, in bytes. Undefined: 149 KiB. */
   readonly maxMessageBytes?: number | undefined
+  /** Aborted with a {@link ClosedError} by `close()`, for calls that wait for something other than a node. @internal */
+  readonly closing?: AbortSignal | undefined
   /**
    * Returns the network in use. If it was not configured, the first node that answers decides. Waits until a node is known.
    *

@@ -1,4 +1,4 @@
-// Hides the errors that specs deliberately throw in listeners from the console, and the warning about their small timestamps.
+// Hides the errors that specs deliberately throw in listeners from the console, and the warnings about their small or old timestamps.
 const { error: print, warn } = console
 
 console.error = (...values: readonly unknown[]): void => {
@@ -9,7 +9,10 @@ console.error = (...values: readonly unknown[]): void => {
 
 console.warn = (...values: readonly unknown[]): void => {
   const [text] = values
-  if (typeof text !== 'string' || !text.includes('seconds, but a bigint counts nanoseconds')) {
+  if (
+    typeof text !== 'string' ||
+    !/seconds, but a bigint counts|timestamp is more than 20 s off/.test(text)
+  ) {
     warn(...values)
   }
 }

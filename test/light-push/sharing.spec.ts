@@ -77,6 +77,15 @@ describe('pushes that share a node', () => {
     await Promise.all(large)
   })
 
+  it('let a small one pass a large one that is refused after small ones were taken', async () => {
+    const client = new LightPushClient(setUp().peers)
+    await client.push(message(10))
+    const large = client.push(message(100_000))
+    await clock.sleep(100)
+    expect(await client.push(message(10), { timeoutMs: 200 })).to.include({ status: 'published' })
+    await large
+  })
+
   it("do not wait for another client's prover", async () => {
     const { peers } = setUp()
     const prepare = () => clock.sleep(45_000).then(() => undefined)

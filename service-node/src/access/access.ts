@@ -172,18 +172,21 @@ export class Access {
           return refund
         }
       }
-      throw this.refuse('budget', { client: network, isEphemeral })
+      // Clients know these texts. They let a small message pass a refused one only if its size was the reason.
+      const isBySize = budgets.some((budget) => budget.hasMessagesLeft(network))
+      const limit = isBySize ? 'too many bytes' : 'too many messages'
+      throw this.refuse('budget', { client: network, isEphemeral }, limit)
     }
   }
 
-  /** Counts a refusal, and returns it. `details` are for the log. */
-  refuse(reason: RefusalReason, details: object = {}): Refusal {
+  /** Counts a refusal, and returns it. `details` are for the log, and `limit` is for the client. */
+  refuse(reason: RefusalReason, details: object = {}, limit?: string): Refusal {
     const warning = WARNINGS[reason]
     if (warning !== undefined) {
       this.#init.options.logger.warn(details, warning)
     }
     this.#init.onRefused(reason)
-    return new Refusal(reason)
+    return new Refusal(reason, limit)
   }
 
   prune(): void {

@@ -74,6 +74,13 @@ export class Budgets {
     return () => reduce(usage, messages, bytes)
   }
 
+  /** True if the budget has room for another message, provided that it is small enough. */
+  hasMessagesLeft(network: string): boolean {
+    const refund = this.spend(network, 0)
+    refund?.()
+    return refund !== undefined
+  }
+
   /** Forgets budgets that are whole again. */
   prune(): void {
     for (const table of [this.#own, this.#shared] as Map<unknown, Usage>[]) {

@@ -19,9 +19,9 @@ export class Refusal extends Error {
   readonly reason: RefusalReason
   readonly statusCode: 403 | 429 | 503
 
-  constructor(reason: RefusalReason) {
+  constructor(reason: RefusalReason, detail?: string) {
     const [statusCode, message] = REFUSALS[reason]
-    super(message)
+    super(detail === undefined ? message : `${message} (${detail})`)
     this.reason = reason
     this.statusCode = statusCode
   }
