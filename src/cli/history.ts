@@ -38,7 +38,11 @@ export async function history(context: Context): Promise<number> {
     const pubsubTopics = new Set(
       contentTopics.map((topic) => findPubsubTopic(target, network, topic))
     )
-    const criteria = { contentTopics, pubsubTopic: chosenPubsubTopic(target, network), ...range }
+    const criteria = {
+      contentTopics: contentTopics.length > 0 ? contentTopics : undefined,
+      pubsubTopic: chosenPubsubTopic(target, network),
+      ...range
+    }
     const isMerging = target.addresses.length > 1 && node.servicePeers.candidates().length > 1
     const reader = new Reader(context, new StoreClient(node), isMerging)
     terminal.showProgress(() => reader.progress)

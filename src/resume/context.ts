@@ -1,6 +1,6 @@
 import type { ChannelArchive } from '../archive/channel-archive.ts'
 import { spanRanges } from '../lib/ranges.ts'
-import type { StoreCriteria } from '../store/criteria.ts'
+import { ALL_TOPICS, type StoreCriteria } from '../store/criteria.ts'
 import type { WalkOptions } from '../store/options.ts'
 import { ClockSkew } from './clock-skew.ts'
 import { NetworkTime } from './network-time.ts'
@@ -61,8 +61,9 @@ export function toBackground(context: StoreContext): StoreContext {
 /** The query that covers all parts. They have the same pubsub topic. */
 export function toQuery({ settings }: Context, parts: readonly Part[]): StoreCriteria {
   const { from, to } = spanRanges(parts)
+  const topics = parts.flatMap(({ scope }) => scope.contentTopics)
   return {
-    contentTopics: settings.privacy ? [] : parts.flatMap(({ scope }) => scope.contentTopics),
+    contentTopics: settings.privacy || topics.length === 0 ? ALL_TOPICS : topics,
     pubsubTopic: parts[0]?.scope.pubsubTopic,
     timeStart: from > 0n ? from : undefined,
     timeEnd: to < NO_END ? to : undefined

@@ -9,6 +9,7 @@ import { unwrap } from '../lib/input.ts'
 import { type TimeInput, toNanoseconds } from '../lib/time.ts'
 import { MESSAGE_HASH_BYTES } from '../message/message.ts'
 import type { SortKey } from '../message/order.ts'
+import { isPosition } from './position.ts'
 
 const VERSION = 1
 
@@ -62,9 +63,17 @@ export function toPlace(target: PageTarget, side: number, parameter: string): Pl
     if (toAnchor(place) === anchor) {
       return place
     }
+    if (isPosition(anchor)) {
+      const problem =
+        'is a position, which only query and queryPages take; pass an anchor such as page.older'
+      throw new InvalidArgumentError(parameter, problem)
+    }
   } else if (isBytes(target?.messageHash) && target.messageHash.length === MESSAGE_HASH_BYTES) {
     const { timestamp = 0n, messageHash } = target
     return placeAt({ timestamp: toNanoseconds(timestamp, parameter), messageHash }, side)
   }
-  throw new InvalidArgumentError(parameter, 'is not a valid anchor, Date or message')
+  throw new InvalidArgumentError(
+    parameter,
+    'is not a valid anchor, Date or message; pass page.older or page.newer, or new Date(time)'
+  )
 }

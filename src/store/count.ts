@@ -12,21 +12,37 @@ export async function countMatches(
   limit: number,
   mayRepeat = true
 ): Promise<number> {
-  // Reference nodes include the end of a time range, and a hash does not show its time. Ask which messages lie exactly there.
+  const { timeEnd } = criteria
+  const counted = new Set<string>()
   const atEnd = new Set<string>()
   let count = 0
-  try {
-    if (criteria.timeEnd !== undefined) {
-      for await (const { messageHash } of list({ ...criteria, timeStart: criteria.timeEnd })) {
-        atEnd.add(toHex(messageHash))
-      }
+  // Reference nodes include the end of a time range, and a hash does not show its time. So ask which messages lie exactly there. That
+  // comes last, because one may arrive during the count.
+  const subtractEnd = async (): Promise<number> => {
+    for await (const { messageHash } of counted.size > 0
+      ? list({ ...criteria, timeStart: timeEnd })
+      : []) {
+      const key = toHex(messageHash)
+      atEnd.add(key)
+      count -= Number(counted.delete(key))
     }
+    counted.clear()
+    return count
+  }
+  try {
     for await (const { messageHash } of list(criteria)) {
-      if (!atEnd.has(toHex(messageHash)) && ++count === limit) {
+      if (timeEnd !== undefined) {
+        const key = toHex(messageHash)
+        if (atEnd.has(key)) {
+          continue
+        }
+        counted.add(key)
+      }
+      if (++count === limit && (await subtractEnd()) === limit) {
         break
       }
     }
-    return count
+    return await subtractEnd()
   } catch (error) {
     if (mayRepeat && count + atEnd.size > 0 && hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) {
       return await countMatches(list, criteria, limit, false)

@@ -1,7 +1,7 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { InvalidArgumentError } from '../errors.ts'
 import { encodeText, toHex } from '../lib/bytes.ts'
-import { assertKnownKeys, assertObject, assertText } from '../lib/checks.ts'
+import { assertText } from '../lib/checks.ts'
 import { type TimeInput, toNanoseconds } from '../lib/time.ts'
 import { type NetworkConfig, toContentTopics, toPubsubTopic } from '../message/topics.ts'
 
@@ -10,7 +10,7 @@ const MAX_CONTENT_TOPICS = 10
 
 /** Which messages to read. Without any criteria, nodes send their whole archive. */
 export interface StoreCriteria {
-  /** Messages with one of these topics. There is no limit to their number. */
+  /** Messages with one of these topics. There is no limit to their number. An empty list matches all topics, and prints a warning. */
   readonly contentTopics?: readonly string[] | undefined
   /** @default derived from each content topic */
   readonly pubsubTopic?: string | undefined
@@ -19,6 +19,9 @@ export interface StoreCriteria {
   /** The end of the time range, exclusive. */
   readonly timeEnd?: TimeInput | undefined
 }
+
+/** The empty list of topics, where the library itself asks for all of them. Any other empty list gets a warning. */
+export const ALL_TOPICS: readonly string[] = []
 
 /** Validated criteria: unique sorted content topics, times in nanoseconds. */
 export interface Criteria {
@@ -45,44 +48,11 @@ export interface SubQuery {
   readonly contentTopics: readonly string[]
 }
 
-/** Our names for those of `@waku/sdk` and of logos-delivery's REST API. */
-const OUR_NAMES: Readonly<Record<string, string>> = {
-  0: '{ contentTopics }',
-  contentTopic: 'contentTopics',
-  startTime: 'timeStart',
-  endTime: 'timeEnd',
-  paginationLimit: 'the option pageLimit',
-  pageSize: 'the option pageLimit',
-  paginationForward: 'the option direction',
-  ascending: 'the option direction',
-  paginationCursor: 'the option position',
-  cursor: 'the option position'
-}
-
-/** @throws {@link InvalidArgumentError} for an unknown key, with our name for it if there is one */
-export function assertStoreKeys(values: object, known: readonly string[], prefix = ''): void {
-  const foreign = Object.keys(OUR_NAMES).find((key) => Object.hasOwn(values, key))
-  if (foreign !== undefined) {
-    throw new InvalidArgumentError(
-      prefix + foreign,
-      `is not a known option; use ${OUR_NAMES[foreign]}`
-    )
-  }
-  assertKnownKeys(values, known, prefix)
-}
-
 /**
- * Validates criteria.
+ * Validates the values of criteria.
  *
  * @throws {@link InvalidArgumentError} naming the invalid field
  */
-export function toCriteria(input: StoreCriteria): Criteria {
-  assertObject('criteria', input)
-  assertStoreKeys(input, ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd'], 'criteria.')
-  return normalizeCriteria(input)
-}
-
-/** Like {@link toCriteria}, for an object whose keys are known to be right. */
 export function normalizeCriteria(input: StoreCriteria): Criteria {
   const { contentTopics = [], pubsubTopic, timeStart, timeEnd } = input
   // Sorted, so that the same topics are always split into the same requests. Cursors are valid for the same request
@@ -96,7 +66,12 @@ export function normalizeCriteria(input: StoreCriteria): Criteria {
   if (start !== undefined && end !== undefined && end < start) {
     throw new InvalidArgumentError('criteria.timeEnd', 'must not be before timeStart')
   }
-  return { contentTopics: topics, pubsubTopic, timeStart: start, timeEnd: end }
+  return {
+    contentTopics: topics.length > 0 ? topics : ALL_TOPICS,
+    pubsubTopic,
+    timeStart: start,
+    timeEnd: end
+  }
 }
 
 /**

@@ -1,7 +1,7 @@
 import { hasErrorCode } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
 import { toHex } from '../lib/bytes.ts'
-import { delay } from '../lib/deadline.ts'
+import { delay, withSignals } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import { causeOf, judge } from '../lib/verdict.ts'
@@ -34,6 +34,8 @@ export interface FollowInit {
   readonly maxBackoffMs: number
   readonly now: () => number
   readonly signal?: AbortSignal
+  /** See {@link ServicePeers.closing}. */
+  readonly closing: AbortSignal | undefined
   readonly onProgress?: (event: FollowProgress) => void
 }
 
@@ -82,7 +84,10 @@ export async function* follow(init: FollowInit): AsyncGenerator<StoredMessage> {
       const detail = { error: error as Error, retryInMs: pauseMs }
       report(init.onProgress, { type: 'store:follow-failed', detail })
     }
-    await delay(pauseMs, init.signal)
+    // After `close()`, the next query throws.
+    await withSignals([init.signal, init.closing], (signal) => delay(pauseMs, signal)).catch(() =>
+      init.signal?.throwIfAborted()
+    )
     if (position === undefined) {
       timeStart = window.advance()
     }

@@ -52,7 +52,7 @@ export interface HistoryPageInit extends Pick<PageOptions, 'before' | 'after' | 
 export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPage> {
   const { criteria, size } = init
   const [name, other] = (['before', 'after', 'around'] as const).filter(
-    (key) => init[key] !== undefined
+    (key) => init[key] !== undefined && init[key] !== null
   )
   if (other) {
     throw new InvalidArgumentError(other, `cannot be combined with ${name}`)

@@ -1,5 +1,7 @@
 import { isSame } from '../lib/bytes.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { compareMessages } from '../message/order.ts'
+import type { StoreProtocol } from './protocol-version.ts'
 
 /** Sorted messages that arrive page by page. */
 export class MessageQueue {
@@ -62,4 +64,21 @@ export function* mergeQueues(
     }
     yield { message, holders }
   }
+}
+
+/** Takes up to a page of messages from several queues, in the order of a version. */
+export function takeMerged(
+  queues: readonly MessageQueue[],
+  version: StoreProtocol,
+  { forward, pageLimit }: { readonly forward: boolean; readonly pageLimit: number }
+): StoredMessage[] {
+  const compare = (a: StoredMessage, b: StoredMessage): number =>
+    compareMessages(version.sortKey(a), version.sortKey(b)) * (forward ? 1 : -1)
+  const messages: StoredMessage[] = []
+  for (const { message } of mergeQueues(queues, compare)) {
+    if (messages.push(message) === pageLimit) {
+      break
+    }
+  }
+  return messages
 }

@@ -32,8 +32,8 @@ export interface WalkOptions extends StoreCallOptions {
    * @default 100
    */
   readonly pageLimit?: number | undefined
-  /** Continue from here: a {@link MessagePage.position} of the same criteria and direction. */
-  readonly position?: string | undefined
+  /** Continue from here: a {@link MessagePage.position} of the same criteria and direction. `null` counts as not given. */
+  readonly position?: string | null | undefined
   /** Peer id of the only node to ask. @default the best node, and others if it fails */
   readonly peerId?: string | undefined
   /** {@link readAhead}, {@link parallel} or {@link sources}. @default page by page */
@@ -51,21 +51,25 @@ export interface PagesOptions<Page extends MessagePage = MessagePage> extends Wa
 /** Options of {@link StoreClient.last}. */
 export type LastOptions = Omit<WalkOptions, 'direction' | 'position'>
 
-/** Options of {@link StoreClient.page}. Give at most one of `before`, `after` and `around`; without them, the page is the newest. */
+/** Options of {@link StoreClient.page}. Give at most one of `before`, `after` and `around`; without them, the page is the newest. `null` counts as not given. */
 export interface PageOptions
   extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId' | 'strategy'> {
+  /** Time limit of the whole call, in milliseconds. @default 30000 without progress */
+  readonly timeoutMs?: number | undefined
   /** The number of messages, 1 to 1000. @default 20 */
   readonly size?: number | undefined
   /** The page ends before this anchor, time or message. */
-  readonly before?: PageTarget | undefined
+  readonly before?: PageTarget | null | undefined
   /** The page starts after this anchor or message, or at this time. */
-  readonly after?: PageTarget | undefined
+  readonly after?: PageTarget | null | undefined
   /** Half of the page lies before this anchor, time or message. If history ends on one side, the other side fills the page. */
-  readonly around?: PageTarget | undefined
+  readonly around?: PageTarget | null | undefined
 }
 
 /** Options of {@link StoreClient.count}. */
 export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId'> {
+  /** Time limit of the whole call, in milliseconds. @default 30000 without progress */
+  readonly timeoutMs?: number | undefined
   /** Stop counting here. Each 100 messages take a request. @default Infinity */
   readonly limit?: number | undefined
 }

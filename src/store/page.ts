@@ -40,7 +40,7 @@ export interface MessagePage {
    * @internal
    */
   readonly isUnverifiable?: true
-  /** The node that sent the page. */
+  /** The node that sent the page, or one of them if its shards are read at several. */
   readonly peerId: string
   /** The protocol id that was used. */
   readonly protocol: string

@@ -196,13 +196,17 @@ export function decodePosition(token: string, digest: string): WalkPosition {
   if (position === undefined) {
     throw new InvalidArgumentError(
       'position',
-      'is not a valid position: pass all of page.position, or undefined to start'
+      'is not a valid position: pass all of page.position, or undefined to start. An anchor goes to store.page, as before or after'
     )
   }
   if (position.digest !== digest) {
     throw new InvalidArgumentError('position', 'belongs to other criteria or another direction')
   }
   return position
+}
+
+export function isPosition(text: string): boolean {
+  return parseToken(text) !== undefined
 }
 
 function parseToken(token: string): WalkPosition | undefined {

@@ -1,9 +1,10 @@
 import { rawPipe } from 'it-pipe'
 import type { NetworkConfig } from '../message/topics.ts'
-import type { SubQuery } from './criteria.ts'
+import { isLongRange, type SubQuery } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { type RequestPosition, toLastDelivered } from './position.ts'
 import type { PageQuery } from './protocol-version.ts'
+import { endWithRange } from './range-end.ts'
 import type { FetchedPage, StoreSession } from './session.ts'
 import type { WalkInit } from './strategy.ts'
 import { type Delivered, type VerifiedPage, verifyPages } from './verification.ts'
@@ -39,6 +40,8 @@ export async function* readRequest(
     const mayGrow = (): boolean => last?.time !== bound || pageCount >= pagesBeforeGrowth
     const pages = rawPipe(
       () => session.pages(query, limit, mayGrow),
+      (fetched: AsyncIterable<FetchedPage>) =>
+        !query.includeData && isLongRange(query) ? endWithRange(fetched, session, query) : fetched,
       (fetched: AsyncIterable<FetchedPage>) =>
         verifyPages(fetched, session, { ...walk.criteria, query, network }, known)
     ) as AsyncGenerator<VerifiedPage>

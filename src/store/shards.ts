@@ -1,4 +1,5 @@
 import { UnsupportedError } from '../errors.ts'
+import { warnOnce } from '../lib/input.ts'
 import { formatPubsubTopic, type NetworkConfig, parsePubsubTopic } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
 import { type Criteria, type SubQuery, toSubQueries } from './criteria.ts'
@@ -56,13 +57,43 @@ export function isUnservedError({ message }: Error): boolean {
   return message.startsWith(UNSERVED)
 }
 
-/** Splits criteria into one for each shard, so that each can go to a node that serves it. */
+/** Splits criteria into one for each shard, so that each can go to a node that serves it. Criteria without topics match every shard. */
 export function splitByShard(criteria: Criteria, network: NetworkConfig): Criteria[] {
+  if (!hasTopics(criteria)) {
+    const pubsubTopics =
+      'shards' in network
+        ? network.shards.map((shard) => formatPubsubTopic({ ...network, shard }))
+        : network.pubsubTopics
+    return pubsubTopics.map((pubsubTopic) => ({ ...criteria, pubsubTopic }))
+  }
   const shards = Map.groupBy(toSubQueries(criteria, network), ({ pubsubTopic }) => pubsubTopic)
-  return Array.from(shards.values(), (parts) => ({
+  return Array.from(shards, ([pubsubTopic, parts]) => ({
     ...criteria,
+    pubsubTopic,
     contentTopics: parts.flatMap(({ contentTopics }) => contentTopics)
   }))
+}
+
+export function hasTopics({ contentTopics, pubsubTopic }: Criteria): boolean {
+  return contentTopics.length > 0 || pubsubTopic !== undefined
+}
+
+/** Returns the shards that none of these nodes may serve. */
+export function findUnserved(
+  peers: readonly ServicePeer[],
+  shards: readonly SubQuery[],
+  network: NetworkConfig
+): SubQuery[] {
+  return shards.filter(
+    ({ pubsubTopic }) => !peers.some((peer) => servesTopic(peer, pubsubTopic, network))
+  )
+}
+
+/** A page says that it is unverifiable, but `query` and `last` have no other way to say that a topic is missing. */
+export function warnAboutUnserved({ pubsubTopic }: SubQuery): void {
+  warnOnce(
+    `history may lack some topics, because no node says that it serves ${pubsubTopic}; add a node that does, or correct the option network`
+  )
 }
 
 /** True if a node has a message of any time on these topics. Some nodes serve more than they state. */

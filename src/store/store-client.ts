@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../errors.ts'
-import { assertInteger, assertKnownKeys, assertMethod, isBytes } from '../lib/checks.ts'
+import { assertInteger, assertKnownKeys, assertNode, isBytes } from '../lib/checks.ts'
 import { assertTimeoutMs, type Deadline, withDeadline } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import { causeOf } from '../lib/verdict.ts'
@@ -16,13 +16,7 @@ import {
   toWalkInit
 } from './calls.ts'
 import { countMatches } from './count.ts'
-import {
-  assertStoreKeys,
-  type Criteria,
-  digestCriteria,
-  type StoreCriteria,
-  toCriteria
-} from './criteria.ts'
+import { type Criteria, digestCriteria, type StoreCriteria } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
@@ -43,6 +37,7 @@ import {
 import type { MessagePage } from './page.ts'
 import { decodePosition, encodePosition } from './position.ts'
 import { splitByShard } from './shards.ts'
+import { checkCall } from './slips.ts'
 import { walk } from './walk.ts'
 
 /** Largest page that may be requested. */
@@ -80,7 +75,7 @@ export class StoreClient {
       throw new InvalidArgumentError('protocols', 'must not be empty')
     }
     assertTimeoutMs(requestTimeoutMs === undefined ? 1 : requestTimeoutMs, 'requestTimeoutMs')
-    assertMethod('components.servicePeers', components?.servicePeers, 'request', components)
+    assertNode(components)
     this.#context = {
       ...createContext(upgradePeers(components.servicePeers), platform),
       protocols: [...protocols],
@@ -99,7 +94,7 @@ export class StoreClient {
    *
    * @throws {@link InvalidArgumentError} before any request, also for a damaged anchor
    * @throws {@link NoUsablePeerError} if no node answers, or the node's own error if there is only one
-   * @throws the signal's own reason
+   * @throws {@link TimeoutError}, or the signal's own reason
    *
    * @example
    * ```ts
@@ -109,22 +104,32 @@ export class StoreClient {
    */
   async page(criteria: StoreCriteria, options: PageOptions = {}): Promise<HistoryPage> {
     const { size = STORE_DEFAULTS.size, before, after, around, ...others } = options
-    assertKnownKeys(others, [...CALL_OPTIONS, 'strategy'])
+    const checked = checkCall(criteria, others, [
+      'size',
+      'before',
+      'after',
+      'around',
+      'strategy',
+      ...CALL_OPTIONS
+    ])
     assertInteger('size', size, 1, MAX_PAGE_LIMIT)
-    return await readHistoryPage({
-      size,
-      before,
-      after,
-      around,
-      criteria: toCriteria(criteria),
-      protocols: this.#context.protocols,
-      walk: (range, forward, pageLimit) =>
-        this.queryPages(range, {
-          ...others,
-          direction: forward ? 'forward' : 'backward',
-          pageLimit: Math.min(pageLimit, MAX_PAGE_LIMIT)
-        })
-    }).catch(throwCause)
+    const { protocols } = this.#context
+    return await withinTimeout(others, (limited) =>
+      readHistoryPage({
+        size,
+        before,
+        after,
+        around,
+        protocols,
+        criteria: checked,
+        walk: (range, forward, pageLimit) =>
+          this.queryPages(range, {
+            ...limited,
+            direction: forward ? 'forward' : 'backward',
+            pageLimit: Math.min(pageLimit, MAX_PAGE_LIMIT)
+          })
+      })
+    ).catch(throwCause)
   }
 
   /**
@@ -136,10 +141,13 @@ export class StoreClient {
    */
   async count(criteria: StoreCriteria, options: CountOptions = {}): Promise<number> {
     const { limit = Infinity, ...others } = options
-    assertKnownKeys(others, CALL_OPTIONS)
+    const checked = checkCall(criteria, others, ['limit', ...CALL_OPTIONS])
     assertInteger('limit', limit === Infinity ? 1 : limit, 1)
+    return await withinTimeout(others, (limited) => this.#count(checked, limit, limited))
+  }
+
+  async #count(checked: Criteria, limit: number, others: WalkOptions): Promise<number> {
     const list: StoreClient['queryHashes'] = (range) => this.queryHashes(range, others)
-    const checked = toCriteria(criteria)
     const split = async ({ signal }: Deadline): Promise<Criteria[]> =>
       splitByShard(checked, await this.#context.servicePeers.network(signal))
     const parts =
@@ -246,7 +254,7 @@ export class StoreClient {
     options: LastOptions = {}
   ): Promise<StoredMessage[]> {
     assertInteger('count', count, 1)
-    assertStoreKeys(upgradeWalker(options), [...CALL_OPTIONS, 'pageLimit', 'strategy'])
+    checkCall(criteria, upgradeWalker(options), [...CALL_OPTIONS, 'pageLimit', 'strategy'])
     const pageLimit = options.pageLimit ?? Math.min(count, STORE_DEFAULTS.pageLimit)
     const messages: StoredMessage[] = []
     for await (const message of this.query(criteria, {
@@ -274,7 +282,7 @@ export class StoreClient {
     criteria: Omit<StoreCriteria, 'timeEnd'>,
     options: FollowOptions = {}
   ): AsyncGenerator<StoredMessage> {
-    assertStoreKeys(upgradeWalker(options), [
+    const checked = checkCall(criteria, upgradeWalker(options), [
       ...CALL_OPTIONS,
       ...['pageLimit', 'strategy', 'intervalMs', 'overlapMs']
     ])
@@ -289,7 +297,7 @@ export class StoreClient {
       throw new InvalidArgumentError('overlapMs', 'must be finite')
     }
     const { now } = this.#context
-    const { timeStart = fromMilliseconds(now()), timeEnd, ...topics } = toCriteria(criteria)
+    const { timeStart = fromMilliseconds(now()), timeEnd, ...topics } = checked
     if (timeEnd !== undefined) {
       throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow()')
     }
@@ -306,7 +314,8 @@ export class StoreClient {
       intervalMs,
       overlapMs,
       maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs),
-      now
+      now,
+      closing: this.#context.servicePeers.closing
     })
   }
 
@@ -316,8 +325,7 @@ export class StoreClient {
     includeData: boolean,
     context = this.#context
   ): AsyncGenerator<MessagePage> {
-    const checked = toCriteria(criteria)
-    assertStoreKeys(options, [
+    const checked = checkCall(criteria, options, [
       ...CALL_OPTIONS,
       ...['direction', 'pageLimit', 'position', 'strategy']
     ])
@@ -335,7 +343,9 @@ export class StoreClient {
     const init = toWalkInit(context, checked, options, includeData)
     const digest = digestCriteria(checked, init.forward, includeData)
     const position =
-      options.position === undefined ? { digest } : decodePosition(options.position, digest)
+      options.position === undefined || options.position === null
+        ? { digest }
+        : decodePosition(options.position, digest)
     const begin = options.strategy?.begin ?? walk
     const start = { ...init, encodePosition, position }
     return init.forward && includeData ? lookBack({ begin }, start, context.now) : begin(start)
@@ -353,6 +363,16 @@ export class StoreClient {
     assertTimeoutMs(options.timeoutMs ?? STORE_DEFAULTS.timeoutMs)
     return lookUp(init, hashes)
   }
+}
+
+/** Makes the app's `timeoutMs` limit a whole call. Its walks keep the option, since it also replaces their default. */
+async function withinTimeout<T>(
+  options: WalkOptions,
+  run: (options: WalkOptions) => Promise<T>
+): Promise<T> {
+  return await (options.timeoutMs === undefined
+    ? run(options)
+    : withDeadline('query', options, Infinity, ({ signal }) => run({ ...options, signal })))
 }
 
 /** For calls that are simply made again: the position in the error would be of no use. */

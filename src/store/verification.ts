@@ -91,8 +91,7 @@ export async function* verifyPages(
   expected: Expectation,
   delivered: Delivered
 ): AsyncGenerator<VerifiedPage> {
-  const end = await findEnd(session, expected)
-  const verifier = new PageVerifier(session, expected, delivered, end)
+  const verifier = new PageVerifier(session, expected, delivered)
   for await (const fetched of pages) {
     const page = verifier.verify(fetched)
     yield page
@@ -102,29 +101,6 @@ export async function* verifyPages(
   }
 }
 
-/**
- * Fetches the hash of the first message beyond a long time range, if only hashes are requested. Hashes carry no
- * timestamp, so this one marks the end of the range.
- */
-async function findEnd(
-  session: StoreSession,
-  { query, timeStart = 0n, timeEnd }: Expectation
-): Promise<Uint8Array | undefined> {
-  if (query.includeData || !isLongRange(query)) {
-    return undefined
-  }
-  const { entries } = await session.ask({
-    ...query,
-    ...(query.forward
-      ? { timeStart: timeEnd, timeEnd: undefined }
-      : { timeStart: undefined, timeEnd: timeStart - 1n }), // an inclusive end at most nodes
-    cursor: undefined,
-    limit: 1,
-    messageHashes: []
-  })
-  return entries[0]?.messageHash
-}
-
 class PageVerifier {
   readonly #session: StoreSession
   readonly #expected: Expectation
@@ -132,25 +108,17 @@ class PageVerifier {
   /** Skip everything up to this hash; undefined once it was found. */
   #after: Uint8Array<ArrayBuffer> | undefined
   #skipped = 0
-  /** Hash of a message after the end of the time range. */
-  readonly #end: Uint8Array | undefined
   readonly #seen = new RecentHashes()
   #previous: StoredMessage | undefined
   #hasEntries = false
   #emptyPages = 0
   #uselessPages = 0
 
-  constructor(
-    session: StoreSession,
-    expected: Expectation,
-    delivered: Delivered,
-    end: Uint8Array | undefined
-  ) {
+  constructor(session: StoreSession, expected: Expectation, delivered: Delivered) {
     this.#session = session
     this.#expected = expected
     this.#delivered = delivered
     this.#after = delivered.after
-    this.#end = end
   }
 
   verify({ page, cursor, limit }: FetchedPage): VerifiedPage {
@@ -234,15 +202,9 @@ class PageVerifier {
    * Compares a message with the time range. `beyond`: the walk has passed the end of the range. `edge`: the node may
    * send this message though it was not requested.
    */
-  #locate({
-    timestamp = 0n,
-    messageHash
-  }: StoredMessage): 'inside' | 'beyond' | 'edge' | 'foreign' {
+  #locate({ timestamp = 0n }: StoredMessage): 'inside' | 'beyond' | 'edge' | 'foreign' {
     const { strictOrder, filtersByTime } = this.#session.version
     const { query, timeStart = timestamp, timeEnd } = this.#expected
-    if (isSame(messageHash, this.#end)) {
-      return 'beyond'
-    }
     const isEarly = timestamp < timeStart
     const isLate = timeEnd !== undefined && timestamp >= timeEnd
     // Older nodes compare the time of arrival if a message has no timestamp.

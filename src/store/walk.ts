@@ -1,21 +1,29 @@
 import { hasErrorCode, IncompleteHistoryError } from '../errors.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
-import type { StoredMessage } from '../message/message.ts'
-import { compareMessages } from '../message/order.ts'
+import { isNodeError } from '../lib/verdict.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
-import { digestSplit, type SubQuery, toSubQueries } from './criteria.ts'
+import { type Criteria, digestSplit, type SubQuery, toSubQueries } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { canContinueByTime, chooseNode, Failures } from './failover.ts'
-import { MessageQueue, mergeQueues } from './merge.ts'
-import type { MessagePage, RejectedEntry } from './page.ts'
-import { type RequestPosition, toLastDelivered, type WalkPosition } from './position.ts'
+import type { MessagePage } from './page.ts'
+import { toLastDelivered, type WalkPosition } from './position.ts'
 import { readRequest } from './request.ts'
+import { mergeRequests, type NodePage } from './request-merge.ts'
 import { findVersion, StoreSession, toProtocolIds } from './session.ts'
-import { countServed, createUnservedError, hasAnyMessage } from './shards.ts'
+import { ShardMerge, type ShardPage, type ShardWalk } from './shard-merge.ts'
+import {
+  countServed,
+  createUnservedError,
+  findUnserved,
+  hasAnyMessage,
+  hasTopics,
+  splitByShard,
+  warnAboutUnserved
+} from './shards.ts'
 import type { WalkInit } from './strategy.ts'
-import { RecentHashes, type VerifiedPage } from './verification.ts'
+import { RecentHashes } from './verification.ts'
 
 /** A walk through history. */
 export interface Walk<Page extends MessagePage> {
@@ -64,12 +72,13 @@ function isEmpty({ messages, rejected, completeness }: MessagePage): boolean {
   return messages.length + rejected.length === 0 && completeness === 'more'
 }
 
-/** A walk that asks one node at a time. */
+/** A walk that asks one node at a time. If that node lacks a shard which another may serve, each shard gets a walk of its own. */
 class SerialWalk implements Walk<MessagePage> {
   readonly #init: WalkInit
   readonly #recent = new RecentHashes()
   #position: WalkPosition
   #current: NodeWalk | undefined
+  #shards: ShardMerge | undefined
   #mayAskSecond: boolean
 
   constructor(init: WalkInit) {
@@ -101,6 +110,7 @@ class SerialWalk implements Walk<MessagePage> {
   }
 
   async close(): Promise<void> {
+    await this.#shards?.close()
     await this.#current?.pages.return(undefined)
   }
 
@@ -108,27 +118,89 @@ class SerialWalk implements Walk<MessagePage> {
   async #fetch(failures: Failures, signal: AbortSignal): Promise<MessagePage> {
     const network = await this.#init.servicePeers.network(signal)
     const unserved: Answer[] = []
-    for (;;) {
+    while (this.#shards === undefined) {
       try {
         this.#current ??= await this.#waitForNode(network, failures, signal)
       } catch (error) {
         signal.throwIfAborted()
         return this.#toPage(await this.#findQuiet(unserved, error, signal))
       }
+      if (this.#splitsAt(this.#current, network)) {
+        continue
+      }
       const answer = await this.#ask(this.#current, network, failures, signal)
       this.#current = answer?.walk
-      if (answer !== undefined && isUnserved(answer, network)) {
+      // The shards of a new node are known only now.
+      if (answer === undefined || this.#splitsAt(answer.walk, network)) {
+        continue
+      }
+      if (isUnserved(answer, network)) {
         // Another node may serve the shard.
         const { peer, subQueries } = answer.walk
         unserved.push(answer)
         this.#current = undefined
         failures.add(peer, createUnservedError(peer, subQueries, network), signal)
-      } else if (answer !== undefined) {
+      } else {
         const page = this.#toPage(answer)
+        if (page.isUnverifiable && this.#init.peerId === undefined) {
+          findUnserved(this.#candidates, answer.walk.subQueries, network).forEach(warnAboutUnserved)
+        }
         if (!isEmpty(page)) {
           return page
         }
       }
+    }
+    const { page, taken, version } = await this.#shards.fetch(signal)
+    const { digest, last } = this.#position
+    this.#position = { digest, last: toLastDelivered(taken, version, last, this.#init.forward) }
+    return { ...page, position: this.#init.encodePosition(this.#position) }
+  }
+
+  get #candidates(): readonly ServicePeer[] {
+    return this.#init.servicePeers.candidates(toProtocolIds(this.#init.protocols))
+  }
+
+  /** Starts a walk for each shard, and returns true, if this node lacks one that another node may serve. */
+  #splitsAt({ peer, shards }: NodeWalk, network: NetworkConfig): boolean {
+    const { peerId, protocols } = this.#init
+    const { digest, last } = this.#position
+    const lacking =
+      shards.length > 1 && peerId === undefined ? findUnserved([peer], shards, network) : []
+    const isBetter =
+      lacking.length > 0 &&
+      this.#candidates.some((other) => countServed(other, lacking, network) > 0) &&
+      (last === undefined || canContinueByTime(findVersion(protocols, last.protocol), last))
+    if (isBetter) {
+      this.#position = { digest, last }
+      this.#shards = new ShardMerge(
+        this.#init,
+        shards.map((shard) => this.#walkShard(shard, network))
+      )
+    }
+    return isBetter
+  }
+
+  /** A shard that no node serves is left out. If the nodes that serve it fail, so does the whole walk. */
+  #walkShard(criteria: Criteria, network: NetworkConfig): ShardWalk {
+    const init = { ...this.#init, criteria, position: this.#position, encodePosition: () => '' }
+    const walk = new SerialWalk(init)
+    const leaveOut = (error: unknown): ShardPage => {
+      const isNamed = hasTopics(this.#init.criteria)
+      const servers = this.#candidates.filter((peer) => countServed(peer, [criteria], network) > 0)
+      // Many networks use only some of their shards. So a node that never answered counts only for a shard that the app has asked for.
+      const isServed = servers.some(({ shards = [] }) => isNamed || shards.length > 0)
+      if (isServed || walk.#position !== init.position || !isNodeError(error)) {
+        throw error
+      }
+      if (isNamed) {
+        warnAboutUnserved(criteria)
+      }
+      const completeness = isNamed || servers.length > 0 ? 'unverifiable' : 'complete'
+      return { messages: [], rejected: [], completeness, peerId: '', protocol: '', error }
+    }
+    return {
+      fetch: (signal) => walk.#fetch(new Failures(init), signal).catch(leaveOut),
+      close: () => walk.close()
     }
   }
 
@@ -171,7 +243,7 @@ class SerialWalk implements Walk<MessagePage> {
     failures: Failures,
     signal: AbortSignal
   ): Promise<Answer | undefined> {
-    const { servicePeers, protocols, sleep } = this.#init
+    const { sleep } = this.#init
     const next = (asked: NodeWalk): HedgedAttempt<Answer> => {
       const ask = async (): Promise<Answer> => {
         const { value } = (await asked.pages.next()) as IteratorYieldResult<NodePage>
@@ -189,8 +261,7 @@ class SerialWalk implements Walk<MessagePage> {
       }
       return await next(second)(inner, claim)
     }
-    const hasSecond =
-      this.#mayAskSecond && servicePeers.candidates(toProtocolIds(protocols)).length > 1
+    const hasSecond = this.#mayAskSecond && this.#candidates.length > 1
     const answer = await hedge(next(walk), hasSecond ? askSecond : undefined, {
       signal,
       sleep,
@@ -229,11 +300,10 @@ class SerialWalk implements Walk<MessagePage> {
 
   /** Starts a walk at the best node that can continue, except one that is being asked already. */
   #startAt(network: NetworkConfig, failures: Failures, asked?: ServicePeer): NodeWalk {
-    const { criteria, servicePeers, protocols } = this.#init
+    const { criteria } = this.#init
     const subQueries = toSubQueries(criteria, network)
     const split = digestSplit(subQueries)
-    const candidates = servicePeers
-      .candidates(toProtocolIds(protocols))
+    const candidates = this.#candidates
       .filter(({ peerId }) => peerId !== asked?.peerId)
       .sort((a, b) => countServed(b, subQueries, network) - countServed(a, subQueries, network))
     const choices = { ...this.#init, candidates, split }
@@ -256,6 +326,10 @@ class SerialWalk implements Walk<MessagePage> {
     return {
       peer,
       subQueries,
+      shards:
+        subQueries.length > 1 || !hasTopics(criteria)
+          ? splitByShard(criteria, network)
+          : [criteria],
       session,
       split,
       pages: mergeRequests(session, requests, this.#init)
@@ -277,6 +351,8 @@ class SerialWalk implements Walk<MessagePage> {
 interface NodeWalk {
   readonly peer: ServicePeer
   readonly subQueries: readonly SubQuery[]
+  /** The criteria, split by shard. */
+  readonly shards: readonly Criteria[]
   readonly session: StoreSession
   readonly split: string
   readonly pages: AsyncGenerator<NodePage>
@@ -295,65 +371,4 @@ function isUnserved({ walk: { peer, subQueries }, page }: Answer, network: Netwo
     page.completeness === 'unverifiable' &&
     countServed(peer, subQueries, network) === 0
   )
-}
-
-/** The next messages of a node, and how far each request got. */
-interface NodePage extends Pick<VerifiedPage, 'messages' | 'rejected' | 'completeness'> {
-  readonly isUnverifiable: boolean
-  readonly requests: readonly RequestPosition[]
-}
-
-/** Merges the requests that criteria are split into. Holds one page of each, and aborts them when it ends. */
-async function* mergeRequests(
-  session: StoreSession,
-  requests: readonly AsyncGenerator<VerifiedPage>[],
-  { forward, pageLimit }: WalkInit
-): AsyncGenerator<NodePage> {
-  const queues = requests.map(() => new MessageQueue())
-  const pages: VerifiedPage[] = []
-  const compare = (a: StoredMessage, b: StoredMessage): number => {
-    const order = compareMessages(session.version.sortKey(a), session.version.sortKey(b))
-    return forward ? order : -order
-  }
-  const fill = async (queue: MessageQueue, index: number): Promise<readonly RejectedEntry[]> => {
-    if (!queue.needsPage) {
-      return []
-    }
-    const { value } = (await requests[index]?.next()) as IteratorYieldResult<VerifiedPage>
-    pages[index] = value
-    queue.fill(value.messages, value.completeness !== 'more')
-    return value.rejected
-  }
-  try {
-    for (;;) {
-      const rejected = await Promise.all(queues.map(fill))
-      const messages: StoredMessage[] = []
-      for (const { message } of mergeQueues(queues, compare)) {
-        messages.push(message)
-        if (messages.length === pageLimit) {
-          break
-        }
-      }
-      const isVerified = pages.every(({ completeness }) => completeness !== 'unverifiable')
-      const isDone = queues.every((queue) => queue.isDone)
-      yield {
-        messages,
-        rejected: rejected.flat(),
-        completeness: isDone ? (isVerified ? 'complete' : 'unverifiable') : 'more',
-        isUnverifiable: !isVerified && (!isDone || requests.length > 1),
-        requests: pages.map((page, index) => toRequestPosition(page, queues[index]))
-      }
-    }
-  } finally {
-    session.end()
-    await Promise.all(requests.map((request) => request.return(undefined)))
-  }
-}
-
-/** How far a request got in its current page. */
-function toRequestPosition({ start, end }: VerifiedPage, queue?: MessageQueue): RequestPosition {
-  if (queue?.head === undefined) {
-    return end
-  }
-  return queue.taken === undefined ? start : { ...start, after: queue.taken.messageHash }
 }

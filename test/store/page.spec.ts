@@ -6,8 +6,10 @@ import { STORE_BETA2 } from 'waku-light/store/beta2'
 import { decodeStoreQueryRequest, STORE_BETA4_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
 import { failure, failureOf, messageAt } from '../helpers/collect.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, NETWORK } from '../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 import { BASE } from './random-walks.ts'
 
 const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
@@ -110,7 +112,7 @@ describe('StoreClient.page', () => {
       (one, index) => start.slice(0, index) + (one === 'A' ? 'B' : 'A') + start.slice(index + 1)
     )
     const others = ['', start.slice(1), `${start}A`, `${start}=`, '%'.repeat(64), 'A'.repeat(1e6)]
-    const values = [null, 5, {}, new Date(NaN), 2n ** 63n, { ...messages[0], timestamp: 5 }]
+    const values = [0, false, 5, {}, new Date(NaN), 2n ** 63n, { ...messages[0], timestamp: 5 }]
     const wrong: [string, object][] = [
       ...[...flipped, ...others, ...values].map((before): [string, object] => [
         'before',
@@ -151,7 +153,9 @@ describe('StoreClient.page', () => {
     expect(toPubsubTopic(contentTopics[1] as string, NETWORK)).not.to.equal(PUBSUB_TOPIC)
     const peer = { ...archivePeer(setUp(100).archive), shards: [Number(PUBSUB_TOPIC.at(-1))] }
     const store = new StoreClient(new FakePeers([peer]))
-    expect((await store.page({ contentTopics })).completeness).to.equal('unverifiable')
+    await warningsOf(async () => {
+      expect((await store.page({ contentTopics })).completeness).to.equal('unverifiable')
+    })
     expect((await store.page(CRITERIA)).completeness).to.equal('complete')
   })
 
@@ -182,6 +186,23 @@ describe('StoreClient.count', () => {
     expect(queries.map(({ includeData }) => includeData)).to.deep.equal([false, false])
   })
 
+  it('leaves out messages that arrive at or after the end of the range during the call', async () => {
+    for (const [stored, hours, afterEnd] of [
+      [250, 1n, 0n],
+      [250, 48n, 1n],
+      [0, 48n, 1n]
+    ] as const) {
+      const { archive } = setUp(stored)
+      const timeEnd = BASE + hours * 3_600_000_000_000n
+      const answer: FakePeer['answer'] = ({ protocol, bytes, index }) => {
+        if (index > 0) archive.add(messageAt(timeEnd + afterEnd, `late ${index}`), PUBSUB_TOPIC)
+        return archive.answer(protocol, bytes)
+      }
+      const store = new StoreClient(new FakePeers([{ ...archivePeer(archive), answer }]))
+      expect(await store.count({ ...CRITERIA, timeStart: BASE, timeEnd })).to.equal(stored)
+    }
+  })
+
   it('counts again at another node if the first one goes away', async () => {
     const { archive } = setUp(450)
     let answers = 0
@@ -204,5 +225,38 @@ describe('StoreClient.count', () => {
       const old = ids.map((id) => archivePeer(new Archive(), id, [STORE_BETA4_PROTOCOL]))
       await failureOf('ERR_UNSUPPORTED', () => new StoreClient(new FakePeers(old)).count(CRITERIA))
     }
+  })
+})
+
+describe('timeoutMs, at a node that needs 10 s for each of five requests', () => {
+  const clock = useFakeClock({ mode: 'auto' })
+
+  function setUpSlow() {
+    const peer = archivePeer(setUp(450).archive)
+    const answer: FakePeer['answer'] = (request) =>
+      clock.sleep(10_000).then(() => peer.answer(request))
+    const peers = new FakePeers([{ ...peer, answer }])
+    return { peers, store: new StoreClient(peers) }
+  }
+
+  it('limits the whole of page and count, and aborts their requests', async () => {
+    const { peers, store } = setUpSlow()
+    const timeoutMs = 25_000
+    for (const call of [
+      () => store.page(CRITERIA, { size: 500, timeoutMs }),
+      () => store.count(CRITERIA, { timeoutMs })
+    ]) {
+      const startMs = clock.nowMs
+      await failureOf('ERR_TIMEOUT', call)
+      expect(clock.nowMs - startMs).to.equal(timeoutMs)
+      expect(peers.requests.at(-1)?.signal.aborted).to.equal(true)
+    }
+  })
+
+  it('limits each page of last, and so does the default of page and count', async () => {
+    const { store } = setUpSlow()
+    expect(await store.last(CRITERIA, 500, { timeoutMs: 25_000 })).to.have.length(450)
+    expect((await store.page(CRITERIA, { size: 500 })).messages).to.have.length(450)
+    expect(await store.count(CRITERIA)).to.equal(450)
   })
 })

@@ -180,7 +180,6 @@ describe('MessagePage.position', () => {
       encode([3, 'digest', null, null]),
       encode([1, 'digest', 5, null]),
       5,
-      null,
       {}
     ]) {
       const error = await failureOf('ERR_INVALID_ARGUMENT', () =>

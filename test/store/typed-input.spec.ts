@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { assertNetworkConfig, fromHex } from 'waku-light/message'
 import { StoreClient, type StoreCriteria } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
-import { collect, messageAt } from '../helpers/collect.ts'
+import { collect, failureOf, messageAt } from '../helpers/collect.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { warningsOf } from '../helpers/warnings.ts'
@@ -17,6 +17,7 @@ describe('StoreClient, with input as people type it', () => {
     ['like seconds', { timeStart: 1_800_000_000n }],
     ['like milliseconds', { timeEnd: 1_800_000_000_000n }],
     ['like microseconds', { timeEnd: 1_800_000_000_000_000n }],
+    ['all apps', { contentTopics: [] }],
     ['line end', { contentTopics: ['/app/1/secret/proto\r'] }],
     ['white space', { contentTopics: ['/app/1/secret /proto'] }],
     ['invisible', { contentTopics: ['/app/1/secret\u200b/proto'] }],
@@ -52,6 +53,55 @@ describe('StoreClient, with input as people type it', () => {
     expect(() => assertNetworkConfig({ clusterId: 1, numShardsInCluster: 8 } as never)).to.throw(
       /^shards/
     )
+  })
+
+  it('names the option that this call has for the name of another', async () => {
+    const [first] = await collect(store.queryPages({}))
+    const { start } = await store.page({})
+    for (const [call, criteria, options, cure] of [
+      ['page', {}, { cursor: 'x' }, 'use the option before'],
+      ['page', {}, { limit: 5 }, 'use the option size'],
+      ['page', { pageSize: 5 }, {}, 'use the option size'],
+      ['page', { size: 5 }, {}, 'after the criteria'],
+      ['page', {}, { timeStart: 1n }, 'timeStart in the criteria'],
+      ['page', {}, { sise: 5 }, 'one of size, before'],
+      ['page', {}, { before: first?.position }, 'is a position'],
+      ['count', {}, { size: 5 }, 'use the option limit'],
+      ['query', {}, { size: 5 }, 'use the option pageLimit'],
+      ['query', {}, { cursor: 'x' }, 'use the option position'],
+      ['query', {}, { position: start }, 'An anchor goes to store.page'],
+      ['follow', {}, { timeout: 5 }, 'use the option timeoutMs']
+    ] as const) {
+      const error = await failureOf('ERR_INVALID_ARGUMENT', () =>
+        store[call](criteria as object, options as object)
+      )
+      expect(error.message).to.contain(cure)
+    }
+    expect(() => new StoreClient('/ip4/127.0.0.1/tcp/1/ws' as never)).to.throw('createLightNode')
+  })
+
+  it('reads all topics for an empty list, and warns only if the app has passed one', async () => {
+    for (const [criteria, count] of [
+      [{}, 0],
+      [{ contentTopics: [] }, 1]
+    ] as const) {
+      const warnings = await warningsOf(async () => {
+        expect((await store.page(criteria)).messages).to.have.length(2)
+        expect(await store.count(criteria)).to.equal(2)
+        store.follow(criteria)
+      })
+      expect(warnings).to.have.length(count)
+    }
+  })
+
+  it('takes null, as it comes from a URL or localStorage, for a missing anchor or position', async () => {
+    const none = { size: 1, before: null, after: null, around: null }
+    const newest = await store.page({}, none)
+    const older = await store.page({}, { ...none, before: newest.older })
+    const all = await collect(store.query({}, { position: null }))
+    expect([...older.messages, ...newest.messages])
+      .to.deep.equal(all)
+      .and.have.length(2)
   })
 
   it('takes a position from a file', async () => {

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { ConnectionError } from 'waku-light/errors'
 import {
   type MessagePage,
   parallel,
@@ -8,9 +9,10 @@ import {
   type WalkOptions
 } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
-import { collect, messageAt } from '../helpers/collect.ts'
-import { type FakePeer, FakePeers } from '../helpers/fake-peers.ts'
+import { collect, failureOf, hashesOf, messageAt } from '../helpers/collect.ts'
+import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 
 /** One topic on shard 2, and one on shard 3. */
 const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
@@ -71,9 +73,62 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
   })
 
   it('does not report a history as complete if the node serves only some of its shards', async () => {
-    expect(await lastPage(new FakePeers([node('one', [2], true)]), BOTH)).to.include({
-      completeness: 'unverifiable'
+    const warnings = await warningsOf(async () => {
+      expect(await lastPage(new FakePeers([node('one', [2], true)]), BOTH)).to.include({
+        completeness: 'unverifiable'
+      })
     })
+    expect(warnings.join()).to.contain('no node says that it serves /waku/2/rs/1/3')
+  })
+
+  it('reads the other shards at their nodes if none serves the third', async () => {
+    const peers = new FakePeers([node('three', [3]), node('two', [2], true)])
+    const warnings = await warningsOf(async () => {
+      const page = await lastPage(peers, {
+        contentTopics: [...BOTH.contentTopics, '/app/27/a/proto']
+      })
+      expect([page?.messages.length, page?.completeness]).to.deep.equal([1, 'unverifiable'])
+    })
+    expect(warnings).to.have.length(1)
+  })
+
+  it('throws while the only node of a shard is down, and continues from the position', async () => {
+    const archive = new Archive()
+    for (let time = 2n; time <= 9n; time++) {
+      archive.add(messageAt(time, 'other', OTHER_TOPIC), '/waku/2/rs/1/3')
+    }
+    for (const strategy of [undefined, sources(1), parallel(2)]) {
+      for (let answers of [0, 2]) {
+        const dial = () => (answers-- > 0 ? undefined : Promise.reject(new ConnectionError('down')))
+        const three = { ...archivePeer(archive, 'three'), shards: [3], dial }
+        const store = new StoreClient(new FakePeers([node('two', [2], true), three]))
+        const found: string[] = []
+        const read = async (position?: string) => {
+          for await (const page of store.queryPages(BOTH, { strategy, pageLimit: 2, position })) {
+            found.push(...hashesOf(page.messages))
+          }
+        }
+        const { position } = await failureOf('ERR_INCOMPLETE_HISTORY', read)
+        answers = Infinity
+        await read(position)
+        expect(found)
+          .to.have.length(9)
+          .and.deep.equal(hashesOf(await store.last(BOTH, 20)))
+      }
+    }
+  })
+
+  it('aborts the requests for other shards if one fails', async () => {
+    const peers = new FakePeers([
+      {
+        ...node('two', [2]),
+        answer: ({ signal, index }) =>
+          index === 0 ? never(signal) : Promise.reject(new ConnectionError('down'))
+      },
+      { ...node('three', [3]), dial: () => Promise.reject(new ConnectionError('down')) }
+    ])
+    await failureOf('ERR_INCOMPLETE_HISTORY', () => lastPage(peers, BOTH))
+    expect(peers.requests[0]?.signal.aborted).to.equal(true)
   })
 
   it('does not call any page complete that lacks a shard', async () => {
@@ -84,8 +139,10 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
     const store = new StoreClient(new FakePeers([{ ...archivePeer(archive), shards: [2] }]))
     for (const strategy of [undefined, sources('all'), parallel(2)]) {
       for (const options of [{ size: 1 }, { size: 10 }, { size: 20 }, { size: 2, around: 6n }]) {
-        const page = await store.page(BOTH, { ...options, strategy })
-        expect(page.completeness, `size ${options.size}`).to.equal('unverifiable')
+        await warningsOf(async () => {
+          const page = await store.page(BOTH, { ...options, strategy })
+          expect(page.completeness, `size ${options.size}`).to.equal('unverifiable')
+        })
       }
     }
   })

@@ -180,7 +180,7 @@ function limitQueryPages(
         throw error
       }
       const late = new TimeoutError('resume at one peer', limitMs)
-      throw position === undefined ? late : new IncompleteHistoryError(position, late)
+      throw position ? new IncompleteHistoryError(position, late) : late
     }
   }
 }

@@ -10,6 +10,9 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { causeOf, isNodeError } from '../../lib/verdict.ts'
 import type { StoredMessage } from '../../message/message.ts'
 import { compareMessages } from '../../message/order.ts'
+import type { NetworkConfig } from '../../message/topics.ts'
+import { hasId, type ServicePeer } from '../../peers/service-peers.ts'
+import type { Criteria, SubQuery } from '../criteria.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { upgradeSourcesOptions } from '../deprecated.ts'
 import { reportFault } from '../failover.ts'
@@ -24,6 +27,7 @@ import {
 } from '../position.ts'
 import type { Completeness } from '../protocol-version.ts'
 import { toProtocolIds } from '../session.ts'
+import { countServed, findUnserved, splitByShard } from '../shards.ts'
 import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
 import { readPages, type Walk, walk } from '../walk.ts'
 
@@ -85,7 +89,7 @@ export interface SourcesPage extends MessagePage {
 /**
  * Reads several nodes in parallel and merges their history: each match once and in order, whichever node has it. Each
  * page says what the nodes lacked. A node that fails, or is much slower than the others, is replaced by another one,
- * or dropped. Holds one page of each node.
+ * or dropped. Holds one page of each node. Further nodes are read if they serve a shard that the others lack.
  *
  * Nodes before store-query 3.0.0 sort messages differently, and are dropped.
  *
@@ -141,6 +145,9 @@ class MergedWalk implements Walk<SourcesPage> {
   /** All nodes that were asked, by peer id. */
   readonly #sources = new Map<string, Source>()
   #last: LastDelivered | undefined
+  #network: NetworkConfig = { clusterId: 0, shards: [] }
+  /** The criteria, split by shard once the network is known. */
+  #shards: readonly Criteria[] = []
 
   constructor(
     init: WalkInit,
@@ -162,6 +169,11 @@ class MergedWalk implements Walk<SourcesPage> {
     await this.#fillQueues()
     const { forward } = this.#init
     const live = this.#live
+    const lacksShard =
+      this.#unserved.length > 0 && live.every(({ isUnverifiable }) => isUnverifiable)
+    if (lacksShard && [...this.#sources.values()].some(({ peer }) => this.#fillsGap(peer))) {
+      throw this.#toError() // All nodes that serve that shard were dropped.
+    }
     const { peerId = '', protocol = '' } = live[0] ?? {}
     const { messages, lacks } = this.#merge(live)
     const version = { protocol, sortKey: (message: StoredMessage) => message }
@@ -173,7 +185,7 @@ class MergedWalk implements Walk<SourcesPage> {
       rejected: live.flatMap((source) => source.takeRejected()),
       position: encodePosition(this.#position),
       completeness: this.#completeness,
-      ...(live.every(({ isUnverifiable }) => isUnverifiable) && { isUnverifiable: true }),
+      ...(lacksShard && { isUnverifiable: true }),
       peerId,
       protocol,
       lacks: Array.from(lacks, ([source, lacked]) => ({
@@ -193,7 +205,8 @@ class MergedWalk implements Walk<SourcesPage> {
     if (!live.every(({ queue }) => queue.isDone)) {
       return 'more'
     }
-    return live.some(({ isVerified }) => isVerified) ? 'complete' : 'unverifiable'
+    const areAllServed = this.#shards.length > 1 && this.#unserved.length === 0
+    return areAllServed || live.some(({ isVerified }) => isVerified) ? 'complete' : 'unverifiable'
   }
 
   /** A position without cursors, from which any node can continue. */
@@ -206,17 +219,40 @@ class MergedWalk implements Walk<SourcesPage> {
     return [...this.#sources.values()].filter(({ failure }) => failure === undefined)
   }
 
+  /** The shards that none of those nodes serves. */
+  get #unserved(): readonly SubQuery[] {
+    return findUnserved(
+      this.#live.map(({ peer }) => peer),
+      this.#shards,
+      this.#network
+    )
+  }
+
+  #fillsGap(peer: ServicePeer): boolean {
+    return this.#shards.length > 1 && countServed(peer, this.#unserved, this.#network) > 0
+  }
+
+  #toError(): Error {
+    const failures = Array.from(this.#sources.values(), ({ peerId, failure }) =>
+      failure ? [{ peerId, error: failure.error }] : []
+    )
+    const cause = new NoUsablePeerError(failures.flat())
+    return new IncompleteHistoryError(encodePosition(this.#position), cause)
+  }
+
   /** Waits for the search for store nodes. Without it, a light node that has just started may know none. */
   async #waitForNodes(): Promise<void> {
     const { servicePeers, protocols, signal } = this.#init
     try {
       await withDeadline('query', this.#init, STORE_DEFAULTS.timeoutMs, async (inner) => {
         await servicePeers.waitForConnection?.(inner.signal, toProtocolIds(protocols))
+        this.#network = await servicePeers.network(inner.signal)
       })
     } catch (error) {
       signal?.throwIfAborted()
       throw new IncompleteHistoryError(encodePosition(this.#position), error)
     }
+    this.#shards = splitByShard(this.#init.criteria, this.#network)
   }
 
   /** Waits until each node has sent its next page, has sent everything, or was dropped. */
@@ -226,11 +262,7 @@ class MergedWalk implements Walk<SourcesPage> {
       this.#addSources()
       const live = this.#live
       if (live.length === 0) {
-        const failures = Array.from(this.#sources.values(), ({ peerId, failure }) =>
-          failure ? [{ peerId, error: failure.error }] : []
-        )
-        const cause = new NoUsablePeerError(failures.flat())
-        throw new IncompleteHistoryError(encodePosition(this.#position), cause)
+        throw this.#toError()
       }
       for (const source of live) {
         source.requestPage()
@@ -251,13 +283,11 @@ class MergedWalk implements Walk<SourcesPage> {
   /** Adds nodes that were not asked yet until there are enough. */
   #addSources(): void {
     const { servicePeers, protocols } = this.#init
-    for (const { peerId } of servicePeers.candidates(toProtocolIds(protocols))) {
-      if (this.#live.length >= this.#wanted) {
-        return
-      }
-      if (!this.#sources.has(peerId)) {
+    for (const peer of servicePeers.candidates(toProtocolIds(protocols))) {
+      const isNeeded = this.#live.length < this.#wanted || this.#fillsGap(peer)
+      if (isNeeded && ![...this.#sources.keys()].some((peerId) => hasId(peer, peerId))) {
         const init = { ...this.#init, position: this.#position }
-        this.#sources.set(peerId, new Source(init, this.#strategy, peerId))
+        this.#sources.set(peer.peerId, new Source(init, this.#strategy, peer))
       }
     }
   }
@@ -332,6 +362,7 @@ class MergedWalk implements Walk<SourcesPage> {
 
 /** One node, and the page of it that is being merged. */
 class Source {
+  readonly peer: ServicePeer
   readonly peerId: string
   readonly since: bigint | undefined
   readonly queue = new MessageQueue()
@@ -350,7 +381,9 @@ class Source {
   readonly running: RunningWalk<MessagePage>
   #rejected: readonly RejectedEntry[] = []
 
-  constructor(init: WalkInit, strategy: WalkStrategy, peerId: string) {
+  constructor(init: WalkInit, strategy: WalkStrategy, peer: ServicePeer) {
+    const { peerId } = peer
+    this.peer = peer
     this.peerId = peerId
     this.since = init.position.last?.time
     this.#forward = init.forward

@@ -1,0 +1,67 @@
+// Errors and warnings that name the cure for common mistakes. Only `StoreClient` uses them.
+
+import { InvalidArgumentError } from '../errors.ts'
+import { assertObject } from '../lib/checks.ts'
+import { warnOnce } from '../lib/input.ts'
+import { ALL_TOPICS, type Criteria, normalizeCriteria, type StoreCriteria } from './criteria.ts'
+
+const CRITERIA = ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd']
+
+/** What people mean by the names of our other calls, of `@waku/sdk` and of REST APIs. The first of our names that a call has applies. */
+const MEANINGS: readonly (readonly [RegExp, ...string[]])[] = [
+  [/^(content)?topics?$/i, 'contentTopics'],
+  [/^(startTime|since|from)$/, 'timeStart'],
+  [/^(endTime|until|to)$/, 'timeEnd'],
+  [/limit|size|^count$/i, 'pageLimit', 'size', 'limit'],
+  [/^newer$/, 'position', 'after'],
+  [/cursor|^(position|anchor|offset|older|before|after)$/i, 'position', 'before'],
+  [/forward|ascending|direction/i, 'direction', 'after'],
+  [/^timeout$/, 'timeoutMs']
+]
+
+/**
+ * Checks the criteria of a call, and the names of its options.
+ *
+ * @throws {@link InvalidArgumentError} naming the wrong field, and what to use instead
+ */
+export function checkCall(
+  criteria: StoreCriteria,
+  options: object,
+  known: readonly string[]
+): Criteria {
+  assertObject('criteria', criteria)
+  for (const [values, names, prefix] of [
+    [criteria, CRITERIA, 'criteria.'],
+    [options, known, '']
+  ] as const) {
+    const key = Object.keys(values).find((one) => !names.includes(one))
+    if (key !== undefined) {
+      const cure = findCure(key, known, values === criteria) ?? `one of ${names.join(', ')}`
+      throw new InvalidArgumentError(prefix + key, `is not a known option; use ${cure}`)
+    }
+  }
+  const checked = normalizeCriteria(criteria)
+  const { contentTopics = ALL_TOPICS } = criteria
+  if (checked.contentTopics.length === 0 && contentTopics !== ALL_TOPICS) {
+    warnOnce(
+      'criteria.contentTopics is empty, which matches the messages of all apps; name a topic, or leave contentTopics out if you want them all'
+    )
+  }
+  return checked
+}
+
+function findCure(
+  key: string,
+  options: readonly string[],
+  isCriteria: boolean
+): string | undefined {
+  if (isCriteria && key === '0') {
+    return '{ contentTopics }'
+  }
+  const [, ...meant] = MEANINGS.find(([pattern]) => pattern.test(key)) ?? []
+  const name = [key, ...meant].find((one) => options.includes(one) || CRITERIA.includes(one))
+  if (name !== undefined && CRITERIA.includes(name)) {
+    return isCriteria ? name : `${name} in the criteria`
+  }
+  return name && `the option ${name}${name === key ? ', in the argument after the criteria' : ''}`
+}
