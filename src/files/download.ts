@@ -56,7 +56,7 @@ export async function downloadFile(
   assertKnownKeys(options, TRANSFER_OPTIONS)
   const file = parseReference(reference)
   assertWebCrypto()
-  return await runTransfer('download', file.size, options, async (transfer) => {
+  return await runTransfer('download', file.size, options, clients.store, async (transfer) => {
     const download = new Download(clients, file, transfer)
     let parts = [file.root]
     for (let depth = file.depth; depth > 0; depth--) {

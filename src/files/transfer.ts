@@ -124,15 +124,17 @@ export class Transfer {
 /**
  * Runs a transfer, and aborts what is left of it at the end.
  *
+ * @param store - if it is our own client, closing its node ends the transfer
  * @throws the signal's own reason, what `run` throws, or {@link TimeoutError} with the last failure as its `cause`
  */
 export async function runTransfer<T>(
   operation: string,
   totalBytes: number,
   options: TransferOptions,
+  store: object & { readonly closing?: AbortSignal | undefined },
   run: (transfer: Transfer) => Promise<T>
 ): Promise<T> {
-  const deadline = Deadline.start(operation, options, TIMEOUT_MS)
+  const deadline = Deadline.start(operation, options, TIMEOUT_MS, store.closing)
   let transfer: Transfer | undefined
   try {
     return await deadline.run(async () => {

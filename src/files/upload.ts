@@ -81,7 +81,7 @@ export async function uploadFile(
   assertWebCrypto()
   const { size, type, name = '' } = file as Blob & { readonly name?: string }
   const place = { key: crypto.getRandomValues(new Uint8Array(KEY_BYTES)), prefix, pubsubTopic }
-  const stored = await runTransfer('upload', size, options, (transfer) =>
+  const stored = await runTransfer('upload', size, options, clients.store, (transfer) =>
     new Uploader({
       lightPush: clients.lightPush,
       store: clients.store,

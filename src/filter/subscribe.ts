@@ -1,6 +1,6 @@
 import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
 import { monotonicNowWithSleep, wallNow } from '../lib/clock.ts'
-import { until, withDeadline } from '../lib/deadline.ts'
+import { Deadline, until } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toPubsubTopic } from '../message/topics.ts'
 import { FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
@@ -40,7 +40,9 @@ export function createSubscribe(
     const subscription = new Subscription(nodes, onMessage, { redundancy, onProgress })
     let failure: Error | undefined
     try {
-      await withDeadline('subscribe', options, FILTER_DEFAULTS.timeoutMs, async (deadline) => {
+      const { closing } = servicePeers
+      const deadline = Deadline.start('subscribe', options, FILTER_DEFAULTS.timeoutMs, closing)
+      await deadline.run(async () => {
         const { signal } = deadline.follow(nodes)
         const network = pubsubTopic === undefined ? await servicePeers.network(signal) : undefined
         if (servicePeers.candidates().length === 0) {

@@ -7,12 +7,7 @@ import { judge } from '../lib/verdict.ts'
 import type { WakuMessage } from '../message/message.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { type Turn, takePlace } from '../peers/pace.ts'
-import {
-  hasId,
-  type ManagedServicePeers,
-  type ServicePeer,
-  type ServicePeers
-} from '../peers/service-peers.ts'
+import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import { askNode, type Slot, toStatus, toUnsent } from './attempt.ts'
 import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
 import type { Confirmation } from './confirmation.ts'
@@ -307,7 +302,6 @@ export class Push {
       return isDown ? this.#redial(pauseMs) : { name: 'pausing', pauseMs, next }
     }
     log.waiting.add(peer)
-    this.#settings.queue.order.moveTo(this.#pending, peer.peerId)
     return { name: 'waiting', peer, hasPaused }
   }
 
@@ -317,15 +311,16 @@ export class Push {
     candidates: readonly ServicePeer[]
   ): ServicePeer | undefined {
     const { order, paceOf } = this.#settings.queue
-    const peerId = order.nodeAhead(this.#pending) ?? ''
-    const ahead = this.#log.next(candidates.filter((peer) => hasId(peer, peerId)))
+    const pace = order.nodeAhead(this.#pending)
+    const ahead = this.#log.next(candidates.filter((peer) => paceOf(peer) === pace))
     const isLimited = [best, ahead].some((peer) => peer && paceOf(peer).isLimited)
     return isLimited && ahead && this.#log.at(ahead).every(isRateLimited) ? ahead : best
   }
 
   /** Waits for a turn at a node. Returns undefined if another node may be the better choice now. */
   async #take(peer: ServicePeer, caller: Deadline | AbortSignal): Promise<Slot | undefined> {
-    const pace = this.#settings.queue.paceOf(peer)
+    const { order, paceOf } = this.#settings.queue
+    const pace = paceOf(peer)
     const callers: Caller[] = [caller]
     if (peer.pace === undefined && peer.retryAfterMs && !pace.isLimited) {
       await this.#pause(this.#waitMs(peer)) // The app's own service peers know of a limit.
@@ -338,11 +333,16 @@ export class Push {
     const ticket = {
       place: this.#place,
       bytes: () => this.#pending.bytes,
-      mayPass: () => this.#settings.queue.order.mayPass(this.#pending, pace),
+      mayPass: () => order.mayPass(this.#pending, pace),
+      isHeld: () => order.isHeld(this.#pending, pace),
       onRefusal: this.#pending.wake
     }
     try {
-      const turn = await pace.enter(ticket, waiting)
+      const entering = pace.enter(ticket, waiting)
+      if (this.#log.running.size + this.#log.waiting.size <= 1) {
+        order.moveTo(this.#pending, pace) // Further copies of the message do not count.
+      }
+      const turn = await entering
       this.#turns.push(turn)
       return { peer, turn }
     } catch (error) {
@@ -494,6 +494,7 @@ export class Push {
   #release(): void {
     this.#settings.queue.choosing.leave(this.#deadline)
     this.#settings.proofs.leave(this.#deadline)
+    this.#settings.queue.order.moveTo(this.#pending, undefined)
     this.#log.waiting.clear()
     this.#turns.splice(0).forEach((turn) => turn.cancel())
   }

@@ -34,8 +34,8 @@ interface Stamp {
 export class TopicOrder {
   /** In the order of the calls. The pushes that have a timestamp come first. */
   readonly #topics = new Map<string, Map<PendingPush, Stamp | undefined>>()
-  /** The peer id of the node that each push has chosen. */
-  readonly #nodes = new Map<PendingPush, string>()
+  /** The node at which each push waits or is being sent. */
+  readonly #nodes = new Map<PendingPush, Pace>()
 
   add(push: PendingPush): void {
     this.#topics.set(push.contentTopic, this.#topicOf(push).set(push, undefined))
@@ -43,32 +43,50 @@ export class TopicOrder {
 
   delete(push: PendingPush): void {
     const topic = this.#topicOf(push)
-    this.#nodes.delete(push)
     if (topic.delete(push) && topic.size === 0) {
       this.#topics.delete(push.contentTopic)
     }
+    this.moveTo(push, undefined)
   }
 
-  /** Returns the peer id of the node that the first push of the topic has chosen, unless this push is the first. */
-  nodeAhead(push: PendingPush): string | undefined {
+  /** Returns the node that the first push of the topic has chosen, unless this push is the first. */
+  nodeAhead(push: PendingPush): Pace | undefined {
     const topic = this.#topicOf(push)
     const [first = push] = topic.keys()
     return topic.has(push) && first !== push ? this.#nodes.get(first) : undefined
   }
 
-  /** Records the node that a push has chosen, or that it has failed there. If the first of a topic moves, the others choose again. */
-  moveTo(push: PendingPush, peerId: string | undefined): void {
+  /** Records the node that a push has chosen, or that it has left it. If the first of a topic moves, the others choose again. */
+  moveTo(push: PendingPush, pace: Pace | undefined): void {
     const topic = this.#topicOf(push)
     const before = this.#nodes.get(push)
-    if (peerId !== undefined && topic.has(push)) {
-      this.#nodes.set(push, peerId)
+    if (pace !== undefined && topic.has(push)) {
+      this.#nodes.set(push, pace)
     } else {
       this.#nodes.delete(push)
     }
-    const [first] = topic.keys()
-    if (first === push && before !== undefined && before !== peerId) {
-      this.#nodes.forEach((_, other) => other !== push && topic.has(other) && other.wake())
+    if (before !== undefined && before !== pace) {
+      const [first] = topic.keys()
+      if (first === push) {
+        this.#nodes.forEach((at, other) => at !== pace && topic.has(other) && other.wake())
+      }
+      new Set(this.#nodes.values()).forEach((one) => one.admit())
     }
+  }
+
+  /** True while a node might take this push just as it, or another node, refuses an earlier one. */
+  isHeld(push: PendingPush, pace: Pace): boolean {
+    const topic = this.#topicOf(push)
+    for (const earlier of topic.has(push) ? topic.keys() : []) {
+      if (earlier === push) {
+        break
+      }
+      const at = this.#nodes.get(earlier)
+      if (at === pace ? pace.isPausing : at?.isLimited && !this.mayPass(push, at)) {
+        return true
+      }
+    }
+    return false
   }
 
   /** True if a push need not wait while a node refuses larger ones. */

@@ -34,6 +34,8 @@ export interface Ticket {
   readonly gapMs?: number | undefined
   /** Tells whether the request may go on while the node refuses others. @default if those are much larger */
   readonly mayPass?: (() => boolean) | undefined
+  /** Tells whether the request has to wait for another. Only those that may pass go on meanwhile. */
+  readonly isHeld?: (() => boolean) | undefined
   /** Called if the node refuses another request while this one waits. */
   readonly onRefusal?: (() => void) | undefined
 }
@@ -126,6 +128,11 @@ export class Pace {
     return this.#limit.isActive
   }
 
+  /** True from a refusal until the node takes a request again. */
+  get isPausing(): boolean {
+    return this.#limit.isPausing
+  }
+
   #movedAtMs(cutoffMs: number): number {
     const times = Array.from(this.#running.values(), (one) => one.deadline?.movedAtMs(cutoffMs))
     return Math.max(this.#workedAtMs, ...times.filter((atMs) => atMs !== undefined))
@@ -141,7 +148,12 @@ export class Pace {
     const queue = this.#queue
     const place = (ticket.place ?? takePlace()) + (ticket.isBackground ? BACKGROUND_PLACES : 0)
     const request: Request = { ...ticket, place }
-    if (queue.length === 0 && this.#hasRoom(request) && this.#limit.waitMs === 0) {
+    if (
+      queue.length === 0 &&
+      this.#hasRoom(request) &&
+      this.#limit.waitMs === 0 &&
+      !request.isHeld?.()
+    ) {
       return this.#start(request)
     }
     if (queue.length >= this.#maxWaiting) {
@@ -216,12 +228,13 @@ export class Pace {
     this.admit()
   }
 
-  /** Starts the requests that may start. Call it when the answer of a {@link Ticket.mayPass} may have changed. */
+  /** Starts the requests that may start. Call it when the answer of {@link Ticket.mayPass} or {@link Ticket.isHeld} may have changed. */
   admit(): void {
     const queue = this.#queue
     while (queue.length > 0) {
       const isPaused = this.#limit.waitMs > 0
-      const index = queue.findIndex((one) => !isPaused || this.#passes(one))
+      const index =
+        isPaused || queue[0]?.isHeld?.() ? queue.findIndex((one) => this.#passes(one)) : 0
       const next = queue[index]
       if (next === undefined || !this.#hasRoom(next)) {
         if (isPaused) {

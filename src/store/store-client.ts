@@ -59,6 +59,8 @@ const MAX_PAGE_LIMIT = 1_000
  * ```
  */
 export class StoreClient {
+  /** See {@link ServicePeers.closing}. @internal */
+  readonly closing: AbortSignal | undefined
   readonly #context: ClientContext
 
   /**
@@ -76,6 +78,7 @@ export class StoreClient {
     }
     assertTimeoutMs(requestTimeoutMs === undefined ? 1 : requestTimeoutMs, 'requestTimeoutMs')
     assertNode(components)
+    this.closing = components.servicePeers.closing
     this.#context = {
       ...createContext(upgradePeers(components.servicePeers), platform),
       protocols: [...protocols],
@@ -315,7 +318,7 @@ export class StoreClient {
       overlapMs,
       maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs),
       now,
-      closing: this.#context.servicePeers.closing
+      closing: this.closing
     })
   }
 

@@ -17,11 +17,12 @@ describe(`the order of pushes (seed ${seed})`, () => {
   /** Each function decides for one node whether it takes a message. A message's version is the number of its call. */
   function setUp(limits: ((bytes: number) => boolean)[], statusDesc?: string, roundTripMs = 50) {
     const stored: WakuMessage[] = []
+    const paces = limits.map(() => new Pace(32, Infinity))
     const nodes = limits.map((admits, index) => ({
       ...push3Peer({}, `node ${index}`),
-      pace: new Pace(32, Infinity),
+      pace: paces[index],
       get retryAfterMs() {
-        return this.pace.retryAfterMs
+        return paces[index]!.retryAfterMs
       },
       async answer(request: FakeRequest) {
         await clock.sleep(roundTripMs)

@@ -13,6 +13,9 @@ import {
 /** How long a small message may wait while the link is idle. */
 const MAX_IDLE_MS = 3_000
 
+/** A timestamp that was not used within this time is replaced, in nanoseconds. */
+const EXPIRY = 14_000_000_000n
+
 /** Each push that is published, and not reported as late, is stored. None is stored twice. */
 export function* findWrongCounts(records: Records): Generator<Violation> {
   const pushes = records.calls.filter(({ payload }) => payload !== undefined)
@@ -32,7 +35,7 @@ export function* findWrongCounts(records: Records): Generator<Violation> {
   }
 }
 
-/** Pushes that are started in order at one node are stored in order. */
+/** The pushes of a topic are stored in the order of their calls, also under a limit on their number and at several nodes. */
 export function* findWrongOrders(records: Records): Generator<Violation> {
   const pushes = records.calls.filter(({ payload }) => payload?.tag.endsWith('same') === false)
   for (const calls of Map.groupBy(pushes, ({ payload }) => payload?.burst).values()) {
@@ -46,19 +49,19 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     )
     const ordered = calls.filter(({ payload }) => !mayPass || payload!.bytes < LARGE_BYTES)
     const sent = ordered.map((call) => records.exchanges.filter((one) => isOwn(one, call)))
-    // No node sees that a push has waited for a node that was dead.
-    const mayHaveMoved =
-      records.nodeCount > 1 &&
-      records.sockets.some(
-        ({ diedAtMs = Infinity, closedAtMs = Infinity }) => diedAtMs <= toMs && closedAtMs >= fromMs
-      )
-    if (mayHaveMoved || new Set(sent.flat().map(({ socket }) => socket.node)).size > 1) {
+    const stored = sent.flatMap(
+      (attempts) => attempts.find(({ message }) => message?.isStored)?.message ?? []
+    )
+    const hasDied = records.sockets.some(
+      ({ diedAtMs = Infinity, closedAtMs = Infinity }) => diedAtMs <= toMs && closedAtMs >= fromMs
+    )
+    // A message that is too large, or waits at a dead node, may need a new timestamp after a later one has been stored.
+    const hasExpired = stored.some(({ timestamp }, index) =>
+      stored.slice(index + 1).some((later) => timestamp - later.timestamp > EXPIRY)
+    )
+    if (hasExpired && (mayPass || hasDied)) {
       continue
     }
-    // A message that was refused or lost may get a new timestamp, after later ones have passed it.
-    const stored = sent
-      .filter((attempts) => new Set(attempts.map(({ message }) => message?.timestamp)).size === 1)
-      .flatMap((attempts) => attempts.find(({ message }) => message?.isStored)?.message ?? [])
     const swapped = stored.find(
       ({ timestamp }, index) => timestamp <= (stored[index - 1]?.timestamp ?? 0n)
     )

@@ -100,6 +100,8 @@ export interface Records {
   readonly steps: number[]
   /** What still did not work long after the last fault. */
   readonly broken: string[]
+  /** The calls that went on after `close()`. */
+  readonly unended: string[]
   endMs: number
 }
 

@@ -13,7 +13,18 @@ function findLastingDamage({ broken, startMs, endMs }: Records): Violation[] {
   }))
 }
 
+/** `close()` ends every call. */
+function findUnendedCalls({ unended, endMs }: Records): Violation[] {
+  return unended.map((call) => ({
+    rule: '7 close',
+    text: `${call} goes on after close()`,
+    fromMs: endMs,
+    toMs: endMs
+  }))
+}
+
 const RULES = [
+  findUnendedCalls,
   findEarlyTimeouts,
   findNeedlessFailures,
   findEndlessCalls,

@@ -85,6 +85,22 @@ export function drawScenario(random: Random): Scenario {
       actions.push({ ...push, sizes: [100], atMs: atMs + afterMs })
     }
   }
+  if (random.chance(0.15)) {
+    // Short and long texts, of which the nodes limit only the number.
+    const nodes = Array.from({ length: nodeCount }, (_, node) => node)
+    const perTenSeconds = random.pick([5, 10, 37])
+    const sizes = Array.from({ length: random.integer(20, 60) }, () => random.pick([300, 2_000]))
+    faults.push({
+      kind: 'refusal',
+      nodes,
+      service: 'push',
+      by: 'count',
+      perTenSeconds,
+      forMs: 120_000,
+      atMs
+    })
+    actions.push({ kind: 'push', sizes, hasOwnClients: false, isRepeated: false, atMs })
+  }
   return {
     host: random.pick(['mini', 'mini', 'libp2p']),
     nodeCount,
@@ -94,6 +110,16 @@ export function drawScenario(random: Random): Scenario {
     actions,
     faults
   }
+}
+
+/** Draws what goes on when the app closes its node, and how long after the start of that it does. */
+export function drawEnding(
+  random: Random,
+  nodeCount: number
+): { action: Action; fault: Fault; afterMs: number } {
+  const action = drawAction(random)
+  const fault = drawFault(random, nodeCount, action)
+  return { action, fault, afterMs: random.integer(1, random.pick([100, 2_000, 15_000])) }
 }
 
 function drawAction(random: Random): Action {

@@ -1,7 +1,8 @@
 import { App } from './app.ts'
+import { describe } from './call-rules.ts'
 import { Random } from './random.ts'
 import type { Records } from './records.ts'
-import { drawScenario, type Scenario } from './scenario.ts'
+import { drawEnding, drawScenario, type Scenario } from './scenario.ts'
 import type { StoredFiles } from './stored-files.ts'
 import { World } from './world.ts'
 
@@ -30,7 +31,7 @@ export async function simulate(seed: number, stored: StoredFiles): Promise<Run> 
     const app = new App(await world.createNode(), world.network, stored.files)
     await play(scenario, world, app)
     const broken = await recover(world, app)
-    const records: Records = structuredClone({
+    const records = structuredClone({
       startMs,
       endMs: performance.now(),
       nodeCount: scenario.nodeCount,
@@ -41,8 +42,8 @@ export async function simulate(seed: number, stored: StoredFiles): Promise<Run> 
       steps: world.steps,
       broken
     })
-    await world.waitFor(app.close(), 60_000)
-    return { scenario, records }
+    const unended = await closeAtWork(drawEnding(random, scenario.nodeCount), world, app)
+    return { scenario, records: { ...records, unended } }
   } finally {
     world.restore()
   }
@@ -63,6 +64,21 @@ async function play({ actions, faults }: Scenario, world: World, app: App): Prom
       new Promise(() => undefined) // Only an error ends this side of the race.
     ])
   ])
+}
+
+/** Closes the app while calls are running. Returns those that go on after that. */
+async function closeAtWork(
+  { action, fault, afterMs }: ReturnType<typeof drawEnding>,
+  world: World,
+  app: App
+): Promise<string[]> {
+  world.apply(fault)
+  app.act(action).catch(() => undefined) // It may be closed between two calls.
+  app.startWaiting()
+  await world.clock.pass(afterMs)
+  await world.waitFor(app.close(), 60_000)
+  await world.clock.pass(100)
+  return app.calls.filter(({ endedAtMs }) => endedAtMs === undefined).map(describe)
 }
 
 /** Returns what does not work again. */
