@@ -81,6 +81,9 @@ export async function createSandbox(
     ...process.env,
     PATH: path,
     npm_config_local_prefix: undefined,
+    // This registry has no dates of publication.
+    npm_config_before: undefined,
+    pnpm_config_minimum_release_age: undefined,
     npm_config_registry: url,
     npm_config_cache: join(root, 'cache'),
     pnpm_config_registry: url,

@@ -1,6 +1,6 @@
 // `npm run test:reach`: installs the packed package into a project, and runs the same few lines in every set-up: they publish a
 // message and read it back. `-- Deno` runs the set-ups with this word in their name. `-- all` runs all, which docs/platforms.md
-// sums up, and compares the sizes of their bundles.
+// sums up, and compares the sizes of their bundles. Only `-- all` installs the newest versions; other runs install those of a fixed date.
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,6 +14,7 @@ import { chromium, type Page } from 'playwright-core'
 import { readSdkSample } from '../../scripts/lib/sdk-guide.js'
 import { startServiceNodes } from '../browser/start-service-nodes.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
+import { INSTALL_DATE, installDateEnv } from '../helpers/install-date.ts'
 
 interface Setup {
   readonly name: string
@@ -155,12 +156,13 @@ const setups =
     ? SELECTION
     : [...SELECTION, ...OTHERS].filter(({ name }) => isFull || name.includes(word))
 
-console.log('installing the package and the bundlers')
+console.log(`installing the package and the bundlers, as of ${isFull ? 'today' : INSTALL_DATE}`)
 // npm would ask the registry for advisories and for its own updates in each installation.
 Object.assign(process.env, {
   npm_config_audit: 'false',
   npm_config_fund: 'false',
-  npm_config_update_notifier: 'false'
+  npm_config_update_notifier: 'false',
+  ...(!isFull && installDateEnv())
 })
 install()
 const nodes = await startServiceNodes()
@@ -251,8 +253,8 @@ function inEmptyProject(name: string, installLibrary: string): Setup {
 
 /** Installs the packed package, and what the set-ups need. */
 function install(): void {
+  rmSync(project, { recursive: true, force: true }) // npm would keep the versions of an earlier run.
   cpSync(join(root, 'test/reach/project'), project, { recursive: true })
-  rmSync(join(project, 'out'), { recursive: true, force: true })
   const options = { cwd: project, encoding: 'utf8' } as const
   const pack = (folder: string): string =>
     `./${execFileSync('npm', ['pack', '--ignore-scripts', '--silent', join(root, folder)], options).trim()}`
@@ -266,7 +268,7 @@ function install(): void {
     /```js\n([^`]*'ws'[^`]*)/.exec(platforms)?.[1] ?? ''
   )
   const others = setups.some((setup) => OTHERS.includes(setup)) ? OTHER_PACKAGES : []
-  const args = ['install', '--no-package-lock', '--silent', ...tarballs, ...others]
+  const args = ['install', '--no-package-lock', '--loglevel=error', ...tarballs, ...others]
   execFileSync('npm', args, options)
 }
 

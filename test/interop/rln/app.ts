@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { build as esbuild } from 'esbuild'
 import { build, createServer, preview } from 'vite'
+import { installDateEnv } from '../../helpers/install-date.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const POLICY =
@@ -23,8 +24,9 @@ export interface App {
 /** Sets up a Vite app as the guide says, from the packed package. Needs `npm run build`. */
 export async function installApp(): Promise<App> {
   const folder = await mkdtemp(join(tmpdir(), 'rln-app-'))
+  const env = { ...process.env, ...installDateEnv() }
   const run: App['run'] = async (program, ...args) =>
-    (await promisify(execFile)(program, args, { cwd: folder })).stdout.trim()
+    (await promisify(execFile)(program, args, { cwd: folder, env })).stdout.trim()
   await cp(join(import.meta.dirname, 'app'), folder, { recursive: true })
   await writeFile(join(folder, 'package.json'), '{ "type": "module" }')
   const tarball = await run('npm', 'pack', '--silent', '--ignore-scripts', join(ROOT, 'rln'))
