@@ -19,7 +19,13 @@ const USAGE = `npm start [-- OPTIONS]
   --fleet NUMBER     start this many nodes on one PostgreSQL, and kill one of them in the
                      middle. Downloads PostgreSQL (60 MB) if it is not installed`
 const MESSAGE_COUNT = 30
-const ARRIVAL_TIMEOUT_MS = 10_000
+const POLL_MS = 100
+/** Waits are counted in polls, so that a busy machine gets more time. */
+const MAX_RELAY_POLLS = 1_200
+const MAX_ARRIVAL_POLLS = 100
+/** Our own nodes are known to be up, so silence only means that the machine is busy. */
+const LOCAL_TIMEOUT_MS = 300_000
+const PUBSUB_TOPICS = Array.from({ length: 8 }, (_, shard) => `/waku/2/rs/66/${shard}`)
 /** The live chat on the website connects to these. */
 const WEBSITE_PORTS = [8100, 8101]
 const CONTENT_TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' }
@@ -31,17 +37,17 @@ if (help) {
 }
 exitWithNpm()
 
+const timeoutMs = fleetSize || remote.length === 0 ? LOCAL_TIMEOUT_MS : undefined
 const id = crypto.randomUUID().slice(0, 8)
 const contentTopic = `/waku-light-start/1/${id}/text`
 try {
   const fleet =
     fleetSize &&
     (await step(`start ${fleetSize} service nodes on one PostgreSQL`, startNodesOnPostgres))
-  const addresses =
-    fleet?.map(({ address }) => address) ??
-    (remote.length > 0
-      ? remote
-      : await step('start two service nodes, joined by relay', startNodes))
+  const nodes =
+    fleet ?? (remote.length > 0 ? undefined : await step('start two service nodes', startNodes))
+  if (nodes) await step('wait until the nodes relay to each other', () => waitForRelay(nodes))
+  const addresses = nodes?.map(({ address }) => address) ?? remote
   const [pushAddress, readAddress] = [addresses[0], addresses.at(-1)]
   const sent = await step(`push ${MESSAGE_COUNT} messages`, (log) =>
     pushMessages(fleet ? addresses : [pushAddress], log, async () => {
@@ -123,15 +129,24 @@ async function step(title, run) {
 async function startNodes(log) {
   const first = await startNode(WEBSITE_PORTS[0])
   const second = await startNode(WEBSITE_PORTS[1], first.multiaddrs)
-  const addresses = [first, second].map(({ multiaddrs }) => multiaddrs[0])
-  addresses.forEach(log)
-  return addresses
+  const nodes = [first, second].map((node) => ({
+    address: node.multiaddrs[0],
+    relayPeerCount: (pubsubTopic) => node.relayPeerCount(pubsubTopic)
+  }))
+  nodes.forEach(({ address }) => log(address))
+  return nodes
 }
 
 async function startNode(port, peers = []) {
   const start = (port) => {
     const listen = [`/ip4/127.0.0.1/tcp/${port}/ws`]
-    return createServiceNode({ listen, peers, clusterId: 66, shardCount: 8 })
+    return createServiceNode({
+      listen,
+      peers,
+      clusterId: 66,
+      shardCount: 8,
+      handshakeTimeoutMs: timeoutMs
+    })
   }
   return start(port).catch(() => start(0)) // another program may use the port
 }
@@ -147,19 +162,42 @@ async function startNodesOnPostgres(log) {
   return nodes
 }
 
+/** A node listens before it has met its peers, and cannot relay a message until then. */
+async function waitForRelay(nodes) {
+  let polls = 0
+  for (const node of nodes) {
+    for (const pubsubTopic of PUBSUB_TOPICS) {
+      while ((await node.relayPeerCount(pubsubTopic)) < nodes.length - 1) {
+        if (++polls > MAX_RELAY_POLLS) {
+          throw new Error(`${node.address} does not relay with all other nodes; start again`)
+        }
+        await sleep(POLL_MS)
+      }
+    }
+  }
+}
+
+function connect(serviceNodes) {
+  return createLightNode({
+    serviceNodes,
+    allowPrivateAddresses: true,
+    dialTimeoutMs: timeoutMs,
+    metadataTimeoutMs: timeoutMs,
+    pingTimeoutMs: timeoutMs
+  })
+}
+
 /** @param onHalf - called after half of the messages */
 async function pushMessages(addresses, log, onHalf) {
-  const node = await createLightNode({ serviceNodes: addresses, allowPrivateAddresses: true })
-  const lightPush = new LightPushClient(node)
-  const start = BigInt(Date.now()) * 1_000_000n
+  const node = await connect(addresses)
+  const lightPush = new LightPushClient(node, { timeoutMs, attemptTimeoutMs: timeoutMs })
   const sent = []
   for (let number = 1; number <= MESSAGE_COUNT; number++) {
     const payload = new TextEncoder().encode(`message ${number}`)
-    const timestamp = start + BigInt(number) // strictly increasing, so that the order can be checked
-    const { status, messageHash, attempts, error } = await lightPush.push({
+    // The client sets each timestamp just before it sends. They increase strictly, so the order can be checked.
+    const { status, messageHash, timestamp, attempts, error } = await lightPush.push({
       contentTopic,
-      payload,
-      timestamp
+      payload
     })
     const { protocol, statusDesc, relayPeerCount } = attempts.at(-1) ?? {}
     if (status !== 'published') {
@@ -175,11 +213,10 @@ async function pushMessages(addresses, log, onHalf) {
 }
 
 async function readMessages(address, sent, log) {
-  const node = await createLightNode({ serviceNodes: [address], allowPrivateAddresses: true })
+  const node = await connect([address])
   const store = new StoreClient(node)
   const expected = sent.map(({ hash }) => hash).join()
-  const deadline = Date.now() + ARRIVAL_TIMEOUT_MS
-  for (;;) {
+  for (let polls = 1; ; polls++) {
     const found = []
     const criteria = { contentTopics: [contentTopic], timeStart: sent[0].timestamp }
     for await (const { messages, protocol, completeness } of store.queryPages(criteria)) {
@@ -187,10 +224,10 @@ async function readMessages(address, sent, log) {
       found.push(...messages.map(({ messageHash }) => toHex(messageHash)))
     }
     if (found.join() === expected) break
-    if (found.length >= sent.length || Date.now() > deadline) {
+    if (found.length >= sent.length || polls === MAX_ARRIVAL_POLLS) {
       throw new Error(`${address} returned ${found.length} messages, not those that were sent`)
     }
-    await sleep(50) // relay takes a moment
+    await sleep(POLL_MS) // relay takes a moment
   }
   await node.close()
 }

@@ -13,6 +13,8 @@ export interface FleetNode {
   readonly pid: number | undefined
   /** Stays the same after a restart. */
   readonly address: string
+  /** The number of peers that relay a pubsub topic with this node, or 0 if it does not answer. */
+  relayPeerCount(pubsubTopic: string): Promise<number>
   /** Kills the node without a warning, as a crash does. */
   kill(): Promise<void>
   /** Starts it again at the same address. */
@@ -46,10 +48,15 @@ export async function startFleet(
 async function startNode(options: readonly string[]): Promise<FleetNode> {
   let child: ChildProcess
   const listen = `/ip4/127.0.0.1/tcp/${await findPort()}/ws`
+  const adminPort = String(await findPort())
   const start = async (): Promise<string> => {
-    child = spawn(process.execPath, [CLI, '--listen', listen, ...options], {
-      stdio: ['ignore', 'pipe', 'inherit']
-    })
+    child = spawn(
+      process.execPath,
+      [CLI, '--listen', listen, '--admin-port', adminPort, ...options],
+      {
+        stdio: ['ignore', 'pipe', 'inherit']
+      }
+    )
     const { stdout } = child
     if (stdout === null) {
       throw new Error('the node has no output')
@@ -69,6 +76,13 @@ async function startNode(options: readonly string[]): Promise<FleetNode> {
     address,
     get pid() {
       return child.pid
+    },
+    async relayPeerCount(pubsubTopic) {
+      const metrics = await fetch(`http://127.0.0.1:${adminPort}/metrics`)
+        .then((response) => response.text())
+        .catch(() => '')
+      const [, rest = '0'] = metrics.split(`waku_relay_peers{pubsub_topic="${pubsubTopic}"} `)
+      return Number.parseInt(rest, 10)
     },
     async kill() {
       const ended = once(child, 'exit')

@@ -28,6 +28,41 @@ describe('npm start [slow]', () => {
     })
   }
 
+  /** Runs the script to its end, after `preload` has changed its process. */
+  function runOnce(preload: string): string {
+    const module = `data:text/javascript,${encodeURIComponent(preload)}`
+    const args = ['--import', module, 'scripts/start.js', '--once']
+    const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+    return stdout + stderr
+  }
+
+  it('waits until its nodes relay, and says so', () => {
+    // The first socket is the one between the nodes.
+    const output = runOnce(`
+      import { Socket } from 'node:net'
+      const { connect } = Socket.prototype
+      Socket.prototype.connect = function (...args) {
+        Socket.prototype.connect = connect
+        this.connecting = true
+        setTimeout(() => connect.apply(this, args), 5_000)
+        return this
+      }`)
+    expect(output).to.include('All 30 messages arrived').and.include('wait until the nodes relay')
+  })
+
+  it('gives each message a current timestamp, even if the pushes take half a minute', () => {
+    const output = runOnce(`
+      const [{ encode }, { now }] = [TextEncoder.prototype, Date]
+      let seconds = 0
+      Date.now = () => now() + 1_000 * seconds
+      TextEncoder.prototype.encode = function (text) {
+        if (/^message [0-9]+$/.test(text)) seconds++
+        return encode.call(this, text)
+      }
+      process.on('exit', () => console.log('skipped', seconds + ' s'))`)
+    expect(output).to.include('skipped 30 s').and.include('All 30 messages arrived')
+  })
+
   // So it cannot disturb `npm run site`, `npm run check` or another `npm start`, nor they it.
   it('serves its pages without writing or needing a file', async () => {
     const cwd = createSmallExamples()
