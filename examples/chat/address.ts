@@ -4,7 +4,9 @@
 export function readNodes(parameters: URLSearchParams): string[] {
   return parameters
     .getAll('node')
-    .flatMap((list) => list.replace(/\p{Cf}/gu, '').split(/[\s,;"'`“”‘’]+/))
+    .map((list) => list.replace(/\p{Cf}/gu, ''))
+    .map((list) => list.replace(/\s*(\/p2p\/)\s*(?=\w{4})/gi, '$1')) // A peer id stays with its address.
+    .flatMap((list) => list.split(/[\s,;"'`“”‘’]+/))
     .filter((node) => /\w/.test(node))
 }
 

@@ -11,7 +11,6 @@ import type { Archive } from './archive/archive.ts'
 import { openArchive } from './archive/open-archive.ts'
 import { describeListenError, errorMessage, ServiceNodeError } from './errors.ts'
 import { FilterSubscriptions } from './filter/subscriptions.ts'
-import { toPeerAddress } from './input/addresses.ts'
 import { toCertificate } from './input/certificate.ts'
 import { generateKey, loadKey } from './input/key-file.ts'
 import { resolveOptions } from './input/resolve-options.ts'
@@ -270,7 +269,7 @@ class RunningNode implements ServiceNode {
   }
 
   async connect(address: string): Promise<void> {
-    await this.#dialer.dial(toPeerAddress('address', address))
+    await this.#dialer.dial(address)
   }
 
   close(): Promise<void> {

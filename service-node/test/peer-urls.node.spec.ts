@@ -57,6 +57,8 @@ describe('a peer that is named by the URL of its clients', () => {
       'wss://node1.example/waku': '/dns/node1.example/tcp/443/wss/http-path/waku',
       'WS://node1.example': '/dns/node1.example/tcp/80/ws',
       [`wss://node1.example/p2p/${ID}`]: `/dns/node1.example/tcp/443/wss/p2p/${ID}`,
+      [`wss://node1.example/p2p/${ID}/`]: `/dns/node1.example/tcp/443/wss/p2p/${ID}`,
+      [`wss://node1.example /p2p/ ${ID}`]: `/dns/node1.example/tcp/443/wss/p2p/${ID}`,
       [`"ws://[::1]:81/a/b/p2p/${ID}"\r`]: `/ip6/::1/tcp/81/ws/http-path/a%2Fb/p2p/${ID}`
     })) {
       expect(parseCommand(['--peer', given])).to.have.deep.nested.property('options.peers', [
@@ -76,6 +78,25 @@ describe('a peer that is named by the URL of its clients', () => {
       expect(() => parseCommand(['--peer', given])).to.throw(reason)
     }
     expect(() => parseCommand(['--listen', 'ws://127.0.0.1:1'])).to.throw('must be a multiaddr')
+  })
+
+  it('is not used if it has another key, wherever the address has the peer id', async () => {
+    const port = await findPort()
+    const { peerId } = await resources.node(listenAt(port))
+    const node = await resources.node()
+    const spell = (id: string) => [
+      `ws://127.0.0.1:${port}/p2p/${id}/`,
+      `ws://127.0.0.1:${port}/P2P/${id}/ws`,
+      `/ip4/127.0.0.1/tcp/${port}/ws/ipfs/${id}/`,
+      `/ip4/127.0.0.1/tcp/${port}/ws/http-path/p2p%2F${id}`,
+      `/ip4/127.0.0.1/tcp/${port}/ws/p2p/${id}/p2p/${peerId}`
+    ]
+    for (const address of spell(ID)) {
+      expect(String(await failureOf(node.connect(address))), address).to.include(ID)
+    }
+    for (const address of spell(peerId)) {
+      await node.connect(address)
+    }
   })
 
   it('is asked for the path that a client asks for', async () => {

@@ -2,6 +2,7 @@ import { isPrivateIp } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { AddressError } from '../errors.ts'
 import { unwrap } from '../lib/input.ts'
+import { findPathPeerId } from './path-peer-id.ts'
 
 /** Decides which addresses may be dialed. */
 export interface AddressPolicy {
@@ -39,6 +40,7 @@ export function splitAddresses(text: string): string[] {
           .replace(/^\[(.*)\]$/s, '$1')
           .replace(/["'“”‘’`]/g, ' ')
           .replace(/\s+/g, ' ')
+          .replace(/(?<![,;]) (?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/) (?=\w{4})/gi, '') // A peer id stays with its address.
           .split(/[ ,;]{1,8}(?=\/|wss?:|$)/i)
           .filter(Boolean)
       : []
@@ -136,7 +138,7 @@ export function parseAddress(address: string): { multiaddr: string; url: URL | u
   return { multiaddr: parsed.toString(), url: toUrl(parsed) }
 }
 
-/** Parses an address, and converts it to bytes and back, which checks and normalises all parts. */
+/** Parses an address. If it names a peer id anywhere after its host, the result has it in /p2p, where libp2p checks it. */
 function parse(address: string, refuse: (reason: string) => never): Multiaddr {
   if (typeof address !== 'string' || address === '') {
     return refuse('must be a non-empty string')
@@ -152,7 +154,19 @@ function parse(address: string, refuse: (reason: string) => never): Multiaddr {
       `has a peer id that is ${peerId.length > length ? 'too long' : 'cut off'}; copy the whole address again`
     )
   }
-  const text = /^[a-z]+:\/\//i.test(address) ? fromUrl(address, refuse) : address
+  const [, urlPath] = /^[a-z]+:\/\/[^/\\]*(.*)/is.exec(address) ?? []
+  const parsed = normalise(urlPath === undefined ? address : fromUrl(address, refuse), refuse)
+  const names = namesOf(parsed)
+  if (names.includes('p2p-circuit')) {
+    return parsed // It names the relay too.
+  }
+  const path = urlPath ?? /\/(http-path|p2p)\/.*/.exec(parsed.toString())?.[0] ?? ''
+  const named = findPathPeerId(path, refuse)
+  return named === undefined || names.includes('p2p') ? parsed : parsed.encapsulate(`/p2p/${named}`)
+}
+
+/** Converts a multiaddr to bytes and back, which checks and normalises all parts. */
+function normalise(text: string, refuse: (reason: string) => never): Multiaddr {
   try {
     return multiaddr(multiaddr(text).bytes)
   } catch (cause) {
@@ -167,7 +181,10 @@ function fromUrl(address: string, refuse: (reason: string) => never): string {
     refuse('is a URL, but not of the form wss://{host}:{port}/{path}')
   }
   const { protocol, hostname, port, pathname } = new URL(address)
-  const [, path, peer = ''] = /^(?:\/(.*?))??(\/p2p\/\w+)?$/.exec(pathname) ?? []
+  const trimmed = pathname.replace(/(\/p2p\/\w+)\/+$/, (whole, end: string) =>
+    findPathPeerId(end, refuse) === undefined ? whole : end
+  )
+  const [, path, peer = ''] = /^(?:\/(.*?))??(\/p2p\/\w+)?$/.exec(trimmed) ?? []
   const host = hostname.startsWith('[')
     ? `ip6/${hostname.slice(1, -1)}`
     : `${/^[\d.]+$/.test(hostname) ? 'ip4' : 'dns'}/${hostname}`

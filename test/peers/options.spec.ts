@@ -1,3 +1,4 @@
+import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
 import { RAILGUN } from '../../src/networks/index.ts'
 import { parseServiceAddress, toUrl } from '../../src/peers/addresses.ts'
@@ -5,6 +6,8 @@ import { toPeerSettings } from '../../src/peers/options.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 
 const ID = '16Uiu2HAmFbD2ZvAFi2j9jjDo6g4HFbQAhfjDfnTTrbyRGQRmtG7x'
+const CID = peerIdFromString(ID).toCID().toString()
+const OTHER_ID = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
 const A = `/dns4/a.example/tcp/443/wss/p2p/${ID}`
 const B = 'wss://b.example/waku'
 const parse = (address: string) =>
@@ -35,6 +38,76 @@ describe('the options of service peers', () => {
       expect([toUrl(multiaddr)?.href, peerId]).to.deep.equal([B, ID])
     }
     expect(() => parse('wss://192.168.0.1/waku')).to.throw('private network')
+  })
+
+  it('ignore slashes after the peer id, and spaces before it', () => {
+    for (const end of [`/p2p/${ID}/`, `/p2p/${ID}///`, ` /p2p/${ID}`, `/p2p/\n${ID}`]) {
+      const parsed = settingsOf({ serviceNodes: [B + end] }).serviceNodes.map(parse)
+      const found = parsed.map(({ multiaddr, peerId }) => [toUrl(multiaddr)?.href, peerId])
+      expect(found, end).to.deep.equal([[B, ID]])
+    }
+  })
+
+  it('check a peer id elsewhere in the path, and keep the path', () => {
+    for (const end of [
+      `/p2p/${ID}/ws`,
+      `/p2p/${ID}/..`,
+      `/p2p//${ID}`,
+      `/P2P/${ID}`,
+      `/P2P/${ID}%20`,
+      `/ipfs/${ID}`,
+      `%2Fp2p%2F${ID}`,
+      `%252Fp2p%252F${ID}`,
+      `/%70%32%70/%31${ID.slice(1)}`,
+      `p2p/${ID}`,
+      `/p2p${ID}`,
+      `/${ID}`,
+      `/p2p/${CID}/ws`
+    ]) {
+      const { multiaddr, peerId } = parse(B + end)
+      expect([toUrl(multiaddr)?.href, peerId], end).to.deep.equal([new URL(B + end).href, ID])
+      expect(String(parse(String(multiaddr)).multiaddr)).to.equal(String(multiaddr))
+    }
+    expect(parse(`/dns4/b.example/tcp/443/wss/http-path/p2p%2F${ID}`).peerId).to.equal(ID)
+  })
+
+  it('refuse a peer id that cannot be checked', () => {
+    for (const end of [
+      `/p2p/${ID}?a`,
+      `/p2p/${ID}#a`,
+      `/p2p/${ID.toUpperCase()}/`,
+      `/P2P/${ID.toUpperCase()}`,
+      `/p2p/${ID.toLowerCase()}/`,
+      `/p2p/${ID.slice(1)}/`,
+      `/p2p/${ID.slice(20)}/`,
+      `/p2p/${ID.slice(0, -1)}-`,
+      `/p2p/${ID.replace('Uiu', 'U-u')}`,
+      `/p2p/${ID.replace('6', '-')}`,
+      `/P2P/${ID.slice(0, 20)}`,
+      `/p2p/${ID}/p2p/${OTHER_ID}`,
+      `/${ID}/${OTHER_ID}`
+    ]) {
+      expect(() => parse(B + end), end)
+        .to.throw()
+        .with.property('code', 'ERR_ADDRESS')
+    }
+  })
+
+  it('take no other part of a URL for a peer id', () => {
+    for (const url of [
+      `${B}/p2p`,
+      `${B}/p2p/`,
+      `${B}/p2p/node/`,
+      `${B}/p2p/node-1`,
+      `${B}/p2p/${'0a'.repeat(32)}/ws`,
+      `${B}/p2p/123e4567-e89b-12d3-a456-426614174000`,
+      `${B}/100%`,
+      `wss://${ID.toLowerCase()}.example/`
+    ]) {
+      const { multiaddr, peerId } = parse(url)
+      expect([toUrl(multiaddr)?.href, peerId]).to.deep.equal([url, undefined])
+    }
+    expect(parse(`${B}/client/${OTHER_ID}/p2p/${ID}`).peerId).to.equal(ID)
   })
 
   it('name the cause of a slip', () => {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { Budget } from '../access/budget.ts'
 import { errorMessage } from '../errors.ts'
-import { toMultiaddr, toPeerAddress } from '../input/addresses.ts'
+import { toAddressList, toMultiaddr, toPeerAddress } from '../input/addresses.ts'
 import { toPath } from '../input/locations.ts'
 import { decodeText, toList, unwrap } from '../input/text.ts'
 import type { RateLimit } from '../limits/rate-limiter.ts'
@@ -136,7 +136,7 @@ function toAddresses(
 ): string[] | undefined {
   try {
     // An empty address is left to `createServiceNode`, which only warns about an empty peer.
-    return texts && toList(texts).map((text) => text && toAddress(`--${name}`, text))
+    return texts && toAddressList(texts).map((text) => text && toAddress(`--${name}`, text))
   } catch (error) {
     throw new UsageError(errorMessage(error))
   }

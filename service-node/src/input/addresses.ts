@@ -41,12 +41,10 @@ export function toMultiaddr(
  */
 export function toPeerAddress(parameter: string, given: string): string {
   const text = unwrap(String(given))
-  if (!/^[a-z]+:\/\//i.test(text)) {
-    const example = '/ip4/127.0.0.1/tcp/8000/ws. A URL such as wss://node1.example/waku works too'
-    return toMultiaddr(parameter, text, example)
-  }
+  const example = '/ip4/127.0.0.1/tcp/8000/ws. A URL such as wss://node1.example/waku works too'
+  const address = /^[a-z]+:\/\//i.test(text) ? text : toMultiaddr(parameter, text, example)
   try {
-    return parseAddress(text).multiaddr
+    return parseAddress(address).multiaddr
   } catch (error) {
     throw new InvalidArgumentError(parameter, errorMessage(error))
   }
@@ -68,9 +66,15 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
   return addresses
 }
 
+/** Splits lists of addresses. White space does not part an address from its peer id, because the key would then go unchecked. */
+export function toAddressList(given: string | readonly string[]): string[] {
+  const gaps = /(?<=[\w/])(?<!\/p2p\/\w+\/?)\s+(?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/)\s+(?=\w{4})/gi
+  return toList([given].flat().map((text) => String(text).replace(gaps, '')))
+}
+
 /** Only warns about a bad address, because the node works with its other peers. */
 export function toPeerAddresses(given: readonly string[]): string[] {
-  return toList(given).map((text) => {
+  return toAddressList(given).map((text) => {
     try {
       return toPeerAddress('peers', text)
     } catch (error) {

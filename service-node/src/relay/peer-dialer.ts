@@ -1,6 +1,7 @@
 import type { Connection, PeerId } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { type Access, findPeerId } from '../access/access.ts'
+import { toPeerAddress } from '../input/addresses.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { Reconnector } from './reconnector.ts'
 import type { RelayNode } from './relay-node.ts'
@@ -51,7 +52,7 @@ export class PeerDialer {
   /** Dials a peer once, and checks its cluster. */
   async dial(address: string, signal?: AbortSignal): Promise<Connection> {
     const { options, node, access, check, onConnected } = this.#init
-    const connection = await node.dial(multiaddr(address), { signal })
+    const connection = await node.dial(multiaddr(toPeerAddress('address', address)), { signal })
     const peer = connection.remotePeer
     const wasTrusted = access.isTrusted(peer)
     access.addNamedPeer(peer)

@@ -1,0 +1,42 @@
+import { multiaddr } from '@multiformats/multiaddr'
+
+/** A peer id of a secp256k1, Ed25519 or RSA key. */
+const WHOLE_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44})$/
+
+/** After `/p2p/`, this tells a peer id, even a damaged one, from a folder's name, a UUID or a token in hex. */
+const LIKE_ID = /^(16U|12D3K|Qm)|^(?![\da-fA-F]+$).*[^\W_]{25}/
+
+/**
+ * Finds the peer id in the path of an address, however it is written. Otherwise a slip would make it an ordinary part of the path, and
+ * the node's key would go unchecked. An id without `/p2p/` counts only if no other has that prefix.
+ *
+ * @param refuse - called if the id is damaged, or if there are several
+ */
+export function findPathPeerId(
+  path: string,
+  refuse: (reason: string) => never
+): string | undefined {
+  const text = path.replace(/%(?:25)*([\da-f]{2})/gi, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16))
+  )
+  const marked = [...text.matchAll(/(?:p2p|ipfs)\W+(?=([^/]+))/gi)]
+    .map(([, id = '']) => id.trim())
+    .filter((id) => LIKE_ID.test(id))
+  const found = marked.length > 0 ? marked : text.match(/(16Uiu2|12D3Koo)\w*|\bQm\w{44}\b/gi)
+  const [peerId, other] = new Set(
+    found?.map(
+      (id) => toUsualForm(id) ?? refuse('has a damaged peer id; copy the whole address again')
+    )
+  )
+  return other === undefined ? peerId : refuse('has several peer ids; keep only that of the node')
+}
+
+function toUsualForm(id: string): string | undefined {
+  try {
+    return multiaddr(multiaddr(`/p2p/${id}`).bytes)
+      .getComponents()[0]
+      ?.value?.match(WHOLE_ID)?.[0]
+  } catch {
+    return undefined
+  }
+}
