@@ -162,6 +162,7 @@ export class FilterNodes implements PushReceiver, Work {
     const streams =
       this.#streams.get(connection) ??
       new PushStreams(
+        connection,
         (frame) => this.#onPush(frame, peerId),
         () => this.#components.servicePeers.maxMessageBytes ?? 0
       )

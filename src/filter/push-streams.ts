@@ -1,6 +1,7 @@
-import type { Stream } from '@libp2p/interface'
+import type { Connection, Stream } from '@libp2p/interface'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../message/message.ts'
 import { createFrames } from '../peers/frames.ts'
+import { PushWindows } from './push-windows.ts'
 
 /** Frames of this length are always read, because a network's limit may be higher than the app knows. */
 const MIN_FRAME_LIMIT_BYTES = 8 * DEFAULT_MAX_MESSAGE_BYTES
@@ -18,16 +19,22 @@ const MAX_USED_STREAMS = 256
  * A node that leaves even more streams open would reach the host's limit, so the least recently used one is then reset.
  */
 export class PushStreams {
+  readonly #windows: PushWindows
   readonly #onFrame: (frame: Uint8Array) => void
   readonly #maxFrameBytes: () => number
   /** Open streams that have delivered a message, the least recently used first. */
   readonly #used = new Set<Stream>()
   readonly #evicted = new WeakSet<Stream>()
 
-  constructor(onFrame: (frame: Uint8Array) => void, maxMessageBytes: () => number) {
+  constructor(
+    connection: Connection,
+    onFrame: (frame: Uint8Array) => void,
+    maxMessageBytes: () => number
+  ) {
     this.#maxFrameBytes = () =>
       Math.max(MIN_FRAME_LIMIT_BYTES, maxMessageBytes() + FRAME_MARGIN_BYTES)
     this.#onFrame = onFrame
+    this.#windows = new PushWindows(connection)
   }
 
   /**
@@ -38,8 +45,10 @@ export class PushStreams {
   async read(stream: Stream, signal: AbortSignal): Promise<void> {
     const frames = createFrames(stream, this.#maxFrameBytes)
     try {
+      this.#windows.add(stream)
       for (let frame = await frames.read(signal); frame; frame = await frames.read(signal)) {
         this.#onFrame(frame)
+        this.#windows.update(stream, this.#used.has(stream))
         this.#markUsed(stream)
       }
       // Close our side only after the node has closed its side. Otherwise logos-delivery would open a stream for each message.
@@ -49,6 +58,7 @@ export class PushStreams {
         throw error
       }
     } finally {
+      this.#windows.delete(stream)
       this.#used.delete(stream)
     }
   }

@@ -13,6 +13,7 @@ import type {
 import { concat } from 'uint8arrays/concat'
 import { encodeText } from '../lib/bytes.ts'
 import { timeoutSignal } from '../lib/clock.ts'
+import { hooksOf } from '../peers/connection-hooks.ts'
 import { createFrames } from '../peers/frames.ts'
 import { type Fields, readFields } from '../wire/protobuf.ts'
 import { writeFields } from '../wire/protobuf-writer.ts'
@@ -106,6 +107,7 @@ export function identify(components: IdentifyComponents): Startable {
       })
     }
     if (agentVersion !== undefined) {
+      hooksOf(connection).agentVersion = agentVersion
       await peerStore.merge(peerId, { metadata: { AgentVersion: encodeText(agentVersion) } })
     }
   }

@@ -2,11 +2,11 @@
 import type {
   ConnectionEncrypter,
   MessageStream,
-  Stream,
   StreamMuxer,
   StreamMuxerFactory
 } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
+import { recordWindow, type YamuxStream } from './receive-window.ts'
 
 /** An element of libp2p's `connectionEncrypters`, such as `noise()`. */
 export type CreateEncrypter<Components> = (components: Components) => ConnectionEncrypter
@@ -126,15 +126,6 @@ const UPDATE_BYTES = 64 * 1024
  */
 const MAX_UNREAD_BYTES = 2 * 1024 * 1024
 
-/** The parts of a yamux stream that control its windows. */
-interface YamuxStream extends Stream {
-  maxStreamWindowSize: number
-  sendWindowCapacity: number
-  readonly recvWindow: number
-  readonly recvWindowCapacity: number
-  sendWindowUpdate(): void
-}
-
 /**
  * Adapts yamux to the reference node, whose receive window is 256,000 bytes instead of 256 KiB: sending more ends the connection.
  * Also bounds what a peer may send ahead, and sends fewer window updates; yamux sends one for each frame that it receives.
@@ -165,6 +156,7 @@ export function adaptWindows<Components>(create: CreateMuxer<Components>): Creat
 function adaptStream(stream: YamuxStream): YamuxStream {
   stream.sendWindowCapacity = Math.min(stream.sendWindowCapacity, MAX_UNACKNOWLEDGED_BYTES)
   stream.maxStreamWindowSize = Math.min(stream.maxStreamWindowSize, MAX_UNREAD_BYTES)
+  recordWindow(stream)
   const sendWindowUpdate = stream.sendWindowUpdate.bind(stream)
   let isOpened = false
   stream.sendWindowUpdate = () => {

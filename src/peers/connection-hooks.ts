@@ -34,6 +34,8 @@ export interface OptimisticStreams {
 
 /** What the light node attaches to its connections. It stays empty if the app brings its own libp2p. */
 interface Hooks {
+  /** The name of the node's software, once it has identified itself. */
+  agentVersion?: string
   optimisticStreams?: OptimisticStreams
   /** Called after a request was sent. `isPreceded`: the node sends something else before the response, such as the negotiation. */
   onRequest?: (isPreceded?: boolean) => void

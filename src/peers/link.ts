@@ -36,6 +36,12 @@ const FLOWING_MS = 250
 /** Round trips above this count as a busy link, in milliseconds. */
 const MAX_ROUND_TRIP_MS = 1_500
 
+/** A link is slow once it has held up a transfer for this many checks, about three seconds. A pause of our own process counts as one. */
+const SLOW_CHECKS = 8
+
+/** How long the link then counts as slow, in milliseconds. */
+const SLOW_MS = 300_000
+
 /** What a transfer waits for. */
 export interface Expectation {
   /** True if the node may send a large frame. */
@@ -97,6 +103,7 @@ export class Link {
   #ping: Ping | undefined
   /** Of the fastest ping; 0 until one is answered. */
   #roundTripMs = 0
+  #slowUntilMs = -Infinity
 
   constructor(muxer?: Pinging) {
     this.#muxer = muxer
@@ -110,6 +117,11 @@ export class Link {
   /** True if data has only just arrived. */
   get isFlowing(): boolean {
     return monotonicNow() - this.heardAtMs < FLOWING_MS
+  }
+
+  /** True if the link has recently held up a transfer for seconds. */
+  get isSlow(): boolean {
+    return monotonicNow() < this.#slowUntilMs
   }
 
   get isPinging(): boolean {
@@ -180,9 +192,13 @@ export class Link {
     { isLarge = false, isAlive = false }: Expectation
   ): Promise<T> {
     const transfer = new Transfer(this, deadline, isLarge, isAlive ? -1 : this.#signs)
+    let checks = 0
     const check = (): void => {
       cancel = after(CHECK_MS, check)
       this.#check(transfer)
+      if (++checks >= SLOW_CHECKS && transfer.isSlow) {
+        this.#slowUntilMs = monotonicNow() + SLOW_MS
+      }
     }
     let cancel = after(CHECK_MS, check)
     this.#transfers.add(transfer)
@@ -334,4 +350,9 @@ export function linkOf(connection: Connection): Link {
   const link = LINKS.get(connection) ?? new Link((connection as MuxedConnection).muxer)
   LINKS.set(connection, link)
   return link
+}
+
+/** See {@link Link.isSlow}. Unlike {@link linkOf}, this does not add the class to a bundle. */
+export function hasSlowLink(connection: Connection): boolean {
+  return LINKS.get(connection)?.isSlow === true
 }

@@ -88,3 +88,21 @@ describe('a request that was given up before the node was heard', () => {
     expect(answers).to.have.length(0)
   })
 })
+
+describe('a link', () => {
+  useFakeClock({ mode: 'auto' })
+
+  it('counts as slow for five minutes after it has held up a request', async () => {
+    const link = new Link()
+    await wait(link, sendAt(40_000))
+    expect(link.isSlow).to.equal(true)
+    await delay(300_000)
+    expect(link.isSlow).to.equal(false)
+  })
+
+  it('does not count as slow if the node takes its time', async () => {
+    const link = createIdleLink()
+    await wait(link, () => delay(10_000))
+    expect(link.isSlow).to.equal(false)
+  })
+})

@@ -1,0 +1,33 @@
+import type { Stream } from '@libp2p/interface'
+
+/** The parts of a yamux stream that control its windows. */
+export interface YamuxStream extends Stream {
+  maxStreamWindowSize: number
+  sendWindowCapacity: number
+  recvWindow: number
+  readonly recvWindowCapacity: number
+  sendWindowUpdate(): void
+}
+
+/** A `narrow` window keeps its first size, a `growing` one starts there and follows the link's speed, and a `wide` one is the largest. */
+export type WindowMode = 'narrow' | 'growing' | 'wide'
+
+/** The first and the largest receive window of each stream that `adaptWindows` has adapted, in bytes. */
+const WINDOWS = /* @__PURE__ */ new WeakMap<Stream, readonly [number, number]>()
+
+/** Lets {@link setWindow} change a new stream. */
+export function recordWindow(stream: YamuxStream): void {
+  WINDOWS.set(stream, [stream.recvWindow, stream.maxStreamWindowSize])
+}
+
+/** Sets the receive window of an adapted stream, and ignores other streams. The peer may still send the bytes that it was granted before. */
+export function setWindow(stream: Stream, mode: WindowMode): void {
+  const sizes = WINDOWS.get(stream)
+  if (sizes !== undefined && stream.status === 'open') {
+    const [first, largest] = sizes
+    const adapted = stream as YamuxStream
+    adapted.maxStreamWindowSize = mode === 'narrow' ? first : largest
+    adapted.recvWindow = mode === 'wide' ? largest : first
+    adapted.sendWindowUpdate()
+  }
+}
