@@ -1,8 +1,8 @@
 // Brotli bytes of each public import, bundled and minified as an app's build does it, against the budgets in sizes.json.
 //
 //   node bench/sizes.js            prints the table, fails where a budget is exceeded or missing
-//   node bench/sizes.js --update   writes budgets for new names and lowers those that have become too generous; a budget
-//                                  is raised by hand only, with a sentence in the changelog
+//   node bench/sizes.js --update   records the measured sizes, and sets each budget 2 % above its size; `npm run sizes:update`
+//                                  also writes the sizes into the docs
 //   node bench/sizes.js --sdk      compares a chat on waku-light-sdk and on @waku/sdk (npm ci in test/interop/js-waku)
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -32,15 +32,24 @@ async function main(update) {
   const config = JSON.parse(readFileSync(BUDGETS, 'utf8'))
   const problems = []
   const width = Math.max(...config.table.map(({ title }) => plain(title).length))
-  for (const { title, imports, file, isSdkChat, maxBytes } of config.table) {
+  for (const row of config.table) {
+    const { title, imports, file, isSdkChat } = row
     const brotliBytes = file
       ? brotliCompressSync(readFileSync(join(root, file))).length
       : await (isSdkChat ? sizeOfSdkChat() : sizeOf(imports))
+    if (update)
+      Object.assign(row, { measuredBytes: brotliBytes, maxBytes: withMargin(brotliBytes) })
+    const { measuredBytes = 0, maxBytes = 0 } = row
     const over = brotliBytes > maxBytes
     console.log(
       `${plain(title).padEnd(width)}  ${kB(brotliBytes).padStart(9)} of ${kB(maxBytes).padStart(9)}${over ? '  over budget' : ''}`
     )
     if (over) problems.push(`${plain(title)}: ${brotliBytes} B, budget ${maxBytes} B`)
+    if (withMargin(brotliBytes) < measuredBytes) {
+      problems.push(
+        `${plain(title)}: ${brotliBytes} B, but ${measuredBytes} B are published (npm run sizes:update)`
+      )
+    }
   }
 
   const names = {}
@@ -53,21 +62,18 @@ async function main(update) {
     )
     for (const [name, bytes] of sizes) {
       count++
-      const budget = budgets[name]
-      names[specifier][name] = Math.min(budget ?? Number.POSITIVE_INFINITY, withMargin(bytes))
+      const budget = update ? withMargin(bytes) : budgets[name]
+      names[specifier][name] = budget
       if (budget !== undefined && bytes > budget) {
-        names[specifier][name] = budget
         problems.push(`${name} of ${specifier}: ${bytes} B, budget ${budget} B`)
-      } else if (budget === undefined && !update) {
-        problems.push(
-          `${name} of ${specifier}: ${bytes} B, no budget yet (node bench/sizes.js --update)`
-        )
+      } else if (budget === undefined) {
+        problems.push(`${name} of ${specifier}: ${bytes} B, no budget yet (npm run sizes:update)`)
       }
     }
     for (const gone of Object.keys(budgets).filter((name) => !exported.includes(name))) {
       if (!update)
         problems.push(
-          `${gone} of ${specifier} has a budget but is not exported (node bench/sizes.js --update)`
+          `${gone} of ${specifier} has a budget but is not exported (npm run sizes:update)`
         )
     }
   }
@@ -131,9 +137,9 @@ async function sizeOfCode(contents, resolveDir, alias = {}) {
   return brotliCompressSync(outputFiles[0].contents).length
 }
 
-/** Adds 4 %, in steps of 100 bytes, so that small changes do not exceed the budget. */
+/** Adds 2 %, but at least 50 bytes, so that small changes do not exceed the budget. */
 function withMargin(bytes) {
-  return Math.ceil((bytes * 1.04) / 100) * 100
+  return Math.ceil(Math.max(bytes * 1.02, bytes + 50) / 10) * 10
 }
 
 function kB(bytes) {

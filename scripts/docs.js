@@ -44,7 +44,7 @@ function updateTables() {
           new RegExp(`(<!-- ${name} -->\n)[^]*?(<!-- /${name} -->)`),
           (_, open, close) => `${open}\n${table}\n\n${close}`
         ),
-      old
+      withChatSizes(old)
     )
     if (text === old) return []
     if (process.argv.includes('--check')) return [`${document} has outdated tables: npm run docs`]
@@ -53,13 +53,22 @@ function updateTables() {
   })
 }
 
-/** Lists the budgets that `npm run check` holds the sizes to, except those of whole subpaths, which no app imports. */
+/** Lists the sizes that `npm run sizes:update` has recorded, except those of whole subpaths, which no app imports. */
 function sizesTable() {
   const { table } = JSON.parse(readFileSync('bench/sizes.json', 'utf8'))
   const rows = table
     .filter(({ title }) => !title.startsWith('everything of'))
-    .map(({ title, maxBytes }) => [title, `${(maxBytes / 1000).toFixed(1)} kB`])
-  return markdownTable([['import', 'at most'], ...rows])
+    .map(({ title, measuredBytes }) => [title, `${(measuredBytes / 1000).toFixed(1)} kB`])
+  return markdownTable([['import', 'size'], ...rows])
+}
+
+/** Updates the sentences that quote the first two rows of that table: a whole chat on each host. */
+function withChatSizes(text) {
+  const { table } = JSON.parse(readFileSync('bench/sizes.json', 'utf8'))
+  const [full, mini] = table.map(({ measuredBytes }) => Math.round(measuredBytes / 1000))
+  return text
+    .replace(/(?<=A whole chat is about )\d+ kB, or \d+/, `${full} kB, or ${mini}`)
+    .replace(/(?<=has the same `createLightNode`, and is )\d+/, full - mini)
 }
 
 function errorsTable() {
