@@ -40,7 +40,8 @@ export function splitAddresses(text: string): string[] {
           .replace(/^\[(.*)\]$/s, '$1')
           .replace(/["'“”‘’`]/g, ' ')
           .replace(/\s+/g, ' ')
-          .replace(/(?<![,;]) (?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/) (?=\w{4})/gi, '') // A peer id stays with its address.
+          .replace(/([^,;]) (?=\/(?:p2p|ipfs)\/)/gi, '$1') // A peer id stays with its address.
+          .replace(/(\/p2p\/) (?=\w{4})/gi, '$1')
           .split(/[ ,;]{1,8}(?=\/|wss?:|$)/i)
           .filter(Boolean)
       : []

@@ -8,7 +8,7 @@ const LIKE_ID = /^(16U|12D3K|Qm)|^(?![\da-fA-F]+$).*[^\W_]{25}/
 
 /**
  * Finds the peer id in the path of an address, however it is written. Otherwise a slip would make it an ordinary part of the path, and
- * the node's key would go unchecked. An id without `/p2p/` counts only if no other has that prefix.
+ * the node's key would go unchecked. An id without `/p2p/` stays a part of the path, since it may be the client's own.
  *
  * @param refuse - called if the id is damaged, or if there are several
  */
@@ -19,12 +19,11 @@ export function findPathPeerId(
   const text = path.replace(/%(?:25)*([\da-f]{2})/gi, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16))
   )
-  const marked = [...text.matchAll(/(?:p2p|ipfs)\W+(?=([^/]+))/gi)]
+  const marked = [...text.matchAll(/(?:p2p|ipfs)(?:\W+|(?=16Uiu2|12D3Koo))(?=([^/]+))/gi)]
     .map(([, id = '']) => id.trim())
     .filter((id) => LIKE_ID.test(id))
-  const found = marked.length > 0 ? marked : text.match(/(16Uiu2|12D3Koo)\w*|\bQm\w{44}\b/gi)
   const [peerId, other] = new Set(
-    found?.map(
+    marked.map(
       (id) => toUsualForm(id) ?? refuse('has a damaged peer id; copy the whole address again')
     )
   )

@@ -61,7 +61,6 @@ describe('the options of service peers', () => {
       `/%70%32%70/%31${ID.slice(1)}`,
       `p2p/${ID}`,
       `/p2p${ID}`,
-      `/${ID}`,
       `/p2p/${CID}/ws`
     ]) {
       const { multiaddr, peerId } = parse(B + end)
@@ -84,8 +83,7 @@ describe('the options of service peers', () => {
       `/p2p/${ID.replace('Uiu', 'U-u')}`,
       `/p2p/${ID.replace('6', '-')}`,
       `/P2P/${ID.slice(0, 20)}`,
-      `/p2p/${ID}/p2p/${OTHER_ID}`,
-      `/${ID}/${OTHER_ID}`
+      `/p2p/${ID}/p2p/${OTHER_ID}`
     ]) {
       expect(() => parse(B + end), end)
         .to.throw()
@@ -102,6 +100,7 @@ describe('the options of service peers', () => {
       `${B}/p2p/${'0a'.repeat(32)}/ws`,
       `${B}/p2p/123e4567-e89b-12d3-a456-426614174000`,
       `${B}/100%`,
+      `${B}/client/${OTHER_ID}`,
       `wss://${ID.toLowerCase()}.example/`
     ]) {
       const { multiaddr, peerId } = parse(url)
