@@ -137,6 +137,7 @@ export const MESSAGE_HASH_BYTES = 32
 const encodePubsubTopic = /* @__PURE__ */ rememberLast(encodeText)
 const encodeContentTopic = /* @__PURE__ */ rememberLast(encodeText)
 const timestampBytes = /* @__PURE__ */ new Uint8Array(8)
+const timestampView = /* @__PURE__ */ (() => new DataView(timestampBytes.buffer))()
 
 /**
  * Computes the deterministic message hash: SHA-256 over pubsub topic, payload, content topic, meta and timestamp (8 bytes,
@@ -156,6 +157,6 @@ export function messageHash(pubsubTopic: string, message: HashedFields): Uint8Ar
   if (message.meta !== undefined) {
     hash.update(message.meta)
   }
-  new DataView(timestampBytes.buffer).setBigInt64(0, message.timestamp ?? 0n)
+  timestampView.setBigInt64(0, message.timestamp ?? 0n)
   return hash.update(timestampBytes).digest()
 }

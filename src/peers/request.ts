@@ -155,7 +155,7 @@ async function exchangeOnStream(
   const link = linkOf(connection)
   const isLarge = request.isResponseLarge === true
   // Only a sign of life earns the long wait for a large response. On other streams, the negotiation gives it.
-  const isAlive = state === 'negotiated' || (request.isContinued === true && link.isFlowing)
+  const isAlive = state === 'negotiated' || (isLarge && link.isFlowing)
   if (state === 'negotiated') {
     link.markAlive()
   }

@@ -50,8 +50,6 @@ export interface PeerRequest extends DeprecatedPeerRequest {
   readonly turn?: Turn | undefined
   /** True if the response may take long on a slow link. @internal */
   readonly isResponseLarge?: boolean | undefined
-  /** True if the request continues the one before, such as for the next page. @internal */
-  readonly isContinued?: boolean | undefined
   /** Called for each part of the response, with the time since the first. `totalBytes` is 0 until it is known. Throw to end the request. @internal */
   readonly onReceive?: ((bytes: number, totalBytes: number, ms: number) => void) | undefined
 }

@@ -37,13 +37,23 @@ export function lookBack(
         rejected = [...rejected, ...page.rejected]
         // In the window, only a new message moves the position. A reader of single pages would never get past a page without one.
         if (isLast || messages.length > 0 || (rejected.length > 0 && !window.isReached)) {
-          yield { ...page, messages, rejected, position: window.toToken(page.position, isLast) }
+          // A token with a full window costs a quarter of the work for a page, and most are never read.
+          const makeToken = window.prepareToken(page.position, isLast)
+          let token: string | undefined
+          yield {
+            ...page,
+            messages,
+            rejected,
+            get position(): string {
+              return (token ??= makeToken())
+            }
+          }
           rejected = []
         }
       }
     } catch (error) {
       throw hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')
-        ? new IncompleteHistoryError(window.toToken(error.position, false), error.cause)
+        ? new IncompleteHistoryError(window.prepareToken(error.position, false)(), error.cause)
         : error
     }
   })()
@@ -115,29 +125,32 @@ class LateWindow {
     return fresh
   }
 
-  /** Moves a position of the walk back to where a message may still appear. */
-  toToken(token: string, isLast: boolean): string {
-    let position = decodePosition(token, this.#start.digest)
-    const { digest, last } = position
-    if (!last || !findVersion(this.#init.protocols, last.protocol)?.filtersByTime) {
-      return token
-    }
-    const nearEnd = max(last.time - WINDOW, (this.#passed.at(-MIN_RECENT - 1)?.time ?? 0n) + 1n)
-    const time = max(this.#floor, isLast && nearEnd < this.#settled ? nearEnd : this.#settled)
-    if (time <= last.time) {
-      // What was delivered before the start is unknown.
-      position =
-        time <= (this.#start.last?.time ?? 0n)
-          ? this.#start
-          : { digest, last: { time, tie: new Uint8Array(), protocol: last.protocol, hashes: [] } }
-    }
-    const recent = new Map([...this.#carried].filter(([, at]) => at >= (position.last?.time ?? 0n)))
-    for (const message of this.#passed) {
-      if (message.time >= time) {
-        recent.set((message.name ??= toName(message.messageHash)), message.time)
+  /** Moves a position of the walk back to where a message may still appear. The result makes that token at any later time. */
+  prepareToken(token: string, isLast: boolean): () => string {
+    const [passed, carried, floor] = [[...this.#passed], [...this.#carried], this.#floor]
+    return () => {
+      let position = decodePosition(token, this.#start.digest)
+      const { digest, last } = position
+      if (!last || !findVersion(this.#init.protocols, last.protocol)?.filtersByTime) {
+        return token
       }
+      const nearEnd = max(last.time - WINDOW, (passed.at(-MIN_RECENT - 1)?.time ?? 0n) + 1n)
+      const time = max(floor, isLast && nearEnd < this.#settled ? nearEnd : this.#settled)
+      if (time <= last.time) {
+        // What was delivered before the start is unknown.
+        position =
+          time <= (this.#start.last?.time ?? 0n)
+            ? this.#start
+            : { digest, last: { time, tie: new Uint8Array(), protocol: last.protocol, hashes: [] } }
+      }
+      const recent = new Map(carried.filter(([, at]) => at >= (position.last?.time ?? 0n)))
+      for (const message of passed) {
+        if (message.time >= time) {
+          recent.set((message.name ??= toName(message.messageHash)), message.time)
+        }
+      }
+      return encodePosition({ ...position, recent })
     }
-    return encodePosition({ ...position, recent })
   }
 }
 

@@ -26,6 +26,9 @@ const MAX_PAGE_BYTES = 100 * 153_600
 /** A request that breaks after this long may have been too slow for the node, in milliseconds. */
 const SLOW_MS = 10_000
 
+/** Why the requests of an ended session fail. No app sees it, and a new error for each page would be costly. */
+let ended: Error | undefined
+
 /** Dependencies and settings shared by all store requests. */
 export interface RequestContext {
   readonly servicePeers: ServicePeers
@@ -135,7 +138,6 @@ export class StoreSession {
       isIdempotent: true,
       turn,
       isResponseLarge: query.includeData,
-      isContinued: query.includeData && query.cursor !== undefined,
       onReceive: (bytes, totalBytes, ms) => {
         if (bytes >= LARGE_BYTES) {
           this.onLargePage?.()
@@ -243,7 +245,7 @@ export class StoreSession {
 
   /** Aborts all requests, now and later. */
   end(): void {
-    this.#ended.abort(new ClosedError())
+    this.#ended.abort((ended ??= new ClosedError()))
   }
 
   #find(protocol: string): StoreProtocol {

@@ -77,10 +77,8 @@ export function visitFields(bytes: Uint8Array, visit: FieldVisitor): void {
  */
 export function readFields<T>(bytes: Uint8Array, fields: Fields, maxCount = DEFAULT_MAX_COUNT): T {
   const message: Record<string, unknown> = {}
-  for (const [name, , isRepeated] of Object.values(fields)) {
-    if (isRepeated) {
-      message[name] = []
-    }
+  for (const name of repeatedOf(fields)) {
+    message[name] = []
   }
   visitFields(bytes, (fieldNumber, wireType, start, end) => {
     const field = fields[fieldNumber]
@@ -100,6 +98,18 @@ export function readFields<T>(bytes: Uint8Array, fields: Fields, maxCount = DEFA
   return message as T
 }
 
+const REPEATED = /* @__PURE__ */ new WeakMap<Fields, readonly string[]>()
+
+/** Returns the names of the repeated fields. */
+function repeatedOf(fields: Fields): readonly string[] {
+  let names = REPEATED.get(fields)
+  if (names === undefined) {
+    names = Object.values(fields).flatMap(([name, , isRepeated]) => (isRepeated ? name : []))
+    REPEATED.set(fields, names)
+  }
+  return names
+}
+
 export function toWireType(kind: FieldKind): number {
   if (kind === 'bytes' || kind === 'string' || typeof kind === 'function') {
     return DELIMITED
@@ -112,7 +122,7 @@ function readScalar(bytes: Uint8Array, kind: ScalarKind): unknown {
     case 'bytes':
       return bytes
     case 'string':
-      return decodeText(bytes, 'a string')
+      return readString(bytes)
     case 'uint32':
       return decodeVarint32(bytes, 0, bytes.length)
     case 'float':
@@ -132,6 +142,24 @@ function readScalar(bytes: Uint8Array, kind: ScalarKind): unknown {
       return kind === 'int64' ? BigInt.asIntN(64, value) : value
     }
   }
+}
+
+/** Longer strings are not kept. */
+const MAX_KEPT_LENGTH = 256
+
+let lastString = ''
+
+/** The messages of a page mostly have the same topics. Comparing with the last string costs far less than `TextDecoder` in a browser. */
+function readString(bytes: Uint8Array): string {
+  const isSame =
+    bytes.length === lastString.length &&
+    bytes.every((byte, index) => byte < 0x80 && byte === lastString.charCodeAt(index))
+  if (isSame) {
+    return lastString
+  }
+  const text = decodeText(bytes, 'a string')
+  lastString = text.length <= MAX_KEPT_LENGTH ? text : ''
+  return text
 }
 
 /** Decodes bytes that are one varint. Seven bytes at a time fit into a number without loss. */

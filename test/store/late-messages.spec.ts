@@ -14,7 +14,7 @@ import {
 } from 'waku-light/store'
 import { fromBase64, toBase64 } from '../../src/lib/base64url.ts'
 import { Archive } from '../helpers/archive.ts'
-import { messageAt } from '../helpers/collect.ts'
+import { collect, messageAt } from '../helpers/collect.ts'
 import { type FakePeer, FakePeers, NETWORK } from '../helpers/fake-peers.ts'
 import { runs, seed } from '../helpers/property.ts'
 import { archivePeer } from '../helpers/store-peers.ts'
@@ -226,5 +226,19 @@ describe('a position that looks back', () => {
     await world.readOn()
     await world.readOn()
     expect(world.got).to.deep.equal(world.sent)
+  })
+})
+
+describe('the position of a page', () => {
+  it('is the same if it is read only after later pages, or from a copy', async () => {
+    const world = new World()
+    for (let age = 6n; age > 0n; age--) world.arrive(age * SECOND)
+    const platform = { now: () => Number(BASE / 1_000_000n) }
+    const store = new StoreClient(new FakePeers(world.peers), { platform })
+    const read = () => store.queryPages(world.criteria, { pageLimit: 2 })
+    const atOnce: string[] = []
+    for await (const { position } of read()) atOnce.push(position)
+    const copies = structuredClone(await collect(read()))
+    expect(copies.map(({ position }) => position)).to.deep.equal(atOnce)
   })
 })

@@ -539,3 +539,17 @@ describe('decodeHistoryIndexBeta2', () => {
     }
   })
 })
+
+describe('a string that follows a similar one', () => {
+  it('is decoded for itself', () => {
+    const decode = (...bytes: number[]) =>
+      decodeWakuMessage(Uint8Array.of(0x12, bytes.length, ...bytes)).contentTopic
+    expect([decode(97, 98), decode(97, 98), decode(97), decode(0xc3, 0xa9)]).to.deep.equal([
+      'ab',
+      'ab',
+      'a',
+      'é'
+    ])
+    expect(() => decode(0xe9)).to.throw('UTF-8')
+  })
+})
