@@ -2,6 +2,7 @@ import { statSync } from 'node:fs'
 import { mock } from 'node:test'
 import { expect } from 'chai'
 import { openChannel, text } from 'waku-light/channel'
+import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import type { AccessRequest, ServiceNodeOptions } from 'waku-light-service-node'
 import { waitFor } from '../../test/helpers/wait-for.ts'
@@ -237,6 +238,37 @@ describe('a restricted node', () => {
       expect([await send(), await send()]).to.deep.equal([200, 429])
       expect([node.messageCount(), await refusals('budget')]).to.deep.equal([4, 3])
     })
+
+    it('says if the number of messages is the reason', async () => {
+      const { client, address, make, send } = await start({
+        budget: { messages: 1, bytes: 160_000 }
+      })
+      await send()
+      expect((await push(client, address, make())).statusDesc).to.contain('too many messages')
+    })
+
+    for (const version of [LIGHT_PUSH_3, LIGHT_PUSH_2]) {
+      it(`tells a client that a small message may pass large ones, in ${version.protocol}`, async () => {
+        const { address } = await start({ budget: { bytes: 160_000 } })
+        const node = await createLightNode({ serviceNodes: [address] })
+        const client = new LightPushClient(node, { protocols: [version] })
+        let ended = 0
+        const say = (bytes: number) =>
+          client
+            .push({
+              contentTopic: CONTENT_TOPIC,
+              payload: new Uint8Array(bytes),
+              timestamp: NOW + BigInt(bytes)
+            })
+            .finally(() => ended++)
+        await say(100_000)
+        const large = Promise.allSettled([say(100_001), say(100_002)])
+        const seen = [(await say(10)).status, ended]
+        await node.close()
+        await large
+        expect(seen).to.deep.equal(['published', 2])
+      })
+    }
 
     it('counts bytes for each IPv6 network behind a proxy', async () => {
       const { address, make, send } = await start({

@@ -24,6 +24,7 @@ import {
   never
 } from '../helpers/fake-peers.ts'
 import { push2Peer, push3Peer } from '../helpers/push-peers.ts'
+import { warningsOf } from '../helpers/warnings.ts'
 
 const TOPIC = '/app/22/a/proto'
 const PUBSUB_TOPIC = '/waku/2/rs/1/2'
@@ -614,4 +615,29 @@ describe('LightPushClient.push, arguments', () => {
       expect(error.parameter).to.equal(parameter)
     })
   }
+})
+
+describe('LightPushClient, with first mistakes', () => {
+  const client = new LightPushClient(new FakePeers([push3Peer()]))
+
+  it('names the cure', async () => {
+    expect(() => new LightPushClient({ serviceNodes: [] } as never)).to.throw('createLightNode')
+    const text = { ...outgoing(), payload: 'hello' as never }
+    expect(String(await failure(() => client.push(text)))).to.contain('TextEncoder')
+  })
+
+  it('warns about a timestamp that stores would drop, and sends the message', async () => {
+    for (const [offMs, ephemeral, count] of [
+      [-60_000, false, 1],
+      [60_000, false, 1],
+      [0, false, 0],
+      [-60_000, true, 0]
+    ] as const) {
+      const warnings = await warningsOf(async () => {
+        const message = { ...outgoing(), timestamp: new Date(Date.now() + offMs), ephemeral }
+        expect(await client.push(message)).to.include({ status: 'published' })
+      })
+      expect(warnings).to.have.length(count)
+    }
+  })
 })
