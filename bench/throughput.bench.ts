@@ -1,12 +1,19 @@
 // Measures how many messages of 300 bytes per second are pushed and read, and the memory that
 // reading takes, compared with @waku/sdk at the same service node. Clients and node run in separate
-// processes. The rates depend on the machine, so compare the ratios. With RUNS=3, the clients
-// take three turns each, and the table shows medians.
-import { keepResults, medians, packageVersion, printTable, type Row } from './lib/results.ts'
+// processes. The rates depend on the machine, so compare the ratios. The clients take five turns
+// each, or as many as RUNS says, and the table shows medians and the range of the ratios.
+import {
+  keepResults,
+  medians,
+  packageVersion,
+  printTable,
+  type Row,
+  toRange
+} from './lib/results.ts'
 import { runScript } from './lib/run-script.ts'
 
 const COUNT = Number(process.env.COUNT ?? 10_000)
-const RUNS = Number(process.env.RUNS ?? 1)
+const RUNS = Number(process.env.RUNS ?? 5)
 const SDK = 'test/interop/js-waku/node_modules/@waku/sdk'
 
 type Rates = {
@@ -43,7 +50,15 @@ const rows: Row[] = [{ client: 'waku-light', ...medians(ours) }]
 if (sdkVersion === undefined) {
   console.log('@waku/sdk is not installed: npm ci in test/interop/js-waku')
 } else {
-  rows.push({ client: '@waku/sdk', ...medians(theirs) }, { client: 'ratio', ...medians(ratios) })
+  rows.push(
+    { client: '@waku/sdk', ...medians(theirs) },
+    { client: 'ratio', ...medians(ratios) },
+    {
+      client: 'range of the ratio',
+      pushCpuUs: toRange(ratios.map((one) => one.pushCpuUs)),
+      fastestMessagesPerSecond: toRange(ratios.map((one) => one.fastestMessagesPerSecond))
+    }
+  )
 }
 printTable(rows)
 keepResults('throughput', { count: COUNT, payloadBytes: 300, runs: RUNS }, rows, {

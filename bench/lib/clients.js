@@ -3,6 +3,9 @@
 const CLUSTER_ID = 66
 const SHARD_COUNT = 8
 
+/** The ways to read that go back with `StoreClient.page`. */
+const PAGE_SIZES = { older: 20, singleOlder: 1 }
+
 const LOADERS = {
   'waku-light': loadWakuLight,
   openChannel: loadChannel,
@@ -56,7 +59,12 @@ async function loadWakuLight() {
   const { LightPushClient } = await import('waku-light/light-push')
   const { parallel, StoreClient } = await import('waku-light/store')
   const { FilterClient } = await import('waku-light/filter')
-  const waysToPage = { default: {}, best: { strategy: parallel(8) }, single: { pageLimit: 1 } }
+  const waysToPage = {
+    default: {},
+    hundred: {},
+    best: { strategy: parallel(8) },
+    single: { pageLimit: 1 }
+  }
   return async (address, contentTopic) => {
     const node = await createLightNode({
       serviceNodes: [address],
@@ -76,6 +84,14 @@ async function loadWakuLight() {
       /** Yields the number of messages of each page. */
       async *pages(way) {
         const criteria = { contentTopics: [contentTopic] }
+        if (way in PAGE_SIZES) {
+          let page
+          do {
+            page = await store.page(criteria, { size: PAGE_SIZES[way], before: page?.older })
+            yield page.messages.length
+          } while (page.older)
+          return
+        }
         for await (const { messages } of store.queryPages(criteria, waysToPage[way])) {
           yield messages.length
         }
@@ -91,7 +107,14 @@ async function loadWakuLight() {
 
 async function loadWakuSdk(importing) {
   const { createLightNode } = await importing
-  const waysToPage = { default: {}, best: { paginationLimit: 100 }, single: { paginationLimit: 1 } }
+  const waysToPage = {
+    default: {},
+    best: { paginationLimit: 100 },
+    single: { paginationLimit: 1 },
+    hundred: { paginationLimit: 100 },
+    older: { paginationLimit: 20, paginationForward: false },
+    singleOlder: { paginationLimit: 1, paginationForward: false }
+  }
   return async (address, contentTopic) => {
     const node = await createLightNode({
       networkConfig: { clusterId: CLUSTER_ID, numShardsInCluster: SHARD_COUNT },

@@ -106,3 +106,8 @@ export function medians(
     })
   )
 }
+
+/** Formats the lowest and the highest ratio of several runs. */
+export function toRange(ratios: readonly number[]): string {
+  return `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`
+}

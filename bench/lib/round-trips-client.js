@@ -27,8 +27,11 @@ async function measureClient() {
   const pages = node.pages('single')
   await pages.next()
   const nextPage = await times(4, () => pages.next())
+  const older = node.pages('singleOlder')
+  await older.next()
+  const olderPage = await times(4, () => older.next())
   const coldPushCpu = [(user + system) / 1_000]
-  return { coldPush, coldPushCpu, warmPush, backToBackPush, nextPage }
+  return { coldPush, coldPushCpu, warmPush, backToBackPush, nextPage, olderPage }
 }
 
 /** Measures the shortest possible request, on a stream that was opened and negotiated before. */

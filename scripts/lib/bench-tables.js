@@ -28,7 +28,17 @@ const TABLES = {
       client: 'client',
       coldPush: 'connect and push (ms)',
       warmPush: 'a later push (ms)',
-      nextPage: 'the next page of history (ms)'
+      nextPage: 'the next page of a query (ms)',
+      olderPage: 'an older page (ms)'
+    }
+  },
+  core: {
+    columns: {
+      task: '',
+      ours: 'waku-light (µs)',
+      sdk: '@waku/sdk (µs)',
+      ratio: 'ratio',
+      range: 'its range'
     }
   },
   throughput: {
