@@ -70,6 +70,9 @@ export async function publish(
     results.push(result)
   }
   const stored = messages.filter(({ ephemeral }) => ephemeral !== true)
+  if (stored.length === 0) {
+    return results
+  }
   await waitFor(`${stored.length} messages are stored`, async () => {
     const topics = [...new Set(stored.map(({ contentTopic }) => contentTopic))]
     let count = 0

@@ -73,8 +73,9 @@ export class App {
     }
   }
 
-  /** Starts calls that mostly wait for something other than a node: a quota, a prover, the next look-up and the next poll. */
-  startWaiting(): void {
+  /** Makes calls that mostly wait for something other than a node: a quota, a prover, the next look-up and the next poll. */
+  async wait(): Promise<void> {
+    const calls: Promise<void>[] = []
     const { store } = this.#clients
     const waitUntilMs = Date.now() + 25_000
     const proof = (): Promise<Uint8Array> => new Promise(() => undefined)
@@ -83,11 +84,13 @@ export class App {
       const app = this.#nextApp()
       const client = new LightPushClient({ ...this.#node, store }, { minBackoffMs: 8_000 })
       const message = { contentTopic: topicOf(app), payload: createPayload(app, 50) }
-      void this.#call('push', app, async () => toPushOutcome(await client.push(message, options)))
+      calls.push(
+        this.#call('push', app, async () => toPushOutcome(await client.push(message, options)))
+      )
     }
     const app = this.#nextApp()
     const news = store.follow({ contentTopics: [topicOf(app)] }, { intervalMs: 60_000 })
-    void this.#call('query', app, () => news.next().then(() => OK))
+    await Promise.all([...calls, this.#call('query', app, () => news.next().then(() => OK))])
   }
 
   async close(): Promise<void> {

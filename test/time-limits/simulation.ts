@@ -73,8 +73,7 @@ async function closeAtWork(
   app: App
 ): Promise<string[]> {
   world.apply(fault)
-  app.act(action).catch(() => undefined) // It may be closed between two calls.
-  app.startWaiting()
+  Promise.all([app.act(action), app.wait()]).catch(() => undefined) // It may be closed between two calls.
   await world.clock.pass(afterMs)
   await world.waitFor(app.close(), 60_000)
   await world.clock.pass(100)
