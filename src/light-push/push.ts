@@ -281,7 +281,10 @@ export class Push {
     if (candidates.length === 0 && this.#message === undefined) {
       throw new NoUsablePeerError([])
     }
-    const peer = this.#keepBehind(log.next(candidates), candidates)
+    // A node that could not be reached a moment ago is still better than giving up.
+    const peer =
+      log.next(candidates) ??
+      (this.#published.aborted ? undefined : log.next(this.#peers.candidates(this.#protocols)))
     const tooOld = peer && !this.#stamper.mayRestamp && this.#message?.checkAge()
     this.#log.tooOld ??= tooOld || undefined
     if (peer === undefined || tooOld) {
@@ -305,18 +308,6 @@ export class Push {
     return { name: 'waiting', peer, hasPaused }
   }
 
-  /** Under a rate limit, prefers the node at which the first push of the topic waits. See {@link TopicOrder}. */
-  #keepBehind(
-    best: ServicePeer | undefined,
-    candidates: readonly ServicePeer[]
-  ): ServicePeer | undefined {
-    const { order, paceOf } = this.#settings.queue
-    const pace = order.nodeAhead(this.#pending)
-    const ahead = this.#log.next(candidates.filter((peer) => paceOf(peer) === pace))
-    const isLimited = [best, ahead].some((peer) => peer && paceOf(peer).isLimited)
-    return isLimited && ahead && this.#log.at(ahead).every(isRateLimited) ? ahead : best
-  }
-
   /** Waits for a turn at a node. Returns undefined if another node may be the better choice now. */
   async #take(peer: ServicePeer, caller: Deadline | AbortSignal): Promise<Slot | undefined> {
     const { order, paceOf } = this.#settings.queue
@@ -334,15 +325,16 @@ export class Push {
       place: this.#place,
       bytes: () => this.#pending.bytes,
       mayPass: () => order.mayPass(this.#pending, pace),
-      isHeld: () => order.isHeld(this.#pending, pace),
+      isHeld: () => order.isHeld(this.#pending),
       onRefusal: this.#pending.wake
     }
     try {
       const entering = pace.enter(ticket, waiting)
       if (this.#log.running.size + this.#log.waiting.size <= 1) {
-        order.moveTo(this.#pending, pace) // Further copies of the message do not count.
+        order.moveTo(this.#pending, pace, true) // A further copy of the message holds nobody up.
       }
       const turn = await entering
+      order.moveTo(this.#pending, pace)
       this.#turns.push(turn)
       return { peer, turn }
     } catch (error) {

@@ -29,13 +29,13 @@ interface Stamp {
  * - A push that gets its turn before an earlier one reserves a timestamp for that one first.
  * - If a push needs a new timestamp, the pushes after it lose theirs.
  * - A reserved timestamp expires like any other. So a push passes an earlier one only if a node refuses that one for its size, and under a
- *   rate limit all wait at the node that the first has chosen.
+ *   rate limit they start in order, each at the node that is ready first.
  */
 export class TopicOrder {
   /** In the order of the calls. The pushes that have a timestamp come first. */
   readonly #topics = new Map<string, Map<PendingPush, Stamp | undefined>>()
   /** The node at which each push waits or is being sent. */
-  readonly #nodes = new Map<PendingPush, Pace>()
+  readonly #nodes = new Map<PendingPush, { readonly pace: Pace; readonly isWaiting: boolean }>()
 
   add(push: PendingPush): void {
     this.#topics.set(push.contentTopic, this.#topicOf(push).set(push, undefined))
@@ -49,40 +49,37 @@ export class TopicOrder {
     this.moveTo(push, undefined)
   }
 
-  /** Returns the node that the first push of the topic has chosen, unless this push is the first. */
-  nodeAhead(push: PendingPush): Pace | undefined {
-    const topic = this.#topicOf(push)
-    const [first = push] = topic.keys()
-    return topic.has(push) && first !== push ? this.#nodes.get(first) : undefined
-  }
-
-  /** Records the node that a push has chosen, or that it has left it. If the first of a topic moves, the others choose again. */
-  moveTo(push: PendingPush, pace: Pace | undefined): void {
+  /** Records that a push waits at a node, has got its turn there, or is at no node. */
+  moveTo(push: PendingPush, pace: Pace | undefined, isWaiting = false): void {
     const topic = this.#topicOf(push)
     const before = this.#nodes.get(push)
     if (pace !== undefined && topic.has(push)) {
-      this.#nodes.set(push, pace)
+      this.#nodes.set(push, { pace, isWaiting })
     } else {
       this.#nodes.delete(push)
     }
-    if (before !== undefined && before !== pace) {
-      const [first] = topic.keys()
-      if (first === push) {
-        this.#nodes.forEach((at, other) => at !== pace && topic.has(other) && other.wake())
-      }
-      new Set(this.#nodes.values()).forEach((one) => one.admit())
+    if (pace?.isLimited && !isWaiting) {
+      // Another node may now be ready sooner.
+      this.#nodes.forEach((at, other) => at.isWaiting && topic.has(other) && other.wake())
+    }
+    if (before !== undefined) {
+      new Set(Array.from(this.#nodes.values(), (at) => at.pace)).forEach((one) => one.admit())
     }
   }
 
-  /** True while a node might take this push just as it, or another node, refuses an earlier one. */
-  isHeld(push: PendingPush, pace: Pace): boolean {
+  /** True while an earlier push of the topic waits for a rate limit, or is on its way to a node that is likely to refuse it. */
+  isHeld(push: PendingPush): boolean {
     const topic = this.#topicOf(push)
     for (const earlier of topic.has(push) ? topic.keys() : []) {
       if (earlier === push) {
         break
       }
       const at = this.#nodes.get(earlier)
-      if (at === pace ? pace.isPausing : at?.isLimited && !this.mayPass(push, at)) {
+      if (
+        at &&
+        (at.isWaiting ? at.pace.isLimited : at.pace.isPausing) &&
+        !this.mayPass(push, at.pace)
+      ) {
         return true
       }
     }

@@ -3,8 +3,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 /** A peer id of a secp256k1, Ed25519 or RSA key. */
 const WHOLE_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44})$/
 
-/** After `/p2p/`, this tells a peer id, even a damaged one, from a folder's name, a UUID or a token in hex. */
-const LIKE_ID = /^(16U|12D3K|Qm)|^(?![\da-fA-F]+$).*[^\W_]{25}/
+/** After `/p2p/`, this tells a peer id, even a damaged one, from a folder's name, or a token. */
+const LIKE_ID = /^(16U|12D3K|bafz|k51q|kzwf|Qm.{38})|^.{0,4}(iu2HA|3KooW)/i
 
 /**
  * Finds the peer id in the path of an address, however it is written. Otherwise a slip would make it an ordinary part of the path, and

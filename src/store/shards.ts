@@ -3,6 +3,7 @@ import { warnOnce } from '../lib/input.ts'
 import { formatPubsubTopic, type NetworkConfig, parsePubsubTopic } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
 import { type Criteria, type SubQuery, toSubQueries } from './criteria.ts'
+import type { MessagePage } from './page.ts'
 import type { StoreSession } from './session.ts'
 
 const UNSERVED = 'the node does not serve'
@@ -76,6 +77,33 @@ export function splitByShard(criteria: Criteria, network: NetworkConfig): Criter
 
 export function hasTopics({ contentTopics, pubsubTopic }: Criteria): boolean {
   return contentTopics.length > 0 || pubsubTopic !== undefined
+}
+
+/**
+ * Returns the nodes whose shards a query has to include. Many networks use only some of their shards, so a node that has not stated its
+ * own counts only if the app has named topics.
+ */
+export function selectServers(
+  peers: readonly ServicePeer[],
+  criteria: Criteria
+): readonly ServicePeer[] {
+  return hasTopics(criteria) ? peers : peers.filter(({ shards }) => shards?.length)
+}
+
+/** Marks a page of criteria without topics as unverifiable if a node that was never reached may serve further shards. */
+export function withDoubt<Page extends MessagePage>(
+  page: Page,
+  peers: readonly ServicePeer[],
+  criteria: Criteria,
+  network: NetworkConfig
+): Page {
+  const known = peers.filter(({ shards, peerId }) => shards !== undefined || peerId === page.peerId)
+  const isInDoubt =
+    !hasTopics(criteria) &&
+    known.length < peers.length &&
+    findUnserved(known, splitByShard(criteria, network), network).length > 0
+  const completeness = page.completeness === 'more' ? 'more' : 'unverifiable'
+  return isInDoubt ? { ...page, completeness, isUnverifiable: true } : page
 }
 
 /** Returns the shards that none of these nodes may serve. */

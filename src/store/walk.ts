@@ -19,10 +19,13 @@ import {
   findUnserved,
   hasAnyMessage,
   hasTopics,
+  selectServers,
   splitByShard,
-  warnAboutUnserved
+  warnAboutUnserved,
+  withDoubt
 } from './shards.ts'
 import type { WalkInit } from './strategy.ts'
+import { learnShards } from './unknown-nodes.ts'
 import { RecentHashes } from './verification.ts'
 
 /** A walk through history. */
@@ -117,6 +120,18 @@ class SerialWalk implements Walk<MessagePage> {
   /** Fetches the next page from any node. */
   async #fetch(failures: Failures, signal: AbortSignal): Promise<MessagePage> {
     const network = await this.#init.servicePeers.network(signal)
+    const page = await this.#fetchIn(network, failures, signal)
+    const { criteria, peerId } = this.#init
+    return peerId !== undefined || hasTopics(criteria)
+      ? page
+      : withDoubt(page, this.#candidates, criteria, network)
+  }
+
+  async #fetchIn(
+    network: NetworkConfig,
+    failures: Failures,
+    signal: AbortSignal
+  ): Promise<MessagePage> {
     const unserved: Answer[] = []
     while (this.#shards === undefined) {
       try {
@@ -125,13 +140,13 @@ class SerialWalk implements Walk<MessagePage> {
         signal.throwIfAborted()
         return this.#toPage(await this.#findQuiet(unserved, error, signal))
       }
-      if (this.#splitsAt(this.#current, network)) {
+      if (await this.#splitsAt(this.#current, network)) {
         continue
       }
       const answer = await this.#ask(this.#current, network, failures, signal)
       this.#current = answer?.walk
       // The shards of a new node are known only now.
-      if (answer === undefined || this.#splitsAt(answer.walk, network)) {
+      if (answer === undefined || (await this.#splitsAt(answer.walk, network))) {
         continue
       }
       if (isUnserved(answer, network)) {
@@ -161,20 +176,29 @@ class SerialWalk implements Walk<MessagePage> {
   }
 
   /** Starts a walk for each shard, and returns true, if this node lacks one that another node may serve. */
-  #splitsAt({ peer, shards }: NodeWalk, network: NetworkConfig): boolean {
-    const { peerId, protocols } = this.#init
+  async #splitsAt({ peer, shards }: NodeWalk, network: NetworkConfig): Promise<boolean> {
+    const { peerId, protocols, criteria } = this.#init
     const { digest, last } = this.#position
     const lacking =
       shards.length > 1 && peerId === undefined ? findUnserved([peer], shards, network) : []
+    if (lacking.length === 0) {
+      return false
+    }
+    if (!hasTopics(criteria)) {
+      await learnShards(this.#init, this.#candidates)
+    }
+    const servers = selectServers(this.#candidates, criteria)
+    const unserved = findUnserved(servers, lacking, network)
     const isBetter =
-      lacking.length > 0 &&
-      this.#candidates.some((other) => countServed(other, lacking, network) > 0) &&
+      unserved.length < lacking.length &&
       (last === undefined || canContinueByTime(findVersion(protocols, last.protocol), last))
     if (isBetter) {
       this.#position = { digest, last }
       this.#shards = new ShardMerge(
         this.#init,
-        shards.map((shard) => this.#walkShard(shard, network))
+        shards
+          .filter((shard) => hasTopics(criteria) || !unserved.includes(shard))
+          .map((shard) => this.#walkShard(shard, network))
       )
     }
     return isBetter
@@ -185,17 +209,12 @@ class SerialWalk implements Walk<MessagePage> {
     const init = { ...this.#init, criteria, position: this.#position, encodePosition: () => '' }
     const walk = new SerialWalk(init)
     const leaveOut = (error: unknown): ShardPage => {
-      const isNamed = hasTopics(this.#init.criteria)
-      const servers = this.#candidates.filter((peer) => countServed(peer, [criteria], network) > 0)
-      // Many networks use only some of their shards. So a node that never answered counts only for a shard that the app has asked for.
-      const isServed = servers.some(({ shards = [] }) => isNamed || shards.length > 0)
+      const isServed = findUnserved(this.#candidates, [criteria], network).length === 0
       if (isServed || walk.#position !== init.position || !isNodeError(error)) {
         throw error
       }
-      if (isNamed) {
-        warnAboutUnserved(criteria)
-      }
-      const completeness = isNamed || servers.length > 0 ? 'unverifiable' : 'complete'
+      warnAboutUnserved(criteria)
+      const completeness = 'unverifiable'
       return { messages: [], rejected: [], completeness, peerId: '', protocol: '', error }
     }
     return {

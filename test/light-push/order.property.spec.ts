@@ -125,6 +125,21 @@ describe(`the order of pushes (seed ${seed})`, () => {
     })
   }
 
+  it('does not keep a topic from using the limits of several nodes', async () => {
+    const durations = []
+    for (const length of [1, 3]) {
+      const { push, expectOrder } = setUp(
+        Array.from({ length }, () => perPeriod(5, 1_000)),
+        BY_COUNT
+      )
+      const startMs = clock.nowMs
+      await Promise.all(Array.from({ length: 200 }, () => push(10)))
+      expectOrder(200)
+      durations.push(clock.nowMs - startMs)
+    }
+    expect(durations[1]).to.be.below(0.45 * durations[0]!)
+  })
+
   it('is kept if a small one passes large ones that the node takes soon after', async () => {
     const endMs = clock.nowMs + 3_000
     const { push, expectOrder } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs])

@@ -98,6 +98,21 @@ describe('pushes that share a node', () => {
     await slow
   })
 
+  it('ask a node that was unreachable a moment ago before they give up', async () => {
+    let [answers, dials] = [0, 0]
+    const answer = (request: FakeRequest) =>
+      push3Peer({ statusCode: answers++ < 2 ? 429 : 421 }).answer(request)
+    const dial = () => (dials++ < 2 ? Promise.reject(new ConnectionError('down')) : undefined)
+    const client = new LightPushClient(
+      new FakePeers([
+        { ...push3Peer({}, 'other shard'), answer },
+        { ...push3Peer(), dial }
+      ])
+    )
+    const results = await Promise.all([1, 2].map((room) => client.push(message(1, room))))
+    expect(results.map(({ status }) => status)).to.deep.equal(['published', 'published'])
+  })
+
   it("do not wait for another client's long pause after a failed dial", async () => {
     const endMs = clock.nowMs + 2_000
     const dial = () => (clock.nowMs < endMs ? Promise.reject(new ConnectionError('')) : undefined)

@@ -78,7 +78,6 @@ describe('the options of service peers', () => {
       `/P2P/${ID.toUpperCase()}`,
       `/p2p/${ID.toLowerCase()}/`,
       `/p2p/${ID.slice(1)}/`,
-      `/p2p/${ID.slice(20)}/`,
       `/p2p/${ID.slice(0, -1)}-`,
       `/p2p/${ID.replace('Uiu', 'U-u')}`,
       `/p2p/${ID.replace('6', '-')}`,
@@ -100,6 +99,8 @@ describe('the options of service peers', () => {
       `${B}/p2p/${'0a'.repeat(32)}/ws`,
       `${B}/p2p/123e4567-e89b-12d3-a456-426614174000`,
       `${B}/100%`,
+      `${B}/libp2p/${'xY7'.repeat(11)}`,
+      `${B}/p2p/${'xY7'.repeat(11)}/ws`,
       `${B}/client/${OTHER_ID}`,
       `wss://${ID.toLowerCase()}.example/`
     ]) {

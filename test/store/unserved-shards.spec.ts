@@ -118,6 +118,22 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
     }
   })
 
+  it('reads all topics without a node that it has never reached, but not without one that serves other shards', async () => {
+    let dials = 0
+    const dial = () => Promise.reject(new ConnectionError(`down ${++dials}`))
+    const withDead = (shards?: number[]) =>
+      new StoreClient(new FakePeers([node('two', [2], true), { ...node('dead', shards), dial }]))
+    const store = withDead()
+    await Promise.all([store.page({}), store.count({})])
+    await store.page({})
+    expect(dials).to.equal(1)
+    for (const strategy of [undefined, sources(2)]) {
+      const { messages, completeness } = await store.page({}, { strategy })
+      expect([messages.length, completeness]).to.deep.equal([1, 'unverifiable'])
+      await failureOf('ERR_NO_USABLE_PEER', () => withDead([3]).page({}, { strategy }))
+    }
+  })
+
   it('aborts the requests for other shards if one fails', async () => {
     const peers = new FakePeers([
       {

@@ -27,7 +27,14 @@ import {
 } from '../position.ts'
 import type { Completeness } from '../protocol-version.ts'
 import { toProtocolIds } from '../session.ts'
-import { countServed, findUnserved, splitByShard } from '../shards.ts'
+import {
+  countServed,
+  findUnserved,
+  hasTopics,
+  selectServers,
+  splitByShard,
+  withDoubt
+} from '../shards.ts'
 import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
 import { readPages, type Walk, walk } from '../walk.ts'
 
@@ -167,11 +174,13 @@ class MergedWalk implements Walk<SourcesPage> {
       await this.#waitForNodes()
     }
     await this.#fillQueues()
-    const { forward } = this.#init
+    const { forward, criteria } = this.#init
     const live = this.#live
     const lacksShard =
       this.#unserved.length > 0 && live.every(({ isUnverifiable }) => isUnverifiable)
-    if (lacksShard && [...this.#sources.values()].some(({ peer }) => this.#fillsGap(peer))) {
+    const asked = Array.from(this.#sources.values(), ({ peer }) => peer)
+    const wasServed = selectServers(asked, criteria).some((peer) => this.#fillsGap(peer))
+    if (wasServed && (lacksShard || !hasTopics(criteria))) {
       throw this.#toError() // All nodes that serve that shard were dropped.
     }
     const { peerId = '', protocol = '' } = live[0] ?? {}
@@ -180,7 +189,7 @@ class MergedWalk implements Walk<SourcesPage> {
     this.#last = toLastDelivered(messages, version, this.#last, forward)
     const inPageOrder = (some: StoredMessage[]): StoredMessage[] =>
       forward ? some : some.toReversed()
-    return {
+    const page: SourcesPage = {
       messages: inPageOrder(messages),
       rejected: live.flatMap((source) => source.takeRejected()),
       position: encodePosition(this.#position),
@@ -194,6 +203,7 @@ class MergedWalk implements Walk<SourcesPage> {
       })).filter((lack) => lack.messages.length > 0),
       sources: [...this.#sources.values()].map((source) => source.state)
     }
+    return withDoubt(page, asked, criteria, this.#network)
   }
 
   async close(): Promise<void> {

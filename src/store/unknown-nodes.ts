@@ -1,0 +1,45 @@
+import { monotonicNow } from '../lib/clock.ts'
+import { withDeadline } from '../lib/deadline.ts'
+import type { Pace } from '../peers/pace.ts'
+import type { ServicePeer } from '../peers/service-peers.ts'
+import { type RequestContext, StoreSession } from './session.ts'
+import { hasAnyMessage } from './shards.ts'
+
+/** How long a query waits for a node that may have nothing to add, and how much later one asks it again. In milliseconds. */
+const WAIT_MS = 2_000
+const RETRY_MS = 60_000
+
+/** A network may list hundreds of nodes. */
+const MAX_NODES = 8
+
+const ASKED = /* @__PURE__ */ new WeakMap<
+  Pace,
+  { readonly atMs: number; readonly done: Promise<unknown> }
+>()
+
+/** Sends a short request to the nodes whose shards are unknown, since a node states them when it is connected. Never rejects. */
+export async function learnShards(
+  context: RequestContext,
+  peers: readonly ServicePeer[]
+): Promise<void> {
+  const ask = (peer: ServicePeer): Promise<unknown> => {
+    const pace = context.paceOf(peer)
+    let asked = ASKED.get(pace)
+    if (asked === undefined || monotonicNow() - asked.atMs > RETRY_MS) {
+      const session = new StoreSession({ ...context, onProgress: undefined }, peer)
+      const done = withDeadline('query', {}, WAIT_MS, ({ signal }) => {
+        session.signal = signal
+        return hasAnyMessage(session, [{ contentTopics: [] }])
+      }).catch(() => undefined)
+      asked = { atMs: monotonicNow(), done }
+      ASKED.set(pace, asked)
+    }
+    return asked.done
+  }
+  await Promise.all(
+    peers
+      .filter(({ shards }) => shards === undefined)
+      .slice(0, MAX_NODES)
+      .map(ask)
+  )
+}
