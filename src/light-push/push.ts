@@ -325,7 +325,7 @@ export class Push {
       place: this.#place,
       bytes: () => this.#pending.bytes,
       mayPass: () => order.mayPass(this.#pending, pace),
-      isHeld: () => order.isHeld(this.#pending),
+      isHeld: () => order.isHeld(this.#pending, pace),
       onRefusal: this.#pending.wake
     }
     try {

@@ -68,7 +68,7 @@ export class TopicOrder {
   }
 
   /** True while an earlier push of the topic waits for a rate limit, or is on its way to a node that is likely to refuse it. */
-  isHeld(push: PendingPush): boolean {
+  isHeld(push: PendingPush, pace: Pace): boolean {
     const topic = this.#topicOf(push)
     for (const earlier of topic.has(push) ? topic.keys() : []) {
       if (earlier === push) {
@@ -77,7 +77,7 @@ export class TopicOrder {
       const at = this.#nodes.get(earlier)
       if (
         at &&
-        (at.isWaiting ? at.pace.isLimited : at.pace.isPausing) &&
+        (at.isWaiting ? at.pace.isLimited || pace.isLimited : at.pace.isPausing) &&
         !this.mayPass(push, at.pace)
       ) {
         return true

@@ -25,6 +25,11 @@ export async function* endWithRange(
     limit: 1
   })
   const last = nearEnd.at(forward ? -1 : 0)
+  if (last === undefined) {
+    const page = { entries: [], cursor: undefined, completeness: 'complete' } as const
+    yield { page, cursor: query.cursor, limit: query.limit }
+    return
+  }
   let beyond: readonly RawEntry[] | undefined
   for await (const fetched of pages) {
     const entries = forward ? fetched.page.entries : fetched.page.entries.toReversed()

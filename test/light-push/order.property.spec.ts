@@ -137,7 +137,7 @@ describe(`the order of pushes (seed ${seed})`, () => {
       expectOrder(200)
       durations.push(clock.nowMs - startMs)
     }
-    expect(durations[1]).to.be.below(0.45 * durations[0]!)
+    expect(durations[1]).to.be.below(0.4 * durations[0]!)
   })
 
   it('is kept if a small one passes large ones that the node takes soon after', async () => {
