@@ -1,5 +1,8 @@
 // mocha loads this file before the specs.
+import { subscribe } from 'node:diagnostics_channel'
+import type { Server } from 'node:net'
 import { inspect } from 'node:util'
+import { FIRST_EPHEMERAL_PORT } from '../scripts/lib/ports.ts'
 import { findChromium } from './helpers/browsers.ts'
 import './helpers/expected-errors.ts'
 
@@ -8,6 +11,17 @@ const { NODE_ENV } = process.env
 
 /** Resources that may stay open: the timer of the `afterAll` hook, and what an earlier file was blamed for. */
 let allowedCount = 1
+
+/** Ports that a server asked for by number, although any other test could have been given them first. */
+const unsafePorts: number[] = []
+
+subscribe('tracing:net.server.listen:asyncStart', (event) => {
+  const { server, options } = event as { server: Server; options: { port?: number | string } }
+  const port = Number(options.port)
+  if (port >= FIRST_EPHEMERAL_PORT) {
+    server.once('listening', () => unsafePorts.push(port))
+  }
+})
 
 /** Installs Chromium if it is missing. That can take longer than the timeout of a test. */
 export function mochaGlobalSetup(): void {
@@ -35,7 +49,7 @@ export const mochaHooks = {
     }
   },
 
-  /** Fails if sockets, timers or child processes stay open. */
+  /** Fails if sockets, timers or child processes stay open, or if a server got its port only by luck. */
   async afterAll(): Promise<void> {
     if (NODE_ENV === undefined) {
       delete process.env.NODE_ENV // Vite sets it when it builds, and React would then load half of another build.
@@ -48,6 +62,10 @@ export const mochaHooks = {
         throw new Error(`still open: ${listOpen().join(', ')}`)
       }
       await new Promise((resolve) => setTimeout(resolve, 10).unref())
+    }
+    if (unsafePorts.length > 0) {
+      const ports = unsafePorts.splice(0).join(', ')
+      throw new Error(`listened on ${ports}, which another test may take first: use findPort()`)
     }
   }
 }

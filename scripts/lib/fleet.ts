@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { findPort } from './ports.ts'
 import type { Postgres } from './postgres.ts'
 
 const CLI = fileURLToPath(new URL('../../service-node/cli.js', import.meta.url))
@@ -93,18 +93,4 @@ async function startNode(options: readonly string[]): Promise<FleetNode> {
       await start()
     }
   }
-}
-
-/** Finds a port below those that systems use for outgoing connections. One of these could take it while the node is down. */
-export async function findPort(): Promise<number> {
-  const port = 10_000 + Math.floor(Math.random() * 20_000)
-  const server = createServer().listen(port, '127.0.0.1')
-  try {
-    await once(server, 'listening')
-  } catch {
-    return await findPort()
-  }
-  server.close()
-  await once(server, 'close')
-  return port
 }

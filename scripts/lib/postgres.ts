@@ -10,11 +10,11 @@ import {
   rmSync,
   writeFileSync
 } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { findPort } from './ports.ts'
 
 /** Debian keeps each version here, outside the PATH. */
 const DEBIAN = '/usr/lib/postgresql'
@@ -176,10 +176,7 @@ export async function startPgBouncer(
   const users = join(directory, 'pgbouncer-users.txt')
   writeFileSync(users, '"postgres" ""\n', { mode: 0o644 })
   for (let attempts = 0; attempts < MAX_ATTEMPTS / 10; attempts++) {
-    const probe = createServer().listen(0, '127.0.0.1')
-    await once(probe, 'listening')
-    const { port } = probe.address() as AddressInfo
-    await once(probe.close(), 'close')
+    const port = await findPort()
     const file = join(directory, `pgbouncer-${port}.ini`)
     const lines = [
       '[databases]',

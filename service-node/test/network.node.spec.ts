@@ -17,6 +17,7 @@ import {
   METADATA_PROTOCOL
 } from 'waku-light/wire'
 import { RELAY_PROTOCOL, type ServiceNode } from 'waku-light-service-node'
+import { findPort } from '../../scripts/lib/ports.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { generateKey } from '../src/input/key-file.ts'
 import { resolveOptions } from '../src/input/resolve-options.ts'
@@ -320,17 +321,15 @@ describe('relay', () => {
 
   it('reconnects to a peer that restarts', async () => {
     const directory = resources.directory()
-    const options = { keyFile: `${directory}/key` }
+    const listen = [`/ip4/127.0.0.1/tcp/${await findPort()}`]
+    const options = { keyFile: `${directory}/key`, listen }
     const first = await resources.node(options)
     const address = first.multiaddrs[0] ?? ''
-    const port = /\/tcp\/(\d+)/.exec(address)?.[1]
     const b = await resources.node({ peers: [address] })
     await joined(b)
     await first.close()
     await waitFor('the peer gone', () => b.relayPeerCount(TOPIC) === 0)
-    // The same port, which is free now.
-    const listen = [`/ip4/127.0.0.1/tcp/${port}`]
-    const second = await resources.node({ ...options, listen })
+    const second = await resources.node(options)
     expect(second.peerId).to.equal(first.peerId)
     await joined(second, b)
   })

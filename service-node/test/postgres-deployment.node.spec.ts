@@ -11,7 +11,7 @@ import {
   encodeHistoryQuery,
   STORE_BETA4_PROTOCOL
 } from 'waku-light/wire'
-import { findPort } from '../../scripts/lib/fleet.ts'
+import { findPort } from '../../scripts/lib/ports.ts'
 import {
   createDatabase,
   findPostgres,

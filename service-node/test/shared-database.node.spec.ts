@@ -4,7 +4,7 @@ import { Client as Database } from 'pg'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
-import { findPort } from '../../scripts/lib/fleet.ts'
+import { findPort } from '../../scripts/lib/ports.ts'
 import {
   createDatabase,
   findPgBouncer,

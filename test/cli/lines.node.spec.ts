@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { expect } from 'chai'
 import { createKey, formatKey } from 'waku-light/encryption'
+import { findPort } from '../../scripts/lib/ports.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { cleanUp, command, createFolder, parseLines, start, startNode, TOPIC } from './command.ts'
 import { startAnswering } from './scripted-service.ts'
@@ -102,14 +103,15 @@ describe('waku-light pub --lines', () => {
 
   it('waits for a node that restarts [slow]', async () => {
     const database = join(createFolder(), 'node.sqlite')
-    const { service, url, port } = await startNode({ database })
+    const listen = [`/ip4/127.0.0.1/tcp/${await findPort()}/ws`]
+    const { service, url } = await startNode({ database, listen })
     const running = startLines(url, [], { patienceMs: 0 })
     running.stdin.write('before\n')
     await running.hasResults(1)
     await service.close()
     running.stdin.write('during\nafter\n')
     await running.says('line 2: trying again')
-    await startNode({ database, listen: [`/ip4/127.0.0.1/tcp/${port}/ws`] })
+    await startNode({ database, listen })
     await running.hasResults(3)
     running.stdin.end()
     expect(await running.ended).to.include({ code: 0 })

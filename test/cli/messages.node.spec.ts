@@ -8,6 +8,7 @@ import { messageHash, toHex, toShard } from 'waku-light/message'
 import { LOGOS_TEST } from 'waku-light/networks'
 import { createLightNode } from 'waku-light/node'
 import { encodeWakuMessage, encodeWakuMessageKeyValue } from 'waku-light/wire'
+import { findPort } from '../../scripts/lib/ports.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 import { closedPort } from '../node/helpers/raw-server.ts'
@@ -371,7 +372,8 @@ describe('waku-light pub, sub and history', () => {
   it('misses nothing while the node restarts [slow]', async () => {
     const folder = createFolder()
     const files = { database: join(folder, 'node.sqlite'), keyFile: join(folder, 'node.key') }
-    const { service, url, port } = await startNode(files)
+    const listen = [`/ip4/127.0.0.1/tcp/${await findPort()}/ws`]
+    const { service, url } = await startNode({ ...files, listen })
     await command(['pub', TOPIC, 'old', '-n', url])
     const listening = start(['sub', TOPIC, '-n', url, '--count', '3'])
     await listening.says('listening on')
@@ -382,7 +384,7 @@ describe('waku-light pub, sub and history', () => {
     const elsewhere = await startNode(files)
     await command(['pub', TOPIC, 'during', '-n', elsewhere.url])
     await elsewhere.service.close()
-    await startNode({ ...files, listen: [`/ip4/127.0.0.1/tcp/${port}/ws`] })
+    await startNode({ ...files, listen })
     await listening.says('listening again')
     await waitFor('the missed message', () => listening.output.stdout.includes('during'))
     await command(['pub', TOPIC, 'after', '-n', url])

@@ -6,6 +6,7 @@ import { LightPushClient, StoreClient } from 'waku-light'
 import { downloadFile, type FileProgress, uploadFile } from 'waku-light/files'
 import { createLightNode } from 'waku-light/node'
 import { createServiceNode } from 'waku-light-service-node'
+import { findPort } from '../../scripts/lib/ports.ts'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { formatReference, parseReference } from '../../src/files/reference.ts'
 import { isLong } from '../helpers/property.ts'
@@ -45,8 +46,8 @@ describe('files, over real connections', () => {
     const folder = mkdtempSync(join(tmpdir(), 'waku-light-files-'))
     cleanUps.push(() => rmSync(folder, { recursive: true }))
     const files = { database: join(folder, 'messages.sqlite'), keyFile: join(folder, 'node.key') }
-    let running = await startNode(files)
-    const listen = [running.address.replace(/\/p2p\/.*/, '')]
+    const listen = [`/ip4/127.0.0.1/tcp/${await findPort()}/ws`]
+    let running = await startNode({ ...files, listen })
     const link = new SlowLink({ kbitPerSecond: 40_000 })
     cleanUps.push(() => link.close())
     const clients = await connect(await link.relay(running.address))

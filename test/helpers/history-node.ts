@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import { createServiceNode, type ServiceNodeOptions } from 'waku-light-service-node'
-import { findPort } from '../../scripts/lib/fleet.ts'
+import { findPort } from '../../scripts/lib/ports.ts'
 
 export const TOPIC = '/team-chat/1/lobby/plain'
 

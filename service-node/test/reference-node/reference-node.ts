@@ -21,6 +21,7 @@ import {
   type Metadata,
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
+import { findPort } from '../../../scripts/lib/ports.ts'
 import { Archive } from '../../../test/helpers/archive.ts'
 import { Relay } from '../../src/relay/relay.ts'
 import { ReferenceFilter } from './filter.ts'
@@ -157,6 +158,7 @@ export class ReferenceNode {
     const libp2p = await createReferenceLibp2p({
       ...options,
       host,
+      port: options.port ?? (await findPort()),
       isSlow,
       privateKey,
       pubsubTopics

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { createConnection, createServer, type Server, type Socket } from 'node:net'
+import { findPort } from '../../../scripts/lib/ports.ts'
 
 /** A TCP server that counts its sockets. */
 export interface RawServer {
@@ -76,11 +77,7 @@ export async function startProxy(port: number): Promise<Proxy> {
 }
 
 /** Returns a loopback port on which nothing listens. */
-export async function closedPort(): Promise<number> {
-  const server = await start(() => undefined)
-  await server.stop()
-  return server.port
-}
+export const closedPort = findPort
 
 /** For `afterEach`. */
 export async function stopRawServers(): Promise<void> {

@@ -6,6 +6,7 @@ import { ping } from '@libp2p/ping'
 import { lpStream } from '@libp2p/utils'
 import { webSockets } from '@libp2p/websockets'
 import { createLibp2p } from 'libp2p'
+import { findPort } from '../../../scripts/lib/ports.ts'
 import {
   decodeMetadata,
   encodeMetadata,
@@ -53,10 +54,11 @@ const running = new Set<ScriptedNode>()
 
 export async function startScriptedNode(init: ScriptedNodeInit = {}): Promise<ScriptedNode> {
   const { clusterId = 1, shards = [0], metadata = 'answered', asks = false, tls } = init
+  const listenPort = init.port ?? (await findPort())
   const libp2p = await createLibp2p({
     start: false,
     privateKey: init.privateKey,
-    addresses: { listen: [`/ip4/127.0.0.1/tcp/${init.port ?? 0}${tls ? '/tls/ws' : '/ws'}`] },
+    addresses: { listen: [`/ip4/127.0.0.1/tcp/${listenPort}${tls ? '/tls/ws' : '/ws'}`] },
     transports: [webSockets(tls === undefined ? {} : { https: { ...tls } })],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
