@@ -75,11 +75,13 @@ export class TopicOrder {
         break
       }
       const at = this.#nodes.get(earlier)
-      if (
-        at &&
-        (at.isWaiting ? at.pace.isLimited || pace.isLimited : at.pace.isPausing) &&
-        !this.mayPass(push, at.pace)
-      ) {
+      if (at === undefined) {
+        continue
+      }
+      const isDelayed = at.isWaiting ? at.pace.isLimited || pace.isLimited : at.pace.isPausing
+      // Size is no reason to overtake one that is small too. At one node, the queue sees to that.
+      const isSmallElsewhere = at.pace !== pace && at.pace.sizeLimit.letsPass(earlier.bytes)
+      if (isDelayed && (isSmallElsewhere || !this.mayPass(push, at.pace))) {
         return true
       }
     }

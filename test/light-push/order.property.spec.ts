@@ -140,6 +140,14 @@ describe(`the order of pushes (seed ${seed})`, () => {
     expect(durations[1]).to.be.below(0.4 * durations[0]!)
   })
 
+  it('is kept at two nodes if the first refusal is for a large message of another topic', async () => {
+    const { push, expectOrder } = setUp([perPeriod(3, 10_000, 3), perPeriod(3, 10_000)])
+    const large = push(70_000, 1)
+    await clock.sleep(10)
+    await Promise.all([large, ...Array.from({ length: 40 }, () => push(300))])
+    expectOrder(41)
+  })
+
   it('is kept if a small one passes large ones that the node takes soon after', async () => {
     const endMs = clock.nowMs + 3_000
     const { push, expectOrder } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs])
