@@ -43,6 +43,14 @@ export class AttemptLog {
     )
   }
 
+  /** False if the node is only busy: the push then waits in its queue, and keeps its place. A failed dial before an answer no longer counts. */
+  needsPause(peer: ServicePeer): boolean {
+    const attempts = this.at(peer)
+    const isOver = (attempt: PushAttempt): boolean =>
+      attempt.reason === 'not-sent' && attempt !== attempts.at(-1)
+    return attempts.some((attempt) => !isRateLimited(attempt) && !isOver(attempt))
+  }
+
   /** Returns the best node that may still accept the message: an untried one, then one that cannot have it already. */
   next(candidates: readonly ServicePeer[]): ServicePeer | undefined {
     if (this.left <= 0) {

@@ -9,7 +9,7 @@ import type { NetworkConfig } from '../message/topics.ts'
 import { type Turn, takePlace } from '../peers/pace.ts'
 import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import { askNode, type Slot, toStatus, toUnsent } from './attempt.ts'
-import { AttemptLog, isRateLimited, isUnknown } from './attempt-log.ts'
+import { AttemptLog, isUnknown } from './attempt-log.ts'
 import type { Confirmation } from './confirmation.ts'
 import { toTimeLeft } from './deprecated.ts'
 import type { PushOptions, PushSettings } from './options.ts'
@@ -291,7 +291,7 @@ export class Push {
       return DONE
     }
     const attempts = log.at(peer)
-    const mustPause = !hasPaused && !attempts.every(isRateLimited)
+    const mustPause = !hasPaused && log.needsPause(peer)
     const pauseMs = mustPause ? backoffMs(this.#settings, this.#pauses++) : 0
     const waitMs = Math.max(pauseMs, this.#waitMs(peer))
     const isRetry = this.#message !== undefined || log.ended.length > 0

@@ -47,7 +47,7 @@ describe(`the order of pushes (seed ${seed})`, () => {
       }
       expect(stored).to.have.length(count)
     }
-    return { push, expectOrder }
+    return { push, expectOrder, nodes }
   }
 
   function perPeriod(count: number, periodMs: number, used = 0) {
@@ -146,6 +146,14 @@ describe(`the order of pushes (seed ${seed})`, () => {
     await clock.sleep(10)
     await Promise.all([large, ...Array.from({ length: 40 }, () => push(300))])
     expectOrder(41)
+  })
+
+  it('is kept for pushes whose first dial failed', async () => {
+    const { push, expectOrder, nodes } = setUp([perPeriod(1, 25_000, 1)], BY_COUNT)
+    const failures = Array.from({ length: 8 }, () => new Error('the node is down'))
+    Object.assign(nodes[0]!, { dial: () => failures.length > 0 && Promise.reject(failures.pop()) })
+    await Promise.all(Array.from({ length: 8 }, () => push(300, 0, { timeoutMs: 600_000 })))
+    expectOrder(8)
   })
 
   it('is kept if a small one passes large ones that the node takes soon after', async () => {
