@@ -50,7 +50,7 @@ export const mochaHooks = {
   },
 
   /** Fails if sockets, timers or child processes stay open, or if a server got its port only by luck. */
-  async afterAll(): Promise<void> {
+  async afterAll(this: Mocha.Context): Promise<void> {
     if (NODE_ENV === undefined) {
       delete process.env.NODE_ENV // Vite sets it when it builds, and React would then load half of another build.
     }
@@ -65,7 +65,10 @@ export const mochaHooks = {
     }
     if (unsafePorts.length > 0) {
       const ports = unsafePorts.splice(0).join(', ')
-      throw new Error(`listened on ${ports}, which another test may take first: use findPort()`)
+      const files = [...new Set(this.test?.parent?.suites.map(({ file }) => file))].join(' or ')
+      throw new Error(
+        `${files} listened on ${ports}, which another test may take first: use findPort()`
+      )
     }
   }
 }

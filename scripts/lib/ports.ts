@@ -11,6 +11,7 @@ export const FIRST_EPHEMERAL_PORT = 32_768
 
 /**
  * Finds a loopback port that stays free while nothing listens on it, for a server that restarts or starts late.
+ * Vite needs one too: for port 0, it gives up the port that it got, and then binds it again.
  *
  * The system never hands it out. To keep tests in other processes away too, this process holds the UDP port of the same number until it ends.
  */

@@ -1,4 +1,5 @@
 import { build, type PreviewServer, preview } from 'vite'
+import { findPort } from '../../scripts/lib/ports.ts'
 
 /** Builds a page of examples/, and serves it on loopback. */
 export async function serveExample(name: string): Promise<PreviewServer> {
@@ -8,7 +9,7 @@ export async function serveExample(name: string): Promise<PreviewServer> {
     envDir: false,
     logLevel: 'error',
     build: { outDir: `../../.cache/e2e-${name}`, emptyOutDir: true },
-    preview: { host: '127.0.0.1', port: 0 }
+    preview: { host: '127.0.0.1', port: await findPort() }
   } as const
   await build(config)
   return await preview(config)

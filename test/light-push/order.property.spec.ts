@@ -150,8 +150,10 @@ describe(`the order of pushes (seed ${seed})`, () => {
 
   it('is kept for pushes whose first dial failed', async () => {
     const { push, expectOrder, nodes } = setUp([perPeriod(1, 25_000, 1)], BY_COUNT)
-    const failures = Array.from({ length: 8 }, () => new Error('the node is down'))
-    Object.assign(nodes[0]!, { dial: () => failures.length > 0 && Promise.reject(failures.pop()) })
+    let failures = 8
+    Object.assign(nodes[0]!, {
+      dial: () => failures-- > 0 && Promise.reject(new Error('the node is down'))
+    })
     await Promise.all(Array.from({ length: 8 }, () => push(300, 0, { timeoutMs: 600_000 })))
     expectOrder(8)
   })

@@ -9,6 +9,7 @@ import { expect } from 'chai'
 import { build, transformSync } from 'esbuild'
 import { type Browser, chromium } from 'playwright-core'
 import type { PreviewServer } from 'vite'
+import { findPort } from '../../scripts/lib/ports.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
 
@@ -127,7 +128,11 @@ async function servePages(folder: string, samples: readonly Sample[]): Promise<P
   })
   writeFileSync(join(folder, 'dist/index.html'), '<!doctype html><meta charset=utf-8><body>')
   const { preview } = await import('vite')
-  return await preview({ root: folder, configFile: false, preview: { host: '127.0.0.1', port: 0 } })
+  return await preview({
+    root: folder,
+    configFile: false,
+    preview: { host: '127.0.0.1', port: await findPort() }
+  })
 }
 
 async function startPage(

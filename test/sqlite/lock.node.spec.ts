@@ -4,6 +4,7 @@ import { relative } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { openChannel, text } from '../../src/channel/index.ts'
+import { hasErrorCode } from '../../src/errors.ts'
 import { sqliteStorage } from '../../src/sqlite/index.ts'
 import { history } from '../archive/messages.ts'
 import { failureOf } from '../helpers/collect.ts'
@@ -88,8 +89,11 @@ describe('the lock of an SQLite file', () => {
         await channel.send('second') // By now, the consumer has saved its start.
         readFileSync(at('bot.db'))
         expect(await visit(at('bot.db'), 'earlier', 'stay')).to.equal('opened')
-        await failureOf('ERR_STORAGE', () => channel.send('third'))
+        // On a busy machine, a write in the background may be the first to notice.
+        const hasEnded = hasErrorCode(channel.status.error, 'ERR_STORAGE')
+        await failureOf(hasEnded ? 'ERR_CLOSED' : 'ERR_STORAGE', () => channel.send('third'))
         expect((await consuming).reason).to.equal('lost')
+        expect(channel.status.error).to.include({ reason: 'lost' })
       } finally {
         await channel.close()
       }

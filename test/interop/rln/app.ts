@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { build as esbuild } from 'esbuild'
 import { build, createServer, preview } from 'vite'
+import { findPort } from '../../../scripts/lib/ports.ts'
 import { installDateEnv } from '../../helpers/install-date.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -34,7 +35,7 @@ export async function installApp(): Promise<App> {
   await symlink(ROOT, join(folder, 'node_modules/waku-light'))
   await run('node_modules/.bin/waku-light-rln', 'public/rln')
 
-  const address = { host: '127.0.0.1', port: 0 }
+  const address = { host: '127.0.0.1', port: await findPort() }
   const config = { root: folder, logLevel: 'error', server: address, preview: address } as const
   const start = {
     build: () => build(config).then(() => preview(config)),
