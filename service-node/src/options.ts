@@ -249,7 +249,7 @@ export const DEFAULT_OPTIONS = withDeprecatedDefaults({
     maxCriteria: FILTER_LIMITS.criteria,
     maxContentTopics: FILTER_LIMITS.contentTopics,
     subscriptionMs: FILTER_LIMITS.subscriptionMs,
-    maxBufferBytes: 1024 * 1024
+    maxBufferBytes: 2 * 1024 * 1024
   },
   resume: { windowMs: 21_600_000, intervalMs: 60_000 },
   maxConnections: 5000,

@@ -291,6 +291,26 @@ describe('filter pushes', () => {
     expect(texts).to.deep.equal([['first'], ['first', 'second']])
   })
 
+  it('keeps ten messages of the largest size for a client that has not read any yet', async () => {
+    const node = await resources.node({ standalone: true })
+    const resume = Promise.withResolvers<void>()
+    const { client, texts } = await subscribe(node, async (next, stream) => {
+      stream.pause()
+      await resume.promise
+      stream.resume()
+      for (;;) {
+        await next()
+      }
+    })
+    const sent = Array.from({ length: 10 }, (_, index) => `${index}`.padEnd(150_000))
+    for (const text of sent) {
+      await push(client, node.multiaddrs[0], toMessage(text))
+    }
+    resume.resolve()
+    await waitFor('the last message', () => texts.at(-1) === sent.at(-1))
+    expect(texts.map(Number)).to.deep.equal(sent.map(Number))
+  })
+
   it('buffers messages for a slow client up to a limit, without delaying other clients [slow]', async () => {
     const node = await resources.node({
       standalone: true,

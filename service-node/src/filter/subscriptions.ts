@@ -37,7 +37,7 @@ export interface FilterOptions {
   /**
    * Bytes that are held for a client that is slow or disconnected. When there are more, the oldest messages are dropped.
    *
-   * @default 1048576
+   * @default 2097152
    */
   readonly maxBufferBytes?: number | undefined
 }
