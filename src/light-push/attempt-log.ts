@@ -1,7 +1,7 @@
 import type { PeerFailure } from '../errors.ts'
 import { definedOnly } from '../lib/checks.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
-import { toCause, toStatus, toUnsent } from './attempt.ts'
+import { isRefusedForGood, toCause, toStatus, toUnsent } from './attempt.ts'
 import type { PushOptions, PushSettings } from './options.ts'
 import type { EncodedMessage } from './prepare.ts'
 import { toProofHint, toWaitUntilMs } from './proof.ts'
@@ -87,7 +87,10 @@ export class AttemptLog {
     const counts = ended.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
     const isPublished = status === 'published'
     const hint = isPublished ? undefined : toProofHint(ended, message?.hasProof === true)
-    const tooOld = stored === true ? undefined : this.tooOld
+    // If every node that was reached has refused the message, its age is not the reason.
+    const sent = ended.filter(({ reason }) => reason !== 'not-sent')
+    const isRefused = sent.length > 0 && sent.every(isRefusedForGood) && this.outdated.size === 0
+    const tooOld = stored === true || isRefused ? undefined : this.tooOld
     const error = ending ?? tooOld ?? (isPublished ? undefined : toCause(ended))
     return {
       status,

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { ConnectionError } from 'waku-light/errors'
 import { LightPushClient, type PushOptions } from 'waku-light/light-push'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
@@ -19,7 +20,7 @@ async function push(nodes: readonly FakePeer[], options: PushOptions = {}) {
 }
 
 describe('LightPushClient.push, if a node does not respond', () => {
-  useFakeClock({ mode: 'auto' })
+  const clock = useFakeClock({ mode: 'auto' })
 
   it('also tries a second node, and returns published if that one accepts', async () => {
     const good = push3Peer({ relayPeerCount: 1 }, 'b')
@@ -34,6 +35,14 @@ describe('LightPushClient.push, if a node does not respond', () => {
       'a no-answer'
     ])
     expect(attempts[1]).to.deep.nested.include({ 'error.code': 'ERR_CONNECTION' })
+  })
+
+  it('reports the refusal of one node if the message gets too old while another is dialled', async () => {
+    const dial = () => clock.sleep(10_000).then(() => Promise.reject(new ConnectionError('down')))
+    const peers = new FakePeers([push3Peer({ statusCode: 403 }, 'a'), { ...silent('b'), dial }])
+    const { status, error } = await new LightPushClient(peers).push(outgoing)
+    expect(status).to.equal('failed')
+    expect(error).to.include({ statusCode: 403 })
   })
 
   it('returns published if the first node accepts late', async () => {
