@@ -1,5 +1,6 @@
 import { hasErrorCode } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
+import { CLOSING_SIGNALS } from '../lib/closing.ts'
 import { Deadline, delay } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
@@ -131,10 +132,10 @@ export async function runTransfer<T>(
   operation: string,
   totalBytes: number,
   options: TransferOptions,
-  store: object & { readonly closing?: AbortSignal | undefined },
+  store: object,
   run: (transfer: Transfer) => Promise<T>
 ): Promise<T> {
-  const deadline = Deadline.start(operation, options, TIMEOUT_MS, store.closing)
+  const deadline = Deadline.start(operation, options, TIMEOUT_MS, CLOSING_SIGNALS.get(store))
   let transfer: Transfer | undefined
   try {
     return await deadline.run(async () => {

@@ -59,6 +59,7 @@ export class Failures {
   toAttempt<T>(session: StoreSession, ask: () => Promise<T>, call: AbortSignal): HedgedAttempt<T> {
     return async (signal, claim) => {
       session.signal = signal
+      session.mayWait = this.#pausedMs > 0
       session.onLargePage = claim
       return await ask().catch((error: unknown) => void this.add(session.peer, error, call))
     }

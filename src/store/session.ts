@@ -9,6 +9,7 @@ import { createRequestId, isSame } from '../lib/bytes.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import { Deadline } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
+import { isRateLimit } from '../lib/verdict.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import type { PaceOf, Turn } from '../peers/pace.ts'
 import type { PeerRequest, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
@@ -25,6 +26,9 @@ const MAX_PAGE_BYTES = 100 * 153_600
 
 /** A request that breaks after this long may have been too slow for the node, in milliseconds. */
 const SLOW_MS = 10_000
+
+/** A node's pauses grow to this length when it has refused everything for about 15 seconds. In milliseconds. */
+const MAX_PAUSE_MS = 3_000
 
 /** Why the requests of an ended session fail. No app sees it, and a new error for each page would be costly. */
 let ended: Error | undefined
@@ -54,6 +58,8 @@ export class StoreSession {
   signal: AbortSignal | undefined
   /** Called while a large page arrives. */
   onLargePage: (() => void) | undefined
+  /** True if no other node has room for requests either. */
+  mayWait = false
   /** The peer id, or the address until the node has answered. */
   peerId: string
   readonly peer: ServicePeer
@@ -61,6 +67,7 @@ export class StoreSession {
   readonly #ended = new Deadline()
   readonly #size: PageSize
   #protocols: readonly StoreProtocol[]
+  #hasAnswer = false
 
   constructor(context: RequestContext, peer: ServicePeer, protocols = context.protocols) {
     this.#context = context
@@ -85,7 +92,7 @@ export class StoreSession {
     query: PageQuery,
     choose: (fit: number) => number | undefined
   ): Promise<FetchedPage | undefined> {
-    const { servicePeers, paceOf, priority } = this.#context
+    const { servicePeers, paceOf, priority, onProgress } = this.#context
     const maxBytes = Math.max(MAX_PAGE_BYTES, servicePeers.maxMessageBytes ?? 0) + OVERHEAD_BYTES
     return await new Deadline([this.signal, this.#ended]).run(async (deadline) => {
       for (;;) {
@@ -99,12 +106,18 @@ export class StoreSession {
           }
           const page = await this.#request({ ...query, limit }, maxBytes, turn, deadline)
           if (page !== undefined) {
+            this.#hasAnswer = true
             turn.end()
             return { page, cursor: query.cursor, limit }
           }
         } catch (error) {
           turn.end(error)
-          throw error
+          // A page may need more requests than the node allows at once. If each refusal ended the session, that page would never be ready.
+          const pauseMs = turn.pace.retryAfterMs
+          if (!isRateLimit(error) || !this.mayWait || !this.#hasAnswer || pauseMs > MAX_PAUSE_MS) {
+            throw error
+          }
+          report(onProgress, { type: 'store:pause', detail: { pauseMs } })
         } finally {
           turn.cancel()
         }

@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from '../errors.ts'
 import { assertInteger, assertKnownKeys, assertNode, isBytes } from '../lib/checks.ts'
+import { CLOSING_SIGNALS } from '../lib/closing.ts'
 import { assertTimeoutMs, type Deadline, withDeadline } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import { causeOf } from '../lib/verdict.ts'
@@ -59,8 +60,6 @@ const MAX_PAGE_LIMIT = 1_000
  * ```
  */
 export class StoreClient {
-  /** See {@link ServicePeers.closing}. @internal */
-  readonly closing: AbortSignal | undefined
   readonly #context: ClientContext
 
   /**
@@ -78,7 +77,7 @@ export class StoreClient {
     }
     assertTimeoutMs(requestTimeoutMs === undefined ? 1 : requestTimeoutMs, 'requestTimeoutMs')
     assertNode(components)
-    this.closing = components.servicePeers.closing
+    CLOSING_SIGNALS.set(this, components.servicePeers.closing)
     this.#context = {
       ...createContext(upgradePeers(components.servicePeers), platform),
       protocols: [...protocols],
@@ -318,7 +317,7 @@ export class StoreClient {
       overlapMs,
       maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs),
       now,
-      closing: this.closing
+      closing: CLOSING_SIGNALS.get(this)
     })
   }
 

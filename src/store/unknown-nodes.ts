@@ -2,12 +2,16 @@ import { monotonicNow } from '../lib/clock.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import type { Pace } from '../peers/pace.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
-import { type RequestContext, StoreSession } from './session.ts'
+import type { FailuresInit } from './failover.ts'
+import { StoreSession } from './session.ts'
 import { hasAnyMessage } from './shards.ts'
 
 /** How long a query waits for a node that may have nothing to add, and how much later one asks it again. In milliseconds. */
 const WAIT_MS = 2_000
 const RETRY_MS = 60_000
+
+/** The wait takes at most this share of the app's time limit. */
+const WAIT_SHARE = 1 / 3
 
 /** A network may list hundreds of nodes. */
 const MAX_NODES = 8
@@ -19,10 +23,11 @@ const ASKED = /* @__PURE__ */ new WeakMap<
 
 /** Sends a short request to the nodes whose shards are unknown, since a node states them when it is connected. Never rejects. */
 export async function learnShards(
-  context: RequestContext,
+  context: FailuresInit,
   peers: readonly ServicePeer[]
 ): Promise<void> {
-  const ask = (peer: ServicePeer): Promise<unknown> => {
+  const waitMs = Math.min(WAIT_MS, (context.timeoutMs ?? Infinity) * WAIT_SHARE)
+  const ask = async (peer: ServicePeer): Promise<void> => {
     const pace = context.paceOf(peer)
     let asked = ASKED.get(pace)
     if (asked === undefined || monotonicNow() - asked.atMs > RETRY_MS) {
@@ -34,7 +39,11 @@ export async function learnShards(
       asked = { atMs: monotonicNow(), done }
       ASKED.set(pace, asked)
     }
-    return asked.done
+    const { atMs, done } = asked
+    const leftMs = Math.ceil(atMs + waitMs - monotonicNow())
+    if (leftMs > 0) {
+      await withDeadline('query', {}, leftMs, () => done).catch(() => {})
+    }
   }
   await Promise.all(
     peers

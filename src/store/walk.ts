@@ -1,7 +1,7 @@
 import { hasErrorCode, IncompleteHistoryError } from '../errors.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
-import { isNodeError } from '../lib/verdict.ts'
+import { isNodeError, isRateLimit } from '../lib/verdict.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
 import { type Criteria, digestSplit, type SubQuery, toSubQueries } from './criteria.ts'
@@ -322,9 +322,14 @@ class SerialWalk implements Walk<MessagePage> {
     const { criteria } = this.#init
     const subQueries = toSubQueries(criteria, network)
     const split = digestSplit(subQueries)
+    const served = (peer: ServicePeer): number => countServed(peer, subQueries, network)
+    // If the right node is only busy, asking a wrong one would use up the requests that its own shards need.
+    const isBusy = this.#candidates.some(
+      (peer) => served(peer) > 0 && failures.of(peer).some(isRateLimit)
+    )
     const candidates = this.#candidates
-      .filter(({ peerId }) => peerId !== asked?.peerId)
-      .sort((a, b) => countServed(b, subQueries, network) - countServed(a, subQueries, network))
+      .filter((peer) => peer.peerId !== asked?.peerId && (!isBusy || served(peer) > 0))
+      .sort((a, b) => served(b) - served(a))
     const choices = { ...this.#init, candidates, split }
     const { peer, node, ...choice } = chooseNode(choices, this.#position, failures)
     const { last } = this.#position

@@ -10,8 +10,10 @@ import {
   type StoredMessage,
   sources
 } from 'waku-light/store'
+import { encodeStoreQueryResponse } from 'waku-light/wire'
 import { Archive, inHashOrder, type Stored } from '../helpers/archive.ts'
 import { collect, hashesOf, messageAt } from '../helpers/collect.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, NETWORK } from '../helpers/fake-peers.ts'
 import { runs, seed } from '../helpers/property.ts'
 import {
@@ -49,6 +51,8 @@ const scenario = fc.record({
   /** A client learns the shards of a node only when it connects. */
   areShardsKnown: fc.boolean(),
   isEndExclusive: fc.boolean(),
+  /** How many requests each node answers in a second. */
+  rateLimit: fc.constantFrom(Infinity, Infinity, 1, 2),
   hasOldNode: fc.constantFrom(false, false, false, true),
   strategy: fc.constantFrom('none', 'none', 'ahead', 'parallel', 'sources')
 })
@@ -70,6 +74,7 @@ function setUp(given: Scenario) {
   const peers = archives.flatMap((archive, node): FakePeer[] => {
     const shards = SHARDS.filter((shard) => given.servers[shard]!.includes(node))
     let isKnown = given.areShardsKnown
+    let answeredAtMs: number[] = []
     const peer: FakePeer = {
       peerId: `node ${node}`,
       protocols: [(given.hasOldNode && node === 1 ? STORE_BETA4 : STORE_QUERY_3).protocol],
@@ -79,6 +84,11 @@ function setUp(given: Scenario) {
       answer({ protocol, bytes, index }) {
         isKnown = true
         given.arrivals[index]?.forEach(add)
+        answeredAtMs = answeredAtMs.filter((atMs) => atMs > Date.now() - 1_000)
+        if (protocol === STORE_QUERY_3.protocol && answeredAtMs.length >= given.rateLimit) {
+          return encodeStoreQueryResponse({ requestId: 'N/A', statusCode: 429, messages: [] })
+        }
+        answeredAtMs.push(Date.now())
         return archive.answer(protocol, bytes)
       }
     }
@@ -88,7 +98,9 @@ function setUp(given: Scenario) {
 }
 
 describe(`page, count, last and query (seed ${seed}) [long]`, () => {
-  it('give only matches, and all that were stored before the call, wherever the shards are', () =>
+  useFakeClock({ mode: 'auto' })
+
+  it('give only matches, and all that were stored before the call, wherever the shards are, and under a rate limit', () =>
     fc.assert(
       fc.asyncProperty(scenario, async (given) => {
         const { forward, pageLimit, hasTopics, hasOldNode } = given

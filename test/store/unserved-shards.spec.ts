@@ -10,6 +10,7 @@ import {
 } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failureOf, hashesOf, messageAt } from '../helpers/collect.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { warningsOf } from '../helpers/warnings.ts'
@@ -192,5 +193,17 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
       const peers = Object.assign(new FakePeers(known), { waitForConnection })
       expect(await lastPage(peers, CRITERIA, { strategy })).to.include({ peerId: 'found' })
     }
+  })
+})
+
+describe('StoreClient, next to a silent node of unknown shards', () => {
+  useFakeClock({ mode: 'auto' })
+
+  it('reads all topics within a short time limit', async () => {
+    const silent: FakePeer = { ...node('silent', undefined), answer: ({ signal }) => never(signal) }
+    const store = new StoreClient(new FakePeers([node('two', [2], true), silent]))
+    const { messages, completeness } = await store.page({}, { around: 1n, timeoutMs: 300 })
+    expect([messages.length, completeness]).to.deep.equal([1, 'unverifiable'])
+    expect(await store.count({}, { timeoutMs: 300 })).to.equal(1)
   })
 })
