@@ -10,6 +10,7 @@ import type { HedgedAttempt } from '../lib/hedge.ts'
 import { report } from '../lib/listeners.ts'
 import { isNodeError, isRateLimit } from '../lib/verdict.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
+import { KeptAnswers } from './answers.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import type { LastDelivered, NodePosition, WalkPosition } from './position.ts'
 import type { StoreProtocol } from './protocol-version.ts'
@@ -30,7 +31,11 @@ export class Failures {
   readonly #startedAtMs = monotonicNow()
   /** The shortest wait at a node that has refused because of its rate limit, in milliseconds. */
   #pauseMs = Infinity
+  /** The sum of the pauses since the last new answer. */
   #pausedMs = 0
+  /** Undefined until the first pause. */
+  #answers: KeptAnswers | undefined
+  #mostAnswers = 0
 
   constructor(init: FailuresInit) {
     this.#init = init
@@ -50,6 +55,8 @@ export class Failures {
     this.all = [...this.all, failure]
     if (isRateLimit(error)) {
       this.#pauseMs = Math.min(this.#pauseMs, this.#init.paceOf(peer).retryAfterMs)
+    } else {
+      this.#answers?.forget(peer.peerId) // They may be wrong, or their cursors no longer valid.
     }
     reportFault(this.#init, peer, error)
     report(this.#init.onProgress, { type: 'store:peer-failed', detail: failure })
@@ -59,7 +66,7 @@ export class Failures {
   toAttempt<T>(session: StoreSession, ask: () => Promise<T>, call: AbortSignal): HedgedAttempt<T> {
     return async (signal, claim) => {
       session.signal = signal
-      session.mayWait = this.#pausedMs > 0
+      session.answers = this.#answers
       session.onLargePage = claim
       return await ask().catch((error: unknown) => void this.add(session.peer, error, call))
     }
@@ -96,6 +103,11 @@ export class Failures {
   backOff(error: unknown): void {
     const { onProgress, timeoutMs = Infinity } = this.#init
     const pauseMs = this.#pauseMs
+    this.#answers ??= new KeptAnswers()
+    if (this.#answers.size > this.#mostAnswers) {
+      this.#mostAnswers = this.#answers.size
+      this.#pausedMs = 0
+    }
     this.#pausedMs += pauseMs
     const isLate = monotonicNow() + pauseMs >= this.#startedAtMs + timeoutMs
     const maxPausedMs = timeoutMs < Infinity ? timeoutMs : STORE_DEFAULTS.timeoutMs

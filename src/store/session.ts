@@ -9,10 +9,10 @@ import { createRequestId, isSame } from '../lib/bytes.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import { Deadline } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
-import { isRateLimit } from '../lib/verdict.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import type { PaceOf, Turn } from '../peers/pace.ts'
 import type { PeerRequest, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import type { KeptAnswer, KeptAnswers } from './answers.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import type { RejectedEntry, StoreProgress } from './page.ts'
 import { isWorthResizing, isWorthSplitting, type PageSize, pageSizeAt } from './page-size.ts'
@@ -26,9 +26,6 @@ const MAX_PAGE_BYTES = 100 * 153_600
 
 /** A request that breaks after this long may have been too slow for the node, in milliseconds. */
 const SLOW_MS = 10_000
-
-/** A node's pauses grow to this length when it has refused everything for about 15 seconds. In milliseconds. */
-const MAX_PAUSE_MS = 3_000
 
 /** Why the requests of an ended session fail. No app sees it, and a new error for each page would be costly. */
 let ended: Error | undefined
@@ -58,8 +55,8 @@ export class StoreSession {
   signal: AbortSignal | undefined
   /** Called while a large page arrives. */
   onLargePage: (() => void) | undefined
-  /** True if no other node has room for requests either. */
-  mayWait = false
+  /** If set, the session adds its answers, and sends no query that has one already. */
+  answers: KeptAnswers | undefined
   /** The peer id, or the address until the node has answered. */
   peerId: string
   readonly peer: ServicePeer
@@ -67,7 +64,6 @@ export class StoreSession {
   readonly #ended = new Deadline()
   readonly #size: PageSize
   #protocols: readonly StoreProtocol[]
-  #hasAnswer = false
 
   constructor(context: RequestContext, peer: ServicePeer, protocols = context.protocols) {
     this.#context = context
@@ -92,32 +88,39 @@ export class StoreSession {
     query: PageQuery,
     choose: (fit: number) => number | undefined
   ): Promise<FetchedPage | undefined> {
-    const { servicePeers, paceOf, priority, onProgress } = this.#context
+    const { servicePeers, paceOf, priority } = this.#context
     const maxBytes = Math.max(MAX_PAGE_BYTES, servicePeers.maxMessageBytes ?? 0) + OVERHEAD_BYTES
+    const chooseLimit = (): number | undefined =>
+      choose(query.includeData ? this.#size.fit(query.limit) : query.limit)
     return await new Deadline([this.signal, this.#ended]).run(async (deadline) => {
+      const kept = this.answers?.get(this.peer.peerId, query)
+      if (
+        kept !== undefined &&
+        kept.limit === chooseLimit() &&
+        this.#protocols.includes(kept.version)
+      ) {
+        this.peerId = kept.peerId
+        this.#protocols = [kept.version]
+        return { page: kept.page, cursor: query.cursor, limit: kept.limit }
+      }
       for (;;) {
         const bytes = (): number => (query.includeData ? this.#size.bytesOf(query.limit) : 0)
         const ticket = { bytes, isBackground: priority === 'low' }
         const turn = await paceOf(this.peer).enter(ticket, deadline)
         try {
-          const limit = choose(query.includeData ? this.#size.fit(query.limit) : query.limit)
+          const limit = chooseLimit()
           if (limit === undefined) {
             return undefined
           }
-          const page = await this.#request({ ...query, limit }, maxBytes, turn, deadline)
-          if (page !== undefined) {
-            this.#hasAnswer = true
+          const answer = await this.#request({ ...query, limit }, maxBytes, turn, deadline)
+          if (answer !== undefined) {
             turn.end()
-            return { page, cursor: query.cursor, limit }
+            this.answers?.add(this.peer.peerId, query, answer)
+            return { page: answer.page, cursor: query.cursor, limit }
           }
         } catch (error) {
           turn.end(error)
-          // A page may need more requests than the node allows at once. If each refusal ended the session, that page would never be ready.
-          const pauseMs = turn.pace.retryAfterMs
-          if (!isRateLimit(error) || !this.mayWait || !this.#hasAnswer || pauseMs > MAX_PAUSE_MS) {
-            throw error
-          }
-          report(onProgress, { type: 'store:pause', detail: { pauseMs } })
+          throw error
         } finally {
           turn.cancel()
         }
@@ -131,7 +134,7 @@ export class StoreSession {
     maxResponseBytes: number,
     turn: Turn,
     deadline: Deadline
-  ): Promise<RawPage | undefined> {
+  ): Promise<KeptAnswer | undefined> {
     const { servicePeers, requestTimeoutMs, onProgress } = this.#context
     const requestId = createRequestId(4)
     let sentAtMs = Infinity
@@ -193,7 +196,7 @@ export class StoreSession {
       type: 'store:page',
       detail: { peerId, protocol, count: page.entries.length, bytes: bytes.length }
     })
-    return page
+    return { page, limit: query.limit, bytes: bytes.length, peerId, version: this.version }
   }
 
   /**

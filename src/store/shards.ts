@@ -90,7 +90,7 @@ export function selectServers(
   return hasTopics(criteria) ? peers : peers.filter(({ shards }) => shards?.length)
 }
 
-/** Marks a page of criteria without topics as unverifiable if a node that was never reached may serve further shards. */
+/** Marks a page of criteria without topics as unverifiable, and warns, if a node that was never reached may serve further shards. */
 export function withDoubt<Page extends MessagePage>(
   page: Page,
   peers: readonly ServicePeer[],
@@ -102,6 +102,11 @@ export function withDoubt<Page extends MessagePage>(
     !hasTopics(criteria) &&
     known.length < peers.length &&
     findUnserved(known, splitByShard(criteria, network), network).length > 0
+  if (isInDoubt) {
+    warnOnce(
+      'history may lack some shards, because a node has not answered in time; name the contentTopics that you need'
+    )
+  }
   const completeness = page.completeness === 'more' ? 'more' : 'unverifiable'
   return isInDoubt ? { ...page, completeness, isUnverifiable: true } : page
 }

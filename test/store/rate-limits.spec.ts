@@ -3,7 +3,8 @@ import { StoreClient } from '../../src/store/index.ts'
 import { encodeStoreQueryResponse } from '../../src/wire/index.ts'
 import { Archive } from '../helpers/archive.ts'
 import { collect } from '../helpers/collect.ts'
-import { FakePeers } from '../helpers/fake-peers.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
+import { type FakePeer, FakePeers } from '../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC } from '../helpers/store-peers.ts'
 import { caught } from '../node/helpers/caught.ts'
 
@@ -34,5 +35,36 @@ describe('StoreClient, if every node is rate limited', () => {
     const error = await caught(client.has([new Uint8Array(32)]))
     expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 429 })
     expect(pausedMs).to.be.within(20_000, 30_000)
+  })
+})
+
+describe('StoreClient, if a page needs more requests than a node allows at once', () => {
+  const clock = useFakeClock({ mode: 'auto' })
+  const contentTopics = Array.from({ length: 100 }, (_, index) => `/app/22/${index}/proto`)
+
+  function limitedPeer(peerId: string, firstMs: number, gapMs: number): FakePeer {
+    const peer = archivePeer(new Archive(), peerId)
+    let freeAtMs = clock.nowMs + firstMs
+    return {
+      ...peer,
+      answer(request) {
+        if (clock.nowMs < freeAtMs) {
+          return encodeStoreQueryResponse({ requestId: 'N/A', statusCode: 429, messages: [] })
+        }
+        freeAtMs = clock.nowMs + gapMs
+        return peer.answer(request)
+      }
+    }
+  }
+
+  it('goes on for as long as answers keep coming', async () => {
+    const store = new StoreClient(new FakePeers([limitedPeer('slow', 0, 5_000)]))
+    expect(await store.page({ contentTopics })).to.include({ completeness: 'complete' })
+  })
+
+  it('still changes to a node that has recovered', async () => {
+    const peers = new FakePeers([limitedPeer('slow', 0, 2_000), limitedPeer('back', 6_000, 0)])
+    const pages = new StoreClient(peers).queryPages({ contentTopics }, { timeoutMs: 15_000 })
+    expect((await collect(pages)).at(-1)).to.include({ peerId: 'back' })
   })
 })

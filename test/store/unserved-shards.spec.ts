@@ -125,7 +125,7 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
     const withDead = (shards?: number[]) =>
       new StoreClient(new FakePeers([node('two', [2], true), { ...node('dead', shards), dial }]))
     const store = withDead()
-    await Promise.all([store.page({}), store.count({})])
+    await warningsOf(() => Promise.all([store.page({}), store.count({})]))
     await store.page({})
     expect(dials).to.equal(1)
     for (const strategy of [undefined, sources(2)]) {
@@ -199,11 +199,14 @@ describe('StoreClient, at nodes that do not serve the shard', () => {
 describe('StoreClient, next to a silent node of unknown shards', () => {
   useFakeClock({ mode: 'auto' })
 
-  it('reads all topics within a short time limit', async () => {
+  it('reads all topics within a short time limit, and warns', async () => {
     const silent: FakePeer = { ...node('silent', undefined), answer: ({ signal }) => never(signal) }
     const store = new StoreClient(new FakePeers([node('two', [2], true), silent]))
-    const { messages, completeness } = await store.page({}, { around: 1n, timeoutMs: 300 })
-    expect([messages.length, completeness]).to.deep.equal([1, 'unverifiable'])
-    expect(await store.count({}, { timeoutMs: 300 })).to.equal(1)
+    const warnings = await warningsOf(async () => {
+      const { messages, completeness } = await store.page({}, { around: 1n, timeoutMs: 300 })
+      expect([messages.length, completeness]).to.deep.equal([1, 'unverifiable'])
+      expect(await store.count({}, { timeoutMs: 300 })).to.equal(1)
+    })
+    expect(warnings.join()).to.contain('history may lack some shards')
   })
 })
