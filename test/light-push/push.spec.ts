@@ -16,6 +16,7 @@ import {
   LIGHT_PUSH_3_PROTOCOL
 } from 'waku-light/wire'
 import { failure, failureOf } from '../helpers/collect.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
 import {
   type FakePeer,
   FakePeers,
@@ -51,6 +52,8 @@ function sent({ bytes, protocol }: FakeRequest) {
 }
 
 describe('LightPushClient.push', () => {
+  useFakeClock({ mode: 'auto' })
+
   it('gives identical messages distinct timestamps, unless the caller sets one', async () => {
     const pushing = client(new FakePeers([push3Peer()]))
     const timestamp = BigInt(NOW) * 1_000_000n
