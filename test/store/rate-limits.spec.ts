@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { ConnectionError } from '../../src/errors.ts'
 import { StoreClient } from '../../src/store/index.ts'
 import { encodeStoreQueryResponse } from '../../src/wire/index.ts'
 import { Archive } from '../helpers/archive.ts'
@@ -60,6 +61,32 @@ describe('StoreClient, if a page needs more requests than a node allows at once'
   it('goes on for as long as answers keep coming', async () => {
     const store = new StoreClient(new FakePeers([limitedPeer('slow', 0, 5_000)]))
     expect(await store.page({ contentTopics })).to.include({ completeness: 'complete' })
+  })
+
+  it('asks no node of other shards while the right one is only busy', async () => {
+    const peers = new FakePeers([
+      { ...limitedPeer('right', 0, 100), shards: [2] },
+      { ...archivePeer(new Archive(), 'other'), shards: [3] }
+    ])
+    await new StoreClient(peers).page({ contentTopics: contentTopics.slice(0, 20) })
+    expect([...new Set(peers.requests.map(({ peerId }) => peerId))]).to.deep.equal(['right'])
+  })
+
+  it('keeps no answer from before a broken connection', async () => {
+    const peer = limitedPeer('one', 100, 0)
+    let answered = 0
+    const answer: FakePeer['answer'] = async (request) => {
+      // The first two are refused. Of the next two, one is answered before the other breaks.
+      if (request.index === 3) {
+        await clock.sleep(10)
+        throw new ConnectionError('broken')
+      }
+      answered += Number(request.index > 3)
+      return await peer.answer(request)
+    }
+    const store = new StoreClient(new FakePeers([{ ...peer, answer }]))
+    await store.page({ contentTopics: contentTopics.slice(0, 20) })
+    expect(answered).to.equal(2)
   })
 
   it('still changes to a node that has recovered', async () => {
