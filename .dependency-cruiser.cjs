@@ -9,7 +9,7 @@ const LAYERS = [
   ['channel/'],
   ['outbox/', 'resume/', 'sync/', 'files/'],
   ['archive/', 'store/', 'light-push/', 'filter/', 'encryption/', 'networks/', 'node/'],
-  ['peers/'],
+  ['peers/', 'decoding/'],
   ['wire/'],
   ['message/'],
   ['lib/'],

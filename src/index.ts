@@ -1,5 +1,5 @@
 /**
- * `waku-light`: light push, store, messages and errors. The light node and all other parts have their own subpaths.
+ * `waku-light`: light push, store, codecs, messages and errors. The light node and all other parts have their own subpaths.
  *
  * @packageDocumentation
  */
@@ -36,6 +36,7 @@ export {
   type LightPushComponents,
   type LightPushGeneration,
   type LightPushProtocol,
+  type OutgoingData,
   type OutgoingMessage,
   type PreparedMessage,
   type PresenceStore,
@@ -52,11 +53,19 @@ export {
   type SealedMessage
 } from './light-push/index.ts'
 export {
+  bytes,
+  type Codec,
+  type DecodedMessage,
+  type DecodeProgress,
   fromHex,
   type HashedFields,
+  type InputOf,
+  json,
   messageHash,
   type NetworkConfig,
+  type OutputOf,
   type TimeInput,
+  text,
   toDate,
   toHex,
   toPubsubTopic,
@@ -97,6 +106,7 @@ export type {
 export {
   type Completeness,
   type CountOptions,
+  type DecodedPage,
   type FollowOptions,
   type FollowProgress,
   type HistoryPage,

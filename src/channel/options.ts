@@ -52,9 +52,9 @@ export interface Deletion<T> {
 }
 
 /** Options of {@link openChannel}. */
-export interface ChannelOptions<T> {
+export interface ChannelOptions<T, Input = T> {
   /** Turns the app's data into payloads, and back: {@link json}, {@link text}, {@link bytes}, or one of your own. */
-  readonly codec: Codec<T>
+  readonly codec: Codec<T, Input>
   /**
    * Creates the light node. Called in the tab that connects for all tabs, and again after a pause if it fails. If that tab has had no
    * connection for ten seconds, the other tabs call it too, and one whose node connects takes over.

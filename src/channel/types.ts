@@ -88,7 +88,7 @@ export interface ConsumeOptions {
  * messages that are sent from now on, until the channel is closed. A loop that falls further behind than `messages` can hold skips the
  * oldest ones. To miss none, use {@link Channel.consume}.
  */
-export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
+export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> {
   /**
    * The newest messages, oldest first. Stays the same array until a message is added or changes. Past `maxMessages` or `maxListBytes`,
    * new messages push out the oldest.
@@ -109,7 +109,7 @@ export interface Channel<T> extends AsyncIterable<ChannelMessage<T>> {
    * {@link StorageError} or {@link ClosedError}. In all these cases nothing is sent, unless the message is ephemeral
    * @throws {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral message within five seconds
    */
-  send(data: T, options?: SendOptions): Promise<string>
+  send(data: Input, options?: SendOptions): Promise<string>
   /**
    * Returns a message by its id, for example to show a quote. Looks in the list, then in the index of the storage, and asks no node.
    * Call it again when `messages` changes, which it does with every related message, also one about a message outside the list.

@@ -42,7 +42,7 @@ export interface InboxKeys {
 }
 
 /**
- * Encrypts the payloads of another codec. Signed messages have a `signer`. In a channel, each message is tied to its topic and its time of
+ * Encrypts the payloads of another codec. Signed messages have a `signer`. Each message is tied to its topic and its time of
  * writing, so that a replay does not pass for a new message. With {@link InboxKeys}, sending fails with an {@link UnsupportedError}.
  *
  * Messages that cannot be decrypted count as `undecodable`. In an inbox or a conversation, messages for other key pairs do not cause a
@@ -59,10 +59,10 @@ export interface InboxKeys {
  * })
  * ```
  */
-export function encrypted<T>(
-  codec: Codec<T>,
+export function encrypted<T, Input = T>(
+  codec: Codec<T, Input>,
   keys: RoomKeys | ConversationKeys | InboxKeys
-): Codec<T> {
+): Codec<T, Input> {
   assertMethod('codec', codec, 'decode')
   assertObject('keys', keys)
   const isRoom = 'key' in keys

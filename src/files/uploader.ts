@@ -197,7 +197,7 @@ export class Uploader {
     let wasRefused = false
     for (let failures = 0; blob.size <= this.#partBytes; ) {
       const maxAttempts: 1 | undefined = this.#isQuick || wasRefused ? undefined : 1
-      const result = await lightPush.push(
+      const result: PushResult = await lightPush.push(
         { contentTopic: this.#contentTopic, payload },
         { signal: transfer.signal, pubsubTopic, proof, sender, maxAttempts, onProgress }
       )

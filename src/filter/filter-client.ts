@@ -1,3 +1,4 @@
+import { toDecodingListener } from '../decoding/decoding-listener.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import {
   assertInteger,
@@ -6,6 +7,9 @@ import {
   assertObject,
   assertText
 } from '../lib/checks.ts'
+import { Deadline } from '../lib/deadline.ts'
+import type { IfCodec, MaybeCodec, OutputOf } from '../message/codec-types.ts'
+import type { DecodedMessage, WithCodec } from '../message/decoded-message.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toContentTopics } from '../message/topics.ts'
 import type { FilterPlatform } from './filter-node.ts'
@@ -40,6 +44,7 @@ export interface FilterClientInit {
  */
 export class FilterClient {
   readonly #subscribe: Subscribe
+  readonly #closing: AbortSignal | undefined
 
   /**
    * Creates a client. You do not need to close it, only its subscriptions.
@@ -51,6 +56,7 @@ export class FilterClient {
     assertNode(components)
     assertObject('components.filterHost', components.filterHost)
     this.#subscribe = createSubscribe(components, platform)
+    this.#closing = components.servicePeers.closing
   }
 
   /** Keeps frameworks such as Vue from wrapping the client in a proxy. */
@@ -58,6 +64,16 @@ export class FilterClient {
     return 'FilterClient'
   }
 
+  /** Subscribes to your data. Messages that do not decode are skipped, and reported to `onProgress`. */
+  subscribe<C extends MaybeCodec = MaybeCodec>(
+    criteria: FilterCriteria,
+    onMessage: IfCodec<
+      C,
+      (message: DecodedMessage<OutputOf<C>>) => void,
+      (message: StoredMessage) => void
+    >,
+    options: WithCodec<FilterOptions, C>
+  ): Promise<FilterSubscription>
   /**
    * Subscribes to messages. Each one is delivered once, even if several nodes push it. Until the subscription is closed, nodes that
    * fail are replaced, and subscriptions that nodes forget are renewed.
@@ -70,19 +86,26 @@ export class FilterClient {
    * @throws {@link NoUsablePeerError} if no node accepts any of the topics
    * @throws {@link ClosedError}, or the signal's own reason
    */
-  async subscribe(
+  subscribe<_C extends MaybeCodec = MaybeCodec>(
     criteria: FilterCriteria,
     onMessage: (message: StoredMessage) => void,
+    options?: FilterOptions
+  ): Promise<FilterSubscription>
+  async subscribe(
+    criteria: FilterCriteria,
+    onMessage: (message: never) => void,
     options: FilterOptions = {}
   ): Promise<FilterSubscription> {
     const checked = checkCriteria(criteria)
     if (typeof onMessage !== 'function') {
       throw new InvalidArgumentError('onMessage', 'must be a function')
     }
-    assertKnownKeys(options, ['signal', 'timeoutMs', 'onProgress', 'redundancy'])
+    assertKnownKeys(options, ['signal', 'timeoutMs', 'onProgress', 'redundancy', 'codec'])
     const { redundancy = FILTER_DEFAULTS.redundancy } = options
     assertInteger('redundancy', redundancy, 1)
-    return await this.#subscribe(checked, onMessage, options)
+    const closed = new Deadline()
+    const listener = toDecodingListener(onMessage, options, [closed, this.#closing])
+    return await this.#subscribe(checked, listener, options, () => closed.abort())
   }
 }
 

@@ -19,7 +19,8 @@ import { Subscription } from './subscription.ts'
 export type Subscribe = (
   criteria: FilterCriteria,
   onMessage: (message: StoredMessage) => void,
-  options?: FilterOptions
+  options?: FilterOptions,
+  onClose?: () => void
 ) => Promise<FilterSubscription>
 
 /** Returns a function that subscribes. All such functions of one host share their nodes. */
@@ -34,10 +35,10 @@ export function createSubscribe(
   })
   const nodes = components.filterHost.receiver as FilterNodes // set here and nowhere else
 
-  return async ({ contentTopics, pubsubTopic }, onMessage, options = {}) => {
+  return async ({ contentTopics, pubsubTopic }, onMessage, options = {}, onClose = undefined) => {
     const { servicePeers } = components
     const { redundancy = FILTER_DEFAULTS.redundancy, onProgress } = options
-    const subscription = new Subscription(nodes, onMessage, { redundancy, onProgress })
+    const subscription = new Subscription(nodes, onMessage, { redundancy, onProgress, onClose })
     let failure: Error | undefined
     try {
       const { closing } = servicePeers

@@ -5,12 +5,18 @@ import { keyOf, type Topic } from './filter-node.ts'
 import type { FilterNodes, Subscriber } from './filter-nodes.ts'
 import type { FilterOptions, FilterProgress, FilterState, FilterSubscription } from './options.ts'
 
+interface SubscriptionInit extends Pick<FilterOptions, 'onProgress'> {
+  readonly redundancy: number
+  readonly onClose: (() => void) | undefined
+}
+
 export class Subscription implements FilterSubscription, Subscriber {
   readonly topics = new Map<string, Topic>()
   readonly redundancy: number
   readonly #nodes: FilterNodes
   readonly #onMessage: (message: StoredMessage) => void
   readonly #onProgress: FilterOptions['onProgress']
+  readonly #onClose: SubscriptionInit['onClose']
   readonly #listeners = new Listeners<FilterState>()
   #state: FilterState = { peerIds: [], missingTopics: [] }
   #stop: (() => void) | undefined
@@ -18,12 +24,13 @@ export class Subscription implements FilterSubscription, Subscriber {
   constructor(
     nodes: FilterNodes,
     onMessage: (message: StoredMessage) => void,
-    { redundancy, onProgress }: { redundancy: number } & Pick<FilterOptions, 'onProgress'>
+    { redundancy, onProgress, onClose }: SubscriptionInit
   ) {
     this.#nodes = nodes
     this.#onMessage = onMessage
     this.redundancy = redundancy
     this.#onProgress = onProgress
+    this.#onClose = onClose
   }
 
   open(topics: readonly Topic[]): void {
@@ -90,6 +97,7 @@ export class Subscription implements FilterSubscription, Subscriber {
   }
 
   async close(): Promise<void> {
+    this.#onClose?.()
     this.#stop?.()
     this.#listeners.clear()
     await this.#nodes.remove(this)

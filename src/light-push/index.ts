@@ -10,6 +10,7 @@ export {
   LIGHT_PUSH_DEFAULTS,
   type LightPushClientInit,
   type LightPushComponents,
+  type OutgoingData,
   type OutgoingMessage,
   type PresenceStore,
   type PushOptions,

@@ -1,14 +1,19 @@
+import type { IfCodec, InputOf, MaybeCodec } from '../message/codec-types.ts'
+import { idOf } from '../message/identity.ts'
+import type { WakuMessage } from '../message/message.ts'
 import { Confirmation } from './confirmation.ts'
 import { upgradeArguments } from './deprecated.ts'
+import { startInOrder } from './encoding-line.ts'
 import {
   type LightPushClientInit,
   type LightPushComponents,
+  type OutgoingData,
   type OutgoingMessage,
   type PushOptions,
   type PushSettings,
   toSettings
 } from './options.ts'
-import { checkMessage, copyOptions } from './prepare.ts'
+import { checkMessage, copyOptions, encodeData } from './prepare.ts'
 import { Push } from './push.ts'
 import type { PushResult } from './result.ts'
 
@@ -53,6 +58,15 @@ export class LightPushClient {
   }
 
   /**
+   * Encodes your data, and publishes it like any other message. Later pushes of its topic wait while an asynchronous codec works.
+   *
+   * @throws what the codec throws, before any I/O
+   */
+  push<C extends MaybeCodec = MaybeCodec>(
+    message: IfCodec<C, OutgoingData<InputOf<C>>, OutgoingMessage>,
+    options: PushOptions & { readonly codec: C }
+  ): Promise<PushResult>
+  /**
    * Publishes a message through the first service node that accepts it. If a node fails, others are asked, and after a pause the
    * same ones again. All attempts send identical bytes, so the network sees one message. A node that may have the message already
    * is asked at most once more, and only if no other node is left. Many pushes at once wait for their turn, and get their
@@ -64,13 +78,34 @@ export class LightPushClient {
    * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError} before any I/O
    * @throws {@link ClosedError} if the node is closed, or the signal's own reason, if nothing was sent yet
    */
-  async push(message: OutgoingMessage, options: PushOptions = {}): Promise<PushResult> {
-    const draft = checkMessage(message, options, this.#components, this.#settings)
+  push<_C extends MaybeCodec = MaybeCodec>(
+    message: OutgoingMessage,
+    options?: PushOptions
+  ): Promise<PushResult>
+  async push(
+    message: OutgoingMessage | OutgoingData<unknown>,
+    options: PushOptions & { readonly codec?: MaybeCodec } = {}
+  ): Promise<PushResult> {
     const { servicePeers, store } = this.#components
     const settings = this.#settings
+    const hasCodec = Boolean(options?.codec)
+    const draft = hasCodec
+      ? encodeData(message as OutgoingData<unknown>, options, this.#components, settings)
+      : checkMessage(message as OutgoingMessage, options, this.#components, settings)
     const confirmation =
       options.confirm === 'stored' ? store && new Confirmation(store, settings) : undefined
-    return await new Push(servicePeers, settings, copyOptions(options), draft, confirmation).run()
+    const start = async (ready: WakuMessage, copied: PushOptions): Promise<PushResult> => {
+      const result = await new Push(servicePeers, settings, copied, ready, confirmation).run()
+      const { messageHash } = result
+      return hasCodec && messageHash ? { ...result, id: idOf({ ...ready, messageHash }) } : result
+    }
+    const { contentTopic } = message
+    return await startInOrder(servicePeers, settings, {
+      contentTopic,
+      draft,
+      options: copyOptions(options),
+      start
+    })
   }
 }
 

@@ -46,6 +46,12 @@ export interface OutgoingMessage {
   readonly ephemeral?: boolean | undefined
 }
 
+/** A message to publish with a codec, which makes its `payload` and `version`. */
+export interface OutgoingData<Input> extends Omit<OutgoingMessage, 'payload' | 'version'> {
+  /** It is read at the call, so you may change it afterwards. */
+  readonly data: Input
+}
+
 /** Checks whether messages are stored. {@link StoreClient} implements this interface. */
 export interface PresenceStore {
   /** Returns for each hash whether a store node has the message. Rejects if no node answers. */

@@ -1,13 +1,23 @@
 import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
 import { copyBytes } from '../lib/bytes.ts'
-import { assertObject, assertPositive, assertText } from '../lib/checks.ts'
+import { assertMethod, assertObject, assertPositive, assertText } from '../lib/checks.ts'
 import type { Deadline } from '../lib/deadline.ts'
 import { fromMilliseconds, MAX_AGE_MS, MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../lib/time.ts'
+import { whenReady } from '../lib/when-ready.ts'
+import type { Codec } from '../message/codec.ts'
+import type { MaybeCodec } from '../message/codec-types.ts'
+import { encodeContent } from '../message/content.ts'
 import { assertMessage, messageHash, type WakuMessage } from '../message/message.ts'
 import { type NetworkConfig, parseContentTopic, toPubsubTopic } from '../message/topics.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import { encodeWakuMessage } from '../wire/message.ts'
-import type { LightPushComponents, OutgoingMessage, PushOptions, PushSettings } from './options.ts'
+import type {
+  LightPushComponents,
+  OutgoingData,
+  OutgoingMessage,
+  PushOptions,
+  PushSettings
+} from './options.ts'
 import { assertProver } from './proof.ts'
 import type { PreparedMessage, PushAttempt } from './result.ts'
 import { warnAboutKeys, warnAboutMessage, warnAboutSwitch, warnAboutTimestamp } from './slips.ts'
@@ -52,6 +62,12 @@ export function checkMessage(
 ): WakuMessage {
   assertObject('message', message)
   assertObject('options', options)
+  if (message.payload === undefined && 'data' in message) {
+    throw new InvalidArgumentError(
+      'message.payload',
+      'is missing; to send data, pass a codec, as in push(message, { codec: json() })'
+    )
+  }
   const copy = copyMessage(message, settings)
   if (copy.timestamp === 0n) {
     // nodes replace 0 with their own time, which changes the hash
@@ -79,9 +95,41 @@ export function checkMessage(
   if (options.sender === undefined) {
     warnAboutTimestamp(copy, settings.now())
   }
-  warnAboutKeys(options, PUSH_OPTIONS, 'the push option ')
+  warnAboutKeys(options, [...PUSH_OPTIONS, 'codec'], 'the push option ')
   warnAboutSwitch('retry', options.retry)
   return copy
+}
+
+/**
+ * Like {@link checkMessage}, for a push with a codec. Returns a promise only if the codec does.
+ *
+ * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError}, or what the codec throws
+ */
+export function encodeData(
+  message: OutgoingData<unknown>,
+  options: PushOptions & { readonly codec?: MaybeCodec | undefined },
+  components: LightPushComponents,
+  settings: PushSettings
+): WakuMessage | Promise<WakuMessage> {
+  assertMethod('codec', options.codec, 'encode')
+  assertObject('message', message)
+  const { data, contentTopic, timestamp, meta, ephemeral, ...others } = message
+  // Sending the payload as it is could publish what the app means to encrypt.
+  if (!('data' in message) || (others as Partial<OutgoingMessage>).payload !== undefined) {
+    throw new InvalidArgumentError(
+      'message.data',
+      'must be given instead of payload if there is a codec'
+    )
+  }
+  const empty = { ...others, contentTopic, timestamp, meta, ephemeral, payload: new Uint8Array() }
+  const draft = checkMessage(empty, options, components, settings)
+  const content = encodeContent(options.codec as Codec<unknown>, data, {
+    contentTopic,
+    writtenAt: draft.timestamp ?? settings.createTimestamp(),
+    ephemeral: ephemeral === true,
+    maxPayloadBytes: settings.maxMessageBytes
+  })
+  return whenReady(content, (ready) => copyMessage({ ...draft, ...ready }, settings))
 }
 
 /**

@@ -1,13 +1,15 @@
 import { DecryptionError, InvalidArgumentError } from '../errors.ts'
 import { copyBytes, encodeText } from '../lib/bytes.ts'
 import { warnOnce } from '../lib/input.ts'
+import { isPromise, whenReady } from '../lib/when-ready.ts'
 import type { WakuMessage } from './message.ts'
+import { isSchema, parseWith, type StandardSchema } from './schema.ts'
 
 /** Deeper JSON overflows the stack of code that copies or renders it. */
 const MAX_JSON_DEPTH = 1000
 const IS_ENCRYPTED = 'the message is encrypted; use encrypted(codec, keys)'
 
-/** What a channel knows about the message that it asks a codec to encode. */
+/** What a client or a channel knows about the message that it asks a codec to encode. */
 export interface EncodeContext {
   readonly contentTopic: string
   /** When the user wrote the message, in nanoseconds. It may be sent much later. */
@@ -32,25 +34,35 @@ export interface DecodedContent<T> {
   readonly signer?: Uint8Array | undefined
   /** The time of writing in nanoseconds, if the payload states it in a way that a replay cannot change. */
   readonly writtenAt?: bigint | undefined
-  /** Whether the author sent it as ephemeral, if the payload states that. A channel refuses a copy with another flag. */
+  /** Whether the author sent it as ephemeral, if the payload states that. Readers refuse a copy with another flag. */
   readonly ephemeral?: boolean | undefined
 }
 
-/** Turns the data of an app into payloads, and back. Both methods may be asynchronous. */
-export interface Codec<T> {
+/** Turns the data of an app into payloads, and back. Both methods may be asynchronous. Senders pass `Input`, and readers get `T`. */
+export interface Codec<T, Input = T> {
   /**
    * Is the same for codecs with the same keys, and reveals none. `useChannel` opens another channel when it changes, and channels on one
    * topic count their unread messages separately if it differs.
    */
   readonly keyId?: string | undefined
-  /** Throws if the data cannot be sent. A codec that wraps another one should pass `context` on. */
-  encode(data: T, context?: EncodeContext): EncodedContent | Promise<EncodedContent>
+  /** Throws if the data cannot be sent. Read the data before the first `await`. A codec that wraps another one should pass `context` on. */
+  encode(data: Input, context?: EncodeContext): EncodedContent | Promise<EncodedContent>
   /**
-   * Throws if the message does not come from this app. A channel does not report an error that has `isForOthers: true` in its status.
+   * Throws if the message does not come from this app. If the error has `isForOthers: true`, the message is counted, but the error is not reported.
    */
   decode(message: WakuMessage): DecodedContent<T> | Promise<DecodedContent<T>>
 }
 
+/**
+ * Encodes data as JSON, and checks it with a schema of zod, valibot, arktype or another Standard Schema library. Senders pass the
+ * schema's input, which is sent as it is, and readers get its output. The schema may be asynchronous.
+ *
+ * @example
+ * ```ts
+ * const codec = json(z.object({ text: z.string() }))
+ * ```
+ */
+export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, Input>
 /**
  * Encodes data as JSON. Data that is nested more than 1,000 levels deep is neither encoded nor decoded.
  *
@@ -61,27 +73,51 @@ export interface Codec<T> {
  * const codec = json((value): value is Chat => typeof (value as Chat)?.text === 'string')
  * ```
  */
-export function json<T>(isValid?: (value: unknown) => boolean): Codec<T> {
-  const check = (value: unknown): void => {
-    if (isValid !== undefined && !isValid(value)) {
-      throw new InvalidArgumentError('data', 'is not valid')
-    }
+export function json<T>(isValid?: (value: unknown) => boolean): Codec<T>
+export function json(check?: StandardSchema | Predicate): Codec<unknown> {
+  const [schema, isValid] = isSchema(check) ? [check] : [undefined, check]
+  if (isValid !== undefined && typeof isValid !== 'function') {
+    throw new InvalidArgumentError(
+      'schema',
+      'must be a Standard Schema, or a function that returns true or false'
+    )
   }
   return {
     encode(data, context) {
-      check(data)
+      assertValid(data, isValid)
       const encoded = toJson(data)
       // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
       assertDepth(encoded.slice(0, context?.maxPayloadBytes))
-      return { payload: encodeText(encoded) }
+      // The schema sees what readers will see. It is also a copy, which the caller cannot change meanwhile.
+      const checked = schema && parseWith(schema, JSON.parse(encoded))
+      return whenReady(checked, () => ({ payload: encodeText(encoded) }))
     },
     decode(message) {
       const encoded = decodeText(message)
       assertDepth(encoded)
       const data: unknown = JSON.parse(encoded)
-      check(data)
-      return { data: data as T }
+      assertValid(data, isValid)
+      return schema ? parseWith(schema, data) : { data }
     }
+  }
+}
+
+type Predicate = (value: unknown) => unknown
+
+function assertValid(value: unknown, isValid: Predicate = () => true): void {
+  const result = isValid(value)
+  if (!result) {
+    throw new InvalidArgumentError('data', 'is not valid')
+  }
+  // A function such as zod's `parse` returns the data, which may have fields of these names.
+  const isReport = ['success', 'issues'].some(
+    (name) => name in Object(result) && !(name in Object(value))
+  )
+  if (isReport || isPromise(result)) {
+    warnOnce(
+      'the function in json() returns an object or a promise, so all junk passes; return true or false, or pass the schema itself'
+    )
+    Promise.resolve(result).catch(() => {}) // A stranger's message must not end the process.
   }
 }
 

@@ -110,7 +110,8 @@ export function aliasOf(message: IdentifiedFields): string | undefined {
   return idOfTwin(message) ? idOf(message) : idOfTwin(message, 1n)
 }
 
-function idOf(message: IdentifiedFields): string {
+/** Returns the id alone, which needs no secret. */
+export function idOf(message: IdentifiedFields): string {
   return message.version === ENCRYPTED || isOurs(message.meta)
     ? toId(hashContent(message, message.meta))
     : toHex(message.originalHash ?? message.messageHash)

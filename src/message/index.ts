@@ -12,6 +12,17 @@ export {
   toNanoseconds
 } from '../lib/time.ts'
 export {
+  bytes,
+  type Codec,
+  type DecodedContent,
+  type EncodeContext,
+  type EncodedContent,
+  json,
+  text
+} from './codec.ts'
+export type { IfCodec, InputOf, MaybeCodec, OutputOf } from './codec-types.ts'
+export type { DecodedMessage, DecodeProgress, Skipped, WithCodec } from './decoded-message.ts'
+export {
   assertMessage,
   DEFAULT_MAX_MESSAGE_BYTES,
   type HashedFields,
@@ -21,6 +32,7 @@ export {
   messageSizeBytes,
   type WakuMessage
 } from './message.ts'
+export type { StandardSchema } from './schema.ts'
 export {
   type AutoSharding,
   assertNetworkConfig,

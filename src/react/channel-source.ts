@@ -11,7 +11,7 @@ import { until } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
 
 /** What {@link useChannel} returns. All of it belongs to the topic and the options of that render. */
-export interface ChannelState<T> {
+export interface ChannelState<T, Input = T> {
   /** The newest messages, oldest first. Empty until the channel is open. */
   readonly messages: readonly ChannelMessage<T>[]
   /** `offline` until the channel is open. */
@@ -22,9 +22,9 @@ export interface ChannelState<T> {
    * Like {@link Channel.send}, but waits until the channel is open, and encodes the data then. Always sends to its own topic, also if the
    * component has moved to another one or is gone, unless the topic or the storage was deleted. Stays the same function until the topic or the options change.
    */
-  readonly send: (data: T, options?: SendOptions) => Promise<string>
+  readonly send: (data: Input, options?: SendOptions) => Promise<string>
   /** For all other calls. Undefined until it is open. The hook closes it. */
-  readonly channel: Channel<T> | undefined
+  readonly channel: Channel<T, Input> | undefined
 }
 
 /** A channel in the form that `useSyncExternalStore` takes. */

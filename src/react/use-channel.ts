@@ -22,6 +22,10 @@ import { type ChannelState, createChannelSource } from './channel-source.ts'
  * })
  * ```
  */
+export function useChannel<T, Input = T>(
+  contentTopic: string | undefined,
+  options: ChannelOptions<T, Input> | undefined
+): ChannelState<T, Input>
 export function useChannel<T>(
   contentTopic: string | undefined,
   options: ChannelOptions<T> | undefined

@@ -1,9 +1,14 @@
+import { toDecodingListener } from '../decoding/decoding-listener.ts'
+import type { DecoderOptions } from '../decoding/message-decoder.ts'
 import { ClosedError, InvalidArgumentError } from '../errors.ts'
 import { confirm } from '../filter/confirm.ts'
 import type { FilterClient } from '../filter/filter-client.ts'
 import { assertMethod, assertText } from '../lib/checks.ts'
 import { wallNow } from '../lib/clock.ts'
+import { Deadline } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
+import type { IfCodec, MaybeCodec, OutputOf } from '../message/codec-types.ts'
+import type { DecodedMessage, WithCodec } from '../message/decoded-message.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toContentTopics } from '../message/topics.ts'
 import type { StoreClient } from '../store/store-client.ts'
@@ -29,19 +34,35 @@ export type ReceiverOptions = Pick<
 
 /** Delivers new messages once each, those that were missed during an outage included. */
 export interface Receiver {
+  /** Subscribes to your data. Messages that do not decode are skipped, and reported to `onProgress`. */
+  subscribe<C extends MaybeCodec = MaybeCodec>(
+    topic: { readonly contentTopic: string; readonly pubsubTopic?: string | undefined },
+    onMessage: IfCodec<
+      C,
+      (message: DecodedMessage<OutputOf<C>>) => void,
+      (message: StoredMessage) => void
+    >,
+    options: WithCodec<object, C>
+  ): ReceiverSubscription
   /**
    * Calls a listener with each message of a topic that is published from now on. Missed messages come late, and not always in order.
    *
    * @param topic - without `pubsubTopic`, that is derived from `contentTopic` once a node answers
    * @throws {@link InvalidArgumentError}, {@link ClosedError}
    */
-  subscribe(
+  subscribe<_C extends MaybeCodec = MaybeCodec>(
     topic: { readonly contentTopic: string; readonly pubsubTopic?: string | undefined },
     onMessage: (message: StoredMessage) => void
   ): ReceiverSubscription
   /** Ends all subscriptions. Can be called again. */
   close(): void
 }
+
+type SubscribeArguments = [
+  topic: Parameters<Receiver['subscribe']>[0],
+  onMessage: (message: never) => void,
+  decoding?: DecoderOptions
+]
 
 /** A subscription of a {@link Receiver}. */
 export interface ReceiverSubscription {
@@ -81,7 +102,7 @@ export function createReceiver(
   const derived = startReceiving(components, options, closing.signal)
 
   return {
-    subscribe(wanted, onMessage) {
+    subscribe(...[wanted, onMessage, decoding]: SubscribeArguments) {
       closing.signal.throwIfAborted()
       const { contentTopic, pubsubTopic } = wanted ?? {}
       if (pubsubTopic !== undefined) {
@@ -91,7 +112,11 @@ export function createReceiver(
       if (typeof onMessage !== 'function') {
         throw new InvalidArgumentError('onMessage', 'must be a function')
       }
-      return (pubsubTopic === undefined ? derived : named)({ contentTopic, pubsubTopic }, onMessage)
+      return (pubsubTopic === undefined ? derived : named)(
+        { contentTopic, pubsubTopic },
+        onMessage,
+        decoding
+      )
     },
     close: () => closing.abort(new ClosedError('the receiver'))
   }
@@ -102,7 +127,7 @@ function startReceiving(
   { node, store, filter }: ReceiverComponents,
   options: ReceiverOptions,
   signal: AbortSignal
-): Receiver['subscribe'] {
+): (...args: SubscribeArguments) => ReceiverSubscription {
   const { clock = wallNow } = options
   const topics = new Map<string, ReceivedTopic>()
   const follower = createFollower(
@@ -141,14 +166,15 @@ function startReceiving(
     })
   }
 
-  return (wanted, onMessage) => {
+  return (wanted, onMessage, decoding) => {
+    const closed = new Deadline()
+    const listener = toDecodingListener(onMessage, decoding, [closed, signal])
     const name = toScopeName([wanted.contentTopic], wanted.pubsubTopic)
     const topic = topics.get(name) ?? new ReceivedTopic(wanted, clock, node)
     const stateListeners = new Listeners<ReceiverState>()
-    let isClosed = false
-    const isOpen = (): boolean => !isClosed && !signal.aborted
+    const isOpen = (): boolean => !closed.aborted && !signal.aborted
     const removers = [
-      topic.listeners.add(onMessage),
+      topic.listeners.add(listener),
       topic.stateListeners.add((state) => stateListeners.emit(state))
     ]
     topics.set(name, topic)
@@ -169,7 +195,7 @@ function startReceiving(
         )
       },
       close() {
-        isClosed = true
+        closed.abort()
         removers.forEach((remove) => remove())
         update()
       }

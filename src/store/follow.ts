@@ -1,13 +1,21 @@
-import { hasErrorCode } from '../errors.ts'
+import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
 import { toHex } from '../lib/bytes.ts'
-import { delay, withSignals } from '../lib/deadline.ts'
+import { assertMethod } from '../lib/checks.ts'
+import { assertTimeoutMs, Deadline } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
+import { later } from '../lib/ranges.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import { causeOf, judge } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { compareMessages } from '../message/order.ts'
 import type { ProgressEvent } from '../options.ts'
+import type { Criteria } from './criteria.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
+import { FollowSchedule, type ScheduleInit } from './follow-schedule.ts'
+import { FollowWindow } from './follow-window.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
+import { type DecodedTarget, toPlace } from './place.ts'
 import type { Completeness } from './protocol-version.ts'
 
 /** Progress events of {@link StoreClient.follow}. */
@@ -15,23 +23,30 @@ export type FollowProgress =
   | StoreProgress
   /**
    * Every message that the node sent was delivered. The next query follows after the interval. If `completeness` is
-   * `unverifiable`, the node may have more.
+   * `unverifiable`, the node may have more. With the option `filter`, `isLive` says whether new messages come at once.
    */
   | ProgressEvent<
       'store:caught-up',
-      { readonly newest: bigint | undefined; readonly completeness: Completeness }
+      {
+        readonly newest: bigint | undefined
+        readonly completeness: Completeness
+        readonly isLive?: boolean
+      }
     >
   /** A query failed and will be repeated. */
   | ProgressEvent<'store:follow-failed', { readonly error: Error; readonly retryInMs: number }>
 
-export interface FollowInit {
+/** Where {@link StoreClient.follow} starts: after a page of {@link StoreClient.page}, an anchor, a message or a time. */
+export type FollowStart =
+  | DecodedTarget
+  | { readonly start: string; readonly messages: readonly DecodedTarget[] }
+
+export interface FollowInit extends Omit<ScheduleInit, 'topics'> {
+  readonly criteria: Criteria
   /** Reads all messages from a time on, oldest first, or continues from a position. */
-  readonly query: (timeStart: bigint, position: string | undefined) => AsyncIterable<MessagePage>
-  readonly timeStart: bigint
-  readonly intervalMs: number
-  readonly overlapMs: number
-  /** Longest pause after failures in a row. */
-  readonly maxBackoffMs: number
+  readonly query: (timeStart: bigint | undefined, position?: string) => AsyncIterable<MessagePage>
+  readonly after?: FollowStart | null | undefined
+  readonly overlapMs?: number | undefined
   readonly now: () => number
   readonly signal?: AbortSignal
   /** See {@link ServicePeers.closing}. */
@@ -39,109 +54,139 @@ export interface FollowInit {
   readonly onProgress?: (event: FollowProgress) => void
 }
 
+type IsWanted = (message: StoredMessage) => boolean
+
 /**
- * Polls for messages. Each query starts a little before the newest message, because messages reach a store late and
+ * Checks the arguments of {@link StoreClient.follow}, and returns its messages.
+ *
+ * @throws {@link InvalidArgumentError}
+ */
+export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
+  const {
+    criteria,
+    filter,
+    intervalMs = STORE_DEFAULTS.intervalMs,
+    overlapMs = STORE_DEFAULTS.overlapMs
+  } = init
+  assertTimeoutMs(intervalMs, 'intervalMs')
+  assertTimeoutMs(overlapMs, 'overlapMs')
+  if (overlapMs === Infinity) {
+    throw new InvalidArgumentError('overlapMs', 'must be finite')
+  }
+  if (criteria.timeEnd !== undefined) {
+    throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow()')
+  }
+  if (filter !== undefined) {
+    assertMethod('filter', filter, 'subscribe')
+    if (criteria.contentTopics.length === 0) {
+      throw new InvalidArgumentError('filter', 'needs criteria.contentTopics')
+    }
+  }
+  const { timeStart, isWanted } = findStart(init)
+  init.query(criteria.timeStart) // validates the other arguments
+  return poll(init, new FollowWindow(timeStart, overlapMs, init.now), isWanted)
+}
+
+function findStart({ after, criteria, now }: FollowInit): {
+  timeStart: bigint
+  isWanted: IsWanted
+} {
+  if (after === undefined || after === null) {
+    return { timeStart: criteria.timeStart ?? fromMilliseconds(now()), isWanted: () => true }
+  }
+  const page = after as Exclude<FollowStart, DecodedTarget>
+  const isPage = Array.isArray(page.messages)
+  const place = toPlace(isPage ? page.start : (after as DecodedTarget), 1, 'after')
+  const known = new Set(
+    isPage ? page.messages.map((one) => toHex(toPlace(one, 0, 'after').messageHash)) : []
+  )
+  return {
+    timeStart: later(place.timestamp, criteria.timeStart ?? 0n),
+    isWanted: (one) => compareMessages(one, place) >= 0 && !known.has(toHex(one.messageHash))
+  }
+}
+
+/**
+ * Polls for messages. Each regular query starts a little before the newest message, because messages reach a store late and
  * clocks differ. A query that fails continues from where it stopped.
  *
  * @throws the signal's own reason, and errors that a retry cannot fix
  */
-export async function* follow(init: FollowInit): AsyncGenerator<StoredMessage> {
-  const window = new FollowWindow(init)
-  let { timeStart } = init
+async function* poll(
+  init: FollowInit,
+  window: FollowWindow,
+  isWanted: IsWanted
+): AsyncGenerator<StoredMessage> {
+  const { criteria, signal, onProgress, intervalMs = STORE_DEFAULTS.intervalMs } = init
+  const topics = { contentTopics: criteria.contentTopics, pubsubTopic: criteria.pubsubTopic }
+  const backoff = {
+    minBackoffMs: intervalMs,
+    maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs)
+  }
+  // It only ends the pauses. After `close()`, the next query throws.
+  const ended = new Deadline([signal, init.closing])
+  const schedule = new FollowSchedule({ ...init, topics }, window, ended)
+  let timeStart = window.beginCheck()
+  let isShort = false
   let position: string | undefined
   let failures = 0
-  for (;;) {
-    let pauseMs = init.intervalMs
-    try {
-      let completeness: Completeness = 'more'
-      for await (const page of init.query(timeStart, position)) {
-        completeness = page.completeness
-        for (const message of page.messages) {
-          init.signal?.throwIfAborted()
-          if (window.add(message)) {
-            yield message
+  try {
+    for (;;) {
+      let shortFrom: bigint | undefined
+      try {
+        let completeness: Completeness = 'more'
+        let repeats = 0
+        // The page of an empty history starts before 1970, and older nodes ignore such a bound.
+        for await (const page of init.query(
+          timeStart > 0n ? timeStart : criteria.timeStart,
+          position
+        )) {
+          completeness = page.completeness
+          for (const message of page.messages) {
+            signal?.throwIfAborted()
+            if (window.add(message) && isWanted(message)) {
+              yield message
+            } else {
+              repeats++
+            }
           }
         }
+        window.endCheck()
+        failures = 0
+        position = undefined
+        const live = init.filter && { isLive: schedule.isLive }
+        report(onProgress, {
+          type: 'store:caught-up',
+          detail: { newest: window.newest, completeness, ...live }
+        })
+        shortFrom = await schedule.afterSuccess(repeats)
+      } catch (error) {
+        signal?.throwIfAborted()
+        if (isFinal(error)) {
+          throw error
+        }
+        position =
+          !isShort && hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.position : undefined
+        const detail = { error: error as Error, retryInMs: backoffMs(backoff, failures++) }
+        report(onProgress, { type: 'store:follow-failed', detail })
+        await schedule.afterFailure(detail.retryInMs)
       }
-      failures = 0
-      position = undefined
-      const detail = { newest: window.newest, completeness }
-      report(init.onProgress, { type: 'store:caught-up', detail })
-    } catch (error) {
-      init.signal?.throwIfAborted()
-      // A refusal does not end it: the app may log in, or add a node.
-      if (
-        judge(error) === 'final' ||
-        hasErrorCode(causeOf(error), 'ERR_UNSUPPORTED', 'ERR_CLUSTER_MISMATCH')
-      ) {
-        throw error
+      signal?.throwIfAborted()
+      isShort = shortFrom !== undefined
+      if (position === undefined) {
+        timeStart = shortFrom ?? window.beginCheck()
       }
-      position = hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.position : undefined
-      pauseMs = backoffMs(
-        { minBackoffMs: init.intervalMs, maxBackoffMs: init.maxBackoffMs },
-        failures++
-      )
-      const detail = { error: error as Error, retryInMs: pauseMs }
-      report(init.onProgress, { type: 'store:follow-failed', detail })
     }
-    // After `close()`, the next query throws.
-    await withSignals([init.signal, init.closing], (signal) => delay(pauseMs, signal)).catch(() =>
-      init.signal?.throwIfAborted()
-    )
-    if (position === undefined) {
-      timeStart = window.advance()
-    }
+  } finally {
+    ended.abort()
+    ended.close()
   }
 }
 
-/** The time range that the next query repeats, and the messages already delivered from it. */
-class FollowWindow {
-  /** Time of the newest delivered message. */
-  newest: bigint | undefined
-  readonly #now: () => number
-  readonly #overlap: bigint
-  /** Timestamps by message hash. */
-  readonly #delivered = new Map<string, bigint>()
-  #start: bigint
-
-  constructor({ now, overlapMs, timeStart }: FollowInit) {
-    this.#now = now
-    this.#overlap = fromMilliseconds(overlapMs)
-    this.#start = timeStart
-  }
-
-  /** Records a message. Returns false if it was delivered before. */
-  add({ messageHash, timestamp }: StoredMessage): boolean {
-    const key = toHex(messageHash)
-    if (this.#delivered.has(key)) {
-      return false
-    }
-    // Nodes find messages without a timestamp by the time of their arrival.
-    this.#delivered.set(key, timestamp || fromMilliseconds(this.#now()))
-    if (timestamp && (this.newest === undefined || timestamp > this.newest)) {
-      this.newest = timestamp
-      this.advance()
-    }
-    return true
-  }
-
-  /**
-   * Moves the start to `overlapMs` before the newest message, or before now if that message has a timestamp in the
-   * future. Never moves it back, because the messages before it are forgotten.
-   */
-  advance(): bigint {
-    const now = fromMilliseconds(this.#now())
-    const mark = this.newest === undefined || this.newest < now ? this.newest : now
-    if (mark !== undefined && mark - this.#overlap > this.#start) {
-      this.#start = mark - this.#overlap
-      for (const [key, time] of this.#delivered) {
-        if (time < this.#start) {
-          this.#delivered.delete(key)
-        } else if (time <= now) {
-          break // The map is nearly sorted. Late messages behind this one are forgotten in a later call.
-        }
-      }
-    }
-    return this.#start
-  }
+/** A refusal does not end the call: the app may log in, or add a node. */
+function isFinal(error: unknown): boolean {
+  return (
+    judge(error) === 'final' ||
+    hasErrorCode(causeOf(error), 'ERR_UNSUPPORTED', 'ERR_CLUSTER_MISMATCH')
+  )
 }

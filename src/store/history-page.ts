@@ -1,10 +1,11 @@
 import { InvalidArgumentError } from '../errors.ts'
+import { toAnchor } from '../message/anchor.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
-import { type Place, placeAt, placeAtTime, toAnchor, toPlace } from './anchor.ts'
 import type { Criteria } from './criteria.ts'
 import type { PageOptions } from './options.ts'
 import type { MessagePage, RejectedEntry } from './page.ts'
+import { type Place, placeAt, placeAtTime, toPlace } from './place.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { MAX_TIME } from './request.ts'
 import { findVersion } from './session.ts'
@@ -14,6 +15,9 @@ import { findVersion } from './session.ts'
  * asked by time, so their answer starts with the anchor's own message and those that share its timestamp.
  */
 const SPARE_MESSAGES = 5
+
+/** The largest page that takes one request, at a node that sends 100 messages at most. */
+export const ONE_REQUEST_SIZE = 90
 
 /** A page of {@link StoreClient.page}. Its anchors are strings of 64 URL-safe characters that you can store. */
 export interface HistoryPage {
@@ -33,7 +37,11 @@ export interface HistoryPage {
   readonly rejected: readonly RejectedEntry[]
 }
 
-export interface HistoryPageInit extends Pick<PageOptions, 'before' | 'after' | 'around'> {
+export interface HistoryPageInit {
+  /** Undefined for the newest page. */
+  readonly target:
+    | { readonly name: 'before' | 'after' | 'around'; readonly place: Place }
+    | undefined
   readonly criteria: Criteria
   readonly size: number
   readonly protocols: readonly StoreProtocol[]
@@ -45,19 +53,28 @@ export interface HistoryPageInit extends Pick<PageOptions, 'before' | 'after' | 
 }
 
 /**
- * Reads the messages next to a place. All nodes are asked by time, and the messages are sorted here, so a place means the same at each.
+ * Finds out where the options of a call want their page.
  *
- * @throws {@link InvalidArgumentError} before any request; the errors of the walk
+ * @throws {@link InvalidArgumentError}
  */
-export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPage> {
-  const { criteria, size } = init
+export function toTarget(options: PageOptions): HistoryPageInit['target'] {
   const [name, other] = (['before', 'after', 'around'] as const).filter(
-    (key) => init[key] !== undefined && init[key] !== null
+    (key) => options[key] !== undefined && options[key] !== null
   )
   if (other) {
     throw new InvalidArgumentError(other, `cannot be combined with ${name}`)
   }
-  const place = name && toPlace(init[name] as string, Number(name === 'after'), name)
+  return name && { name, place: toPlace(options[name] as string, Number(name === 'after'), name) }
+}
+
+/**
+ * Reads the messages next to a place. All nodes are asked by time, and the messages are sorted here, so a place means the same at each.
+ *
+ * @throws the errors of the walk
+ */
+export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPage> {
+  const { criteria, size } = init
+  const { name, place } = init.target ?? {}
   const rejected: RejectedEntry[] = []
   let completeness: HistoryPage['completeness'] = 'complete'
   /** A message that a read has met on the other side of the place. */

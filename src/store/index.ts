@@ -3,16 +3,20 @@
  *
  * @packageDocumentation
  */
+
+export type { DecodedMessage } from '../message/decoded-message.ts'
 export type { StoredMessage } from '../message/message.ts'
 export type { SortKey } from '../message/order.ts'
-export type { PageTarget } from './anchor.ts'
 export type { StoreCriteria } from './criteria.ts'
+export type { DecodedPage } from './decoded-page.ts'
 export { STORE_DEFAULTS } from './defaults.ts'
 export type { OrderKey, StoreGeneration, Walker } from './deprecated.ts'
-export type { FollowProgress } from './follow.ts'
+export type { FollowProgress, FollowStart } from './follow.ts'
+export type { FollowFilter } from './follow-schedule.ts'
 export type { HistoryPage } from './history-page.ts'
 export {
   type CountOptions,
+  type DecodedPageOptions,
   type FollowOptions,
   type LastOptions,
   type LookupOptions,
@@ -27,6 +31,7 @@ export type {
   RejectionReason,
   StoreProgress
 } from './page.ts'
+export type { DecodedTarget, PageTarget } from './place.ts'
 export type {
   Completeness,
   PageContext,

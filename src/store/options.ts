@@ -1,9 +1,10 @@
 import type { CallOptions } from '../options.ts'
-import type { PageTarget } from './anchor.ts'
 import type { StoreCriteria } from './criteria.ts'
 import type { DeprecatedStoreInit } from './deprecated.ts'
-import type { FollowProgress } from './follow.ts'
+import type { FollowProgress, FollowStart } from './follow.ts'
+import type { FollowFilter } from './follow-schedule.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
+import type { DecodedTarget, PageTarget } from './place.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import type { WalkStrategy } from './strategy.ts'
 
@@ -66,6 +67,11 @@ export interface PageOptions
   readonly around?: PageTarget | null | undefined
 }
 
+/** With a codec, `before`, `after` and `around` also take a decoded message. */
+export type DecodedPageOptions = Omit<PageOptions, 'before' | 'after' | 'around'> & {
+  readonly [Name in 'before' | 'after' | 'around']?: DecodedTarget | null | undefined
+}
+
 /** Options of {@link StoreClient.count}. */
 export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId'> {
   /** Time limit of the whole call, in milliseconds. @default 30000 without progress */
@@ -76,7 +82,14 @@ export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions |
 
 /** Options of {@link StoreClient.follow}. */
 export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position' | 'onProgress'> {
-  /** Pause between two queries, in milliseconds. @default 3000 */
+  /**
+   * After a page, you get all messages from its `start` on that it lacks. After an anchor, a message or a time, you get what
+   * {@link StoreClient.page} would give you. `null` counts as not given. @default `timeStart` of the criteria, or now
+   */
+  readonly after?: FollowStart | null | undefined
+  /** A `FilterClient`. With it, the store is asked as soon as there is a new message. The criteria need `contentTopics`. */
+  readonly filter?: FollowFilter | undefined
+  /** Pause between two regular queries, in milliseconds. @default 3000, or 10000 while `filter` works */
   readonly intervalMs?: number | undefined
   /**
    * How far each query reaches back before the newest message, in milliseconds. Finds messages that arrive late.

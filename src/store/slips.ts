@@ -14,8 +14,9 @@ const MEANINGS: readonly (readonly [RegExp, ...string[]])[] = [
   [/^(endTime|until|to)$/, 'timeEnd'],
   [/limit|size|^count$/i, 'pageLimit', 'size', 'limit'],
   [/^newer$/, 'position', 'after'],
-  [/cursor|^(position|anchor|offset|older|before|after)$/i, 'position', 'before'],
+  [/cursor|^(position|anchor|offset|older|before|after)$/i, 'position', 'before', 'after'],
   [/forward|ascending|direction/i, 'direction', 'after'],
+  [/^decoders?$/, 'codec'],
   [/^timeout$/, 'timeoutMs']
 ]
 

@@ -1,9 +1,11 @@
+import { type DecoderOptions, MessageDecoder } from '../decoding/message-decoder.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { assertInteger, assertKnownKeys, assertNode, isBytes } from '../lib/checks.ts'
 import { CLOSING_SIGNALS } from '../lib/closing.ts'
 import { assertTimeoutMs, type Deadline, withDeadline } from '../lib/deadline.ts'
-import { fromMilliseconds } from '../lib/time.ts'
 import { causeOf } from '../lib/verdict.ts'
+import type { IfCodec, MaybeCodec, OutputOf } from '../message/codec-types.ts'
+import type { DecodedMessage, WithCodec } from '../message/decoded-message.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
 import { upgradePeers } from '../peers/deprecated.ts'
 import type { ClientComponents } from '../peers/service-peers.ts'
@@ -18,15 +20,22 @@ import {
 } from './calls.ts'
 import { countMatches } from './count.ts'
 import { type Criteria, digestCriteria, type StoreCriteria } from './criteria.ts'
+import { type DecodedPage, readDecodedPage } from './decoded-page.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
-import { type HistoryPage, readHistoryPage } from './history-page.ts'
+import {
+  type HistoryPage,
+  type HistoryPageInit,
+  readHistoryPage,
+  toTarget
+} from './history-page.ts'
 import { lookBack } from './look-back.ts'
 import { lookUp } from './look-up.ts'
 import {
   CALL_OPTIONS,
   type CountOptions,
+  type DecodedPageOptions,
   type FollowOptions,
   type LastOptions,
   type LookupOptions,
@@ -43,6 +52,11 @@ import { walk } from './walk.ts'
 
 /** Largest page that may be requested. */
 const MAX_PAGE_LIMIT = 1_000
+
+/** With a codec, `last` asks for this many more messages, so that junk does not take a request for each. */
+const SPARE_FOR_JUNK = 20
+
+type CodecOption = Pick<DecoderOptions, 'codec'>
 
 /**
  * Reads history from service nodes. Each match is delivered once and in order, and its hash is verified; or the call
@@ -91,6 +105,14 @@ export class StoreClient {
   }
 
   /**
+   * Reads one page of your data. Messages that do not decode are skipped and counted, and further ones take their place.
+   * Otherwise it works as it does without a codec.
+   */
+  page<C extends MaybeCodec = MaybeCodec>(
+    criteria: StoreCriteria,
+    options: WithCodec<PageOptions, C, DecodedPageOptions>
+  ): Promise<IfCodec<C, DecodedPage<OutputOf<C>>, HistoryPage>>
+  /**
    * Reads one page of history: the newest, or the one next to an anchor, a time or a message. It has `size` messages unless history ends.
    * The call keeps no state, so you can repeat it after a failure.
    *
@@ -104,24 +126,31 @@ export class StoreClient {
    * if (page.older) await store.page({ contentTopics }, { size: 20, before: page.older })
    * ```
    */
-  async page(criteria: StoreCriteria, options: PageOptions = {}): Promise<HistoryPage> {
-    const { size = STORE_DEFAULTS.size, before, after, around, ...others } = options
+  page<_C extends MaybeCodec = MaybeCodec>(
+    criteria: StoreCriteria,
+    options?: PageOptions
+  ): Promise<HistoryPage>
+  async page(
+    criteria: StoreCriteria,
+    options: PageOptions & CodecOption = {}
+  ): Promise<HistoryPage | DecodedPage> {
+    const { size = STORE_DEFAULTS.size, before, after, around, codec, ...others } = options
     const checked = checkCall(criteria, others, [
       'size',
       'before',
       'after',
       'around',
+      'codec',
       'strategy',
       ...CALL_OPTIONS
     ])
     assertInteger('size', size, 1, MAX_PAGE_LIMIT)
     const { protocols } = this.#context
-    return await withinTimeout(others, (limited) =>
-      readHistoryPage({
+    const target = toTarget({ before, after, around })
+    return await withinTimeout<HistoryPage | DecodedPage>(others, (limited) => {
+      const init: HistoryPageInit = {
         size,
-        before,
-        after,
-        around,
+        target,
         protocols,
         criteria: checked,
         walk: (range, forward, pageLimit) =>
@@ -130,8 +159,11 @@ export class StoreClient {
             direction: forward ? 'forward' : 'backward',
             pageLimit: Math.min(pageLimit, MAX_PAGE_LIMIT)
           })
-      })
-    ).catch(throwCause)
+      }
+      return codec === undefined
+        ? readHistoryPage(init)
+        : readDecodedPage(init, this.#createDecoder(codec, limited))
+    }).catch(throwCause)
   }
 
   /**
@@ -187,14 +219,29 @@ export class StoreClient {
     return this.#walk(criteria, upgradeWalker(options), true)
   }
 
+  /** Reads your data message by message. Messages that do not decode are skipped, and reported to `onProgress`. */
+  query<C extends MaybeCodec = MaybeCodec>(
+    criteria: StoreCriteria,
+    options: WithCodec<WalkOptions, C>
+  ): AsyncGenerator<IfCodec<C, DecodedMessage<OutputOf<C>>, StoredMessage>>
   /**
    * Reads history message by message: oldest first, or newest first if `direction` is `backward`. Requests nothing
    * more once you leave the loop.
    *
    * @throws the same errors as {@link queryPages}
    */
-  query(criteria: StoreCriteria, options: WalkOptions = {}): AsyncGenerator<StoredMessage> {
-    return flatten(this.queryPages(criteria, options), options)
+  query<_C extends MaybeCodec = MaybeCodec>(
+    criteria: StoreCriteria,
+    options?: WalkOptions
+  ): AsyncGenerator<StoredMessage>
+  query(
+    criteria: StoreCriteria,
+    options: WalkOptions & CodecOption = {}
+  ): AsyncGenerator<StoredMessage | DecodedMessage> {
+    const { codec, ...others } = options
+    // A copy would lose inherited options.
+    const pages = this.queryPages(criteria, 'codec' in options ? others : options)
+    return this.#decodeEach(flatten(pages, options), codec, options)
   }
 
   /**
@@ -244,20 +291,32 @@ export class StoreClient {
     return await toPresence(this.#lookUp(hashes, false, options), hashes)
   }
 
+  /** Returns the newest messages that decode, oldest first, however far back they lie. The others are reported to `onProgress`. */
+  last<C extends MaybeCodec = MaybeCodec>(
+    criteria: StoreCriteria,
+    count: number,
+    options: WithCodec<LastOptions, C>
+  ): Promise<IfCodec<C, DecodedMessage<OutputOf<C>>, StoredMessage>[]>
   /**
    * Returns the newest messages, oldest first.
    *
    * @param count - largest number of messages
    * @throws the same errors as {@link StoreClient.queryPages}
    */
+  last<_C extends MaybeCodec = MaybeCodec>(
+    criteria: StoreCriteria,
+    count: number,
+    options?: LastOptions
+  ): Promise<StoredMessage[]>
   async last(
     criteria: StoreCriteria,
     count: number,
-    options: LastOptions = {}
-  ): Promise<StoredMessage[]> {
+    options: LastOptions & CodecOption = {}
+  ): Promise<(StoredMessage | DecodedMessage)[]> {
     assertInteger('count', count, 1)
-    checkCall(criteria, upgradeWalker(options), [...CALL_OPTIONS, 'pageLimit', 'strategy'])
-    const pageLimit = options.pageLimit ?? Math.min(count, STORE_DEFAULTS.pageLimit)
+    checkCall(criteria, upgradeWalker(options), [...CALL_OPTIONS, 'pageLimit', 'strategy', 'codec'])
+    const spare = options.codec ? SPARE_FOR_JUNK : 0
+    const pageLimit = options.pageLimit ?? Math.min(count + spare, STORE_DEFAULTS.pageLimit)
     const messages: StoredMessage[] = []
     for await (const message of this.query(criteria, {
       ...options,
@@ -273,52 +332,64 @@ export class StoreClient {
   }
 
   /**
-   * Reads all messages from `timeStart` on (default: now), then polls for new ones. Each message is delivered once;
+   * Follows your data. Messages that do not decode are skipped, and reported to `onProgress`.
+   *
+   * @example
+   * ```ts
+   * const page = await store.page({ contentTopics }, { codec })
+   * for await (const { data } of store.follow({ contentTopics }, { codec, after: page })) render(data)
+   * ```
+   */
+  follow<C extends MaybeCodec = MaybeCodec>(
+    criteria: Omit<StoreCriteria, 'timeEnd'>,
+    options: WithCodec<FollowOptions, C>
+  ): AsyncGenerator<IfCodec<C, DecodedMessage<OutputOf<C>>, StoredMessage>>
+  /**
+   * Reads all messages from `after` or `timeStart` on (default: now), then polls for new ones. Each message is delivered once;
    * messages that reached the node late are delivered late. Failed queries are repeated with growing pauses, and
    * reported to `onProgress`.
    *
    * @throws {@link InvalidArgumentError} before any request
    * @throws the signal's own reason, and errors that a retry cannot fix
    */
+  follow<_C extends MaybeCodec = MaybeCodec>(
+    criteria: Omit<StoreCriteria, 'timeEnd'>,
+    options?: FollowOptions
+  ): AsyncGenerator<StoredMessage>
   follow(
     criteria: Omit<StoreCriteria, 'timeEnd'>,
-    options: FollowOptions = {}
-  ): AsyncGenerator<StoredMessage> {
+    options: FollowOptions & CodecOption = {}
+  ): AsyncGenerator<StoredMessage | DecodedMessage> {
     const checked = checkCall(criteria, upgradeWalker(options), [
       ...CALL_OPTIONS,
-      ...['pageLimit', 'strategy', 'intervalMs', 'overlapMs']
+      ...['pageLimit', 'strategy', 'intervalMs', 'overlapMs', 'after', 'filter', 'codec']
     ])
-    const {
-      intervalMs = STORE_DEFAULTS.intervalMs,
-      overlapMs = STORE_DEFAULTS.overlapMs,
-      ...walkOptions
-    } = options
-    assertTimeoutMs(intervalMs, 'intervalMs')
-    assertTimeoutMs(overlapMs, 'overlapMs')
-    if (overlapMs === Infinity) {
-      throw new InvalidArgumentError('overlapMs', 'must be finite')
-    }
-    const { now } = this.#context
-    const { timeStart = fromMilliseconds(now()), timeEnd, ...topics } = checked
-    if (timeEnd !== undefined) {
-      throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow()')
-    }
-    const query = (from: bigint, position?: string): AsyncGenerator<MessagePage> =>
-      this.queryPages(
-        { ...topics, timeStart: from },
-        { ...walkOptions, direction: 'forward', position }
-      )
-    query(timeStart) // validates the other arguments
-    return follow({
-      ...options,
-      query,
-      timeStart,
+    const { intervalMs, overlapMs, after, filter, codec, ...others } = options
+    const messages = follow({
+      ...others,
       intervalMs,
       overlapMs,
-      maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs),
-      now,
+      after,
+      filter,
+      criteria: checked,
+      query: (timeStart, position) =>
+        this.queryPages({ ...checked, timeStart }, { ...others, direction: 'forward', position }),
+      now: this.#context.now,
       closing: CLOSING_SIGNALS.get(this)
     })
+    return this.#decodeEach(messages, codec, others)
+  }
+
+  #createDecoder(codec: MaybeCodec, { onProgress, signal }: WalkOptions): MessageDecoder {
+    return new MessageDecoder({ codec, onProgress }, [signal, CLOSING_SIGNALS.get(this)])
+  }
+
+  #decodeEach(
+    messages: AsyncGenerator<StoredMessage>,
+    codec: MaybeCodec | undefined,
+    options: WalkOptions
+  ): AsyncGenerator<StoredMessage | DecodedMessage> {
+    return codec === undefined ? messages : this.#createDecoder(codec, options).decodeEach(messages)
   }
 
   #walk(

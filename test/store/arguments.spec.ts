@@ -42,7 +42,7 @@ describe('StoreClient, arguments', () => {
       const client = new StoreClient(peers)
       for (const method of ['query', 'queryPages'] as const) {
         const error = await failureOf('ERR_INVALID_ARGUMENT', () =>
-          client[method](criteria as StoreCriteria, options as WalkOptions)
+          Reflect.apply(client[method], client, [criteria, options])
         )
         expect(error.parameter).to.equal(parameter)
       }

@@ -73,7 +73,7 @@ describe('StoreClient, with input as people type it', () => {
       ['follow', {}, { timeout: 5 }, 'use the option timeoutMs']
     ] as const) {
       const error = await failureOf('ERR_INVALID_ARGUMENT', () =>
-        store[call](criteria as never, options as never)
+        Reflect.apply(store[call], store, [criteria, options])
       )
       expect(error.message).to.contain(cure)
     }

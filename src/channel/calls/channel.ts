@@ -57,6 +57,11 @@ const SAVING_MS = 3_000
  * await chat.send({ nick: 'Ada', text: 'hello' })
  * ```
  */
+export function openChannel<T, Input = T>(
+  contentTopic: string,
+  options: ChannelOptions<T, Input>
+): Promise<Channel<T, Input>>
+// Only the codec looks at what is sent, so the code inside needs one type.
 export async function openChannel<T>(
   contentTopic: string,
   options: ChannelOptions<T>

@@ -1,18 +1,11 @@
-import {
-  hasErrorCode,
-  InvalidArgumentError,
-  MessageTooLargeError,
-  type NotStoredError
-} from '../../errors.ts'
+import { hasErrorCode, type NotStoredError } from '../../errors.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
-import { copyBytes } from '../../lib/bytes.ts'
-import { isBytes } from '../../lib/checks.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { type Caller, until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { distinctTimes } from '../../lib/time.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
-import type { EncodedContent } from '../../message/codec.ts'
+import { encodeContent } from '../../message/content.ts'
 import { createIdentity, identify } from '../../message/identity.ts'
 import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/entry.ts'
@@ -207,23 +200,14 @@ export class Sender<T> {
       now
     } = this.#context
     const writtenAt = this.#nextTime()
-    const result = settings.codec.encode(data, {
+    const content = await encodeContent(settings.codec, data, {
       contentTopic,
       writtenAt,
       ephemeral,
       maxPayloadBytes: limit
     })
-    // Awaiting a result that is there already would let the caller change its buffer.
-    const content = ('then' in Object(result) ? await result : result) as EncodedContent
-    if (!isBytes(content?.payload)) {
-      throw new InvalidArgumentError('codec.encode', 'must return { payload }')
-    }
-    const { payload, version } = content
-    if (payload.length > limit) {
-      throw new MessageTooLargeError(payload.length, limit) // Hashing it could take seconds.
-    }
     const { id, meta } = createIdentity(content, stores.secret, now())
-    const message = { contentTopic, payload: copyBytes(payload), version, meta }
+    const message = { contentTopic, ...content, meta }
     assertMessage({ ...message, timestamp: writtenAt }, limit)
     return { id, message }
   }

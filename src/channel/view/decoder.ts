@@ -1,8 +1,8 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
-import { InvalidArgumentError } from '../../errors.ts'
 import { assertText } from '../../lib/checks.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import type { Codec } from '../../message/codec.ts'
+import { decodeContent, isForOthers } from '../../message/content.ts'
 import { identify } from '../../message/identity.ts'
 import { toReaderId } from '../../message/key-id.ts'
 import type { WakuMessage } from '../../message/message.ts'
@@ -69,14 +69,9 @@ export class Decoder<T> {
     isEphemeral = false
   ): Promise<Content<T> | undefined> {
     try {
-      const content = await this.#slices.run(() => this.#codec.decode(message))
-      if (!('data' in Object(content))) {
-        throw new InvalidArgumentError('codec.decode', 'must return { data }')
-      }
-      const { data, signer, writtenAt, ephemeral = isEphemeral } = content
-      if (ephemeral !== isEphemeral) {
-        throw Object.assign(new Error('somebody has changed the flag'), { isForOthers: true })
-      }
+      const { data, signer, writtenAt } = await this.#slices.run(() =>
+        decodeContent(this.#codec, message, isEphemeral)
+      )
       const isOwn = this.owner !== undefined && this.owner === (signer && toKeyName(signer))
       const about = (!isEphemeral && this.#about?.(data)) || undefined
       if (about !== undefined) {
@@ -86,7 +81,7 @@ export class Decoder<T> {
     } catch (error) {
       if (id !== undefined && this.undecodable.size < MAX_UNDECODABLE) {
         this.undecodable.add(id)
-        if (!(error as { isForOthers?: boolean } | undefined)?.isForOthers) {
+        if (!isForOthers(error)) {
           this.error = toError(error)
         }
       }

@@ -1,20 +1,19 @@
-// An anchor is base64url of 48 bytes: the version (1), a timestamp (8, signed, big-endian), a message hash (32), a side (1), and the
-// start of the SHA-256 of all that (6). Side 0 is the place before that message, side 1 the place after it. Apps store anchors.
-
-import { sha256 } from '@noble/hashes/sha2.js'
 import { InvalidArgumentError } from '../errors.ts'
-import { fromBase64, toBase64 } from '../lib/base64url.ts'
+import { fromBase64 } from '../lib/base64url.ts'
 import { isBytes, isDate } from '../lib/checks.ts'
 import { unwrap } from '../lib/input.ts'
 import { type TimeInput, toNanoseconds } from '../lib/time.ts'
+import { MESSAGE_VERSION, toAnchor } from '../message/anchor.ts'
+import type { DecodedMessage } from '../message/decoded-message.ts'
 import { MESSAGE_HASH_BYTES } from '../message/message.ts'
 import type { SortKey } from '../message/order.ts'
 import { isPosition } from './position.ts'
 
-const VERSION = 1
-
 /** Where a page lies: an anchor of another page, a time, or a message. */
 export type PageTarget = string | TimeInput | SortKey
+
+/** A {@link PageTarget}, or a message that was read with a codec. */
+export type DecodedTarget = PageTarget | Pick<DecodedMessage, 'anchor'>
 
 /**
  * A place between messages. Its hash has the side as a 33rd byte, so `compareMessages` orders places and messages together. A place with
@@ -34,23 +33,13 @@ export function placeAtTime(timestamp: bigint): Place {
   return { timestamp, messageHash: new Uint8Array(MESSAGE_HASH_BYTES) }
 }
 
-/** Encodes a place as 64 URL-safe characters. */
-export function toAnchor({ timestamp, messageHash }: Place): string {
-  const bytes = new Uint8Array(48)
-  bytes[0] = VERSION
-  new DataView(bytes.buffer).setBigInt64(1, timestamp)
-  bytes.set(messageHash, 9)
-  bytes.set(sha256(bytes.subarray(0, 42)).subarray(0, 6), 42)
-  return toBase64(bytes)
-}
-
 /**
  * Finds the place that an option stands for.
  *
  * @param side - applies if the target is a message
  * @throws {@link InvalidArgumentError} for a damaged anchor, or a value of another type
  */
-export function toPlace(target: PageTarget, side: number, parameter: string): Place {
+export function toPlace(target: DecodedTarget, side: number, parameter: string): Place {
   if (typeof target === 'bigint' || isDate(target)) {
     return placeAtTime(toNanoseconds(target, parameter))
   }
@@ -63,14 +52,22 @@ export function toPlace(target: PageTarget, side: number, parameter: string): Pl
     if (toAnchor(place) === anchor) {
       return place
     }
+    if (bytes[41] === 0 && toAnchor(place, MESSAGE_VERSION) === anchor) {
+      return placeAt(place, side)
+    }
     if (isPosition(anchor)) {
       const problem =
         'is a position, which only query and queryPages take; pass an anchor such as page.older'
       throw new InvalidArgumentError(parameter, problem)
     }
-  } else if (isBytes(target?.messageHash) && target.messageHash.length === MESSAGE_HASH_BYTES) {
-    const { timestamp = 0n, messageHash } = target
-    return placeAt({ timestamp: toNanoseconds(timestamp, parameter), messageHash }, side)
+  } else {
+    const { timestamp = 0n, messageHash, anchor } = Object(target) as SortKey & { anchor?: unknown }
+    if (isBytes(messageHash) && messageHash.length === MESSAGE_HASH_BYTES) {
+      return placeAt({ timestamp: toNanoseconds(timestamp, parameter), messageHash }, side)
+    }
+    if (typeof anchor === 'string') {
+      return toPlace(anchor, side, parameter)
+    }
   }
   throw new InvalidArgumentError(
     parameter,

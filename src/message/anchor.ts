@@ -1,0 +1,27 @@
+// An anchor is base64url of 48 bytes: the version (1), a timestamp (8, signed, big-endian), a message hash (32), a side (1), and the
+// start of the SHA-256 of all that (6). Apps store anchors.
+//
+// Version 1 is a place between messages: side 0 is the place before that message, and side 1 the place after it.
+// Version 2 is the message itself, so that both `before` and `after` leave it out. Its side is 0.
+
+import { sha256 } from '@noble/hashes/sha2.js'
+import type { SortKey } from './order.ts'
+
+export const PLACE_VERSION = 1
+export const MESSAGE_VERSION = 2
+
+/** Encodes a place or a message as 64 URL-safe characters. */
+export function toAnchor(
+  { timestamp = 0n, messageHash }: SortKey,
+  version: number = PLACE_VERSION
+): string {
+  const bytes = new Uint8Array(48)
+  bytes[0] = version
+  new DataView(bytes.buffer).setBigInt64(1, timestamp)
+  bytes.set(messageHash, 9)
+  bytes.set(sha256(bytes.subarray(0, 42)).subarray(0, 6), 42)
+  // `toBase64` would bring all the encodings of multiformats into the filter client.
+  return btoa(String.fromCharCode(...bytes))
+    .replaceAll('+', '-')
+    .replaceAll('/', '_')
+}
