@@ -8,7 +8,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { brotliCompressSync } from 'node:zlib'
+import { brotliCompressSync, gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
 import { publicExports, root } from '../scripts/lib/package.js'
 import { readSdkChat } from '../scripts/lib/sdk-guide.js'
@@ -18,14 +18,14 @@ const BUDGETS = fileURLToPath(new URL('sizes.json', import.meta.url))
 await (process.argv.includes('--sdk') ? compareWithSdk() : main(process.argv.includes('--update')))
 
 async function compareWithSdk() {
-  const ours = await sizeOfSdkChat()
-  const theirs = await sizeOfCode(readSdkChat(), join(root, 'test/interop/js-waku'))
+  const ours = brotliSize(await bundleSdkChat())
+  const theirs = brotliSize(await bundleCode(readSdkChat(), join(root, 'test/interop/js-waku')))
   const saved = (100 * (1 - ours / theirs)).toFixed(1)
   console.log(`waku-light-sdk ${kB(ours)}, @waku/sdk ${kB(theirs)}: ${saved} % smaller`)
 }
 
-function sizeOfSdkChat() {
-  return sizeOfCode(readSdkChat(), root, { '@waku/sdk': 'waku-light-sdk' })
+function bundleSdkChat() {
+  return bundleCode(readSdkChat(), root, { '@waku/sdk': 'waku-light-sdk' })
 }
 
 async function main(update) {
@@ -34,11 +34,17 @@ async function main(update) {
   const width = Math.max(...config.table.map(({ title }) => plain(title).length))
   for (const row of config.table) {
     const { title, imports, file, isSdkChat } = row
-    const brotliBytes = file
-      ? brotliCompressSync(readFileSync(join(root, file))).length
-      : await (isSdkChat ? sizeOfSdkChat() : sizeOf(imports))
-    if (update)
-      Object.assign(row, { measuredBytes: brotliBytes, maxBytes: withMargin(brotliBytes) })
+    const code = file
+      ? readFileSync(join(root, file))
+      : await (isSdkChat ? bundleSdkChat() : bundle(imports))
+    const brotliBytes = brotliSize(code)
+    if (update) {
+      Object.assign(row, {
+        measuredBytes: brotliBytes,
+        gzipBytes: gzipSync(code).length,
+        maxBytes: withMargin(brotliBytes)
+      })
+    }
     const { measuredBytes = 0, maxBytes = 0 } = row
     const over = brotliBytes > maxBytes
     console.log(
@@ -58,7 +64,7 @@ async function main(update) {
     const budgets = config.names[specifier] ?? {}
     names[specifier] = {}
     const sizes = await Promise.all(
-      exported.map(async (name) => [name, await sizeOf({ [specifier]: [name] })])
+      exported.map(async (name) => [name, brotliSize(await bundle({ [specifier]: [name] }))])
     )
     for (const [name, bytes] of sizes) {
       count++
@@ -106,9 +112,9 @@ async function namesOnce() {
 }
 
 /**
- * Returns the brotli size of a bundle with these imports: names by specifier, `*` for everything.
+ * Returns a bundle with these imports: names by specifier, `*` for everything.
  */
-async function sizeOf(imports) {
+async function bundle(imports) {
   const contents = Object.entries(imports)
     .map(([specifier, names], index) =>
       names[0] === '*'
@@ -116,10 +122,10 @@ async function sizeOf(imports) {
         : `export { ${names.join(', ')} } from '${specifier}'`
     )
     .join('\n')
-  return await sizeOfCode(contents, root)
+  return await bundleCode(contents, root)
 }
 
-async function sizeOfCode(contents, resolveDir, alias = {}) {
+async function bundleCode(contents, resolveDir, alias = {}) {
   const { outputFiles } = await build({
     stdin: { contents, resolveDir, loader: 'ts' },
     absWorkingDir: root,
@@ -134,7 +140,11 @@ async function sizeOfCode(contents, resolveDir, alias = {}) {
     legalComments: 'none',
     tsconfigRaw: {} // resolves waku-light to the built package, not to its sources
   })
-  return brotliCompressSync(outputFiles[0].contents).length
+  return outputFiles[0].contents
+}
+
+function brotliSize(code) {
+  return brotliCompressSync(code).length
 }
 
 /** Adds 2 %, but at least 50 bytes, so that small changes do not exceed the budget. */

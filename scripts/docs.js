@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { ERROR_CODES } from '../dist/errors.js'
 import { readBenchTables } from './lib/bench-tables.js'
 import { toHeadingId } from './lib/headings.js'
-import { TSC } from './lib/package.js'
+import { TSC, TSC_6 } from './lib/package.js'
 
 /** For one sample of an earlier release, which tests our API but does not fit React's types. */
 const LOOSE_JSX = '/** @jsxRuntime classic */ /** @jsx looseJsx */'
@@ -44,7 +44,7 @@ function updateTables() {
           new RegExp(`(<!-- ${name} -->\n)[^]*?(<!-- /${name} -->)`),
           (_, open, close) => `${open}\n${table}\n\n${close}`
         ),
-      withChatSizes(old)
+      withQuotedSizes(old)
     )
     if (text === old) return []
     if (process.argv.includes('--check')) return [`${document} has outdated tables: npm run docs`]
@@ -58,17 +58,29 @@ function sizesTable() {
   const { table } = JSON.parse(readFileSync('bench/sizes.json', 'utf8'))
   const rows = table
     .filter(({ title }) => !title.startsWith('everything of'))
-    .map(({ title, measuredBytes }) => [title, `${(measuredBytes / 1000).toFixed(1)} kB`])
-  return markdownTable([['import', 'size'], ...rows])
+    .map(({ title, measuredBytes, gzipBytes }) => [
+      title,
+      ...[measuredBytes, gzipBytes].map((bytes) => `${(bytes / 1000).toFixed(1)} kB`)
+    ])
+  return markdownTable([['import', 'brotli', 'gzip'], ...rows])
 }
 
-/** Updates the sentences that quote the first two rows of that table: a whole chat on each host. */
-function withChatSizes(text) {
+/** Updates the sentences that quote that table. */
+function withQuotedSizes(text) {
   const { table } = JSON.parse(readFileSync('bench/sizes.json', 'utf8'))
-  const [full, mini] = table.map(({ measuredBytes }) => Math.round(measuredBytes / 1000))
+  const [clients, chat, mini] = ['and `StoreClient`', 'a whole chat', 'the same chat'].map(
+    (words) => table.find(({ title }) => title.includes(words))
+  )
+  const saved = {
+    measuredBytes: chat.measuredBytes - mini.measuredBytes,
+    gzipBytes: chat.gzipBytes - mini.gzipBytes
+  }
+  const quote = ({ measuredBytes, gzipBytes }) =>
+    `${Math.round(measuredBytes / 1000)} kB with brotli (${Math.round(gzipBytes / 1000)} kB with gzip)`
   return text
-    .replace(/(?<=A whole chat is about )\d+ kB, or \d+/, `${full} kB, or ${mini}`)
-    .replace(/(?<=has the same `createLightNode`, and is )\d+/, full - mini)
+    .replace(/(?<=their network layer are about ).*?gzip\)/, quote(clients))
+    .replace(/(?<=A whole chat is about ).*?gzip\)/, quote(chat))
+    .replace(/(?<=has the same `createLightNode`, and saves ).*?gzip\)/, quote(saved))
 }
 
 function errorsTable() {
@@ -132,7 +144,7 @@ function headingIds(file) {
   return (readFileSync(file, 'utf8').match(/(?<=^#+ ).+/gm) ?? []).map(toHeadingId)
 }
 
-/** Compiles each code sample as a strict TypeScript module, with the globals of lib/doc-samples.d.ts; also the samples and names of earlier releases. */
+/** With both compilers, compiles each code sample as a strict TypeScript module, with the globals of lib/doc-samples.d.ts; also the samples and names of earlier releases. */
 function checkSamples() {
   const folder = '.cache/samples'
   rmSync(folder, { recursive: true, force: true })
@@ -161,12 +173,25 @@ function checkSamples() {
     `${folder}/tsconfig.json`,
     JSON.stringify({
       extends: '../../tsconfig.json',
-      include: ['*.ts', '*.tsx', '../../scripts/lib/doc-samples.d.ts']
+      include: [
+        '*.ts',
+        '*.tsx',
+        '../../scripts/lib/doc-samples.d.ts',
+        '../../test/api/codec-types.ts'
+      ]
     })
   )
-  const { status, stdout, stderr } = spawnSync(`${TSC} -p ${folder} --pretty false`, {
-    encoding: 'utf8',
-    shell: true
+  // One sample of 0.3.0 has never compiled with TypeScript 6.
+  const exclude = ['test-releases-7602a70-samples.md-133.ts']
+  writeFileSync(
+    `${folder}/tsconfig.6.json`,
+    JSON.stringify({ extends: './tsconfig.json', exclude })
+  )
+  return [`${TSC} -p ${folder}`, `${TSC_6} -p ${folder}/tsconfig.6.json`].flatMap((compiler) => {
+    const { status, stdout, stderr } = spawnSync(`${compiler} --pretty false`, {
+      encoding: 'utf8',
+      shell: true
+    })
+    return status === 0 ? [] : [`${compiler}:\n${stdout}${stderr}`]
   })
-  return status === 0 ? [] : [stdout + stderr]
 }

@@ -22,8 +22,7 @@ const SITE = IS_CHECK ? '.cache/site-check' : '.cache/site'
 
 rmSync(PAGES, { recursive: true, force: true })
 await buildExamplePage(`${PAGES}/public/chat`)
-cpSync('docs/chat.webp', `${PAGES}/public/chat.webp`)
-for (const file of globSync('docs/*.svg')) cpSync(file, join(PAGES, file))
+for (const file of globSync('docs/*.{svg,webp}')) cpSync(file, join(PAGES, file))
 cpSync('.cache/reference', `${PAGES}/api`, { recursive: true })
 for (const file of globSync('{*,docs/*,service-node/*,bench/*}.md'))
   writePage(file, linkToCode(file))

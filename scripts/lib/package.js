@@ -7,6 +7,8 @@ export const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The command that compiles and checks types. The older and slower `typescript` is there for ESLint and TypeDoc, which need its API. */
 export const TSC = 'node node_modules/typescript7/bin/tsc'
+/** Many apps still use this one, so the samples have to compile with it too. */
+export const TSC_6 = 'node node_modules/typescript/bin/tsc'
 
 const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 

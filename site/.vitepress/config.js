@@ -7,28 +7,33 @@ const PAGES = '.cache/pages'
 
 const docs = (...names) => names.map((name) => `docs/${name}`)
 const START = ['start', 'docs/concepts', 'live', ...docs('from-waku-sdk', 'porting')]
-const BUILD = docs(
+const CLIENTS = docs('publishing', 'history', 'your-data', 'live-messages', 'encryption')
+const CHANNELS = docs(
   'channel',
   'related',
   'react',
   'storage',
   'bots',
   'shared-state',
-  'encryption',
   'files',
-  'security',
-  'which-node',
-  'rln',
-  'connections',
-  'slow-links'
+  'security'
 )
-const PARTS = docs('publishing', 'outbox', 'live-messages', 'history', 'resume', 'sync')
+const CONNECT = docs('which-node', 'rln', 'connections', 'slow-links')
+const PARTS = docs('outbox', 'resume', 'sync')
 const OPERATE = docs('operating', 'access', 'node-storage', 'command')
 const CONTRIBUTE = docs('architecture', 'conformance', 'interop', 'round-trips')
 const API = subpaths.map(({ subpath }) => `api/${subpath.slice(2) || 'index'}`)
 
 function otherGuides() {
-  const listed = [...START, ...BUILD, ...PARTS, ...OPERATE, ...CONTRIBUTE]
+  const listed = [
+    ...START,
+    ...CLIENTS,
+    ...CHANNELS,
+    ...CONNECT,
+    ...PARTS,
+    ...OPERATE,
+    ...CONTRIBUTE
+  ]
   const all = globSync('docs/*.md', { cwd: PAGES }).map((file) => file.slice(0, -3))
   return all.filter((page) => !listed.includes(page)).sort()
 }
@@ -58,13 +63,17 @@ export default {
     outline: [2, 3],
     nav: [
       { text: 'Guides', link: '/start' },
+      { text: 'Publish', link: '/docs/publishing' },
+      { text: 'History', link: '/docs/history' },
       { text: 'Live chat', link: '/live' },
       { text: 'Reference', link: '/docs/reference' }
     ],
     sidebar: [
       group('Start', START),
-      group('Build an app', BUILD),
-      group('Use only a part', PARTS),
+      group('The two clients', CLIENTS),
+      group('Channels', CHANNELS),
+      group('Connect', CONNECT),
+      group('Parts of a channel', PARTS),
       group('Run a node', OPERATE),
       group('Look something up', [...otherGuides(), 'service-node/README', 'CHANGELOG']),
       group('API', API, { collapsed: true }),
