@@ -46,10 +46,13 @@ export type WithCodec<Options, C, Typed = Options> = {
   C,
   Omit<Typed, 'onProgress'> & {
     /** Gets the events of the call, and one for each message that is skipped. */
-    readonly onProgress?: ((event: ProgressOf<Options> | DecodeProgress) => void) | undefined
+    readonly onProgress?: Listener<ProgressOf<Options> | DecodeProgress> | undefined
   },
   Options
 >
+
+/** As a method, it also accepts a listener for fewer events, so that `{ ...options, codec }` compiles. @inline */
+type Listener<Event> = { listen(event: Event): void }['listen']
 
 /** @inline */
 type ProgressOf<Options> =

@@ -93,6 +93,11 @@ export async function infersTypes() {
   is<Channel<number, string>>()(await openChannel(contentTopic, { codec, connect }))
 }
 
+export const addsCodec = (paging: PageOptions, walking: WalkOptions) => [
+  is<Promise<DecodedPage<number>>>()(store.page(criteria, { ...paging, codec })),
+  is<AsyncGenerator<DecodedMessage<number>>>()(store.query(criteria, { ...walking, codec }))
+]
+
 export const useInput = () => useChannel(contentTopic, { codec, connect }).send('1')
 
 export async function wrapsAnyCodec<T>(codec: Codec<T>, data: T): Promise<T | undefined> {

@@ -83,7 +83,7 @@ describe('the history viewer [slow]', () => {
   it('turns pages, jumps to a date, and shows the same page after a reload', async () => {
     const node = await open(25)
     await shows(texts(15, 25))
-    await says('Messages: 25')
+    await says(TOPIC)
     expect(await button('Newer').isDisabled()).to.equal(true)
     for (const [name, from, to] of [
       ['Older', 5, 15],
@@ -102,17 +102,19 @@ describe('the history viewer [slow]', () => {
     await shows(texts(3, 13))
     await node.add(25, 26)
     await page.reload()
-    await says('Messages: 26')
-    expect(await read()).to.deep.equal(texts(3, 13))
+    await shows(texts(3, 13))
+    await send('hello')
+    await waitFor('the newest page', async () => (await read()).slice(-2).join() === 'm25,hello')
   })
 
   it('starts an empty history with a message, which is sent once and stays text', async () => {
     await open(0)
-    await says('There are no messages here.')
+    await says('New messages appear here.')
     await send('<b>hello</b>')
-    await says('Messages: 1')
+    await shows(['<b>hello</b>'])
+    await waitFor('an empty field', async () => !(await page.locator('#send input').inputValue()))
     await send('again')
-    await says('Messages: 2')
+    await says('again')
     expect(await read()).to.deep.equal(['<b>hello</b>', 'again'])
   })
 
@@ -139,7 +141,7 @@ describe('the history viewer [slow]', () => {
 
   it('says that the node is away, and takes the same click later', async () => {
     const node = await open(15)
-    await says('Messages: 15')
+    await shows(texts(5, 15))
     await node.stop()
     await button('Older').click()
     await says('Cannot read from the node.')
@@ -172,7 +174,7 @@ describe('the history viewer [slow]', () => {
       holdsNext = false
       await late.promise
     })
-    await says('Messages: 40')
+    await shows(texts(30, 40))
     await button('Older').click()
     await shows(texts(20, 30))
     holdsNext = true
@@ -183,17 +185,25 @@ describe('the history viewer [slow]', () => {
     late.resolve()
     await page.waitForTimeout(500) // nothing must happen, so there is nothing to wait for
     expect(await read()).to.deep.equal(texts(30, 40))
-    expect(await page.getByRole('status').textContent()).to.equal('')
+    await says('New messages appear here.')
   })
 
-  it('stops counting at a thousand', async () => {
-    await openScripted(STORE_QUERY_3_PROTOCOL, 1_001)
-    expect(await page.getByText('Messages:').textContent()).to.equal('Messages: 1,000+')
+  it('adds new messages to the newest page, also after an outage', async () => {
+    const node = await open(3)
+    await shows(texts(0, 3))
+    await node.add(3, 4)
+    await shows(texts(0, 4))
+    await node.stop()
+    await says('The node is away.')
+    await node.start()
+    await node.add(4, 6)
+    await shows(texts(0, 6))
+    await says('New messages appear here.')
   })
 
-  it('turns pages at a node that is too old to count', async () => {
+  it('turns pages at a node with an older protocol', async () => {
     await openScripted(STORE_BETA4_PROTOCOL, 15)
-    await says('This node is too old to count')
+    await shows(texts(5, 15))
     await button('Older').click()
     await shows(texts(0, 5))
   })

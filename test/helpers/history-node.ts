@@ -14,7 +14,11 @@ export const texts = (from: number, to: number) =>
   Array.from({ length: to - from }, (_, index) => `m${from + index}`)
 
 /** Starts a service node with `count` messages, one a minute, the last about an hour ago. It keeps them and its address over a restart. */
-export async function startHistoryNode(count: number, options: ServiceNodeOptions = {}) {
+export async function startHistoryNode(
+  count: number,
+  options: ServiceNodeOptions = {},
+  write = (text: string) => text
+) {
   const folder = await mkdtemp(join(tmpdir(), 'waku-light-history-'))
   const address = `/ip4/127.0.0.1/tcp/${await findPort()}/ws`
   const firstMinute = Math.floor(Date.now() / 60_000) - 60 - count
@@ -41,7 +45,7 @@ export async function startHistoryNode(count: number, options: ServiceNodeOption
       setBackToMs = timeOf(from + index)
       const { status } = await lightPush.push({
         contentTopic: TOPIC,
-        payload: new TextEncoder().encode(text),
+        payload: new TextEncoder().encode(write(text)),
         timestamp: new Date(setBackToMs)
       })
       expect(status).to.equal('published')

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { encodeText } from '../../src/lib/bytes.ts'
 import { json, text } from '../../src/message/codec.ts'
+import { failureOf } from '../helpers/collect.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 
 describe('json', () => {
@@ -15,6 +16,28 @@ describe('json', () => {
     for (const encoded of [nest(1_001), nest(70_000), `["]]\\\\",${nest(1_000)}]`]) {
       expect(() => decode(encoded)).to.throw('nested')
     }
+  })
+
+  it('warns about a function whose result lets all junk through, and stays synchronous', async () => {
+    const read = (isValid: (value: unknown) => unknown, encoded = '1') =>
+      warningsOf(() => {
+        const content = json(isValid as () => boolean).decode({
+          payload: encodeText(encoded),
+          contentTopic: 'a'
+        })
+        expect(content).to.deep.equal({ data: JSON.parse(encoded) })
+      })
+    for (const isValid of [
+      () => ({ success: false }),
+      () => ({ issues: [] }),
+      async () => false,
+      () => Promise.reject(new Error('no'))
+    ]) {
+      expect(await read(isValid)).to.match(/all junk passes/)
+    }
+    expect(await read(() => true)).to.deep.equal([])
+    expect(await read((value) => value, '{"success":false}')).to.deep.equal([])
+    await failureOf('ERR_INVALID_ARGUMENT', () => json({ type: 'object' } as never))
   })
 
   it('does not count brackets in text, or side by side', () => {

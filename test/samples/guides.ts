@@ -12,7 +12,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/channel.md': [{ shows: /earlier[^]*"stored"/ }],
   'docs/connections.md': [{ append: 'retryButton.onclick(); await node.close()', shows: /closed/ }],
   'docs/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
-  'docs/history.md': [{ shows: /earlier/ }],
+  'docs/history.md': [{ shows: /earlier/ }, { shows: /earlier[^]*later/, isEndless: true }],
   'docs/live-messages.md': [{ shows: /later/, isEndless: true }, {}],
   'docs/operating.md': [CONNECTS],
   'docs/outbox.md': [{ shows: /stored/ }],
@@ -25,6 +25,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/storage.md': [{ shows: /earlier/ }],
   'docs/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
   'docs/which-node.md': [CONNECTS],
+  'docs/your-data.md': [{ shows: /earlier[^]*hello/ }, { shows: /ERR_DECRYPTION/ }, {}],
   'service-node/README.md': [{ shows: /\/ws\/p2p\// }]
 }
 

@@ -1,35 +1,43 @@
-// A page for history.node.spec.ts, which runs the guide's hook in it.
-import { QueryClient, QueryClientProvider, useInfiniteQuery } from '@tanstack/react-query'
-import { createElement } from 'react'
+// A page for history.node.spec.ts, which runs the guide's feed in it.
+import {
+  dehydrate,
+  hydrate,
+  QueryClient,
+  QueryClientProvider,
+  useInfiniteQuery
+} from '@tanstack/react-query'
+import { createElement, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
+import { json, StoreClient } from 'waku-light'
+import { FilterClient } from 'waku-light/filter'
 import { createLightNode } from 'waku-light/node'
-import { StoreClient, type StoredMessage } from 'waku-light/store'
+import { z } from 'zod'
 
-/** Shows the messages of `useHistory`, and a button for each thing that the hook offers. */
-export async function mount(recipe: string, address: string, topic: string, aroundMs?: number) {
-  const store = new StoreClient(await createLightNode({ serviceNodes: [address] }))
-  // oxlint-disable-next-line typescript/no-implied-eval -- runs a sample of the guide
-  const define = new Function('useInfiniteQuery', 'store', `${recipe}\nreturn useHistory`)
-  const useHistory = define(useInfiniteQuery, store)
-  function History() {
-    const query = useHistory([topic], aroundMs === undefined ? undefined : new Date(aroundMs))
-    const texts = query.data?.pages
-      .flatMap(({ messages }: { messages: StoredMessage[] }) => messages)
-      .map(({ payload }: StoredMessage) => new TextDecoder().decode(payload))
-    const button = (name: string, isPossible: boolean, run: () => unknown) =>
-      createElement('button', { disabled: !isPossible, onClick: () => run() }, name)
-    return createElement(
-      'main',
-      null,
-      createElement('p', null, texts?.join()),
-      createElement('output', null, query.isFetching ? 'fetching' : query.status),
-      button('older', query.hasPreviousPage, query.fetchPreviousPage),
-      button('newer', query.hasNextPage, query.fetchNextPage),
-      button('refetch', true, query.refetch)
-    )
+export const client = new QueryClient()
+
+/** Returns the cache as a persister would save it. */
+export const save = () => JSON.stringify(dehydrate(client))
+
+export async function mount(recipe: string, cache = '{}') {
+  const imports = {
+    React: { createElement },
+    useInfiniteQuery,
+    useEffect,
+    useState,
+    json,
+    StoreClient,
+    FilterClient,
+    createLightNode,
+    z
   }
-  const client = new QueryClient({ defaultOptions: { queries: { retry: false } } })
+  // oxlint-disable-next-line typescript/no-implied-eval -- runs a sample of the guide
+  const define = new Function(
+    ...Object.keys(imports),
+    `return (async () => {${recipe}\nreturn Feed})()`
+  )
+  const Feed = await define(...Object.values(imports))
+  hydrate(client, JSON.parse(cache))
   createRoot(document.body).render(
-    createElement(QueryClientProvider, { client }, createElement(History))
+    createElement(QueryClientProvider, { client }, createElement(Feed))
   )
 }

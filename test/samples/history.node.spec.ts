@@ -8,7 +8,7 @@ import { startHistoryNode, TOPIC, texts } from '../helpers/history-node.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import type * as historyPage from './history-page.ts'
-import { readRecipe, run } from './recipes.ts'
+import { readRecipe, readSample, run } from './recipes.ts'
 
 const GUIDE = 'docs/history.md'
 
@@ -87,45 +87,67 @@ describe('the recipes for reading history', () => {
     expect(shown).to.deep.equal(texts(0, 23))
   })
 
-  it('pages in both directions with TanStack Query, through an outage and a refetch [slow]', async () => {
-    const node = closeLater(await startHistoryNode(90))
+  it('has a feed in React that scrolls, jumps and stays live, through junk, an outage and a saved cache [slow]', async () => {
+    expect(readSample(GUIDE, 'useInfiniteQuery').trimEnd().split('\n')).to.have.length.below(50)
+    const isJunk = (text: string) => ['m80', 'm91'].includes(text)
+    const node = closeLater(
+      await startHistoryNode(90, {}, (text) => JSON.stringify({ text: isJunk(text) ? 1 : text }))
+    )
     const { url } = closeLater(await serveTestPage(new URL('history-page.ts', import.meta.url)))
-    const tab = await closeLater(await chromium.launch(chromiumOptions())).newPage()
+    const browser = closeLater(await chromium.launch(chromiumOptions()))
+    const tab = await browser.newPage({ timezoneId: 'UTC', viewport: { width: 400, height: 200 } })
+    const errors: Error[] = []
+    tab.on('pageerror', (error) => errors.push(error))
     tab.setDefaultTimeout(150_000)
-    const open = async (aroundMs?: number) => {
+    const recipe = readRecipe(GUIDE, 'useInfiniteQuery', 'tsx')
+      .replace('/ip4/127.0.0.1/tcp/8100/ws', node.address)
+      .replace('/team-chat/1/lobby/json', TOPIC)
+      .replace('export ', '')
+    const open = async (cache?: string) => {
       await tab.goto(url)
-      const args = [readRecipe(GUIDE, 'useInfiniteQuery'), node.address, TOPIC, aroundMs] as const
-      await tab.evaluate((args) => page.mount(...args), args)
+      await tab.evaluate((args) => page.mount(...args), [recipe, cache] as const)
     }
-    const button = (name: string) => tab.getByRole('button', { name })
-    const shows = (from: number, to: number, status = 'success') =>
-      waitFor(`messages ${from} to ${to}, ${status}`, async () => {
-        const shown = await tab.locator('p, output').allTextContents()
-        return shown.join() === [...texts(from, to), status].join()
+    const scrollDown = () => tab.evaluate(() => scrollTo(0, document.body.scrollHeight))
+    const shows = (from: number, to: number) =>
+      waitFor(`messages ${from} to ${to}`, async () => {
+        const shown = await tab.locator('li').allTextContents()
+        return (
+          shown.reverse().join() ===
+          texts(from, to)
+            .filter((text) => !isJunk(text))
+            .join()
+        )
       })
 
-    await open(node.timeOf(45))
-    await shows(35, 55)
-    await button('older').click()
-    await shows(15, 55)
-    await node.stop()
-    await button('newer').click()
-    await shows(15, 55, 'error')
-    await node.start()
-    for (const [name, from, to] of [
-      ['newer', 15, 75],
-      ['newer', 15, 90],
-      ['older', 0, 90]
-    ] as const) {
-      await button(name).click()
-      await shows(from, to)
-    }
-    expect(await tab.locator('button:disabled').allTextContents()).to.deep.equal(['older', 'newer'])
-
-    await node.add(90, 93)
-    await button('refetch').click()
-    await shows(0, 93)
     await open()
-    await shows(73, 93)
+    await shows(69, 90)
+    await scrollDown()
+    await shows(49, 90)
+    await node.add(90, 93)
+    await tab.evaluate(() => page.client.invalidateQueries())
+    await shows(49, 93)
+
+    await node.stop()
+    await scrollDown()
+    await tab.locator('p:not(:empty)').waitFor()
+    await node.start()
+    await node.add(93, 95)
+    await shows(29, 95)
+
+    const cache = await tab.evaluate(() => page.save())
+    await tab.goto('about:blank')
+    await node.add(95, 96)
+    await open(cache)
+    await shows(29, 96)
+
+    await tab.getByLabel('Jump to').fill(new Date(node.timeOf(60)).toISOString().slice(0, 16))
+    await shows(50, 70)
+    for (const to of [91, 96]) {
+      await tab.getByRole('button', { name: 'Newer' }).click()
+      await shows(50, to)
+    }
+    await node.add(96, 97)
+    await shows(50, 97)
+    expect(errors).to.deep.equal([])
   })
 })

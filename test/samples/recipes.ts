@@ -3,13 +3,13 @@ import { transformSync } from 'esbuild'
 
 /** Returns the sample of a guide that contains a word. */
 export function readSample(guide: string, word: string): string {
-  const samples = readFileSync(guide, 'utf8').match(/(?<=^```ts\n)[^]*?(?=^```)/gm)
+  const samples = readFileSync(guide, 'utf8').match(/(?<=^```tsx?\n)[^]*?(?=^```)/gm)
   return samples!.find((sample) => sample.includes(word))!
 }
 
 /** Returns such a sample as JavaScript without imports. */
-export function readRecipe(guide: string, word: string): string {
-  return transformSync(readSample(guide, word).replace(/^import .*/gm, ''), { loader: 'ts' }).code
+export function readRecipe(guide: string, word: string, loader: 'ts' | 'tsx' = 'ts'): string {
+  return transformSync(readSample(guide, word).replace(/^import .*/gm, ''), { loader }).code
 }
 
 /** Runs code as the body of an async function. */

@@ -222,6 +222,9 @@ describe('StoreClient.follow', () => {
     ['intervalMs', { intervalMs: 0 }],
     ['overlapMs', { overlapMs: -1 }],
     ['overlapMs', { overlapMs: Number.POSITIVE_INFINITY }],
+    ['after', { after: 'damaged' }],
+    ['after', { after: { messages: [] } as never }],
+    ['filter', { filter: {} as never }],
     ['pageLimit', { pageLimit: 0 }],
     ['timeoutMs', { timeoutMs: 0 }]
   ] as const) {

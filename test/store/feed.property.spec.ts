@@ -1,0 +1,159 @@
+import { expect } from 'chai'
+import fc from 'fast-check'
+import {
+  type DecodedPageOptions,
+  STORE_BETA4,
+  STORE_QUERY_3,
+  StoreClient,
+  type StoredMessage
+} from 'waku-light/store'
+import { compareMessages } from '../../src/message/order.ts'
+import { Archive } from '../helpers/archive.ts'
+import { collect, failure } from '../helpers/collect.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
+import { FakePeers } from '../helpers/fake-peers.ts'
+import { runs, seed } from '../helpers/property.ts'
+import { archivePeer } from '../helpers/store-peers.ts'
+import { CRITERIA, codec, dataOf, FakeFilter, put } from './feed.ts'
+import { FAULTS, faultyPeer } from './random-walks.ts'
+
+const NOW = 1_700_000_000_000
+
+const history = fc.array(fc.record({ second: fc.nat(12), isJunk: fc.boolean() }), {
+  maxLength: 40,
+  size: 'max'
+})
+const size = fc.integer({ min: 1, max: 8 })
+const maxPage = fc.constantFrom(3, 100)
+
+const fill = (archive: Archive, rows: { second: number; isJunk: boolean }[]) =>
+  rows
+    .map(({ second, isJunk }, index) =>
+      put(archive, NOW - second * 1_000, isJunk ? `x${index}` : index)
+    )
+    .sort(compareMessages)
+const numbersOf = (messages: StoredMessage[]) =>
+  messages.map(({ payload }) => Number(new TextDecoder().decode(payload))).filter(Number.isInteger)
+const sorted = (numbers: number[]) => numbers.toSorted((a, b) => a - b)
+
+describe(`a feed with a codec (seed ${seed}) [long]`, () => {
+  const clock = useFakeClock({ startMs: NOW })
+
+  it('has full pages of plain data that join up from any message, and count each piece of junk once', () =>
+    fc.assert(
+      fc.asyncProperty(history, size, maxPage, fc.nat(), async (rows, size, maxPage, pick) => {
+        const archive = new Archive({ maxPage })
+        const all = numbersOf(fill(archive, rows))
+        const store = new StoreClient(new FakePeers([archivePeer(archive)]))
+        const read = async (options: DecodedPageOptions) => {
+          const page = await store.page(CRITERIA, { ...options, codec, size })
+          expect(JSON.parse(JSON.stringify(page))).to.deep.equal(page)
+          expect('error' in page).to.equal(page.undecodable > 0)
+          return page
+        }
+        const messages = await collect(store.query(CRITERIA, { codec }))
+        expect(dataOf(messages)).to.deep.equal(all)
+        expect(await store.last(CRITERIA, size, { codec })).to.deep.equal(messages.slice(-size))
+        expect((await read({})).messages).to.deep.equal(messages.slice(-size))
+
+        const at = pick % all.length
+        const from = Math.max(0, Math.min(at - Math.floor(size / 2), all.length - size))
+        for (const target of messages[at] ? [messages[at], messages[at].anchor] : []) {
+          expect(dataOf((await read({ before: target })).messages)).to.deep.equal(
+            all.slice(0, at).slice(-size)
+          )
+          expect(dataOf((await read({ after: target })).messages)).to.deep.equal(
+            all.slice(at + 1, at + 1 + size)
+          )
+          expect(dataOf((await read({ around: target })).messages)).to.deep.equal(
+            all.slice(from, from + size)
+          )
+        }
+
+        const pages = [await read({ around: messages[at] })]
+        while (pages[0]!.older) pages.unshift(await read({ before: pages[0]!.older }))
+        while (pages.at(-1)!.newer) pages.push(await read({ after: pages.at(-1)!.newer }))
+        expect(pages.flatMap((page) => page.messages)).to.deep.equal(messages)
+        expect(pages.reduce((sum, page) => sum + page.undecodable, 0)).to.equal(
+          rows.length - all.length
+        )
+      }),
+      { seed, numRuns: runs(150) }
+    ))
+
+  const story = fc.record({
+    history,
+    size,
+    maxPage,
+    after: fc.constantFrom('page', 'older page', 'anchor'),
+    followsAfterMs: fc.constantFrom(0, 0, 5_000, 86_400_000),
+    hasFilter: fc.boolean(),
+    /** How long the app takes for each message. */
+    handlingMs: fc.constantFrom(0, 0, 45_000),
+    faults: fc.array(fc.option(fc.constantFrom(...FAULTS), { nil: undefined, freq: 3 }), {
+      maxLength: 40,
+      size: 'max'
+    }),
+    arrivals: fc.array(
+      fc.record({
+        afterMs: fc.constantFrom(0, 0, 1_000, 4_000, 40_000),
+        lateMs: fc.constantFrom(0, 0, 1_000, 8_000, 20_000, -20_000),
+        isJunk: fc.constantFrom(false, false, true),
+        isPushed: fc.boolean()
+      }),
+      { maxLength: 25, size: 'max' }
+    )
+  })
+
+  it("delivers each valid message from the page's start on once, however late it comes and whichever node fails", () =>
+    fc.assert(
+      fc.asyncProperty(story, async (given) => {
+        clock.reset()
+        const archive = new Archive(given)
+        const all = fill(archive, given.history)
+        const server = new StoreClient(new FakePeers([archivePeer(archive)]))
+        let page = await server.page(CRITERIA, { codec, size: given.size })
+        let count = page.messages.length + page.undecodable
+        if (given.after === 'older page' && page.older) {
+          page = await server.page(CRITERIA, { codec, size: given.size, before: page.older })
+          count += page.messages.length + page.undecodable
+        }
+        const single = given.after === 'anchor' ? page.messages[0] : undefined
+        const first = single
+          ? all.find((one) => numbersOf([one])[0] === single.data)
+          : all.at(-count)
+        const seen = dataOf(single ? [single] : page.messages)
+
+        const faults = [...given.faults]
+        const peers = [STORE_QUERY_3, STORE_BETA4].map(({ protocol }) =>
+          faultyPeer(protocol, archive, [protocol], () => faults.shift())
+        )
+        const filter = given.hasFilter ? new FakeFilter() : undefined
+        const leaving = new AbortController()
+        const { signal } = leaving
+        const following = failure(async () => {
+          await clock.sleep(given.followsAfterMs)
+          const after = JSON.parse(JSON.stringify(single?.anchor ?? page))
+          const store = new StoreClient(new FakePeers(peers))
+          for await (const { data } of store.follow(CRITERIA, { codec, after, filter, signal })) {
+            seen.push(data)
+            await clock.sleep(given.handlingMs, signal)
+          }
+        })
+        for (const { afterMs, lateMs, isJunk, isPushed } of given.arrivals) {
+          await clock.pass(afterMs)
+          all.push(put(archive, clock.nowMs - lateMs, isJunk ? `x${all.length}` : all.length))
+          if (isPushed) filter?.push?.(all.at(-1)!)
+        }
+        const wanted = numbersOf(all.filter((one) => !first || compareMessages(one, first) >= 0))
+        await clock.runUntil(NOW + given.followsAfterMs)
+        for (let minutes = 0; seen.length < wanted.length && minutes < 90; minutes++)
+          await clock.pass(60_000)
+        await clock.pass(60_000) // for duplicates
+        leaving.abort('enough')
+        expect(await following).to.equal('enough')
+        expect(sorted(seen)).to.deep.equal(sorted(wanted))
+      }),
+      { seed, numRuns: runs(150) }
+    ))
+})
