@@ -34,7 +34,7 @@ if (serviceNodes.length > 0) {
   onSubmit('#send', async (input) => {
     if (input.readOnly) return
     input.readOnly = true
-    if (!newer.disabled) void show({})
+    if (!newer.disabled) find('#newest', HTMLElement).click()
     const { status } = await new LightPushClient(node)
       .push({ contentTopic, data: input.value }, { codec })
       .catch(() => ({ status: 'failed' as const }))
@@ -42,7 +42,7 @@ if (serviceNodes.length > 0) {
     setText('#problem', PROBLEMS[status])
     if (status === 'published') input.value = ''
   })
-  void show({ before: link.get('before'), after: link.get('after') })
+  show({ before: link.get('before'), after: link.get('after') }).catch(reportError)
 }
 
 /** Shows a page, and new messages if it is the newest. A failure leaves the list as it is, so the same click can be tried again. */

@@ -1,5 +1,5 @@
 import { toHex } from '../lib/bytes.ts'
-import { assertMethod, definedOnly } from '../lib/checks.ts'
+import { definedOnly } from '../lib/checks.ts'
 import { type Caller, Deadline } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
 import { toDate } from '../lib/time.ts'
@@ -7,7 +7,7 @@ import { TimeSlices } from '../lib/time-slices.ts'
 import { MESSAGE_VERSION, toAnchor } from '../message/anchor.ts'
 import type { Codec } from '../message/codec.ts'
 import type { MaybeCodec } from '../message/codec-types.ts'
-import { decodeContent, isForOthers } from '../message/content.ts'
+import { assertCodec, decodeContent, isForOthers } from '../message/content.ts'
 import type { DecodedMessage, DecodeProgress, Skipped } from '../message/decoded-message.ts'
 import { idOf } from '../message/identity.ts'
 import type { StoredMessage } from '../message/message.ts'
@@ -35,7 +35,7 @@ export class MessageDecoder {
    * @throws {@link InvalidArgumentError} if the codec is none
    */
   constructor({ codec, onProgress }: DecoderOptions, callers: readonly Caller[]) {
-    assertMethod('codec', codec, 'decode')
+    assertCodec(codec, 'decode')
     this.#codec = codec as Codec<unknown>
     this.#onProgress = onProgress as ((event: DecodeProgress) => void) | undefined
     this.#callers = callers

@@ -1,12 +1,12 @@
 import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
 import { copyBytes } from '../lib/bytes.ts'
-import { assertMethod, assertObject, assertPositive, assertText } from '../lib/checks.ts'
+import { assertObject, assertPositive, assertText } from '../lib/checks.ts'
 import type { Deadline } from '../lib/deadline.ts'
 import { fromMilliseconds, MAX_AGE_MS, MAX_ARRIVAL_MS, toDate, toNanoseconds } from '../lib/time.ts'
 import { whenReady } from '../lib/when-ready.ts'
 import type { Codec } from '../message/codec.ts'
 import type { MaybeCodec } from '../message/codec-types.ts'
-import { encodeContent } from '../message/content.ts'
+import { assertCodec, encodeContent } from '../message/content.ts'
 import { assertMessage, messageHash, type WakuMessage } from '../message/message.ts'
 import { type NetworkConfig, parseContentTopic, toPubsubTopic } from '../message/topics.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
@@ -111,7 +111,7 @@ export function encodeData(
   components: LightPushComponents,
   settings: PushSettings
 ): WakuMessage | Promise<WakuMessage> {
-  assertMethod('codec', options.codec, 'encode')
+  assertCodec(options.codec, 'encode')
   assertObject('message', message)
   const { data, contentTopic, timestamp, meta, ephemeral, ...others } = message
   // Sending the payload as it is could publish what the app means to encrypt.

@@ -7,7 +7,7 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { SortKey } from './order.ts'
 
-export const PLACE_VERSION = 1
+const PLACE_VERSION = 1
 export const MESSAGE_VERSION = 2
 
 /** Encodes a place or a message as 64 URL-safe characters. */

@@ -15,7 +15,7 @@ export type IfCodec<C, Typed, Plain> = C extends unknown
   : never
 
 /** The data that readers get from a codec. */
-export type OutputOf<C> = C extends Codec<infer T, never> ? T : never
+export type OutputOf<C> = C extends Pick<Codec<infer T, never>, 'decode'> ? T : never
 
 /** The data that senders pass to a codec. */
-export type InputOf<C> = C extends Codec<unknown, infer Input> ? Input : never
+export type InputOf<C> = C extends Pick<Codec<unknown, infer Input>, 'encode'> ? Input : never

@@ -2,12 +2,26 @@
 
 import { InvalidArgumentError, MessageTooLargeError } from '../errors.ts'
 import { copyBytes } from '../lib/bytes.ts'
-import { isBytes } from '../lib/checks.ts'
+import { assertMethod, isBytes } from '../lib/checks.ts'
 import { whenReady } from '../lib/when-ready.ts'
 import type { Codec, DecodedContent, EncodeContext } from './codec.ts'
 import type { WakuMessage } from './message.ts'
+import { isSchema } from './schema.ts'
 
 type Content = Pick<WakuMessage, 'payload' | 'version'>
+
+/**
+ * Checks the option `codec` of a client.
+ *
+ * @throws {@link InvalidArgumentError}
+ */
+export function assertCodec(codec: unknown, method: 'encode' | 'decode'): void {
+  // The schemas of zod have both methods.
+  if (isSchema(codec)) {
+    throw new InvalidArgumentError('codec', 'is a schema; pass json(schema)')
+  }
+  assertMethod('codec', codec, method)
+}
 
 /**
  * Encodes data, and copies the payload. Returns a promise only if the codec does.

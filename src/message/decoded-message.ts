@@ -46,18 +46,19 @@ export type WithCodec<Options, C, Typed = Options> = {
   C,
   Omit<Typed, 'onProgress'> & {
     /** Gets the events of the call, and one for each message that is skipped. */
-    readonly onProgress?: Listener<ProgressOf<Options> | DecodeProgress> | undefined
+    readonly onProgress?: DecodeListener<Options> | undefined
   },
   Options
 >
 
-/** As a method, it also accepts a listener for fewer events, so that `{ ...options, codec }` compiles. @inline */
-type Listener<Event> = { listen(event: Event): void }['listen']
-
-/** @inline */
-type ProgressOf<Options> =
-  Required<Options> extends {
-    readonly onProgress: ((event: infer Event) => void) | undefined
-  }
-    ? Event
-    : never
+/** Gets the events of a call with a codec. A listener for the call without one fits too, so that `{ ...options, codec }` compiles. */
+export type DecodeListener<Options> = {
+  /** TypeScript compares the parameters of a method less strictly than those of a function. */
+  listen(
+    event:
+      | DecodeProgress
+      | (Required<Options> extends Record<'onProgress', ((event: infer Event) => void) | undefined>
+          ? Event
+          : never)
+  ): void
+}['listen']

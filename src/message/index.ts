@@ -21,7 +21,13 @@ export {
   text
 } from './codec.ts'
 export type { IfCodec, InputOf, MaybeCodec, OutputOf } from './codec-types.ts'
-export type { DecodedMessage, DecodeProgress, Skipped, WithCodec } from './decoded-message.ts'
+export type {
+  DecodedMessage,
+  DecodeListener,
+  DecodeProgress,
+  Skipped,
+  WithCodec
+} from './decoded-message.ts'
 export {
   assertMessage,
   DEFAULT_MAX_MESSAGE_BYTES,

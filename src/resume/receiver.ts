@@ -112,6 +112,9 @@ export function createReceiver(
       if (typeof onMessage !== 'function') {
         throw new InvalidArgumentError('onMessage', 'must be a function')
       }
+      if ('decode' in Object(decoding)) {
+        throw new InvalidArgumentError('options', 'must name the codec, as in { codec }')
+      }
       return (pubsubTopic === undefined ? derived : named)(
         { contentTopic, pubsubTopic },
         onMessage,

@@ -12,7 +12,8 @@ import {
   readHistoryPage
 } from './history-page.ts'
 import type { RejectedEntry } from './page.ts'
-import { placeAt } from './place.ts'
+import { placeAt, placeAtTime } from './place.ts'
+import { MAX_TIME } from './request.ts'
 
 /** A page stops filling in a direction when it has skipped this much there. Otherwise a wrong key would download all history. */
 const MAX_SKIPPED = 1_000
@@ -26,7 +27,10 @@ export interface DecodedPage<T = unknown> extends Skipped, Pick<HistoryPage, 'co
   readonly older?: string | undefined
   /** Pass it as `after` for the page after this one. Left out if there is nothing newer. */
   readonly newer?: string | undefined
-  /** The anchor before the first message that was delivered or skipped. */
+  /**
+   * The anchor before the first message that was delivered or skipped. Without `older`, it is the beginning of the criteria, so that
+   * `follow` also delivers a late message that sorts before all others.
+   */
   readonly start: string
   /** The anchor after the last message that was delivered or skipped. */
   readonly end: string
@@ -114,12 +118,14 @@ export async function readDecodedPage(
   }
   await fill(target === undefined || target.name === 'before' ? older : newer, size)
 
-  const [oldest, newest] = [passed[0], passed.at(-1)]
+  const hasOlder = older.hasMore || older.unread.length > 0
+  const oldest = hasOlder ? passed[0] : placeAtTime(init.criteria.timeStart ?? -MAX_TIME)
+  const newest = passed.at(-1)
   const start = oldest ? toAnchor(oldest) : first.start
   const end = newest ? toAnchor(placeAt(newest, 1)) : first.end
   return definedOnly({
     messages,
-    older: older.hasMore || older.unread.length > 0 ? start : undefined,
+    older: hasOlder ? start : undefined,
     newer: newer.hasMore || newer.unread.length > 0 ? end : undefined,
     start,
     end,

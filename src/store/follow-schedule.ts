@@ -11,7 +11,11 @@ import type { FollowWindow } from './follow-window.ts'
 const LIVE_INTERVAL_MS = 10_000
 /** The filter starts a query at most this often, so that the messages of a busy topic share their requests. */
 const MIN_GAP_MS = 500
-/** A sender whose clock is behind makes short queries long. Each message that one downloads again delays the next by this much. */
+/** After "too many requests", it starts them only as often as a poll would, for this long. */
+const BUSY_MS = 60_000
+/** A short query may always start this far before the newest message, in nanoseconds. */
+const NEAR = 500_000_000n
+/** For a sender whose clock is behind, it has to start earlier. Each message that it then downloads again delays the next such query by this much. */
 const REPEAT_MS = 10
 /** A store may get a message after it was pushed, or never. This many queries look for it. */
 const MAX_TRIES = 6
@@ -30,7 +34,9 @@ export interface FollowFilter {
     options: { readonly signal: AbortSignal }
   ): Promise<{
     readonly state: { readonly missingTopics: readonly string[] }
+    /** Calls the listener when `state` changes. */
     onStateChange(listener: () => void): unknown
+    /** Ends the subscription. */
     close(): Promise<void>
   }>
 }
@@ -59,7 +65,12 @@ export class FollowSchedule {
   #hasChanged = false
   /** When the whole window is read again. Undefined while it is being read. */
   #checkAtMs: number | undefined
+  /** When the filter has last started a query. */
   #queriedAtMs = -Infinity
+  #busyUntilMs = -Infinity
+  /** When a short query may next start far back. */
+  #farAtMs = -Infinity
+  #isFar = false
   #subscribeAtMs = -Infinity
   #refusals = 0
 
@@ -70,46 +81,76 @@ export class FollowSchedule {
     this.#ended = ended
   }
 
-  /**
-   * Waits after a query has succeeded.
-   *
-   * @param repeats - how many of its messages were known
-   * @returns the time from which a short query is enough, or undefined if the whole window is due
-   */
-  async afterSuccess(repeats: number): Promise<bigint | undefined> {
+  /** True if a short query should start now. */
+  get isNewsDue(): boolean {
+    return monotonicNow() >= this.#earliestMs && this.#hasNews()
+  }
+
+  /** Notes that a short query begins, and returns the time at which it starts. */
+  beginShort(): bigint {
+    this.#queriedAtMs = monotonicNow()
+    // Starting at the newest message keeps the order if the filter has missed one.
+    let from = this.#window.newest ?? this.#window.start
+    const near = from - NEAR
+    for (const one of this.#announced.values()) {
+      if (one.timestamp >= near || this.#queriedAtMs >= this.#farAtMs) {
+        from = earlier(from, one.timestamp)
+        one.tries++
+      }
+    }
+    this.#isFar = from < near
+    return from
+  }
+
+  /** Notes that a short query has downloaded a message again. */
+  noteRepeat(): void {
+    if (this.#isFar) {
+      this.#farAtMs = Math.max(this.#farAtMs, this.#queriedAtMs) + REPEAT_MS
+    }
+  }
+
+  /** Notes that the store has too many requests. */
+  noteBusy(): void {
+    this.#busyUntilMs = monotonicNow() + BUSY_MS
+  }
+
+  /** Waits after a query has succeeded. Returns true if the whole window is due, and false if a short query is enough. */
+  async afterSuccess(): Promise<boolean> {
     this.#subscribe().catch(() => {
       this.#subscribeAtMs = monotonicNow() + backoffMs(RESUBSCRIBING, this.#refusals++)
     })
     const { intervalMs = this.isLive ? LIVE_INTERVAL_MS : STORE_DEFAULTS.intervalMs } = this.#init
-    const gapMs = Math.max(MIN_GAP_MS, this.#checkAtMs === undefined ? 0 : repeats * REPEAT_MS)
     const pauseMs = this.#checkAtMs === undefined ? intervalMs : this.#checkAtMs - monotonicNow()
     this.#checkAtMs ??= monotonicNow() + intervalMs
+    return await this.#wait(pauseMs, () => this.#hasNews())
+  }
+
+  /** Waits after a query has failed. A new subscription ends that, since a node is back. Pushes do not, since the store may be busy. */
+  async afterFailure(pauseMs: number): Promise<void> {
+    await this.#wait(pauseMs, () => false)
+  }
+
+  get #earliestMs(): number {
+    return (
+      this.#queriedAtMs +
+      (monotonicNow() < this.#busyUntilMs ? STORE_DEFAULTS.intervalMs : MIN_GAP_MS)
+    )
+  }
+
+  /** Forgets the pushed messages that were found or given up, and says whether any are left. */
+  #hasNews(): boolean {
     for (const [key, { timestamp, tries }] of this.#announced) {
       if (tries >= MAX_TRIES || !this.#window.lacks(key, timestamp)) {
         this.#announced.delete(key)
       }
     }
-    if (await this.#wait(pauseMs, gapMs, () => this.#announced.size > 0)) {
-      return undefined
-    }
-    // Starting at the newest message keeps the order if the filter has missed one.
-    let from = this.#window.newest ?? this.#window.start
-    for (const one of this.#announced.values()) {
-      from = earlier(from, one.timestamp)
-      one.tries++
-    }
-    return from
-  }
-
-  /** Waits after a query has failed. A new subscription ends that, since a node is back. Pushes do not, since the store may be busy. */
-  async afterFailure(pauseMs: number): Promise<void> {
-    await this.#wait(pauseMs, MIN_GAP_MS, () => false)
+    return this.#announced.size > 0
   }
 
   /** Returns true if the whole window is due, and false if only news has ended the pause. */
-  async #wait(pauseMs: number, gapMs: number, hasNews: () => boolean): Promise<boolean> {
+  async #wait(pauseMs: number, hasNews: () => boolean): Promise<boolean> {
     const endMs = monotonicNow() + pauseMs
-    const earliestMs = this.#queriedAtMs + gapMs
+    const earliestMs = this.#earliestMs
     let isEarly: boolean
     do {
       isEarly = (this.#hasChanged || hasNews()) && Math.max(earliestMs, monotonicNow()) < endMs
@@ -119,9 +160,11 @@ export class FollowSchedule {
       await delay(leftMs, isEarly || leftMs === 0 ? this.#ended : this.#pause).catch(() => {})
       this.#pause.close()
     } while (this.#pause.aborted && !isEarly && !this.#ended.aborted && monotonicNow() < endMs)
-    this.#queriedAtMs = monotonicNow()
     if (isEarly && !this.#hasChanged) {
       return false
+    }
+    if (isEarly) {
+      this.#queriedAtMs = monotonicNow()
     }
     this.#hasChanged = false
     this.#checkAtMs = undefined

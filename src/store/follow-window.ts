@@ -13,7 +13,7 @@ export class FollowWindow {
   readonly #overlap: bigint
   /** Timestamps by message hash. */
   readonly #delivered = new Map<string, bigint>()
-  /** When the running query of the whole window began, or 0. It may miss messages that reach the node after that. */
+  /** When the latest query of the whole window began. It may miss messages that reach the node after that. */
   #checkedAt = 0n
 
   constructor(start: bigint, overlapMs: number, now: () => number) {
@@ -28,19 +28,17 @@ export class FollowWindow {
     return this.start
   }
 
-  /** Notes that a query has read to the end. The window then stands still until all of it is read again. */
-  endCheck(): void {
-    this.#advance()
-    this.#checkedAt = 0n
-  }
-
   /** True if a message would be delivered. */
   lacks(key: string, timestamp: bigint): boolean {
     return timestamp >= this.start && !this.#delivered.has(key)
   }
 
-  /** Records that a query has reached a message. Returns false if it was delivered before. */
-  add({ messageHash, timestamp }: StoredMessage): boolean {
+  /**
+   * Records a message. Returns false if it was delivered before.
+   *
+   * @param isCheck - whether the query has read the whole window up to this message. Only then may the window move on
+   */
+  add({ messageHash, timestamp }: StoredMessage, isCheck: boolean): boolean {
     const key = toHex(messageHash)
     const isNew = !this.#delivered.has(key)
     if (isNew) {
@@ -49,13 +47,15 @@ export class FollowWindow {
     }
     if (timestamp && (this.newest === undefined || timestamp > this.newest)) {
       this.newest = timestamp
-      this.#advance()
+      if (isCheck) {
+        this.advance()
+      }
     }
     return isNew
   }
 
   /** Moves the start to one overlap before the newest message, or before the beginning of the query if that is earlier. */
-  #advance(): void {
+  advance(): void {
     const start = earlier(this.newest ?? 0n, this.#checkedAt) - this.#overlap
     if (start <= this.start) {
       return

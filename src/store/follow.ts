@@ -44,7 +44,10 @@ export type FollowStart =
 export interface FollowInit extends Omit<ScheduleInit, 'topics'> {
   readonly criteria: Criteria
   /** Reads all messages from a time on, oldest first, or continues from a position. */
-  readonly query: (timeStart: bigint | undefined, position?: string) => AsyncIterable<MessagePage>
+  readonly query: (
+    timeStart: bigint | undefined,
+    options?: { position: string | undefined; onProgress: (event: StoreProgress) => void }
+  ) => AsyncIterable<MessagePage>
   readonly after?: FollowStart | null | undefined
   readonly overlapMs?: number | undefined
   readonly now: () => number
@@ -95,7 +98,7 @@ function findStart({ after, criteria, now }: FollowInit): {
     return { timeStart: criteria.timeStart ?? fromMilliseconds(now()), isWanted: () => true }
   }
   const page = after as Exclude<FollowStart, DecodedTarget>
-  const isPage = Array.isArray(page.messages)
+  const isPage: boolean = Array.isArray(page.messages)
   const place = toPlace(isPage ? page.start : (after as DecodedTarget), 1, 'after')
   const known = new Set(
     isPage ? page.messages.map((one) => toHex(toPlace(one, 0, 'after').messageHash)) : []
@@ -126,55 +129,80 @@ async function* poll(
   // It only ends the pauses. After `close()`, the next query throws.
   const ended = new Deadline([signal, init.closing])
   const schedule = new FollowSchedule({ ...init, topics }, window, ended)
-  let timeStart = window.beginCheck()
-  let isShort = false
+  let checkFrom = window.beginCheck()
+  /** Where the query of the whole window continues after a failure. */
   let position: string | undefined
   let failures = 0
+  let isCheckDue = true
+
+  const watch = (event: StoreProgress): void => {
+    if (event.type === 'store:pause') {
+      schedule.noteBusy()
+    }
+    onProgress?.(event)
+  }
+
+  /** Reads the whole window, or only what the filter has announced. */
+  async function* query(isCheck: boolean): AsyncGenerator<MessagePage> {
+    const from = isCheck ? checkFrom : schedule.beginShort()
+    const options = { position, onProgress: watch }
+    position = undefined
+    try {
+      // The first page of a history starts before 1970, and older nodes ignore such a bound.
+      yield* init.query(from > 0n ? from : criteria.timeStart, options)
+    } catch (error) {
+      position =
+        isCheck && hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.position : undefined
+      throw error
+    }
+  }
+
+  async function* deliver(isCheck: boolean): AsyncGenerator<StoredMessage, Completeness> {
+    let completeness: Completeness = 'more'
+    for await (const page of query(isCheck)) {
+      const { newest } = window
+      completeness = page.completeness
+      for (const message of page.messages) {
+        signal?.throwIfAborted()
+        if (window.add(message, isCheck) && isWanted(message)) {
+          yield message
+        } else if (!isCheck) {
+          schedule.noteRepeat()
+        }
+      }
+      // Reading the window of a busy topic again takes seconds, and new messages need not wait for that.
+      if (isCheck && completeness === 'more' && window.newest === newest && schedule.isNewsDue) {
+        yield* deliver(false)
+      }
+    }
+    if (isCheck) {
+      window.advance()
+    }
+    return completeness
+  }
+
   try {
     for (;;) {
-      let shortFrom: bigint | undefined
       try {
-        let completeness: Completeness = 'more'
-        let repeats = 0
-        // The page of an empty history starts before 1970, and older nodes ignore such a bound.
-        for await (const page of init.query(
-          timeStart > 0n ? timeStart : criteria.timeStart,
-          position
-        )) {
-          completeness = page.completeness
-          for (const message of page.messages) {
-            signal?.throwIfAborted()
-            if (window.add(message) && isWanted(message)) {
-              yield message
-            } else {
-              repeats++
-            }
-          }
-        }
-        window.endCheck()
+        const completeness = yield* deliver(isCheckDue)
         failures = 0
-        position = undefined
         const live = init.filter && { isLive: schedule.isLive }
-        report(onProgress, {
-          type: 'store:caught-up',
-          detail: { newest: window.newest, completeness, ...live }
-        })
-        shortFrom = await schedule.afterSuccess(repeats)
+        const detail = { newest: window.newest, completeness, ...live }
+        report(onProgress, { type: 'store:caught-up', detail })
+        isCheckDue = await schedule.afterSuccess()
       } catch (error) {
         signal?.throwIfAborted()
         if (isFinal(error)) {
           throw error
         }
-        position =
-          !isShort && hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.position : undefined
         const detail = { error: error as Error, retryInMs: backoffMs(backoff, failures++) }
         report(onProgress, { type: 'store:follow-failed', detail })
         await schedule.afterFailure(detail.retryInMs)
+        isCheckDue = true
       }
       signal?.throwIfAborted()
-      isShort = shortFrom !== undefined
-      if (position === undefined) {
-        timeStart = shortFrom ?? window.beginCheck()
+      if (isCheckDue && position === undefined) {
+        checkFrom = window.beginCheck()
       }
     }
   } finally {

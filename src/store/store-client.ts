@@ -372,8 +372,8 @@ export class StoreClient {
       after,
       filter,
       criteria: checked,
-      query: (timeStart, position) =>
-        this.queryPages({ ...checked, timeStart }, { ...others, direction: 'forward', position }),
+      query: (timeStart, own) =>
+        this.queryPages({ ...checked, timeStart }, { ...others, ...own, direction: 'forward' }),
       now: this.#context.now,
       closing: CLOSING_SIGNALS.get(this)
     })

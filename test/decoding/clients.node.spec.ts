@@ -92,6 +92,19 @@ describe('the clients with a codec, at a service node', () => {
     })
   }
 
+  it('name the cure for a schema in place of a codec, and for a codec in place of the options', async () => {
+    const codec = z.string() as unknown as Codec<string>
+    const receiver = createReceiver({ node, store, filter: new FilterClient(node) })
+    cleanups.push(() => receiver.close())
+    for (const [call, cure] of [
+      [() => store.page(criteria, { codec }), 'json(schema)'],
+      [() => lightPush.push({ contentTopic, data: 'a' }, { codec }), 'json(schema)'],
+      [() => receiver.subscribe({ contentTopic }, () => {}, text() as never), '{ codec }']
+    ] as const) {
+      expect((await failureOf('ERR_INVALID_ARGUMENT', call)).message).to.contain(cure)
+    }
+  })
+
   it('tell a wrong key from a message for somebody else', async () => {
     await lightPush.push({ contentTopic, data: 'a' }, { codec: encrypted(text(), { key }) })
     expect(await readPage(encrypted(text(), { key: createKey() }), 1)).to.nested.include({

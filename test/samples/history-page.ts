@@ -18,6 +18,10 @@ export const client = new QueryClient()
 /** Returns the cache as a persister would save it. */
 export const save = () => JSON.stringify(dehydrate(client))
 
+export async function refetch() {
+  await client.getQueryCache().findAll({ type: 'active' })[0]!.fetch()
+}
+
 export async function mount(recipe: string, cache = '{}') {
   const imports = {
     React: { createElement },

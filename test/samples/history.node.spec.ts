@@ -126,6 +126,8 @@ describe('the recipes for reading history', () => {
     await node.add(90, 93)
     await tab.evaluate(() => page.client.invalidateQueries())
     await shows(49, 93)
+    await tab.evaluate(() => page.refetch())
+    await shows(49, 93)
 
     await node.stop()
     await scrollDown()
@@ -148,6 +150,9 @@ describe('the recipes for reading history', () => {
     }
     await node.add(96, 97)
     await shows(50, 97)
+    await tab.evaluate(() => page.refetch())
+    await node.add(97, 98)
+    await shows(50, 98)
     expect(errors).to.deep.equal([])
   })
 })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { StoreClient, type StoreCriteria, sources, type WalkOptions } from 'waku-light/store'
+import { StoreClient, sources } from 'waku-light/store'
 import { STORE_BETA2 } from 'waku-light/store/beta2'
 import {
   decodeHistoryQueryBeta2,

@@ -87,6 +87,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
     maxPage,
     after: fc.constantFrom('page', 'older page', 'anchor'),
     followsAfterMs: fc.constantFrom(0, 0, 5_000, 86_400_000),
+    roundTripMs: fc.constantFrom(0, 700),
     hasFilter: fc.boolean(),
     /** How long the app takes for each message. */
     handlingMs: fc.constantFrom(0, 0, 45_000),
@@ -121,13 +122,14 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         const single = given.after === 'anchor' ? page.messages[0] : undefined
         const first = single
           ? all.find((one) => numbersOf([one])[0] === single.data)
-          : all.at(-count)
+          : page.older && all.at(-count)
         const seen = dataOf(single ? [single] : page.messages)
 
         const faults = [...given.faults]
-        const peers = [STORE_QUERY_3, STORE_BETA4].map(({ protocol }) =>
-          faultyPeer(protocol, archive, [protocol], () => faults.shift())
-        )
+        const peers = [STORE_QUERY_3, STORE_BETA4].map(({ protocol }) => ({
+          ...faultyPeer(protocol, archive, [protocol], () => faults.shift()),
+          dial: () => clock.sleep(given.roundTripMs)
+        }))
         const filter = given.hasFilter ? new FakeFilter() : undefined
         const leaving = new AbortController()
         const { signal } = leaving

@@ -14,11 +14,15 @@ const NOW = 1_700_000_000_000
 function setUp(values: (number | string)[] = []) {
   const archive = new Archive()
   values.forEach((value, index) => put(archive, NOW - values.length + index, value))
-  const link = { isDown: false }
-  const dial = () => {
+  const link = { isDown: false, roundTripMs: 0, refusals: 0 }
+  const dial = async () => {
+    if (link.roundTripMs > 0) await new Promise((resolve) => setTimeout(resolve, link.roundTripMs))
     if (link.isDown) throw new ConnectionError('down')
   }
-  const peers = new FakePeers([{ ...archivePeer(archive), dial }])
+  const [peer, busy] = [archivePeer(archive), query3Peer(() => ({ statusCode: 429 }))]
+  const peers = new FakePeers([
+    { ...peer, dial, answer: (request) => (link.refusals-- > 0 ? busy : peer).answer(request) }
+  ])
   return { archive, link, peers, store: new StoreClient(peers) }
 }
 
@@ -62,10 +66,12 @@ describe('StoreClient with a codec', () => {
       ['x'.repeat(999), 'ERR_INVALID_MESSAGE', 'x'.repeat(300)],
       [undefined, 'ERR_INVALID_MESSAGE', 'the codec has refused the message']
     ]) {
-      const errors = [{ isForOthers: true }, thrown, new Error('later')]
+      const errors: unknown[] = [{ isForOthers: true }, thrown, new Error('later')]
       const refusing: Codec<number> = {
         ...codec,
-        decode: () => Promise.reject(errors.shift() as Error)
+        decode() {
+          throw errors.shift()
+        }
       }
       const reports: Skipped[] = []
       await collect(
@@ -115,7 +121,12 @@ describe('StoreClient.follow with a filter', () => {
   /** Each message is the time at which it was sent. */
   async function follow(options: FollowOptions = {}, filter = new FakeFilter()) {
     const parts = setUp()
-    const seen = { delays: [] as number[], downloaded: 0, isLive: false }
+    const seen = {
+      delays: [] as number[],
+      rightClockDelays: [] as number[],
+      downloaded: 0,
+      isLive: false
+    }
     const leaving = new AbortController()
     const messages = parts.store.follow(
       { ...CRITERIA, timeStart: new Date(NOW - 60_000) },
@@ -131,7 +142,10 @@ describe('StoreClient.follow with a filter', () => {
       }
     )
     const ended = failure(async () => {
-      for await (const { data } of messages) seen.delays.push(clock.nowMs - data)
+      for await (const { data, time } of messages) {
+        seen.delays.push(clock.nowMs - data)
+        if (time === data) seen.rightClockDelays.push(clock.nowMs - data)
+      }
     })
     await clock.pass(1_000)
     const send = (lateMs = 0) => {
@@ -168,8 +182,38 @@ describe('StoreClient.follow with a filter', () => {
     )
   })
 
-  it('slows down if the clock of a sender makes its queries long', async () => {
-    expect((await runBusyMinute({}, 19_000)).downloaded).to.be.below(150 * 60)
+  it('stays cheap if the clock of a sender is behind, and delays only the messages of that sender', async () => {
+    const { downloaded, delays, rightClockDelays } = await runBusyMinute({}, 19_000)
+    expect(downloaded).to.be.below(150 * 60)
+    expect(Math.max(...rightClockDelays)).to.be.at.most(500)
+    expect(Math.max(...delays)).to.be.below(3_000)
+  })
+
+  it('delivers within a second while it takes longer than that to look for late messages', async () => {
+    const { archive, link, seen, send, stop } = await follow()
+    archive.maxPage = 10
+    link.roundTripMs = 100
+    for (let count = 0; count < 600; count++) {
+      send()
+      await clock.pass(100)
+    }
+    link.roundTripMs = 0
+    await clock.pass(1_000)
+    await stop()
+    expect(seen.delays).to.have.length(600)
+    expect(Math.max(...seen.delays)).to.be.below(1_000)
+  })
+
+  it('asks less often for a minute after the store has said that it is busy', async () => {
+    const { link, peers, seen, send, stop } = await follow()
+    link.refusals = 1
+    for (let count = 0; count < 140; count++) {
+      send()
+      await clock.pass(500)
+      if (count === 110) expect(peers.requests).to.have.length.below(30)
+    }
+    expect(Math.max(...seen.delays.slice(-8))).to.be.at.most(500)
+    await stop()
   })
 
   it('waits for a store that lags, and delivers nothing that no store has', async () => {
