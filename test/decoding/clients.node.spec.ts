@@ -105,6 +105,18 @@ describe('the clients with a codec, at a service node', () => {
     }
   })
 
+  it('read what a channel has sent with a codec that reuses its buffer', async () => {
+    const payload = new Uint8Array(1)
+    const codec: Codec<string> = {
+      ...text(),
+      encode: (data) => ({ payload: payload.fill(data.charCodeAt(0)) })
+    }
+    const channel = await openChannel(contentTopic, { codec, connect })
+    cleanups.push(() => channel.close())
+    await Promise.all([channel.send('a'), channel.send('b')])
+    expect(dataOf((await readPage(codec, 2)).messages)).to.deep.equal(['a', 'b'])
+  })
+
   it('tell a wrong key from a message for somebody else', async () => {
     await lightPush.push({ contentTopic, data: 'a' }, { codec: encrypted(text(), { key }) })
     expect(await readPage(encrypted(text(), { key: createKey() }), 1)).to.nested.include({

@@ -99,6 +99,14 @@ describe('LightPushClient.push with a codec', () => {
     expect(await failure(() => aborted)).to.equal('enough')
   })
 
+  it('does not time out as long as the pushes before it get encoded', async () => {
+    const client = createClient()
+    const results = await Promise.all(
+      [20_000, 40_000, 60_000].map((data) => client.push({ contentTopic, data }, { codec: slow }))
+    )
+    expect(results.map(({ status }) => status)).to.deep.equal(Array(3).fill('published'))
+  })
+
   it('refuses wrong input before any request', async () => {
     const peers = new FakePeers([push3Peer()])
     const client = createClient(peers)

@@ -1,12 +1,12 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
 import { type Codec, type Skipped, toHex } from 'waku-light/message'
-import { type FollowOptions, StoreClient } from 'waku-light/store'
+import { type FollowOptions, STORE_BETA4, StoreClient } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failure, failureOf, messageAt } from '../helpers/collect.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
-import { archivePeer, entryOf, query3Peer } from '../helpers/store-peers.ts'
+import { archivePeer, beta4Peer, entryOf, query3Peer } from '../helpers/store-peers.ts'
 import { CRITERIA, codec, dataOf, FakeFilter, put } from './feed.ts'
 
 const NOW = 1_700_000_000_000
@@ -87,6 +87,29 @@ describe('StoreClient with a codec', () => {
         { undecodable: 3, error }
       ])
     }
+  })
+
+  it('follows from no earlier than the start of the criteria, those of the page or its own', async () => {
+    const { archive, store } = setUp([1, 2, 3])
+    const recent = { ...CRITERIA, timeStart: new Date(NOW - 1) }
+    const page = await store.page(recent, { codec })
+    put(archive, NOW, 4)
+    const afterPage = await store.follow(CRITERIA, { codec, after: page }).next()
+    const afterTime = await store.follow(recent, { codec, after: new Date(NOW - 9) }).next()
+    expect(dataOf([afterPage.value, afterTime.value])).to.deep.equal([4, 3])
+  })
+
+  it('does not call a page complete if what should fill it up cannot be verified', async () => {
+    const { archive } = setUp([...Array(30).keys(), 'junk'])
+    const peer = archivePeer(archive, 'peer', [STORE_BETA4.protocol])
+    const failing = beta4Peer(() => ({}))
+    const peers = new FakePeers([
+      { ...peer, answer: (request) => (request.index < 2 ? peer : failing).answer(request) }
+    ])
+    const store = new StoreClient(peers)
+    expect((await store.page(CRITERIA, { size: 2 })).completeness).to.equal('complete')
+    const page = await store.page(CRITERIA, { codec, size: 2 })
+    expect([dataOf(page.messages), page.completeness]).to.deep.equal([[29], 'unverifiable'])
   })
 
   it('lists rejected entries as plain data', async () => {
@@ -246,6 +269,18 @@ describe('StoreClient.follow with a filter', () => {
     filter.isRefusing = false
     await clock.pass(65_000)
     expect(seen.isLive).to.equal(true)
+    await stop()
+  })
+
+  it('is not live, and polls every three seconds, while no node pushes a topic', async () => {
+    const { archive, filter, seen, stop } = await follow()
+    expect(seen.isLive).to.equal(true)
+    filter.state = { missingTopics: CRITERIA.contentTopics }
+    filter.notify?.()
+    await clock.pass(0)
+    put(archive, clock.nowMs, clock.nowMs)
+    await clock.pass(3_000)
+    expect([seen.isLive, seen.delays]).to.deep.equal([false, [3_000]])
     await stop()
   })
 
