@@ -32,7 +32,7 @@ export class MessageDecoder {
 
   /**
    * @param callers - end the wait for a slow codec
-   * @throws {@link InvalidArgumentError} if the codec is none
+   * @throws {@link InvalidArgumentError} if `codec` is not a codec
    */
   constructor({ codec, onProgress }: DecoderOptions, callers: readonly Caller[]) {
     assertCodec(codec, 'decode')

@@ -11,11 +11,11 @@ import type { FollowWindow } from './follow-window.ts'
 const LIVE_INTERVAL_MS = 10_000
 /** The filter starts a query at most this often, so that the messages of a busy topic share their requests. */
 const MIN_GAP_MS = 500
-/** After "too many requests", it starts them only as often as a poll would, for this long. */
+/** After "too many requests", the filter starts queries only as often as polling would, for this long. */
 const BUSY_MS = 60_000
 /** A short query may always start this far before the newest message, in nanoseconds. */
 const NEAR = 500_000_000n
-/** For a sender whose clock is behind, it has to start earlier. Each message that it then downloads again delays the next such query by this much. */
+/** For a sender whose clock is behind, a query has to start further back. Each message that it downloads again delays the next such query by this much. */
 const REPEAT_MS = 10
 /** A store may get a message after it was pushed, or never. This many queries look for it. */
 const MAX_TRIES = 6
@@ -50,7 +50,7 @@ export interface ScheduleInit {
 
 /**
  * Decides when `follow` asks the store, and from which time on. The whole window is read at intervals, and whenever the filter's
- * subscription changes. In between, pushed messages start short queries. They are never delivered themselves, since no store may keep them.
+ * subscription changes. In between, pushed messages start short queries. They are never delivered themselves, because the store may not have kept them.
  */
 export class FollowSchedule {
   /** True while nodes push all topics. */
@@ -70,6 +70,7 @@ export class FollowSchedule {
   #busyUntilMs = -Infinity
   /** When a short query may next start far back. */
   #farAtMs = -Infinity
+  /** Whether the latest short query started far back. */
   #isFar = false
   #subscribeAtMs = -Infinity
   #refusals = 0
@@ -120,14 +121,13 @@ export class FollowSchedule {
       this.#subscribeAtMs = monotonicNow() + backoffMs(RESUBSCRIBING, this.#refusals++)
     })
     const { intervalMs = this.isLive ? LIVE_INTERVAL_MS : STORE_DEFAULTS.intervalMs } = this.#init
-    const pauseMs = this.#checkAtMs === undefined ? intervalMs : this.#checkAtMs - monotonicNow()
     this.#checkAtMs ??= monotonicNow() + intervalMs
-    return await this.#wait(pauseMs, () => this.#hasNews())
+    return await this.#wait(this.#checkAtMs, () => this.#hasNews())
   }
 
   /** Waits after a query has failed. A new subscription ends that, since a node is back. Pushes do not, since the store may be busy. */
   async afterFailure(pauseMs: number): Promise<void> {
-    await this.#wait(pauseMs, () => false)
+    await this.#wait(monotonicNow() + pauseMs, () => false)
   }
 
   get #earliestMs(): number {
@@ -148,8 +148,7 @@ export class FollowSchedule {
   }
 
   /** Returns true if the whole window is due, and false if only news has ended the pause. */
-  async #wait(pauseMs: number, hasNews: () => boolean): Promise<boolean> {
-    const endMs = monotonicNow() + pauseMs
+  async #wait(endMs: number, hasNews: () => boolean): Promise<boolean> {
     const earliestMs = this.#earliestMs
     let isEarly: boolean
     do {
