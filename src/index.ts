@@ -82,6 +82,15 @@ export {
 export { parseAddress } from './peers/addresses.ts'
 export { createServicePeers } from './peers/create-service-peers.ts'
 export { type ExchangeReply, type ExchangeRequest, joinWrites } from './peers/deprecated.ts'
+export type {
+  BaseNodeEvent,
+  NodeConnectionEvent,
+  NodeEvent,
+  NodeOutcome,
+  NodeRequestEvent,
+  NodeResult,
+  ServiceHealth
+} from './peers/events/node-event.ts'
 export type { NodeStorage } from './peers/node-cache.ts'
 export {
   type Dialer,

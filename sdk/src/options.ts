@@ -66,8 +66,12 @@ export function toSettings(options: SdkOptions): Settings {
   const pushCount = Math.max(count, toCount(lightPush?.numPeersToUse) ?? 0)
   const filterCount = toCount(options.filter?.numPeersToUse) ?? count
   shared.isPublicInUse ||= isPublic
-  const log = (text: string, data?: Readonly<Record<string, unknown>>): void =>
-    warn(`${text}: ${String(data?.['reason'])}`)
+  const log = (text: string, data?: Readonly<Record<string, unknown>>): void => {
+    // The app has not asked for a log, so it only hears of faults in its set-up, and not of outages.
+    if (data?.['outcome'] === undefined) {
+      warn(`${text}: ${String(data?.['reason'])}`)
+    }
+  }
   return {
     node: {
       network: used,

@@ -18,7 +18,7 @@ const CHANNELS = docs(
   'files',
   'security'
 )
-const CONNECT = docs('which-node', 'rln', 'connections', 'slow-links')
+const CONNECT = docs('which-node', 'rln', 'connections', 'troubleshooting', 'slow-links')
 const PARTS = docs('outbox', 'resume', 'sync')
 const OPERATE = docs('operating', 'access', 'node-storage', 'command')
 const CONTRIBUTE = docs('architecture', 'conformance', 'interop', 'round-trips')

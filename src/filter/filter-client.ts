@@ -18,7 +18,8 @@ import {
   type FilterComponents,
   type FilterCriteria,
   type FilterOptions,
-  type FilterSubscription
+  type FilterSubscription,
+  type OwnFilterComponents
 } from './options.ts'
 import { createSubscribe, type Subscribe } from './subscribe.ts'
 
@@ -49,12 +50,15 @@ export class FilterClient {
   /**
    * Creates a client. You do not need to close it, only its subscriptions.
    *
-   * @param components - a light node
-   * @throws {@link InvalidArgumentError} if `servicePeers` or `filterHost` is missing
+   * @param components - a light node, or `{ servicePeers }` from `createServicePeers`
+   * @throws {@link InvalidArgumentError} if it is neither
    */
-  constructor(components: FilterComponents, { platform }: FilterClientInit = {}) {
+  constructor(
+    components: FilterComponents | OwnFilterComponents,
+    { platform }: FilterClientInit = {}
+  ) {
     assertNode(components)
-    assertObject('components.filterHost', components.filterHost)
+    assertObject('components.filterHost', components.filterHost ?? components.servicePeers.pushHost)
     this.#subscribe = createSubscribe(components, platform)
     this.#closing = components.servicePeers.closing
   }
@@ -84,6 +88,7 @@ export class FilterClient {
    * in `state.missingTopics` and retried in the background
    * @throws {@link InvalidArgumentError} before any request
    * @throws {@link NoUsablePeerError} if no node accepts any of the topics
+   * @throws {@link UnsupportedError} if your own libp2p has another handler for pushed messages
    * @throws {@link ClosedError}, or the signal's own reason
    */
   subscribe<_C extends MaybeCodec = MaybeCodec>(

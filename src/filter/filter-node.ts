@@ -4,8 +4,9 @@ import { createRequestId } from '../lib/bytes.ts'
 import { Deadline } from '../lib/deadline.ts'
 import { judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
 import { parsePubsubTopic } from '../message/topics.ts'
+import type { ResponseStatus } from '../peers/events/results.ts'
 import type { Pace, PaceOf, Turn } from '../peers/pace.ts'
-import type { ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import type { PeerResponse, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import {
   decodeFilterSubscribeResponse,
   encodeFilterSubscribeRequest,
@@ -397,7 +398,7 @@ export class FilterNode {
       contentTopics: topics.map(({ contentTopic }) => contentTopic)
     }
     this.#sentAtMs = now()
-    const { bytes, peerId } = await turn.run(
+    const response = await turn.run(
       Deadline.start('filter', { signal }, REQUEST_TIMEOUT_MS),
       (inner) =>
         servicePeers.request(
@@ -405,6 +406,7 @@ export class FilterNode {
           {
             protocols: [FILTER_SUBSCRIBE_PROTOCOL],
             encode: () => encodeFilterSubscribeRequest(request),
+            readStatus,
             maxResponseBytes: MAX_RESPONSE_BYTES,
             isIdempotent: true,
             turn
@@ -412,12 +414,16 @@ export class FilterNode {
           inner
         )
     )
-    const { statusCode, statusDesc = '' } = decodeFilterSubscribeResponse(bytes)
-    const refusal =
-      statusCode >= 200 && statusCode < 300
-        ? undefined
-        : new RemoteStatusError({ statusCode, statusDesc, requestId, peerId })
+    const { isAccepted, statusCode, statusDesc = '' } = readStatus(response)
+    const refusal = isAccepted
+      ? undefined
+      : new RemoteStatusError({ statusCode, statusDesc, requestId, peerId: response.peerId })
     turn.end(statusCode === 429 ? refusal : undefined)
     return refusal
   }
+}
+
+function readStatus({ bytes }: PeerResponse): ResponseStatus & { readonly statusCode: number } {
+  const { statusCode, statusDesc } = decodeFilterSubscribeResponse(bytes)
+  return { isAccepted: statusCode >= 200 && statusCode < 300, statusCode, statusDesc }
 }

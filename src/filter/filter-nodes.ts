@@ -15,7 +15,7 @@ import { hasId, type PushReceiver } from '../peers/service-peers.ts'
 import { decodeMessagePush, FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
 import { decodeWakuMessage } from '../wire/message.ts'
 import { FilterNode, type FilterPlatform, keyOf, type Topic } from './filter-node.ts'
-import type { FilterComponents, FilterProgress } from './options.ts'
+import type { FilterProgress, OwnFilterComponents } from './options.ts'
 import { PushStreams } from './push-streams.ts'
 
 /** Minimum number of hashes to remember, so that a message is delivered once even if several nodes push it. */
@@ -50,7 +50,8 @@ export interface Subscriber {
  * because service nodes keep one set of topics for each peer id: closing one subscription must not end another.
  */
 export class FilterNodes implements PushReceiver, Work {
-  readonly #components: FilterComponents
+  readonly #components: OwnFilterComponents
+  readonly #connections: Pick<OwnFilterComponents, 'connectedPeers' | 'onConnectionChange'>
   readonly #platform: FilterPlatform
   readonly #paceOf: PaceOf
   readonly #changes = new Listeners<void>()
@@ -68,8 +69,10 @@ export class FilterNodes implements PushReceiver, Work {
   #isAssignDue = false
   #replacedAtMs = -Infinity
 
-  constructor(components: FilterComponents, platform: FilterPlatform) {
+  constructor(components: OwnFilterComponents, platform: FilterPlatform) {
     this.#components = components
+    const { pushHost = components } = components.servicePeers
+    this.#connections = components.onConnectionChange === undefined ? pushHost : components
     this.#platform = platform
     this.#paceOf = createPaces(platform)
   }
@@ -225,7 +228,7 @@ export class FilterNodes implements PushReceiver, Work {
         this.#changes.emit()
       }
     })
-    const removeConnectionListener = this.#components.onConnectionChange?.(
+    const removeConnectionListener = this.#connections.onConnectionChange?.(
       ({ peerId, connected }) => {
         const node = this.#nodes.find((candidate) => candidate.peerId === peerId)
         node?.onConnectionChange(connected)
@@ -263,7 +266,7 @@ export class FilterNodes implements PushReceiver, Work {
       return
     }
     this.#updateNodes(this.#running.signal)
-    const { connectedPeers = [] } = this.#components
+    const { connectedPeers = [] } = this.#connections
     const isConnected = ({ peerId }: FilterNode): boolean => connectedPeers.includes(peerId)
     const ranked = this.#nodes.toSorted(
       (a, b) => rankOf(a, isConnected(a)) - rankOf(b, isConnected(b)) || a.failedAtMs - b.failedAtMs

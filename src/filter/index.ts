@@ -13,5 +13,6 @@ export {
   type FilterOptions,
   type FilterProgress,
   type FilterState,
-  type FilterSubscription
+  type FilterSubscription,
+  type OwnFilterComponents
 } from './options.ts'

@@ -1,6 +1,6 @@
 import type { StoredMessage } from '../message/message.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
-import type { ClientComponents, FilterHost } from '../peers/service-peers.ts'
+import type { ClientComponents, FilterHost, StreamHost } from '../peers/service-peers.ts'
 
 /** Default options of {@link FilterClient.subscribe}. */
 export const FILTER_DEFAULTS = {
@@ -17,6 +17,14 @@ export interface FilterComponents extends ClientComponents {
   onConnectionChange?(
     listener: (change: { readonly peerId: string; readonly connected: boolean }) => void
   ): () => void
+}
+
+/** What a {@link FilterClient} needs of an app that has its own libp2p: the result of `createServicePeers`. */
+export interface OwnFilterComponents
+  extends ClientComponents,
+    Partial<Omit<FilterComponents, 'servicePeers'>> {
+  /** Not used. It is allowed so that one object serves filter and sync. */
+  readonly streamHost?: StreamHost
 }
 
 /** Which messages to receive. */

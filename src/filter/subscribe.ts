@@ -1,17 +1,17 @@
-import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
+import { hasErrorCode, NoUsablePeerError, UnsupportedError } from '../errors.ts'
 import { monotonicNowWithSleep, wallNow } from '../lib/clock.ts'
 import { Deadline, until } from '../lib/deadline.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { toPubsubTopic } from '../message/topics.ts'
-import { FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
+import { FILTER_PUSH_PROTOCOL, FILTER_SUBSCRIBE_PROTOCOL } from '../wire/filter.ts'
 import type { FilterPlatform } from './filter-node.ts'
 import { FilterNodes } from './filter-nodes.ts'
 import {
   FILTER_DEFAULTS,
-  type FilterComponents,
   type FilterCriteria,
   type FilterOptions,
-  type FilterSubscription
+  type FilterSubscription,
+  type OwnFilterComponents
 } from './options.ts'
 import { Subscription } from './subscription.ts'
 
@@ -25,15 +25,23 @@ export type Subscribe = (
 
 /** Returns a function that subscribes. All such functions of one host share their nodes. */
 export function createSubscribe(
-  components: FilterComponents,
+  components: OwnFilterComponents,
   platform?: Partial<FilterPlatform>
 ): Subscribe {
-  components.filterHost.receiver ??= new FilterNodes(components, {
+  const { filterHost } = components
+  const { pushHost } = components.servicePeers
+  const shared = pushHost?.filterHost ?? filterHost ?? {}
+  shared.receiver ??= new FilterNodes(components, {
     now: monotonicNowWithSleep,
     wallNow: platform?.now ?? wallNow,
     ...platform
   })
-  const nodes = components.filterHost.receiver as FilterNodes // set here and nowhere else
+  const nodes = shared.receiver as FilterNodes // set here and nowhere else
+  if (filterHost === undefined) {
+    pushHost?.open().catch(() => undefined) // before the first dial, if possible
+  } else {
+    filterHost.receiver = nodes // The app may pass the streams there from a handler of its own.
+  }
 
   return async ({ contentTopics, pubsubTopic }, onMessage, options = {}, onClose = undefined) => {
     const { servicePeers } = components
@@ -45,6 +53,9 @@ export function createSubscribe(
       const deadline = Deadline.start('subscribe', options, FILTER_DEFAULTS.timeoutMs, closing)
       await deadline.run(async () => {
         const { signal } = deadline.follow(nodes)
+        if (pushHost !== undefined && !(await pushHost.open()) && filterHost === undefined) {
+          throw new UnsupportedError(`this libp2p has another handler for ${FILTER_PUSH_PROTOCOL}`)
+        }
         const network = pubsubTopic === undefined ? await servicePeers.network(signal) : undefined
         if (servicePeers.candidates().length === 0) {
           await servicePeers.waitForConnection?.(signal)

@@ -11,6 +11,9 @@ export type HedgedAttempt<T> = (signal: AbortSignal, claim: () => void) => Promi
 /** How long a node may be silent before {@link hedge} asks a second one, in milliseconds. */
 const MAX_SILENCE_MS = 1_000
 
+/** Why the request to the first node was aborted. */
+export const OVERTAKEN = 'another node was faster'
+
 /** Options of {@link hedge}. */
 export interface HedgeOptions<T> {
   readonly signal: AbortSignal
@@ -43,7 +46,7 @@ export async function hedge<T>(
   let pending = 0
   let isClaimed = false
   let weak: T | undefined
-  const endFirst = (): void => first.abort(new ConnectionError('another node was faster'))
+  const endFirst = (): void => first.abort(new ConnectionError(OVERTAKEN))
   // a plain abort, so that it does not count against the second node
   const endSecond = (): void => second.abort()
   const start = async (attempt: HedgedAttempt<T>, own: Deadline, claim: () => void) => {

@@ -1,5 +1,3 @@
-import type { Logger } from '../options.ts'
-
 /** A list of event listeners. A function that was added twice is called twice. */
 export class Listeners<Event> {
   readonly #all = new Set<(event: Event) => void>()
@@ -36,22 +34,17 @@ export function report<Event>(listener: ((event: Event) => void) | undefined, ev
   try {
     listener?.(event)
   } catch (error) {
-    console.error(error) // eslint-disable-line no-console -- otherwise nobody would notice the error
+    printError(error)
   }
 }
 
-/** Wraps an optional logger so that calling it never throws. */
-export function toLogger(logger: Logger | undefined): Logger {
-  const method =
-    (level: keyof Logger): Logger['info'] =>
-    (message, data) =>
-      report(() => logger?.[level](message, data), undefined)
-  return {
-    debug: method('debug'),
-    info: method('info'),
-    warn: method('warn'),
-    error: method('error')
-  }
+/** Like {@link report}, for a listener that may be asynchronous. An unhandled rejection would end a Node.js process. */
+export function reportAsync(call: () => unknown): void {
+  new Promise((resolve) => resolve(call())).catch(printError)
+}
+
+function printError(error: unknown): void {
+  console.error(error) // eslint-disable-line no-console -- otherwise nobody would notice the error
 }
 
 /**

@@ -3,11 +3,12 @@ import { createRequestId } from '../lib/bytes.ts'
 import { Deadline } from '../lib/deadline.ts'
 import { judge, judgeStatus } from '../lib/verdict.ts'
 import type { Turn } from '../peers/pace.ts'
-import type {
-  PeerRequest,
-  PeerResponse,
-  ServicePeer,
-  ServicePeers
+import {
+  decodeOnce,
+  type PeerRequest,
+  type PeerResponse,
+  type ServicePeer,
+  type ServicePeers
 } from '../peers/service-peers.ts'
 import type { PushSettings } from './options.ts'
 import type { EncodedMessage } from './prepare.ts'
@@ -47,6 +48,9 @@ export async function askNode(
   const startedAtMs = now()
   const sinceMs = clock.now()
   const requestId = createRequestId()
+  const decode = decodeOnce(({ protocol, bytes, peerId }) =>
+    versionOf(protocol).decode(bytes, requestId, peerId)
+  )
   let isSent = false
   let protocol: string | undefined
   let response: (PeerResponse & ServicePeer) | undefined
@@ -62,6 +66,12 @@ export async function askNode(
       protocol = negotiated
       return versionOf(negotiated).encode(requestId, info.pubsubTopic, bytes)
     },
+    readStatus: (answered) => {
+      const answer = decode(answered)
+      const { status, reason, statusCode, statusDesc } = answer
+      const isAccepted = status === 'published' || isAlreadySeen(answer)
+      return { isAccepted, statusCode, statusDesc: `${reason} ${statusDesc}` }
+    },
     turn,
     maxResponseBytes: MAX_RESPONSE_BYTES,
     isIdempotent: true, // all copies are one message to the network
@@ -76,8 +86,7 @@ export async function askNode(
       servicePeers.request(peer, request, inner)
     )
     const { isRepeated = false, peerId } = response
-    const answer = versionOf(response.protocol).decode(response.bytes, requestId, peerId)
-    outcome = correctOutcome(answer, isRepeated, isRepeated || mayBeKnown())
+    outcome = correctOutcome(decode(response), isRepeated, isRepeated || mayBeKnown())
     const refusal = outcome.status === 'published' ? undefined : toStatusError(outcome, peerId)
     turn.end(refusal)
     servicePeers.reportResult?.(peer, protocols, canRetry(outcome) ? refusal : undefined)

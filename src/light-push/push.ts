@@ -1,5 +1,6 @@
 import { hasErrorCode, NoUsablePeerError, type PeerFailure, TimeoutError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
+import { monotonicNow } from '../lib/clock.ts'
 import { type Caller, Deadline } from '../lib/deadline.ts'
 import { hedge } from '../lib/hedge.ts'
 import { report } from '../lib/listeners.ts'
@@ -63,6 +64,7 @@ export class Push {
   readonly #confirmation: Confirmation | undefined
   readonly #protocols: readonly string[]
   readonly #place = takePlace()
+  readonly #queuedAtMs = monotonicNow()
   readonly #startedAtMs: number
   readonly #timeoutMs: number
   readonly #deadline: Deadline
@@ -323,6 +325,7 @@ export class Push {
     this.#waits.add(waiting)
     const ticket = {
       place: this.#place,
+      queuedAtMs: this.#log.ended.length === 0 ? this.#queuedAtMs : undefined,
       bytes: () => this.#pending.bytes,
       mayPass: () => order.mayPass(this.#pending, pace),
       isHeld: () => order.isHeld(this.#pending, pace),

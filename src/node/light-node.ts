@@ -3,6 +3,7 @@ import type { NetworkConfig } from '../message/topics.ts'
 import type { CallOptions } from '../options.ts'
 import type { ServicePeersOptions } from '../peers/options.ts'
 import type { Service } from '../peers/peer.ts'
+import type { ConnectionChange } from '../peers/push-host.ts'
 import type {
   ClientComponents,
   FilterHost,
@@ -79,11 +80,7 @@ export interface NodeState {
   readonly networkError?: Error
 }
 
-/** A service node was connected or disconnected. */
-export interface ConnectionChange {
-  readonly peerId: string
-  readonly connected: boolean
-}
+export type { ConnectionChange }
 
 /** A light node. Pass it to the clients, such as `new LightPushClient(node)`. */
 export interface LightNode extends ClientComponents {
@@ -93,7 +90,7 @@ export interface LightNode extends ClientComponents {
   readonly streamHost: StreamHost
   /** Connects filter clients with the streams in which service nodes push messages. */
   readonly filterHost: FilterHost
-  /** All known service nodes: where each comes from, and why it is or is not used. */
+  /** All known service nodes: where each comes from, why it is or is not used, and how well it serves. */
   readonly peers: readonly KnownPeer[]
   /** Peer ids of the connected service nodes. */
   readonly connectedPeers: readonly string[]

@@ -14,7 +14,7 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/^ERR_SSL_/, 'the TLS handshake failed'],
   [
     /^(ECONNRESET|EPIPE|UND_ERR_SOCKET|HPE_\w+)$/,
-    "no HTTP answer came: the port may be libp2p's tcp port, or ws and wss are mixed up"
+    "no HTTP answer came: the port may be libp2p's tcp port, or ws and wss are mixed up, or the node is full and takes no more connections"
   ]
 ]
 

@@ -18,6 +18,7 @@ import { adaptWindows, batchWrites } from '../peers/adapters.ts'
 import { openServicePeers } from '../peers/create-service-peers.ts'
 import { toPeerSettings } from '../peers/options.ts'
 import { assertService, type Service } from '../peers/peer.ts'
+import { MAX_INBOUND_STREAMS, type PushHost } from '../peers/push-host.ts'
 import type {
   FilterHost,
   KnownPeer,
@@ -26,7 +27,6 @@ import type {
   ServicePeer,
   StreamHost
 } from '../peers/service-peers.ts'
-import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
 import {
   assertNativeBytes,
   generatePrivateKey,
@@ -49,9 +49,6 @@ import { keepPeersInMemory } from './peer-store.ts'
 import { Reconnector } from './reconnect.ts'
 import { tcpSupport } from './tcp.ts'
 import { type ClosingWebSockets, closingWebSockets } from './websockets.ts'
-
-/** Streams that a service node may open at a time. Some open one for each message. Each buffers about one frame. */
-const MAX_INBOUND_STREAMS = 512
 
 const TIMINGS = ['pingIntervalMs', 'pingTimeoutMs', 'minRedialMs', 'maxRedialMs'] as const
 
@@ -99,19 +96,11 @@ export async function startNode(
   keepPeersInMemory(host)
   const servicePeers = await openServicePeers(host, peerSettings, tcpSupport)
   await host.handle(PING_PROTOCOL, answerPing, { maxInboundStreams: 2 })
-  const filterHost: FilterHost = {}
-  // Before the first dial: a node that does not see this protocol drops the subscriptions.
-  await host.handle(
-    FILTER_PUSH_PROTOCOL,
-    (stream, connection) =>
-      filterHost.receiver === undefined
-        ? stream.abort(new ClosedError('the subscription')) // A node might miss a close, and go on pushing into the stream.
-        : filterHost.receiver.receive(stream, connection),
-    { maxInboundStreams: MAX_INBOUND_STREAMS }
-  )
+  const { pushHost } = servicePeers
+  await pushHost.open() // before the first dial
   await host.start()
   return new StartedNode(
-    { host, servicePeers, filterHost, sockets },
+    { host, servicePeers, pushHost, sockets },
     { ...settings, pingIntervalMs: pingIntervalMs <= MAX_TIMER_MS ? pingIntervalMs : Infinity }
   )
 }
@@ -120,7 +109,7 @@ export async function startNode(
 interface StartedNodeParts {
   readonly host: Host
   readonly servicePeers: ManagedServicePeers
-  readonly filterHost: FilterHost
+  readonly pushHost: PushHost
   readonly sockets: ClosingWebSockets
 }
 
@@ -136,6 +125,7 @@ class StartedNode implements LightNode {
   readonly streamHost: StreamHost
   readonly filterHost: FilterHost
   readonly #host: Host
+  readonly #pushHost: PushHost
   readonly #sockets: ClosingWebSockets
   readonly #connectionListeners = new Listeners<ConnectionChange>()
   readonly #stateListeners = new Listeners<NodeState>()
@@ -144,19 +134,19 @@ class StartedNode implements LightNode {
   readonly #reconnecting: Promise<unknown>
   readonly #closing = new AbortController()
   #closed: Promise<void> | undefined
-  #connectedPeers: ReadonlySet<string> = new Set()
   #reportedState: NodeState
   #isReporting = false
 
   constructor(
-    { host, servicePeers, filterHost, sockets }: StartedNodeParts,
+    { host, servicePeers, pushHost, sockets }: StartedNodeParts,
     timings: StartedNodeTimings
   ) {
     this.#host = host
     this.#sockets = sockets
     this.streamHost = host
     this.servicePeers = servicePeers
-    this.filterHost = filterHost
+    this.#pushHost = pushHost
+    this.filterHost = pushHost.filterHost
     this.peerId = host.peerId.toString()
     this.#keepAlive = new KeepAlive({
       intervalMs: timings.pingIntervalMs,
@@ -170,11 +160,8 @@ class StartedNode implements LightNode {
     })
     this.#reportedState = this.state
     const { signal } = this.#closing
-    host.addEventListener('connection:open', ({ detail }) => {
-      this.#keepAlive.watch(detail)
-      this.#reportConnections()
-    })
-    host.addEventListener('connection:close', this.#reportConnections)
+    host.addEventListener('connection:open', ({ detail }) => this.#keepAlive.watch(detail))
+    pushHost.onConnectionChange((change) => this.#connectionListeners.emit(change))
     servicePeers.onChange(this.#reportState)
     onOnline(() => this.reconnect(), signal)
     globalThis.addEventListener?.(
@@ -231,8 +218,7 @@ class StartedNode implements LightNode {
   }
 
   get connectedPeers(): readonly string[] {
-    const open = this.#host.getConnections().filter(({ status }) => status === 'open')
-    return [...new Set(open.map(({ remotePeer }) => remotePeer.toString()))]
+    return this.#pushHost.connectedPeers
   }
 
   async network(options: CallOptions = {}): Promise<NetworkConfig> {
@@ -334,19 +320,6 @@ class StartedNode implements LightNode {
       this.#stateListeners.emit(state)
     }
     this.#isReporting = false
-  }
-
-  /** Reports nodes, not connections: there may be several to one node. */
-  readonly #reportConnections = (): void => {
-    const before = this.#connectedPeers
-    const now = new Set(this.connectedPeers)
-    this.#connectedPeers = now
-    for (const peerId of new Set([...before, ...now])) {
-      const connected = now.has(peerId)
-      if (before.has(peerId) !== connected) {
-        this.#connectionListeners.emit({ peerId, connected })
-      }
-    }
   }
 }
 

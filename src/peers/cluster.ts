@@ -16,6 +16,7 @@ import {
   METADATA_PROTOCOL,
   type Metadata
 } from '../wire/metadata.ts'
+import type { Monitor } from './events/monitor.ts'
 import { linkOf } from './link.ts'
 import type { Peer } from './peer.ts'
 import { answer, exchange } from './request.ts'
@@ -27,6 +28,7 @@ export interface ClusterInit {
   /** Timeout for one exchange of metadata, in milliseconds. */
   readonly timeoutMs: number
   readonly logger: Logger
+  readonly monitor?: Monitor
   /** Ends all exchanges. */
   readonly signal: AbortSignal
   /** Called when a node's shards or the network have become known. */
@@ -141,7 +143,12 @@ export class Cluster {
     let refusal = peer?.refusal // set if another call or connection was first
     if (refusal === undefined) {
       refusal = new ClusterMismatchError(network.clusterId, remote.clusterId, peerId)
-      this.#init.logger.warn('service node disconnected', { peerId, reason: refusal.message })
+      this.#init.logger.warn('service node disconnected', {
+        peerId,
+        address: peer?.address,
+        errorCode: refusal.code,
+        reason: refusal.message
+      })
     }
     if (peer !== undefined) {
       peer.refusal = refusal
@@ -156,7 +163,9 @@ export class Cluster {
     if (known !== undefined) {
       return await known
     }
+    const trace = this.#init.monitor?.trace(peer, METADATA_PROTOCOL)
     const request = {
+      trace,
       protocols: [METADATA_PROTOCOL],
       encode: () => encodeClusterId(this.#network?.clusterId),
       maxResponseBytes: MAX_METADATA_BYTES
@@ -167,13 +176,14 @@ export class Cluster {
     this.#metadata.set(connection, requested)
     try {
       const metadata = await requested
+      trace?.end()
       peer.shards = metadata.shards
       if (this.#network?.clusterId === (metadata.clusterId ?? 0)) {
         this.#init.onChange?.() // A node of another cluster is about to be refused.
       }
       return metadata
     } catch (error) {
-      this.#init.logger.debug('metadata not read', { peerId: peer.peerId, reason: String(error) })
+      trace?.fail(error, false)
       if (this.#network === undefined) {
         this.#metadata.delete(connection)
       }

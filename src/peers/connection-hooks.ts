@@ -32,10 +32,12 @@ export interface OptimisticStreams {
   disable(): void
 }
 
-/** What the light node attaches to its connections. It stays empty if the app brings its own libp2p. */
+/** What the light node attaches to its connections. With an app's own libp2p, there is only `isReplaced`. */
 interface Hooks {
   /** The name of the node's software, once it has identified itself. */
   agentVersion?: string
+  /** True if we have closed it in order to connect again. */
+  isReplaced?: boolean
   optimisticStreams?: OptimisticStreams
   /** Called after a request was sent. `isPreceded`: the node sends something else before the response, such as the negotiation. */
   onRequest?: (isPreceded?: boolean) => void

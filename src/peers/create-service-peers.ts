@@ -1,6 +1,7 @@
 import { assertMethod } from '../lib/checks.ts'
 import { addEarlierNames } from './deprecated.ts'
 import { Libp2pServicePeers } from './libp2p-service-peers.ts'
+import { assertLibp2pVersion } from './libp2p-version.ts'
 import {
   type DialingLibp2p,
   type PeerSettings,
@@ -20,6 +21,7 @@ import type { ManagedServicePeers } from './service-peers.ts'
  * all of them.
  *
  * @throws {@link InvalidArgumentError} for options that are invalid or conflict
+ * @throws {@link UnsupportedError} if the libp2p is older than 3.0
  *
  * @example
  * ```ts
@@ -32,6 +34,7 @@ export async function createServicePeers(
   options: ServicePeersOptions
 ): Promise<ManagedServicePeers> {
   assertMethod('libp2p', libp2p, 'handle')
+  assertLibp2pVersion(libp2p)
   const settings = toPeerSettings(options)
   const others = await askTransports(libp2p, settings.serviceNodes)
   return await openServicePeers(libp2p, settings, others)
@@ -42,7 +45,7 @@ export async function openServicePeers(
   libp2p: DialingLibp2p,
   settings: PeerSettings,
   others: OtherTransports | undefined
-): Promise<ManagedServicePeers> {
+): Promise<Libp2pServicePeers> {
   const peers = new Libp2pServicePeers(libp2p, settings, others)
   addEarlierNames(peers)
   await peers.open()

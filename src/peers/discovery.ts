@@ -179,6 +179,7 @@ export class Discovery {
   /** Adds the nodes of a source until there are enough. Returns why it cannot be read. */
   async #read(source: NodeSource): Promise<PeerFailure[]> {
     const { logger, signal } = this.#init
+    const hadFailed = this.failures.some(({ peerId }) => peerId === source.name)
     const search = Deadline.start('discovery', { signal }, SEARCH_TIMEOUT_MS)
     try {
       await search.run(async ({ signal: inner }) => {
@@ -190,10 +191,13 @@ export class Discovery {
           }
         }
       })
+      if (hadFailed) {
+        logger.info('discovery works again', { source: source.name })
+      }
       return []
     } catch (reason) {
       const error = reason as Error
-      if (!signal.aborted) {
+      if (!signal.aborted && !hadFailed) {
         logger.warn('discovery failed', { source: source.name, reason: error.message })
       }
       return [{ peerId: source.name, error }]

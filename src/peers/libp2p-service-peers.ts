@@ -1,8 +1,7 @@
-import type { Stream } from '@libp2p/interface'
+import type { Connection, Stream } from '@libp2p/interface'
 import { ClosedError, ConnectionError, type PeerFailure } from '../errors.ts'
 import { Deadline, withSignals } from '../lib/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
-import { toLogger } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { METADATA_PROTOCOL } from '../wire/metadata.ts'
 import {
@@ -14,12 +13,17 @@ import {
 import { Cluster, copyNetwork } from './cluster.ts'
 import { Connector } from './connector.ts'
 import { withShardCount } from './deprecated.ts'
-import { Dialer } from './dialer.ts'
+import { Dialer, dialFirst } from './dialer.ts'
 import { Discovery } from './discovery.ts'
+import { EventLog } from './events/event-log.ts'
+import { Monitor } from './events/monitor.ts'
+import type { RequestTrace } from './events/request-trace.ts'
+import { toLogger } from './events/safe-logger.ts'
 import type { DialingLibp2p, PeerSettings } from './options.ts'
 import type { OtherTransports } from './other-transports.ts'
 import { type Peer, type Service, toPeers } from './peer.ts'
 import { PeerList } from './peer-list.ts'
+import { PushHost } from './push-host.ts'
 import type { ReadyConnection } from './request.ts'
 import type {
   KnownPeer,
@@ -35,10 +39,12 @@ import { openStream } from './streams.ts'
 /** Service peers over a libp2p. Puts their parts together, and ends all calls when it is closed. */
 export class Libp2pServicePeers implements ManagedServicePeers {
   readonly maxMessageBytes: number | undefined
+  readonly pushHost: PushHost
   readonly #libp2p: DialingLibp2p
   readonly #peers: PeerList
   readonly #settings: PeerSettings
   readonly #policy: AddressPolicy
+  readonly #monitor: Monitor
   readonly #dialer: Dialer
   readonly #cluster: Cluster
   readonly #discovery: Discovery | undefined
@@ -63,10 +69,20 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     this.#settings = settings
     this.#policy = policy
     this.#peers = new PeerList(libp2p, peers)
-    this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs, others?.dialFirst)
+    this.pushHost = new PushHost(libp2p, (connection) => !!this.#peers.ownerOf(connection))
+    const log = settings.logger ? new EventLog(logger) : undefined
+    const monitor = new Monitor({ libp2p, log, onEvent: settings.onEvent || undefined, signal })
+    this.#monitor = monitor
+    this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs, (host, addresses, ms, inner) => {
+      const peer = this.#peers.all.find(({ multiaddrs }) => multiaddrs === addresses)
+      const dial = (): Promise<Connection> =>
+        (others?.dialFirst ?? dialFirst)(host, addresses, ms, inner)
+      return peer ? monitor.watchDial(peer, inner, dial) : dial()
+    })
     this.#cluster = new Cluster({
       network: network && copyNetwork(network),
       logger,
+      monitor,
       timeoutMs: settings.metadataTimeoutMs,
       signal,
       onChange: () => this.#peers.emitChange()
@@ -97,7 +113,16 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     await this.#libp2p.handle(METADATA_PROTOCOL, async (stream, connection) => {
       await this.#cluster.answer(stream, connection, this.#peers.ownerOf(connection))
     })
-    this.#peers.listen(this.#closing.signal)
+    const { signal } = this.#closing
+    this.#peers.listen(signal)
+    const watch = (connection: Connection): void => {
+      const peer = this.#peers.ownerOf(connection)
+      if (peer !== undefined) {
+        this.#monitor.watchConnection(peer, connection)
+      }
+    }
+    this.#libp2p.getConnections().forEach(watch)
+    this.#libp2p.addEventListener('connection:open', ({ detail }) => watch(detail), { signal })
     if (this.#peers.usable.length === 0) {
       await this.#discovery?.readCache() // so that the first dial starts as early as with a configured node
     }
@@ -110,6 +135,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
         services.forEach(({ pace }) => pace.fail(this.#closing.reason))
       }
       await this.#libp2p.unhandle(METADATA_PROTOCOL)
+      await this.pushHost.close()
     }
   }
 
@@ -198,13 +224,19 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     given: PeerRequest,
     signal: AbortSignal
   ): Promise<PeerResponse & ServicePeer> {
-    const request = { ...given, protocols: [...given.protocols] }
+    const protocols = [...given.protocols]
     return await new Deadline([this.#closing, signal]).run(async (deadline) => {
       const peer = this.#find(peerId)
       const connect = (): Promise<ReadyConnection> =>
         this.#connector.connectTo(peer, deadline.signal)
-      return await requestService(peer.forService(request.protocols), connect, request, deadline)
+      const request = { ...given, protocols, trace: this.#monitor.trace(peer, protocols[0] ?? '') }
+      return await requestService(peer.forService(protocols), connect, request, deadline)
     })
+  }
+
+  traceStream(peerId: string, protocol: string): RequestTrace | undefined {
+    const peer = this.#peers.find(peerId)
+    return peer && this.#monitor.trace(peer, protocol)
   }
 
   async openStream(

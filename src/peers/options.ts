@@ -9,6 +9,7 @@ import { splitAddresses } from './addresses.ts'
 import { copyNetwork } from './cluster.ts'
 import { fromNetworkOptions } from './deprecated.ts'
 import type { NetworkOptions } from './deprecated-types.ts'
+import type { NodeEvent } from './events/node-event.ts'
 import type { Network, NodeSource } from './network.ts'
 import type { NodeStorage } from './node-cache.ts'
 import { warnAboutUnknown } from './unknown-options.ts'
@@ -21,7 +22,14 @@ export const PEER_DEFAULTS = {
   maxWaitingRequestsPerPeer: 4096
 } as const
 
-const OPTION_NAMES = ['network', 'serviceNodes', 'nodeStorage', 'allowPrivateAddresses', 'logger']
+const OPTION_NAMES = [
+  'network',
+  'serviceNodes',
+  'nodeStorage',
+  'allowPrivateAddresses',
+  'logger',
+  'onEvent'
+]
 const EARLIER_NAMES = ['clusterId', 'shardCount', 'pubsubTopics']
 
 /** The part of libp2p that {@link createServicePeers} uses. */
@@ -29,7 +37,7 @@ export type DialingLibp2p = Pick<
   Libp2p,
   'dial' | 'handle' | 'unhandle' | 'getConnections' | 'addEventListener' | 'removeEventListener'
 > &
-  Partial<Pick<Libp2p, 'isDialable'>>
+  Partial<Pick<Libp2p, 'isDialable' | 'status'>>
 
 /** @deprecated Use {@link DialingLibp2p}. */
 export type Dialer = DialingLibp2p
@@ -54,7 +62,10 @@ export interface ServicePeersOptions extends NetworkOptions {
   readonly metadataTimeoutMs?: number | undefined
   /** Concurrent requests to one node for one service; others wait. Nodes accept about two hundred streams. @default 32 */
   readonly maxRequestsPerPeer?: number | undefined
+  /** Gets a warning when a node starts to fail, `info` when it works again, and each event as `debug`. @default nothing is logged */
   readonly logger?: Logger | undefined
+  /** Called when a dial, a connection or a request has ended. Errors that it throws are printed, and harm nothing. */
+  readonly onEvent?: ((event: NodeEvent) => unknown) | undefined
 }
 
 /** {@link ServicePeersOptions} with all defaults filled in. */
@@ -93,6 +104,9 @@ export function toPeerSettings(
   }
   if (!Array.isArray(serviceNodes)) {
     throw new InvalidArgumentError('serviceNodes', 'must be an array of multiaddrs')
+  }
+  if (given.onEvent && typeof given.onEvent !== 'function') {
+    throw new InvalidArgumentError('onEvent', 'must be a function')
   }
   const settings = {
     ...PEER_DEFAULTS,

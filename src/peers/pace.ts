@@ -26,6 +26,8 @@ const RENEW_MS = 500
 export interface Ticket {
   /** From {@link takePlace}. A retry that keeps its place goes before later requests. @default a new one */
   readonly place?: number | undefined
+  /** When the request began to wait, by {@link monotonicNow}. @default now */
+  readonly queuedAtMs?: number | undefined
   /** Returns the size of the request or of its response, as far as it is known by then. @default 0 */
   readonly bytes?: (() => number) | undefined
   /** True if nobody waits for the result. */
@@ -43,6 +45,8 @@ export interface Ticket {
 /** The right to send one request. */
 export interface Turn {
   readonly pace: Pace
+  /** See {@link Ticket.queuedAtMs}. */
+  readonly queuedAtMs: number
   /** Sends the request under its own deadline, which ends with the turn. */
   run<T>(deadline: Deadline, send: (signal: AbortSignal) => Promise<T>): Promise<T>
   /** Records how many bytes the request has transferred, and whether the link held it up. */
@@ -55,6 +59,7 @@ export interface Turn {
 
 interface Request extends Ticket {
   readonly place: number
+  readonly queuedAtMs: number
   /** True if an app sends it by itself. Only the number of requests at a time limits it. */
   readonly isDirect?: boolean
   isSent?: boolean
@@ -147,7 +152,7 @@ export class Pace {
     caller?.throwIfAborted()
     const queue = this.#queue
     const place = (ticket.place ?? takePlace()) + (ticket.isBackground ? BACKGROUND_PLACES : 0)
-    const request: Request = { ...ticket, place }
+    const request: Request = { ...ticket, place, queuedAtMs: ticket.queuedAtMs ?? monotonicNow() }
     if (
       queue.length === 0 &&
       this.#hasRoom(request) &&
@@ -273,6 +278,7 @@ export class Pace {
     const carriedBefore = this.#carriedBytes
     const turn: Turn = {
       pace: this,
+      queuedAtMs: request.queuedAtMs,
       run: (deadline, send) => {
         request.deadline = deadline
         return deadline.race(() => send(deadline.signal))

@@ -139,13 +139,15 @@ export class PeerList {
   get known(): readonly KnownPeer[] {
     return this.#peers.map((peer) => {
       const error = peer.refusal ?? peer.dialError ?? peer.drops.error
+      const { health } = peer
       return {
         peerId: peer.peerId,
         multiaddrs: peer.multiaddrs.map(String),
         source: peer.source ?? 'app',
         isConnected: this.#isConnected(peer),
         services: peer.protocols === undefined ? peer.listedServices : servicesOf(peer.protocols),
-        ...(error && { error })
+        ...(error && { error }),
+        ...(health && { health })
       }
     })
   }

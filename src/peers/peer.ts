@@ -9,6 +9,7 @@ import {
 import { monotonicNowWithSleep } from '../lib/clock.ts'
 import { type AddressPolicy, parseServiceAddress } from './addresses.ts'
 import { Drops } from './drops.ts'
+import type { ServiceHealth } from './events/node-event.ts'
 import { Pace } from './pace.ts'
 
 /** What a service node may do for a client, whatever the version of the protocol. */
@@ -96,6 +97,7 @@ export interface RequestLimits {
 export class PeerService {
   readonly pace: Pace
   readonly score = new PeerScore(monotonicNowWithSleep)
+  health: ServiceHealth | undefined
   readonly #peer: Peer
 
   constructor(peer: Peer, limits: RequestLimits) {
@@ -166,6 +168,20 @@ export class Peer {
   /** The peer id, or the address as long as no peer id is known. */
   get peerId(): string {
     return this.#remoteId ?? this.#key
+  }
+
+  /** The first address, without the peer id. */
+  get address(): string {
+    return withoutPeerId(this.multiaddrs[0] ?? '')
+  }
+
+  /** See {@link KnownPeer.health}. */
+  get health(): Partial<Record<Service, ServiceHealth>> | undefined {
+    const entries = SERVICES.flatMap(([name]) => {
+      const health = this.services.get(name)?.health
+      return health === undefined ? [] : [[name, health] as const]
+    })
+    return entries.length > 0 ? Object.fromEntries(entries) : undefined
   }
 
   /** Returns an error of the node, and one for each address that was skipped. */
@@ -264,6 +280,6 @@ export function toPeers(
   return { peers: [...peers.values()], skipped }
 }
 
-function withoutPeerId(address: Multiaddr): string {
+function withoutPeerId(address: Multiaddr | string): string {
   return address.toString().replace(/\/p2p\/\w+$/, '')
 }

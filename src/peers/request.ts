@@ -85,6 +85,7 @@ export async function exchange(
   request: PeerRequest,
   deadline: Deadline
 ): Promise<PeerResponse> {
+  request.trace?.start()
   const spare = takeSpareStream(connection, request.protocols)
   if (spare !== undefined) {
     return await exchangeOnStream(connection, spare, 'spare', request, deadline)
@@ -150,7 +151,10 @@ async function exchangeOnStream(
     discardStream(stream)
     throw error
   }
-  const { maxResponseBytes, onReceive, turn } = request
+  const { maxResponseBytes, onReceive, turn, trace } = request
+  const count = (receivedBytes: number): void =>
+    trace?.count(stream.protocol, body.length, receivedBytes)
+  count(0)
   const startedAtMs = monotonicNow()
   const link = linkOf(connection)
   const isLarge = request.isResponseLarge === true
@@ -164,6 +168,7 @@ async function exchangeOnStream(
     const frames = createFrames(stream, maxResponseBytes, UNPACED_BYTES)
     stream.addEventListener('message', ({ data }) => {
       transfer.receive(data.byteLength)
+      count(transfer.receivedBytes)
       try {
         onReceive?.(transfer.receivedBytes, frames.nextBytes, transfer.receivingMs)
       } catch (error) {
@@ -186,6 +191,7 @@ async function exchangeOnStream(
   try {
     const bytes = await link.carry(deadline, run, { isLarge, isAlive })
     await releaseStream(connection, stream)
+    count(bytes.length)
     return { protocol: stream.protocol, bytes }
   } catch (error) {
     throw failStream(stream, error, deadline.signal)

@@ -2,8 +2,12 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { PeerFailure } from '../errors.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { DeprecatedPeerRequest, DeprecatedServicePeers } from './deprecated-types.ts'
+import type { ServiceHealth } from './events/node-event.ts'
+import type { RequestTrace } from './events/request-trace.ts'
+import type { ResponseStatus } from './events/results.ts'
 import type { Pace, Turn } from './pace.ts'
 import type { Service } from './peer.ts'
+import type { PushHost } from './push-host.ts'
 
 /** A service node as a client sees it. */
 export interface ServicePeer {
@@ -48,6 +52,10 @@ export interface PeerRequest extends DeprecatedPeerRequest {
   readonly onDelivery?: ((state: DeliveryState) => void) | undefined
   /** Learns how the link carries the request. @internal */
   readonly turn?: Turn | undefined
+  /** Decodes the response for the request's event. What it throws only shows in that event. @internal */
+  readonly readStatus?: ((response: PeerResponse & ServicePeer) => ResponseStatus) | undefined
+  /** Counts the bytes for that event. @internal */
+  readonly trace?: RequestTrace | undefined
   /** True if the response may take long on a slow link. @internal */
   readonly isResponseLarge?: boolean | undefined
   /** Called for each part of the response, with the time since the first. `totalBytes` is 0 until it is known. Throw to end the request. @internal */
@@ -63,6 +71,19 @@ export interface PeerResponse {
   readonly isRepeated?: boolean | undefined
 }
 
+/** Lets {@link PeerRequest.readStatus} and the client share the work of decoding. An app's wrapper may replace the bytes in between. */
+export function decodeOnce<T>(
+  decode: (response: PeerResponse & ServicePeer) => T
+): (response: PeerResponse & ServicePeer) => T {
+  let last: { readonly bytes: Uint8Array; readonly decoded: T } | undefined
+  return (response) => {
+    if (last?.bytes !== response.bytes) {
+      last = { bytes: response.bytes, decoded: decode(response) }
+    }
+    return last.decoded
+  }
+}
+
 /**
  * The service nodes that clients send their requests to. A light node has them, and {@link createServicePeers} creates them over
  * any libp2p.
@@ -72,6 +93,10 @@ export interface ServicePeers extends DeprecatedServicePeers {
   readonly maxMessageBytes?: number | undefined
   /** Aborted with a {@link ClosedError} by `close()`, for calls that wait for something other than a node. @internal */
   readonly closing?: AbortSignal | undefined
+  /** Lets filter receive messages. @internal */
+  readonly pushHost?: PushHost | undefined
+  /** Begins the event of an exchange on a stream of its own. Undefined if the peer is no service node. @internal */
+  traceStream?(peerId: string, protocol: string): RequestTrace | undefined
   /**
    * Returns the network in use. If it was not configured, the first node that answers decides. Waits until a node is known.
    *
@@ -160,6 +185,8 @@ export interface KnownPeer {
   readonly services: readonly Service[] | undefined
   /** Why it is not used, such as an address that cannot be opened from here, or the last failed dial. */
   readonly error?: Error
+  /** The last outcome and the recent duration of each service that was used. Undefined until one was. */
+  readonly health?: Readonly<Partial<Record<Service, ServiceHealth>>>
 }
 
 /** Requests to one node for one service. */

@@ -1,10 +1,11 @@
-// Sends requests to one service of a node, and feeds their results to its pace and score.
+// Sends requests to one service of a node, and feeds their results to its pace, its score and their events.
 
 import { hasErrorCode } from '../errors.ts'
 import type { Deadline } from '../lib/deadline.ts'
 import { isOffline } from '../lib/listeners.ts'
 import { isNodeError, isRateLimit, isUnsupported } from '../lib/verdict.ts'
 import { upgradeRequest } from './deprecated.ts'
+import type { RequestTrace } from './events/request-trace.ts'
 import { type PeerService } from './peer.ts'
 import { type ReadyConnection, sendRequest } from './request.ts'
 import type { PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
@@ -13,9 +14,11 @@ import type { PeerRequest, PeerResponse, ServicePeer } from './service-peers.ts'
 export async function requestService(
   { pace, score }: PeerService,
   connect: () => Promise<ReadyConnection>,
-  request: PeerRequest,
+  request: PeerRequest & { readonly trace: RequestTrace },
   deadline: Deadline
 ): Promise<PeerResponse & ServicePeer> {
+  const { trace, turn } = request
+  trace.queuedAtMs = turn?.queuedAtMs ?? trace.queuedAtMs
   try {
     // Requests to a node that is down fail at once, also those that wait for a turn.
     await connect().catch((error: unknown) => {
@@ -24,12 +27,16 @@ export async function requestService(
       }
       throw error
     })
-    return await pace.send(request.turn, deadline, () =>
+    const response = await pace.send(turn, deadline, () =>
       sendRequest(connect, upgradeRequest(request), deadline)
     )
+    trace.end(() => request.readStatus?.(response))
+    return response
   } catch (error) {
     // A response that is too long may be correct: the store client then asks for a smaller page.
-    if (isFault(error) && !hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && !isOffline()) {
+    const isTooLong = hasErrorCode(error, 'ERR_LIMIT_EXCEEDED')
+    trace.fail(error, deadline.aborted || (isTooLong && request.isResponseLarge === true))
+    if (isFault(error) && !isTooLong && !isOffline()) {
       score.failed()
     }
     throw error

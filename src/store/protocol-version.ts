@@ -46,6 +46,8 @@ export interface RawPage {
   /** Where the next page starts; defined if and only if `completeness` is `more`. */
   readonly cursor?: Uint8Array<ArrayBuffer>
   readonly completeness: Completeness
+  /** The status code of the answer, if the version has one for a success. */
+  readonly statusCode?: number
 }
 
 /** The request that an answer belongs to. */

@@ -11,7 +11,12 @@ import { Deadline } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import type { PaceOf, Turn } from '../peers/pace.ts'
-import type { PeerRequest, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
+import {
+  decodeOnce,
+  type PeerRequest,
+  type ServicePeer,
+  type ServicePeers
+} from '../peers/service-peers.ts'
 import type { KeptAnswer, KeptAnswers } from './answers.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import type { RejectedEntry, StoreProgress } from './page.ts'
@@ -141,6 +146,9 @@ export class StoreSession {
     const isSlow = (): boolean => monotonicNow() - sentAtMs > SLOW_MS
     const canShrink = query.includeData && query.limit > 1
     const tooLarge = (): Error => new LimitExceededError('the page is too large', maxResponseBytes)
+    const decode = decodeOnce(({ protocol, bytes, peerId }) =>
+      this.#find(protocol).decode(bytes, { query, requestId, peerId })
+    )
     const request: PeerRequest = {
       protocols: toProtocolIds(this.#protocols),
       encode: (protocol) => {
@@ -150,6 +158,7 @@ export class StoreSession {
         sentAtMs = monotonicNow()
         return this.#find(protocol).encode(query, requestId)
       },
+      readStatus: (answered) => ({ isAccepted: true, statusCode: decode(answered).statusCode }),
       maxResponseBytes,
       isIdempotent: true,
       turn,
@@ -187,7 +196,7 @@ export class StoreSession {
     const { peerId, protocol, bytes } = response
     this.peerId = peerId
     this.#protocols = [this.#find(protocol)]
-    const page = this.version.decode(bytes, { query, requestId, peerId })
+    const page = decode(response)
     if (query.includeData) {
       this.#size.add(page.entries.length, bytes.length, maxResponseBytes)
     }

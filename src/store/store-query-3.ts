@@ -52,6 +52,7 @@ export const STORE_QUERY_3: StoreProtocol & StoreGeneration = {
     }
     return {
       entries: messages.map(toEntry),
+      statusCode,
       cursor,
       completeness: cursor === undefined ? 'complete' : 'more'
     }

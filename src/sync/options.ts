@@ -37,7 +37,7 @@ export interface SyncNode {
    */
   readonly servicePeers?:
     | (Pick<ServicePeers, 'candidates' | 'openStream' | 'maxMessageBytes'> &
-        Partial<Pick<ServicePeers, 'network' | 'request'>>)
+        Partial<Pick<ServicePeers, 'network' | 'request' | 'traceStream'>>)
     | undefined
   /** Calls a listener when a peer connects or disconnects. Without this, sync does not start right after a reconnection. */
   onConnectionChange?(

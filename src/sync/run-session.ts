@@ -2,6 +2,7 @@ import { withDeadline } from '../lib/deadline.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { Frames } from '../peers/frames.ts'
 import type { Link } from '../peers/link.ts'
+import { RECONCILIATION_PROTOCOL } from '../wire/sync.ts'
 import type { SyncContext } from './context.ts'
 import { type SyncWindow, toServedWindow } from './engine/sync-session.ts'
 import { IncomingMessages } from './incoming-messages.ts'
@@ -47,12 +48,17 @@ export async function runSession(
   const link = (): Link | undefined => findLink(context.node, peerId)
   const incoming = new IncomingMessages({ settings, archive, index, peerId, window, emit, link })
   sessions.add(incoming)
+  const trace = opened
+    ? undefined
+    : context.node.servicePeers?.traceStream?.(peerId, RECONCILIATION_PROTOCOL)
+  trace?.start()
   try {
     const limit = { signal: call.signal, timeoutMs: call.timeoutMs ?? settings.given.timeoutMs }
     return await withDeadline('sync', limit, settings.timeoutMs, async ({ signal }) => {
       emit({ type: 'sync:start', detail: { peerId, role, window } })
       const found = await reconcile(context, incoming, opened, signal)
       const { toSend, comparedSince, rounds, sentBytes, receivedBytes } = found
+      trace?.count(RECONCILIATION_PROTOCOL, sentBytes, receivedBytes)
       const [sent] = await Promise.all([
         sendMessages(context, peerId, found, signal),
         incoming.wait(signal)
@@ -78,10 +84,12 @@ export async function runSession(
         missing,
         unsent
       }
+      trace?.end()
       emit({ type: 'sync:end', detail: result })
       return result
     })
   } catch (error) {
+    trace?.fail(error, call.signal.aborted)
     emit({ type: 'sync:failed', detail: { peerId, error } })
     throw error
   } finally {

@@ -6,6 +6,7 @@ import { warnOnce } from '../lib/input.ts'
 import { Listeners, report } from '../lib/listeners.ts'
 import { fromMilliseconds, type TimeInput } from '../lib/time.ts'
 import type { CallOptions } from '../options.ts'
+import { assertLibp2pVersion } from '../peers/libp2p-version.ts'
 import { linkOf } from '../peers/link.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../wire/store-query-3.ts'
 import { RECONCILIATION_PROTOCOL } from '../wire/sync.ts'
@@ -66,6 +67,7 @@ export interface Sync {
  * and transfers the differences both ways: now, after every reconnection, and every five minutes.
  *
  * @throws {@link InvalidArgumentError} for an invalid option; the archive's error if it cannot be read
+ * @throws {@link UnsupportedError} if your own libp2p is older than 3.0
  *
  * @example
  * ```ts
@@ -84,6 +86,7 @@ export async function createSync(
 ): Promise<Sync> {
   const [components, options] = upgradeArguments(given, init)
   assertComponents(components)
+  assertLibp2pVersion(components.node.streamHost)
   const settings = toSyncSettings(options, components.node)
   const { now, rangeMs, jitterMs, intervalMs, timeoutMs } = settings
   // Messages are pruned only before a session, so the index must reach further back than a session does.

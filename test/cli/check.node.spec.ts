@@ -74,6 +74,7 @@ async function expectFailure(
   expect(last, stdout).to.include({ step, status: 'failed' })
   expect(`${last.detail}\n${last.advice}`).to.include(text)
   expect(last.advice).to.be.a('string')
+  expect(last.durationMs).to.be.at.least(0)
   expect(steps.filter(({ status }) => status !== 'ok')).to.deep.equal([])
   expect(stdout).to.match(/^[ -~\n]+$/)
   expect(code).to.equal(1)
@@ -107,6 +108,7 @@ describe('waku-light check', () => {
     expect(quiet.stdout).to.include('were not tried: --publish').and.not.include('works')
     const loud = await command(['check', address, '--publish'])
     expect(listSteps(loud.stdout)).to.deep.equal([...steps, 'publish', 'received', 'stored'])
+    expect(loud.stdout).to.match(/ok +handshake .* \([1-9]\d* ms\)$/m)
     expect([loud.code, service.messageCount()]).to.deep.equal([0, 1])
   })
 
@@ -316,7 +318,7 @@ describe('waku-light check', () => {
     const address = await startAnswering({ statusCode: 403, statusDesc: 'not\x1b yours' })
     const { code, stdout } = await command(['check', address])
     expect(stdout).to.match(
-      /refused +store +the node does not allow this \(403: not\\u001b yours\)\n.*--topic/
+      /refused +store +the node does not allow this \(403: not\\u001b yours\) \(\d+ ms\)\n.*--topic/
     )
     expect(stdout)
       .to.match(/refused +filter/)

@@ -24,6 +24,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/shared-state.md': [{ shows: /1 for pizza/ }],
   'docs/storage.md': [{ shows: /earlier/ }],
   'docs/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
+  'docs/troubleshooting.md': [{ shows: /recentDurationMs/ }],
   'docs/which-node.md': [CONNECTS],
   'docs/your-data.md': [{ shows: /earlier[^]*hello/ }, { shows: /ERR_DECRYPTION/ }, {}],
   'service-node/README.md': [{ shows: /\/ws\/p2p\// }]

@@ -1,4 +1,4 @@
-import { after } from '../../lib/clock.ts'
+import { after, monotonicNow } from '../../lib/clock.ts'
 import type { Context } from '../context.ts'
 import { describeError, UsageError } from '../failures.ts'
 import { shorten } from '../terminal.ts'
@@ -59,6 +59,7 @@ export class Steps {
     )
     const signal = AbortSignal.any([this.#context.signal, deadline.signal])
     terminal.showProgress(() => `waiting for the step "${step}"`)
+    const startedAtMs = monotonicNow()
     let finding: Finding
     try {
       signal.throwIfAborted()
@@ -77,16 +78,17 @@ export class Steps {
       deadline.abort() // closes the step's sockets
       terminal.showProgress()
     }
+    const durationMs = Math.round(monotonicNow() - startedAtMs)
     const { status } = finding
     const detail = shorten(finding.detail)
     this.statuses.set(step, status)
     await terminal.report(
       line.flags.json === undefined
         ? [
-            `  ${status.padEnd(8)}${step.padEnd(11)}${detail}`,
+            `  ${status.padEnd(8)}${step.padEnd(11)}${detail} (${durationMs} ms)`,
             ...(finding.advice ? [`${' '.repeat(21)}${finding.advice}`] : [])
           ]
-        : [JSON.stringify({ address: this.#address, step, ...finding, detail })]
+        : [JSON.stringify({ address: this.#address, step, ...finding, detail, durationMs })]
     )
     if (status === 'failed') {
       throw new StepFailed()

@@ -1,0 +1,141 @@
+import { monotonicNow } from '../../lib/clock.ts'
+import type { Logger } from '../../options.ts'
+import { METADATA_PROTOCOL } from '../../wire/metadata.ts'
+import type { Peer } from '../peer.ts'
+import type { NodeEvent } from './node-event.ts'
+
+/** A request is slow after this long, plus the time for its bytes. A dial has more round trips. In milliseconds. */
+const SLOW_REQUEST_MS = 2_000
+const SLOW_DIAL_MS = 5_000
+const SLOW_BYTES_PER_MS = 50
+
+/**
+ * How long a node must go without a failure until it works again, by the number of its recent recoveries. Under a rate limit,
+ * successes and failures alternate for hours. In milliseconds.
+ */
+const CALM_MS = [0, 0, 60_000]
+const MAX_CALM_MS = 600_000
+
+/** Recoveries are forgotten after this long without a failure, in milliseconds. */
+const FORGET_MS = 3_600_000
+
+/** The most warnings about one outage. */
+const MAX_CAUSES = 8
+
+/** A network may list hundreds of dead nodes. Only this many that were found, but have never answered, get warnings. */
+const MAX_STRANGERS = 5
+
+/** The part of a node that all of its services need. */
+const CONNECTION = 'connection'
+
+/** The failures of one service of a node, or of its connection. */
+interface Trouble {
+  /** The causes that were logged since it last worked. Empty while it works. */
+  readonly causes: Set<string>
+  failures: number
+  sinceMs: number
+  failedAtMs: number
+  recoveries: number
+}
+
+/** Writes each event to `debug`, a warning when a node starts to fail or fails in a new way, and a line when it works again. */
+export class EventLog {
+  readonly #logger: Logger
+  readonly #troubles = new WeakMap<Peer, Map<string, Trouble>>()
+  #strangers = 0
+
+  constructor(logger: Logger) {
+    this.#logger = logger
+  }
+
+  read(event: NodeEvent, peer: Peer, isConnected: boolean): void {
+    this.#logger.debug(event.type, { ...event })
+    if (isExpected(event)) {
+      return
+    }
+    const { type, outcome, statusCode, reason = '' } = event
+    const isAnswered = outcome === 'ok' || outcome === 'refused'
+    const isService = type === 'request' && event.protocol !== METADATA_PROTOCOL
+    const part = isService && (isAnswered || isConnected) ? event.service : CONNECTION
+    if (isAnswered && !isSlow(event)) {
+      this.#succeed(event, peer, CONNECTION)
+    }
+    if (outcome === 'refused' || outcome === 'failed') {
+      const cause = `${statusCode} ${reason.replace(/\d+ (ms|bytes)/g, '')}`
+      if (this.#fail(peer, part, cause)) {
+        this.#logger.warn('service node fails', { ...event })
+      }
+    } else if (isSlow(event)) {
+      if (this.#fail(peer, part, 'slow')) {
+        const waited = `the ${type} took ${event.durationMs} ms`
+        this.#logger.warn('service node is slow', { ...event, reason: reason || waited })
+      }
+    } else if (outcome === 'ok') {
+      this.#succeed(event, peer, part)
+    }
+  }
+
+  /** Counts a failure. Returns true if it is news. */
+  #fail(peer: Peer, part: string, cause: string): boolean {
+    const isStranger = peer.source !== undefined && !peer.hasAnswered
+    if (isStranger && !this.#troubles.has(peer) && this.#strangers++ >= MAX_STRANGERS) {
+      return false
+    }
+    const nowMs = monotonicNow()
+    const troubles = this.#troubles.get(peer) ?? new Map<string, Trouble>()
+    let trouble = troubles.get(part)
+    if (trouble === undefined || trouble.causes.size === 0) {
+      const recoveries = trouble && nowMs - trouble.failedAtMs < FORGET_MS ? trouble.recoveries : 0
+      trouble = { causes: new Set(), failures: 0, sinceMs: nowMs, failedAtMs: nowMs, recoveries }
+      this.#troubles.set(peer, troubles.set(part, trouble))
+    }
+    trouble.failures++
+    trouble.failedAtMs = nowMs
+    const isNews = !trouble.causes.has(cause) && trouble.causes.size < MAX_CAUSES
+    if (isNews) {
+      trouble.causes.add(cause)
+    }
+    return isNews
+  }
+
+  #succeed({ peerId, address }: NodeEvent, peer: Peer, part: string): void {
+    const trouble = this.#troubles.get(peer)?.get(part)
+    if (trouble === undefined || trouble.causes.size === 0) {
+      return
+    }
+    const { failures, sinceMs, failedAtMs, recoveries } = trouble
+    if (monotonicNow() - failedAtMs >= (CALM_MS[recoveries] ?? MAX_CALM_MS)) {
+      trouble.causes.clear()
+      trouble.recoveries++
+      const afterMs = Math.round(monotonicNow() - sinceMs)
+      const data = { peerId, address, service: part, failures, afterMs }
+      this.#logger.info('service node works again', data)
+    }
+  }
+}
+
+/** True if an event says nothing new about the node's health. */
+function isExpected(event: NodeEvent): boolean {
+  if (event.errorCode === 'ERR_CLUSTER_MISMATCH') {
+    return true // The cluster has warned, and the node is not used again.
+  }
+  if (event.type !== 'request') {
+    return event.type === 'disconnect' && event.outcome === 'ok'
+  }
+  // Nodes need not tell their cluster, and some forget their subscriptions every minute.
+  return event.protocol === METADATA_PROTOCOL
+    ? event.errorCode === 'ERR_UNSUPPORTED'
+    : event.service === 'filter' && event.statusCode === 404
+}
+
+function isSlow(event: NodeEvent): boolean {
+  if (event.outcome === 'overtaken') {
+    return true
+  }
+  if (event.type !== 'request') {
+    return event.durationMs > SLOW_DIAL_MS
+  }
+  const transferMs = (event.sentBytes + event.receivedBytes) / SLOW_BYTES_PER_MS
+  // A session of sync has any number of round trips.
+  return event.service !== 'sync' && event.durationMs > SLOW_REQUEST_MS + transferMs
+}

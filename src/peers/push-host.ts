@@ -1,0 +1,93 @@
+import type { Connection, StreamHandler } from '@libp2p/interface'
+import { ClosedError } from '../errors.ts'
+import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
+import { hooksOf } from './connection-hooks.ts'
+import type { DialingLibp2p } from './options.ts'
+import type { FilterHost } from './service-peers.ts'
+
+/** Streams that a service node may open at a time. Some open one for each message. Each buffers about one frame. */
+export const MAX_INBOUND_STREAMS = 512
+
+/** A service node was connected or disconnected. */
+export interface ConnectionChange {
+  readonly peerId: string
+  readonly connected: boolean
+}
+
+/** What filter needs of a libp2p: the streams in which nodes push messages, and the news of its connections. */
+export class PushHost {
+  readonly filterHost: FilterHost = {}
+  readonly #libp2p: DialingLibp2p
+  readonly #isServiceNode: (connection: Connection) => boolean
+  #opened: Promise<boolean> | undefined
+
+  constructor(libp2p: DialingLibp2p, isServiceNode: (connection: Connection) => boolean) {
+    this.#libp2p = libp2p
+    this.#isServiceNode = isServiceNode
+  }
+
+  get connectedPeers(): readonly string[] {
+    const open = this.#libp2p.getConnections().filter(({ status }) => status === 'open')
+    return [...new Set(open.map(({ remotePeer }) => remotePeer.toString()))]
+  }
+
+  /** Reports nodes, not connections: there may be several to one node. Returns a function that removes the listener. */
+  onConnectionChange(listener: (change: ConnectionChange) => void): () => void {
+    let known = new Set(this.connectedPeers)
+    const compare = (): void => {
+      const before = known
+      const now = new Set(this.connectedPeers)
+      known = now
+      for (const peerId of new Set([...before, ...now])) {
+        const connected = now.has(peerId)
+        if (before.has(peerId) !== connected) {
+          listener({ peerId, connected })
+        }
+      }
+    }
+    const types = ['connection:open', 'connection:close'] as const
+    types.forEach((type) => this.#libp2p.addEventListener(type, compare))
+    return () => types.forEach((type) => this.#libp2p.removeEventListener(type, compare))
+  }
+
+  /**
+   * Starts to take pushed messages, once. An app's libp2p is left alone until then, since the app may handle the protocol itself.
+   *
+   * @returns false if it does
+   */
+  open(): Promise<boolean> {
+    return (this.#opened ??= this.#open())
+  }
+
+  async close(): Promise<void> {
+    if (await (this.#opened ??= Promise.resolve(false))) {
+      await this.#libp2p.unhandle(FILTER_PUSH_PROTOCOL)
+    }
+  }
+
+  async #open(): Promise<boolean> {
+    const earlier = this.#libp2p.getConnections().filter(this.#isServiceNode)
+    try {
+      const limits = { maxInboundStreams: MAX_INBOUND_STREAMS }
+      await this.#libp2p.handle(FILTER_PUSH_PROTOCOL, this.#receive, limits)
+    } catch {
+      return false
+    }
+    // logos-delivery drops the subscriptions of a client that did not list the protocol when it connected.
+    const replace = async (connection: Connection): Promise<void> => {
+      hooksOf(connection).isReplaced = true
+      await connection.close().catch((error: Error) => connection.abort(error))
+    }
+    await Promise.all(earlier.map(replace))
+    return true
+  }
+
+  readonly #receive: StreamHandler = (stream, connection) => {
+    const { receiver } = this.filterHost
+    if (receiver === undefined) {
+      stream.abort(new ClosedError('the subscription')) // A node might miss a close, and go on pushing into the stream.
+    } else {
+      receiver.receive(stream, connection)
+    }
+  }
+}
