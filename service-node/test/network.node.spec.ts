@@ -126,6 +126,24 @@ describe('connections', () => {
     await waitFor('the client to be forgotten', async () => (await count()) === 0)
   })
 
+  it('forgets a peer of its mesh that has disconnected', async () => {
+    const node = await createRelayNode(resolveOptions({ clusterId: CLUSTER }), await generateKey())
+    const peer = await createRelayNode(resolveOptions({ clusterId: CLUSTER }), await generateKey())
+    for (const one of [node, peer]) {
+      resources.add(() => one.stop())
+      await one.start()
+      one.services.pubsub.subscribe(TOPIC)
+    }
+    const { pubsub } = node.services
+    const joined = once(pubsub, 'gossipsub:graft')
+    const connection = await node.dial(peer.getMultiaddrs())
+    await joined
+    connection.abort(new Error('the link broke'))
+    await waitFor('the peer to leave', () => pubsub.getPeers().length === 0)
+    await once(pubsub, 'gossipsub:heartbeat')
+    expect(await node.peerStore.has(peer.peerId)).to.equal(false)
+  })
+
   it('advertises the protocols that it serves', async () => {
     const node = await resources.node()
     const client = await resources.client()

@@ -11,8 +11,8 @@ import {
  * Replaces libp2p's peer store by a map of the connected peers. The original encodes a peer for a database whenever anything about
  * it changes, which takes a quarter of the CPU time of a cold start.
  *
- * package.json pins the original. Version 12.0.39 also works outside of these methods: at a disconnect it takes a lock, whose
- * BroadcastChannel keeps Deno from exiting.
+ * package.json pins the original, and also libp2p, whose 3.6.2 needs version 12.0.39. That version takes a lock of `mortice` in
+ * `afterStop` and in a private listener for disconnects. The first lock opens a BroadcastChannel, which keeps Deno from exiting.
  */
 export function keepPeersInMemory(libp2p: Pick<Libp2p, 'peerStore' | 'addEventListener'>): void {
   const peers = new Map<string, Peer>()

@@ -1,4 +1,4 @@
-// gossipsub (17.2.2) empties its caches only by age, so their size would depend on how fast a peer sends.
+// gossipsub (17.2.9) empties its caches only by age, so their size would depend on how fast a peer sends.
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { Stream } from '@libp2p/interface'
 import { CHUNK_BYTES, type Chunks, compact } from './chunks.ts'

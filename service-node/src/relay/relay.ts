@@ -27,13 +27,15 @@ export function wakuGossipsub(
     fallbackToFloodsub: false,
     // Makes `publish()` fail if there are no peers, so that the same message can be published later.
     allowPublishToZeroTopicPeers: false,
+    // Nothing reads the tags, and removing them after a disconnect would put the peer back into the peer store.
+    tagMeshPeers: false,
     allowedTopics: [...pubsubTopics],
     maxInboundDataLength: Math.max(DEFAULT_RPC_BYTES, 2 * maxMessageBytes),
     maxOutboundBufferSize: MAX_UNSENT_BYTES
   })
   return (components) => {
     const service = create(components)
-    // gossipsub 17.1.1 ignores its `protocols` option.
+    // gossipsub 17.2.9 ignores its `protocols` option.
     service.protocols.splice(0, service.protocols.length, RELAY_PROTOCOL)
     return service
   }
