@@ -15,6 +15,10 @@ import {
   METADATA_PROTOCOL
 } from 'waku-light/wire'
 import type { ServiceNode } from 'waku-light-service-node'
+import { waitFor } from '../../test/helpers/wait-for.ts'
+import { generateKey } from '../src/input/key-file.ts'
+import { resolveOptions } from '../src/input/resolve-options.ts'
+import { createRelayNode } from '../src/relay/relay-node.ts'
 import { CLUSTER, encodeMessage, TOPIC } from './helpers/messages.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
@@ -86,6 +90,20 @@ describe('the websocket listener', () => {
     const closed = once(socket, 'close')
     await node.close()
     await closed
+  })
+
+  it('has a small send buffer, which does not apply to the sockets that the node dials', async () => {
+    const options = resolveOptions({ clusterId: CLUSTER, listen: ['/ip4/127.0.0.1/tcp/0/ws'] })
+    const listener = await createRelayNode(options, await generateKey())
+    const dialer = await createRelayNode(options, await generateKey())
+    for (const node of [listener, dialer]) {
+      resources.add(() => node.stop())
+      await node.start()
+    }
+    const dialed = await dialer.dial(listener.getMultiaddrs())
+    const accepted = await waitFor('the connection', () => listener.getConnections()[0])
+    expect(accepted).to.have.nested.property('maConn.maxBufferedAmount', 128 * 1024)
+    expect(dialed).to.have.nested.property('maConn.maxBufferedAmount', 4 * 1024 * 1024)
   })
 
   async function open(node: ServiceNode): Promise<Socket> {

@@ -1,4 +1,5 @@
 import { type MessageStream, UnsupportedProtocolError } from '@libp2p/interface'
+import type { AbstractMessageStream } from '@libp2p/utils'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { ProtocolViolationError } from '../errors.ts'
 import { rememberLast } from '../lib/bytes.ts'
@@ -8,9 +9,6 @@ import { encodeLength } from '../peers/frames.ts'
 
 /** On a slow link, a peer would give up waiting for a negotiation that shares its frame with more bytes than this. */
 const MAX_JOINED_BYTES = 4_096
-
-/** The method with which libp2p's streams receive data. */
-type ReceivingStream = MessageStream & { onData(data: Uint8Array | Uint8ArrayList): void }
 
 const HEADER = /* @__PURE__ */ toLine('/multistream/1.0.0')
 const REFUSAL = /* @__PURE__ */ encodeNegotiation('na')
@@ -49,7 +47,7 @@ export class Negotiation {
   /** Resolves when the peer agrees or the stream closes. */
   readonly ended: Promise<void>
   readonly #proposal: Uint8Array<ArrayBuffer>
-  readonly #stream: ReceivingStream
+  readonly #stream: AbstractMessageStream
   #state: NegotiationState = 'unsent'
   #sentAtMs = 0
   #replyDelayMs = 0
@@ -61,7 +59,7 @@ export class Negotiation {
     onReply: (error: Error | undefined) => void
   ) {
     this.#proposal = encodeProposal(protocol)
-    this.#stream = stream as ReceivingStream
+    this.#stream = stream as AbstractMessageStream
     const { promise, resolve } = Promise.withResolvers<void>()
     this.ended = promise
     stream.addEventListener('close', () => resolve())

@@ -13,6 +13,7 @@ import type {
   TypedEventTarget,
   Upgrader
 } from '@libp2p/interface'
+import type { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { monotonicNowWithSleep } from '../lib/clock.ts'
 import { withDeadline, withSignals } from '../lib/deadline.ts'
@@ -218,7 +219,7 @@ function assumeEncrypter(upgrader: Upgrader, connection: MultiaddrConnection): (
   const [protocol = ''] = upgrader.getConnectionEncrypters().keys()
   const proposal = encodeNegotiation(protocol)
   const { send } = connection
-  const { onData } = connection as MultiaddrConnection & { onData(data: Uint8Array): void }
+  const { onData } = connection as AbstractMultiaddrConnection
   let negotiation: Negotiation | undefined
   connection.send = (data) => {
     connection.send = send

@@ -1,10 +1,6 @@
 // Wrappers of libp2p's encrypter and muxer. The light node uses them; an app can use them in a libp2p of its own.
-import type {
-  ConnectionEncrypter,
-  MessageStream,
-  StreamMuxer,
-  StreamMuxerFactory
-} from '@libp2p/interface'
+import type { ConnectionEncrypter, MessageStream, StreamMuxerFactory } from '@libp2p/interface'
+import type { AbstractStreamMuxer } from '@libp2p/utils'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { recordWindow, type YamuxStream } from './receive-window.ts'
 
@@ -142,11 +138,12 @@ export function adaptWindows<Components>(create: CreateMuxer<Components>): Creat
     const factory = create(components)
     const createStreamMuxer = factory.createStreamMuxer.bind(factory)
     factory.createStreamMuxer = (connection) => {
-      const muxer = createStreamMuxer(connection) as StreamMuxer & {
-        _newStream(...init: unknown[]): YamuxStream
-      }
-      const newStream = muxer._newStream.bind(muxer)
-      muxer._newStream = (...init) => adaptStream(newStream(...init))
+      const muxer = createStreamMuxer(connection) as AbstractStreamMuxer<YamuxStream>
+      const { onCreateStream, onRemoteStream } = muxer
+      // Yamux returns the stream itself, and never a promise.
+      muxer.onCreateStream = (options) =>
+        adaptStream(onCreateStream.call(muxer, options) as YamuxStream)
+      muxer.onRemoteStream = (stream) => onRemoteStream.call(muxer, adaptStream(stream))
       return muxer
     }
     return factory

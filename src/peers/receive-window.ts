@@ -1,7 +1,8 @@
 import type { Stream } from '@libp2p/interface'
+import type { AbstractStream } from '@libp2p/utils'
 
 /** The parts of a yamux stream that control its windows. */
-export interface YamuxStream extends Stream {
+export interface YamuxStream extends AbstractStream {
   maxStreamWindowSize: number
   sendWindowCapacity: number
   recvWindow: number

@@ -104,7 +104,6 @@ describe('the installed libp2p packages', () => {
           [
             'mesh',
             'backoff',
-            'msgIdToStrFn',
             'onIncomingStream',
             'onPeerConnected',
             'streamsOutbound',

@@ -44,8 +44,6 @@ interface WebSocketListener extends SocketListener {
   /** Undefined without a certificate, and before the listener starts. */
   readonly https?: TlsServer
   readonly wsServer: { readonly options: { maxPayload: number } }
-  maxBufferedAmount: number
-  bufferedAmountPollInterval: number
   onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void
   onWsServerConnection(websocket: EventEmitter, request: IncomingMessage): void
 }
@@ -55,9 +53,20 @@ export function createTransports(
   limits: ConnectionLimits,
   tls: { readonly cert: string; readonly key: string } | undefined
 ): TransportFactory[] {
+  const listening = webSockets({
+    https: tls && { ...tls },
+    maxBufferedAmount: MAX_UNSENT_BYTES,
+    bufferedAmountPollInterval: UNSENT_POLL_MS
+  })
+  // Dialed sockets keep the defaults. Nothing listens for their `drain`, so they would wait for the slow poll.
+  const createWebSockets: TransportFactory = (components) => {
+    const transport = webSockets()(components)
+    transport.createListener = (options) => listening(components).createListener(options)
+    return transport
+  }
   return [
     applyLimits(tcp(), limits, (listener) => listener),
-    applyLimits(webSockets(tls === undefined ? {} : { https: { ...tls } }), limits, (listener) =>
+    applyLimits(createWebSockets, limits, (listener) =>
       patchListener(listener as WebSocketListener, limits)
     )
   ]
@@ -128,8 +137,6 @@ function patchWebSocket(connection: WebSocketConnection): Socket {
  */
 function patchListener(listener: WebSocketListener, limits: ConnectionLimits): Listener {
   listener.wsServer.options.maxPayload = MAX_HANDSHAKE_BYTES
-  listener.maxBufferedAmount = MAX_UNSENT_BYTES
-  listener.bufferedAmountPollInterval = UNSENT_POLL_MS
   /** Connections that are not websockets yet, by {@link toKey}, because TLS wraps the socket. */
   const sockets = new Map<string, Socket>()
   listener.server.on('connection', (socket: Socket) => {

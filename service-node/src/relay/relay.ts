@@ -24,6 +24,7 @@ export function wakuGossipsub(
   const create = gossipsub({
     globalSignaturePolicy: StrictNoSign,
     msgIdFn: ({ data }) => toMessageId(data),
+    msgIdToStrFn: formatMessageId,
     fallbackToFloodsub: false,
     // Makes `publish()` fail if there are no peers, so that the same message can be published later.
     allowPublishToZeroTopicPeers: false,
@@ -45,10 +46,13 @@ function toMessageId(encoded: Uint8Array): Uint8Array {
   return createHash('sha256').update(encoded).digest()
 }
 
+function formatMessageId(id: Uint8Array): string {
+  return Buffer.from(id).toString('base64')
+}
+
 /** Internals of gossipsub: the ids of the messages that it would call duplicates. */
 interface Seen {
   readonly seenCache: { readonly entries: Map<string, unknown> }
-  msgIdToStrFn(id: Uint8Array): string
 }
 
 /** The result of {@link Relay.publish}. */
@@ -122,7 +126,7 @@ export class Relay {
       }
       // No peer's stream took it. Otherwise the next attempt would pass for a duplicate, and so for a success.
       const seen = this.#gossipsub as unknown as Seen
-      seen.seenCache.entries.delete(seen.msgIdToStrFn(toMessageId(encoded)))
+      seen.seenCache.entries.delete(formatMessageId(toMessageId(encoded)))
       return { status: 'no-peers' }
     } catch (error) {
       const text = error instanceof Error ? error.message : ''
