@@ -55,7 +55,10 @@ export async function writeFrame(
   }
 }
 
-/** Waits until a stream can accept more data. `stream.onDrain()` of @libp2p/utils 7.4.1 only works once per stream. */
+/**
+ * Waits until a stream can accept more data. `stream.onDrain()` of @libp2p/utils 7.4.6 only works once per stream, and an app's lock
+ * file may hold the muxers at that version.
+ */
 export async function waitForDrain(stream: Stream, signal: AbortSignal): Promise<void> {
   const done = new AbortController()
   const options = { signal: AbortSignal.any([signal, done.signal]) }

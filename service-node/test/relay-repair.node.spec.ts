@@ -58,6 +58,29 @@ describe('relay between two nodes [slow]', () => {
     expect([dialer, listener].map((node) => node.relayPeerCount(TOPIC))).to.deep.equal([1, 1])
   })
 
+  it('leaves a half-open connection even if the peer repairs nothing', async (resources) => {
+    const port = await findPort()
+    const listen = [`/ip4/127.0.0.1/tcp/${port}/ws`]
+    const node = await resources.node({ listen, idleTimeoutMs: 600_000 })
+    const link = await startFaultyLink(port, { kind: 'is cut', ms: 32_000 })
+    resources.add(link.close)
+    const peer = await resources.client()
+    let streams = 0
+    await peer.libp2p.handle(RELAY_PROTOCOL, () => {
+      streams++
+    })
+    const hello = RPC.encode({ subscriptions: [{ topic: TOPIC, subscribe: true }], messages: [] })
+    const address = `/ip4/127.0.0.1/tcp/${new URL(link.url).port}/ws`
+    const join = async () => lpStream(await peer.open(address, RELAY_PROTOCOL)).write(hello)
+    await join()
+    await waitFor('the relay', () => streams === 1 && node.relayPeerCount(TOPIC) === 1)
+    const over = link.over()
+    await waitFor('the cut', () => peer.libp2p.getConnections().length === 0)
+    await join()
+    await over
+    expect(streams).to.be.above(1)
+  })
+
   it('is told the topics again by a node to which it opens a new stream, since go-waku has forgotten them then', async (resources) => {
     const node = await resources.node()
     const peer = await resources.client()

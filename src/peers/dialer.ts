@@ -175,7 +175,7 @@ export async function dialFirst(
 
 /**
  * Dials one more address of a node. libp2p would join the dial that is running for the same peer id, so this leaves the peer id
- * out of the address and compares it afterwards.
+ * out of the address and compares it afterwards. In libp2p 3.5.2 and older, `force` does not prevent the join.
  */
 async function dialFurther(
   libp2p: Pick<Libp2p, 'dial'>,
@@ -196,7 +196,7 @@ async function dialFurther(
 
 /**
  * Dials an address only when the previous dial of it has ended. libp2p joins dials to one peer, so a new dial would otherwise
- * fail together with one that was just aborted.
+ * fail together with one that was just aborted. In libp2p 3.5.2 and older, `force` does not prevent that.
  */
 export function serializeDials(libp2p: Pick<Libp2p, 'dial'>): Pick<Libp2p, 'dial'> {
   const dials = new Map<string, Promise<unknown>>()

@@ -124,7 +124,10 @@ export type WritableStream = Pick<
   | 'removeEventListener'
 >
 
-/** Waits until the muxer has taken everything, or the stream is closed. `onDrain()` of @libp2p/utils 7.4.1 waits only once. */
+/**
+ * Waits until the muxer has taken everything, or the stream is closed. An app's own libp2p may have @libp2p/utils 7.4.6 or older,
+ * whose `onDrain()` waits only once.
+ */
 async function untilSent(stream: WritableStream, signal: AbortSignal | undefined): Promise<void> {
   const events = ['drain', 'idle', 'close'] as const
   const onChange = (listener: () => void): (() => void) => {
@@ -269,7 +272,8 @@ export function createFrames(
       start = end = 0
     }
     if (!isFull() && stream.readStatus === 'paused') {
-      // `resume()` dispatches what has arrived and then tells the muxer to continue, even if the stream was paused meanwhile.
+      // An app's own libp2p may have @libp2p/utils 7.4.6 or older. There, `resume()` dispatches what has arrived and then tells the
+      // muxer to continue, even if the stream was paused meanwhile.
       isResuming = true
       stream.resume()
       isResuming = false

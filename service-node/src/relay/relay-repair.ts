@@ -11,7 +11,7 @@ const CHECK_MS = 5_000
 const MAX_PAUSE_CHECKS = 64
 
 /**
- * gossipsub (17.2.2) sets up the relay with a peer once. If an answer comes late then, or one side connects again while the other still
+ * gossipsub (17.2.9) sets up the relay with a peer once. If an answer comes late then, or one side connects again while the other still
  * holds the old connection, the two stay connected and relay nothing. This mends that. Call it before the node starts.
  */
 export function repairRelay(
@@ -33,7 +33,7 @@ export function repairRelay(
     for (const [peerId, newest] of findRelayPeers(node, namedPeers)) {
       const streams = node.getConnections(newest.remotePeer).flatMap(relayStreamsOf)
       const ours = streams.find(canSend)
-      // When a stream that the peer has replaced fails at last, gossipsub drops the working ones too.
+      // If the peer has replaced a stream that is still open, gossipsub may be sending into a half-open connection.
       const hasLeftover = streams.filter(({ direction }) => direction === 'inbound').length > 1
       if (ours !== undefined && subscribers.has(peerId) && !hasLeftover) {
         failures.delete(newest)
