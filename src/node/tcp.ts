@@ -70,6 +70,6 @@ function describe({ code = '', message }: Error & { code?: string }, isOpened: b
   }
   const hint = message.includes('identity key')
     ? ''
-    : '; if this is a websocket port, add /ws or /wss'
+    : '; if this is a websocket port, add /ws or /wss; otherwise the node may be full'
   return `failed the handshake (${message})${hint}`
 }

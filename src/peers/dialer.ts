@@ -11,6 +11,7 @@ import { monotonicNow } from '../lib/clock.ts'
 import { race, SharedTask } from '../lib/concurrency.ts'
 import { delay, withDeadline } from '../lib/deadline.ts'
 import { isOffline } from '../lib/listeners.ts'
+import type { Monitor } from './events/monitor.ts'
 import type { Peer } from './peer.ts'
 
 /** How long a node, or one of its addresses, is tried alone before the next one is tried as well, in milliseconds. */
@@ -30,10 +31,17 @@ export class Dialer {
   readonly #libp2p: Pick<Libp2p, 'dial'>
   readonly #dialTimeoutMs: number
   readonly #dialAny: typeof dialFirst
+  readonly #monitor: Monitor | undefined
   readonly #dials = new WeakMap<Peer, SharedTask<Connection>>()
   readonly #pauses = new WeakMap<Peer, Pause>()
 
-  constructor(libp2p: Pick<Libp2p, 'dial'>, dialTimeoutMs: number, dialAny = dialFirst) {
+  constructor(
+    libp2p: Pick<Libp2p, 'dial'>,
+    dialTimeoutMs: number,
+    dialAny = dialFirst,
+    monitor?: Monitor
+  ) {
+    this.#monitor = monitor
     this.#dialAny = dialAny
     this.#libp2p = serializeDials(libp2p)
     this.#dialTimeoutMs = dialTimeoutMs
@@ -66,12 +74,9 @@ export class Dialer {
       await delay(pauseMs, signal)
     }
     try {
-      const connection = await this.#dialAny(
-        this.#libp2p,
-        peer.multiaddrs,
-        this.#dialTimeoutMs,
-        signal
-      )
+      const dial = (): Promise<Connection> =>
+        this.#dialAny(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal)
+      const connection = await (this.#monitor?.watchDial(peer, signal, dial) ?? dial())
       if (peer.refusal !== undefined) {
         connection.abort(peer.refusal) // it was removed meanwhile
         throw peer.refusal

@@ -19,6 +19,8 @@ const PIECE_BYTES = 32 * 1024
 /** How many bytes are buffered beyond the frame that is being read. */
 const READ_AHEAD_BYTES = 64 * 1024
 
+const END_EVENTS = ['end', 'remoteCloseWrite', 'close'] as const
+
 /** The length prefix of a frame. */
 interface FrameLength {
   /** Length of the frame, in bytes. */
@@ -187,6 +189,7 @@ export type FrameStream = WritableStream &
     | 'readStatus'
     | 'readBufferLength'
     | 'readableEnded'
+    | 'remoteWriteStatus'
     | 'pause'
     | 'resume'
     | 'close'
@@ -218,6 +221,9 @@ export function createFrames(
 
   const isFull = (): boolean => end - start > limit() + READ_AHEAD_BYTES
   const isBroken = (): boolean => /aborted|reset/.test(stream.status)
+  // The streams of an app's older libp2p, such as 3.3.4, have neither `readableEnded` nor the event `end`.
+  const hasEnded = (): boolean =>
+    stream.readableEnded ?? (stream.remoteWriteStatus === 'closed' && stream.readBufferLength === 0)
   const wake = (): void => {
     changed.resolve()
     changed = Promise.withResolvers()
@@ -250,8 +256,7 @@ export function createFrames(
   }
   const removeListeners = (): void => {
     stream.removeEventListener('message', onMessage)
-    stream.removeEventListener('end', onEnd)
-    stream.removeEventListener('close', onEnd)
+    END_EVENTS.forEach((type) => stream.removeEventListener(type, onEnd))
   }
   const abort = (): void => {
     removeListeners()
@@ -283,8 +288,7 @@ export function createFrames(
   }
 
   stream.addEventListener('message', onMessage)
-  stream.addEventListener('end', onEnd)
-  stream.addEventListener('close', onEnd)
+  END_EVENTS.forEach((type) => stream.addEventListener(type, onEnd))
   return {
     get sentBytes() {
       return writer.sentBytes
@@ -310,10 +314,10 @@ export function createFrames(
         if (isBroken()) {
           throw toStreamError(failure)
         }
-        if (stream.readableEnded && end > start) {
+        if (hasEnded() && end > start) {
           throw new ConnectionError('the stream ended before a whole frame')
         }
-        if (stream.readableEnded) {
+        if (hasEnded()) {
           return undefined
         }
         const { promise } = changed

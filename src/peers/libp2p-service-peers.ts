@@ -13,7 +13,7 @@ import {
 import { Cluster, copyNetwork } from './cluster.ts'
 import { Connector } from './connector.ts'
 import { withShardCount } from './deprecated.ts'
-import { Dialer, dialFirst } from './dialer.ts'
+import { Dialer } from './dialer.ts'
 import { Discovery } from './discovery.ts'
 import { EventLog } from './events/event-log.ts'
 import { Monitor } from './events/monitor.ts'
@@ -73,12 +73,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     const log = settings.logger ? new EventLog(logger) : undefined
     const monitor = new Monitor({ libp2p, log, onEvent: settings.onEvent || undefined, signal })
     this.#monitor = monitor
-    this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs, (host, addresses, ms, inner) => {
-      const peer = this.#peers.all.find(({ multiaddrs }) => multiaddrs === addresses)
-      const dial = (): Promise<Connection> =>
-        (others?.dialFirst ?? dialFirst)(host, addresses, ms, inner)
-      return peer ? monitor.watchDial(peer, inner, dial) : dial()
-    })
+    this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs, others?.dialFirst, monitor)
     this.#cluster = new Cluster({
       network: network && copyNetwork(network),
       logger,

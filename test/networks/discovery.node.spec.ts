@@ -17,6 +17,8 @@ import { decodeNodeRecord } from '../../src/networks/node-record.ts'
 import type { NodeStorage } from '../../src/peers/node-cache.ts'
 import { type DnsServer, startDnsServer } from '../helpers/dns-server.ts'
 import { createRecord, createTree, type NodeTree } from '../helpers/node-tree.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+import { recordLogger } from '../helpers/warnings.ts'
 import { until } from '../node/helpers/light-node.ts'
 import { startBlackHole, stopRawServers } from '../node/helpers/raw-server.ts'
 import { startScriptedNode, stopScriptedNodes } from '../node/helpers/scripted-node.ts'
@@ -109,6 +111,27 @@ describe('discovery', () => {
     )
     expect(status).to.equal('ready')
     expect(discoveryError?.message).to.match(/^nodes\.example: /)
+  })
+
+  it('logs once that a list cannot be read, and once that it can again', async () => {
+    const { logger, notes } = recordLogger()
+    let searches = 0
+    async function* find() {
+      if (++searches < 4) {
+        throw new Error('no answer')
+      }
+      yield* []
+    }
+    const network = { clusterId: 66, shards: [0], discovery: [{ name: 'list', find }] }
+    const light = await start({ network, logger })
+    await waitFor('the searches', () => {
+      light.reconnect()
+      return searches > 5
+    })
+    expect(notes()).to.deep.equal([
+      'warn discovery failed {"source":"list","reason":"no answer"}',
+      'info discovery works again {"source":"list"}'
+    ])
   })
 
   it('turns to another node of the list when its node goes away', async () => {

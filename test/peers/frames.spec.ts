@@ -36,6 +36,17 @@ describe('createFrames', () => {
     expect(await frames.read(signal)).to.equal(undefined)
   })
 
+  it('finds the end of a stream of libp2p 3.3.4, which does not announce it', async () => {
+    const [a, b] = await streamPair()
+    Object.defineProperty(a, 'readableEnded', { value: undefined })
+    a.addEventListener('end', (event) => event.stopImmediatePropagation())
+    const frames = createFrames(a, 10)
+    b.send(Uint8Array.of(1, 7))
+    expect(await frames.read(signal)).to.deep.equal(Uint8Array.of(7))
+    const [last] = await Promise.all([frames.read(AbortSignal.timeout(30_000)), b.close()])
+    expect(last).to.equal(undefined)
+  })
+
   it('reads a frame that arrived before a reset', async () => {
     const [a, b] = await streamPair()
     const closed = new Promise((resolve) => a.addEventListener('close', resolve))
