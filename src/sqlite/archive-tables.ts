@@ -11,7 +11,8 @@ import { byTopic, changesMessage, toReceipts, toRest } from '../archive/receipts
 import { toRemovalKey, toRemovalKeys, toRemoved } from '../archive/removals.ts'
 import { toHex } from '../lib/bytes.ts'
 import { compareMessages } from '../message/order.ts'
-import { encode, type SqliteFile } from './sqlite-file.ts'
+import { encode } from './records.ts'
+import type { SqliteFile } from './sqlite-file.ts'
 
 const READ_MESSAGES = 50
 

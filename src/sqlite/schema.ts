@@ -1,6 +1,7 @@
 import type { DatabaseSync } from 'node:sqlite'
 import { StorageError } from '../errors.ts'
-import { encode, UNSCRUBBED } from './sqlite-file.ts'
+import { encode } from './records.ts'
+import { UNSCRUBBED } from './sqlite-file.ts'
 
 /** "wlch", which tells our files from those of other programs. */
 const APPLICATION_ID = 0x776c6368

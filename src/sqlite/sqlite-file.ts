@@ -1,9 +1,8 @@
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
-import { Deserializer, Serializer } from 'node:v8'
 import { ClosedError, hasErrorCode, StorageError } from '../errors.ts'
 import { toFileError } from './file-errors.ts'
 import type { LogGuard } from './log-guard.ts'
-import { decodeV8, encodeV8 } from './v8-format.ts'
+import { decode, encode } from './records.ts'
 
 /** This mark says that an earlier release has deleted records without overwriting them. */
 export const UNSCRUBBED = 'waku-light/sqlite/unscrubbed'
@@ -48,9 +47,12 @@ export class SqliteFile {
 
   /** Returns the records of a query that selects `value`. */
   values<T>(sql: string, ...parameters: SQLInputValue[]): T[] {
-    return this.run<{ value: Uint8Array }>(sql, ...parameters).map(
-      ({ value }) => decode(value) as T
-    )
+    const rows = this.run<{ value: Uint8Array }>(sql, ...parameters)
+    try {
+      return rows.map(({ value }) => decode(value) as T)
+    } catch (error) {
+      throw toFileError(error, this.#init.path)
+    }
   }
 
   get<T>(table: Dictionary, key: string): T | undefined {
@@ -169,38 +171,4 @@ export class SqliteFile {
     // The running call has to reject with this error first, or its caller would only learn that the channel is closed.
     setImmediate((error) => onLost?.(error), this.#loss)
   }
-}
-
-let hasV8: boolean | undefined
-
-/** Whether `node:v8` has the format of our files. Bun has another engine, and its classes throw. */
-function usesV8(): boolean {
-  try {
-    hasV8 ??= decodeNatively(encodeV8(true)) === true && encodeNatively(true)[0] === 0xff
-  } catch {
-    hasV8 = false
-  }
-  return hasV8
-}
-
-/** Keeps what IndexedDB keeps. Unlike with `v8.serialize`, bytes come back in buffers of their own. */
-export function encode(value: unknown): Uint8Array {
-  return usesV8() ? encodeNatively(value) : encodeV8(value)
-}
-
-function decode(bytes: Uint8Array): unknown {
-  return usesV8() ? decodeNatively(bytes) : decodeV8(bytes)
-}
-
-function encodeNatively(value: unknown): Uint8Array {
-  const serializer = new Serializer()
-  serializer.writeHeader()
-  serializer.writeValue(value)
-  return serializer.releaseBuffer()
-}
-
-function decodeNatively(bytes: Uint8Array): unknown {
-  const deserializer = new Deserializer(bytes)
-  deserializer.readHeader()
-  return deserializer.readValue()
 }

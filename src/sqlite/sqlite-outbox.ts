@@ -1,6 +1,7 @@
 import type { OutboxEntry } from '../outbox/entry.ts'
 import { isReplacedBy, type OutboxStorage } from '../outbox/storage.ts'
-import { encode, type SqliteFile } from './sqlite-file.ts'
+import { encode } from './records.ts'
+import type { SqliteFile } from './sqlite-file.ts'
 
 /** Keeps the entries of an outbox in the file of an archive, which closes it. */
 export function createSqliteOutbox(file: SqliteFile, scope: string): OutboxStorage {

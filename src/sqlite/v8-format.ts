@@ -2,10 +2,10 @@
 // sets and bytes. The tags are those of V8's src/objects/value-serializer.cc.
 import { Buffer } from 'node:buffer'
 
-const HEADER = 0xff
-const VERSION = 15
+export const HEADER = 0xff
+export const VERSION = 15
 /** Version 16 only allows longer lengths. */
-const READABLE_VERSIONS = [VERSION, 16]
+export const READABLE_VERSIONS: readonly number[] = [VERSION, 16]
 
 const CONSTANTS: Readonly<Record<string, unknown>> = { _: undefined, 0: null, T: true, F: false }
 

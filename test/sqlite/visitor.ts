@@ -2,7 +2,7 @@
 // `earlier` uses only the lock of SQLite, as earlier releases do. `stay` runs until it is killed, `leave` ends without closing.
 import { DatabaseSync } from 'node:sqlite'
 import { sqliteStorage } from '../../src/sqlite/index.ts'
-import { encode } from '../../src/sqlite/sqlite-file.ts'
+import { encode } from '../../src/sqlite/records.ts'
 
 const [path = '', ...flags] = process.argv.slice(2)
 

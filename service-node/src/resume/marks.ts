@@ -1,17 +1,27 @@
-import { deserialize } from 'node:v8'
+import { deserialize, serialize } from 'node:v8'
 import type { Coverage, TimeRange } from 'waku-light/archive'
 import type { Mark } from '../archive/archive.ts'
 
 /** The first release trusted its clock, so messages of the last minute may still have been under way. */
 const PROPAGATION = 60_000_000_000n
 
-/** Returns undefined for a mark that a newer Node.js has written. Resume then fetches more than necessary, but loses nothing. */
+/** Serialises the progress of resume, so that an older Node.js reads it too. */
+export function encodeMark(coverage: Coverage): Uint8Array {
+  return toVersion15(serialize(coverage))
+}
+
+/** Returns undefined for a mark in an unknown format. Resume then fetches more than necessary, but loses nothing. */
 export function decodeMark(mark: Mark): unknown {
   try {
-    return mark && (deserialize(mark) as unknown)
+    return mark && (deserialize(toVersion15(mark)) as unknown)
   } catch {
     return undefined
   }
+}
+
+/** The second byte is the version of V8's format. 16 differs from 15 only for buffers of 4 GB or more. */
+function toVersion15(bytes: Uint8Array): Uint8Array {
+  return bytes[1] === 16 ? bytes.with(1, 15) : bytes
 }
 
 /** The key under which the first release kept its progress. */

@@ -1,4 +1,3 @@
-import { serialize } from 'node:v8'
 import type { Coverage } from 'waku-light/archive'
 import { StorageError, StorageFullError } from 'waku-light/errors'
 import { messageSizeBytes, toNanoseconds } from 'waku-light/message'
@@ -10,7 +9,7 @@ import { isDiskFull } from '../archive/database-errors.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import { errorMessage } from '../errors.ts'
 import type { ResolvedOptions } from '../options.ts'
-import { decodeMark, fromFirstReleaseMark, toFirstReleaseKey } from './marks.ts'
+import { decodeMark, encodeMark, fromFirstReleaseMark, toFirstReleaseKey } from './marks.ts'
 
 const KEYS_PER_PAGE = 100
 
@@ -67,7 +66,7 @@ export function toResumeArchive(
             (value: Uint8Array | undefined) => {
               const stored = decode(value)
               const changed = change(stored && cutCoverage(stored, start))
-              return changed && serialize(changed)
+              return changed && encodeMark(changed)
             }
           ] as const
       )
