@@ -1,4 +1,4 @@
-import { Database } from '../lib/database.ts'
+import { visitDatabase } from '../lib/database.ts'
 import { change, resultOf } from '../lib/indexed-db.ts'
 import { STORES } from './chunk-store.ts'
 import { isCoverageOf } from './retention.ts'
@@ -10,25 +10,22 @@ export async function forgetMessages(
   contentTopic: string,
   markKeys: readonly string[]
 ): Promise<void> {
-  const database = new Database(name, { version: SCHEMA_VERSION, upgrade: upgradeSchema })
   const range = IDBKeyRange.bound([contentTopic], [contentTopic, []]) // An array sorts after every number and all bytes.
-  await database
-    .use((opened) =>
-      change(opened, STORES, async (chunks, marks, coverage, receipts, lastSeqs) => {
-        for (const key of await resultOf<IDBValidKey[]>(
-          chunks.index('topic-start').getAllKeys(range)
-        )) {
-          chunks.delete(key)
+  await visitDatabase(name, { version: SCHEMA_VERSION, upgrade: upgradeSchema }, (opened) =>
+    change(opened, STORES, async (chunks, marks, coverage, receipts, lastSeqs) => {
+      for (const key of await resultOf<IDBValidKey[]>(
+        chunks.index('topic-start').getAllKeys(range)
+      )) {
+        chunks.delete(key)
+      }
+      for (const key of await resultOf<string[]>(coverage.getAllKeys())) {
+        if (isCoverageOf(contentTopic, key)) {
+          coverage.delete(key)
         }
-        for (const key of await resultOf<string[]>(coverage.getAllKeys())) {
-          if (isCoverageOf(contentTopic, key)) {
-            coverage.delete(key)
-          }
-        }
-        markKeys.forEach((key) => marks.delete(key))
-        receipts.delete(range)
-        lastSeqs.delete(contentTopic)
-      })
-    )
-    .finally(() => database.close())
+      }
+      markKeys.forEach((key) => marks.delete(key))
+      receipts.delete(range)
+      lastSeqs.delete(contentTopic)
+    })
+  )
 }

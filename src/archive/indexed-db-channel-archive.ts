@@ -20,7 +20,7 @@ const RESERVE_BYTES = 262_144
 /**
  * Opens the archive of channels in IndexedDB.
  *
- * @param mustExist - rejects with the reason `lost` instead of creating it
+ * @param mustExist - rejects with the reason `lost` instead of creating it. If the browser clears it later, it starts again only with `onLost`
  * @throws {@link StorageError} or {@link StorageFullError}
  */
 export async function openChannelArchive(
@@ -29,7 +29,7 @@ export async function openChannelArchive(
   mustExist = false
 ): Promise<ChannelArchive> {
   const { archive, runner, arrivals } = await openArchiveStore(name, {
-    survives: mustExist ? [] : ['cleared'],
+    survives: mustExist && !onLost ? [] : ['cleared'],
     shouldExist: mustExist,
     onLost,
     prepare: (database) => addMissingReceipts(database, identify),

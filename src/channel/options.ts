@@ -158,7 +158,7 @@ export interface ChannelPlatform {
 export type ChannelSettings<T> = ChannelPlatform &
   Omit<ChannelOptions<T>, 'platform'> & {
     readonly [Name in keyof typeof CHANNEL_DEFAULTS]: number
-  } & Pick<SessionInit, 'name'>
+  } & Pick<SessionInit, 'name' | 'mustExist'>
 
 /** Checks the arguments of {@link openChannel}, and fills in defaults. */
 export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): ChannelSettings<T> {

@@ -3,6 +3,7 @@ import { after } from './clock.ts'
 import { delay } from './deadline.ts'
 import { FreezeGuard } from './freeze-guard.ts'
 import { abort, resultOf, toStorageError } from './indexed-db.ts'
+import { deleteLeftover, inOrder, isMissing, withSharedLock } from './leftover-database.ts'
 
 /** How long to wait for a database that another tab blocks, in milliseconds. */
 const OPEN_TIMEOUT_MS = 10_000
@@ -21,7 +22,7 @@ export interface DatabaseOptions {
   readonly upgrade: (open: IDBOpenDBRequest, oldVersion: number) => unknown
   /** Limits the wait for the database, but not a migration. @default 10000 */
   readonly timeoutMs?: number | undefined
-  /** A database that is not there counts as `cleared`. */
+  /** If the database is not there at first, it is not created, and every operation rejects with the reason `lost`. */
   readonly shouldExist?: boolean | undefined
   /** After these losses, the database starts again empty. After any other, every operation rejects. */
   readonly survives?: readonly Loss[] | undefined
@@ -39,12 +40,14 @@ export class Database {
   #opening: Promise<IDBDatabase> | undefined
   /** If a database that should exist is new, it was cleared. */
   #shouldExist: boolean
+  #mayCreate: boolean
   #lost: StorageError | undefined
 
   constructor(name: string, options: DatabaseOptions) {
     this.#name = name
     this.#options = options
     this.#shouldExist = options.shouldExist === true
+    this.#mayCreate = !this.#shouldExist
   }
 
   /**
@@ -83,6 +86,9 @@ export class Database {
   }
 
   async #open(): Promise<IDBDatabase> {
+    if (!this.#mayCreate && (await isMissing(this.#name))) {
+      throw this.#lose('cleared')
+    }
     const database = await connect(this.#name, {
       ...this.#options,
       upgrade: (request, oldVersion) => {
@@ -96,6 +102,7 @@ export class Database {
       }
     })
     this.#shouldExist = true
+    this.#mayCreate = true
     this.#guard.watch(database)
     database.onversionchange = ({ newVersion }) => {
       database.close()
@@ -119,14 +126,38 @@ export class Database {
     }
   }
 
-  #lose(loss: Loss): void {
+  #lose(loss: Loss): StorageError {
     const by = loss === 'upgraded' ? ' by another version of the app' : ''
     const error = new StorageError('lost', `the database was ${loss}${by}`)
     this.#shouldExist = false
-    if (!this.#options.survives?.includes(loss)) {
+    if (!this.#mayCreate || !this.#options.survives?.includes(loss)) {
       this.#lost = error
     }
     this.#options.onLost?.(error, loss)
+    return error
+  }
+}
+
+/** Opens a database for one operation. Creates none, and results in undefined if there is none or it is deleted meanwhile. */
+export async function visitDatabase<T>(
+  name: string,
+  schema: Pick<DatabaseOptions, 'version' | 'upgrade'>,
+  operation: (database: IDBDatabase) => Promise<T>
+): Promise<T | undefined> {
+  let isGone = false
+  const onLost = (_: StorageError, loss: Loss): void => {
+    isGone = loss !== 'upgraded'
+  }
+  const database = new Database(name, { ...schema, shouldExist: true, onLost })
+  try {
+    return await database.use(operation)
+  } catch (error) {
+    if (isGone) {
+      return undefined
+    }
+    throw error
+  } finally {
+    await database.close()
   }
 }
 
@@ -136,8 +167,9 @@ export class Database {
  * @throws {@link StorageError}; if the reason is `blocked`, the browser still deletes it once the other tab lets go
  */
 export async function deleteDatabase(name: string, timeoutMs = OPEN_TIMEOUT_MS): Promise<void> {
+  const start = async (): Promise<unknown> => await resultOf(indexedDB.deleteDatabase(name))
   try {
-    await waitFor(() => indexedDB.deleteDatabase(name), timeoutMs)
+    await waitFor(() => inOrder(name, start), timeoutMs)
   } catch (error) {
     throw toStorageError(error)
   }
@@ -148,9 +180,12 @@ async function connect(
   { version, upgrade, timeoutMs = OPEN_TIMEOUT_MS }: DatabaseOptions
 ): Promise<IDBDatabase> {
   let failure: unknown
-  const start = (): IDBOpenDBRequest => {
+  let isNew = false
+  const start = async (stopTimer: () => void): Promise<IDBDatabase> => {
     const request = indexedDB.open(name, version)
     request.onupgradeneeded = async ({ oldVersion }) => {
+      stopTimer()
+      isNew = oldVersion === 0
       const transaction = request.transaction as IDBTransaction
       // The request only says that it was aborted, also when the disk is full.
       transaction.onabort = () => {
@@ -167,10 +202,20 @@ async function connect(
       }
     }
     request.addEventListener('success', () => failure !== undefined && request.result.close())
-    return request
+    return await resultOf(request)
+  }
+  // This also runs if the request fails after the time limit.
+  const cleanUp = async (error: unknown): Promise<never> => {
+    if (isNew) {
+      await deleteLeftover(name)
+    }
+    throw error
   }
   try {
-    return await waitFor(start, timeoutMs)
+    return await waitFor(
+      (stopTimer) => withSharedLock(name, () => start(stopTimer)).catch(cleanUp),
+      timeoutMs
+    )
   } catch (error) {
     failure ??= error
     throw failure
@@ -178,7 +223,10 @@ async function connect(
 }
 
 /** Waits for a request to open or delete a database, which other tabs can hold up. */
-async function waitFor(start: () => IDBOpenDBRequest, timeoutMs: number): Promise<IDBDatabase> {
+async function waitFor<T>(
+  start: (stopTimer: () => void) => Promise<T>,
+  timeoutMs: number
+): Promise<T> {
   if (globalThis.indexedDB === undefined) {
     throw new StorageError('unavailable', 'IndexedDB is not available here')
   }
@@ -192,9 +240,7 @@ async function waitFor(start: () => IDBOpenDBRequest, timeoutMs: number): Promis
     )
   const cancel = after(timeoutMs, expire)
   try {
-    const request = start()
-    request.addEventListener('upgradeneeded', cancel)
-    return await Promise.race([resultOf<IDBDatabase>(request), expired])
+    return await Promise.race([start(cancel), expired])
   } catch (error) {
     // private windows and sandboxed iframes
     throw error instanceof Error && ['SecurityError', 'InvalidStateError'].includes(error.name)

@@ -1,6 +1,6 @@
 import type { StorageError } from '../errors.ts'
 import { assertText } from '../lib/checks.ts'
-import { Database } from '../lib/database.ts'
+import { Database, visitDatabase } from '../lib/database.ts'
 import { change, resultOf, storeOf } from '../lib/indexed-db.ts'
 import type { OutboxEntry } from './entry.ts'
 import { isReplacedBy, type OutboxStorage, type SavedKey } from './storage.ts'
@@ -112,9 +112,15 @@ export function indexedDbStorage(
   }
 }
 
+/** Returns the entries of an outbox, without creating its database. */
+export async function readEntries(name: string): Promise<OutboxEntry[]> {
+  const read = (opened: IDBDatabase): Promise<OutboxEntry[]> =>
+    resultOf(storeOf(opened, 'entries').getAll())
+  return (await visitDatabase(name, { version: VERSION, upgrade }, read)) ?? []
+}
+
 /** Deletes the entries of a content topic, with their content and their keys. Writes nothing, so it works when the quota is full. */
 export async function forgetEntries(name: string, contentTopic: string): Promise<void> {
-  const database = new Database(name, { version: VERSION, upgrade })
   const forget = async (
     entries: IDBObjectStore,
     messages: IDBObjectStore,
@@ -132,9 +138,9 @@ export async function forgetEntries(name: string, contentTopic: string): Promise
       }
     }
   }
-  await database
-    .use((opened) => change(opened, ['entries', 'messages', 'keys'], forget, STRICT))
-    .finally(() => database.close())
+  await visitDatabase(name, { version: VERSION, upgrade }, (opened) =>
+    change(opened, ['entries', 'messages', 'keys'], forget, STRICT)
+  )
 }
 
 function findById(entries: IDBObjectStore, id: string): Promise<OutboxEntry | undefined> {

@@ -66,7 +66,14 @@ export async function openChannel<T>(
   contentTopic: string,
   options: ChannelOptions<T>
 ): Promise<Channel<T>> {
-  const settings = toSettings(contentTopic, options)
+  return await openWithSettings(contentTopic, toSettings(contentTopic, options))
+}
+
+/** {@link openChannel}, after its arguments have been checked. */
+export async function openWithSettings<T>(
+  contentTopic: string,
+  settings: ChannelSettings<T>
+): Promise<Channel<T>> {
   const session = await joinSession(settings.sessions, settings)
   const channel = new OpenChannel(contentTopic, settings, session)
   try {

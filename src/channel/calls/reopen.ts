@@ -1,9 +1,9 @@
 import { StorageError } from '../../errors.ts'
-import type { ChannelOptions } from '../options.ts'
+import { type ChannelOptions, toSettings } from '../options.ts'
 import { readOpenedAt } from '../session/read-marks.ts'
 import { toKey } from '../topics.ts'
 import type { Channel } from '../types.ts'
-import { openChannel, openedAtOf } from './channel.ts'
+import { openChannel, openedAtOf, openWithSettings } from './channel.ts'
 import { visitStorage } from './visit-storage.ts'
 
 /**
@@ -22,13 +22,14 @@ export async function reopenChannel<T>(
   }
   const key = toKey({ contentTopic, pubsubTopic })
   const openedAt = await openedAtOf(last)
-  // Opening would create the storage.
+  // Opening would create the topic.
   const saved =
     typeof storage === 'string'
       ? await visitStorage(storage, ({ archive }) => readOpenedAt(archive, key))
       : openedAt
   if (saved === openedAt) {
-    const channel = await openChannel(contentTopic, options)
+    const settings = { ...toSettings(contentTopic, options), mustExist: true }
+    const channel = await openWithSettings(contentTopic, settings)
     if ((await openedAtOf(channel)) === openedAt) {
       return channel
     }

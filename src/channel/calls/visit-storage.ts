@@ -2,7 +2,7 @@ import { forgetMessages } from '../../archive/forget-chunks.ts'
 import { openChannelArchive } from '../../archive/indexed-db-channel-archive.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import { replayId } from '../../message/identity.ts'
-import { forgetEntries, indexedDbStorage } from '../../outbox/indexed-db-storage.ts'
+import { forgetEntries, readEntries } from '../../outbox/indexed-db-storage.ts'
 import { toName } from '../options.ts'
 import type { ChannelStorage, StorageContents } from '../session/stores.ts'
 
@@ -31,16 +31,15 @@ export async function visitStorage<T>(
   if (!archive) {
     return undefined
   }
-  const outbox = indexedDbStorage(`${storage}/outbox`)
   try {
     return await task({
       archive,
-      outbox,
+      outbox: { entries: () => readEntries(`${storage}/outbox`) },
       forgetEntries: (topic) => forgetEntries(`${storage}/outbox`, topic),
       forgetMessages: (topic, marks) => forgetMessages(storage, topic, marks)
     })
   } finally {
-    await Promise.all([archive.close(), outbox.close()])
+    await archive.close()
   }
 }
 

@@ -67,10 +67,17 @@ export async function joinSession(sessions: Sessions, init: SessionInit): Promis
     }
   }
   const opened = await session.opening.catch((error: unknown) => {
+    // This channel may create the storage that the first one has not found, unless a logout has ended both.
+    const mayCreate = session.init.mustExist && !init.mustExist
     session.ending.abort(error)
     onClosed()
-    throw error
+    if (!mayCreate || session.ending.signal.reason !== error) {
+      throw error
+    }
   })
+  if (!opened) {
+    return await joinSession(sessions, init)
+  }
   opened.topics.allow(init.maxMessageBytes)
   return {
     ...opened,

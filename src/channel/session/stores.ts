@@ -45,7 +45,7 @@ export interface ChannelStorage {
 /** What `listTopics`, `forgetTopic` and `deleteConsumer` work on. */
 export interface StorageContents {
   readonly archive: ChannelArchive
-  readonly outbox: OutboxStorage
+  readonly outbox: Pick<OutboxStorage, 'entries'>
   /** Deletes the outbox entries of a content topic, with their content and their keys. */
   forgetEntries(contentTopic: string): Promise<void>
   /** Deletes the messages, receipts and coverage of a content topic, and some marks, in one transaction. */
@@ -55,11 +55,12 @@ export interface StorageContents {
 /** Opens a storage: IndexedDB for a name, and memory if there is none. */
 export async function openStorage(
   storage: string | ChannelStorage | undefined,
-  init: ChannelArchiveInit
+  init: ChannelArchiveInit,
+  mustExist?: boolean
 ): ReturnType<ChannelStorage['open']> {
   if (typeof storage === 'string') {
     return {
-      archive: await openChannelArchive(storage, init),
+      archive: await openChannelArchive(storage, init, mustExist),
       outbox: indexedDbStorage(`${storage}/outbox`, { onLost: init.onLost })
     }
   }
@@ -77,6 +78,8 @@ export interface StoresInit {
   readonly name: string
   readonly locks: TabLocks | undefined
   readonly openStorage: typeof openStorage
+  /** Fails with the reason `lost` instead of creating a storage in IndexedDB. */
+  readonly mustExist?: boolean
   readonly limits: Limits
 }
 
@@ -200,10 +203,14 @@ export class Stores {
  */
 export async function openStores(init: StoresInit, ending: AbortController): Promise<Stores> {
   const clearings = new Listeners<Error>()
-  const opened = await init.openStorage(init.storage, {
-    identify: replayId,
-    onLost: (error, loss) => (loss === 'cleared' ? clearings.emit(error) : ending.abort(error))
-  })
+  const opened = await init.openStorage(
+    init.storage,
+    {
+      identify: replayId,
+      onLost: (error, loss) => (loss === 'cleared' ? clearings.emit(error) : ending.abort(error))
+    },
+    init.mustExist
+  )
   const stores = new Stores(opened, init, ending.signal)
   clearings.add((error) => {
     stores.report(error)
