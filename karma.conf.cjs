@@ -1,5 +1,5 @@
 // Runs the specs that work in browsers: in Chromium, and in Firefox if it is installed. SPECS=glob selects some of them.
-// BROWSERS=Chromium,Firefox names the browsers, and fails if one is missing. `--quick` leaves out the tests with [slow].
+// BROWSERS=Chromium,Firefox,WebKit names the browsers, and fails if one is missing. `--quick` leaves out the tests with [slow].
 const { mkdtempSync, rmSync } = require('node:fs')
 const { tmpdir } = require('node:os')
 const { join } = require('node:path')
@@ -14,6 +14,7 @@ module.exports = async (config) => {
   await import('./scripts/use-sources.js')
   const { findChromium, findFirefox, isRoot } = await import('./test/helpers/browsers.ts')
   const { startServiceNodes } = await import('./test/browser/start-service-nodes.ts')
+  const { startWebKit } = await import('./test/helpers/webkit.ts')
 
   process.env.CHROME_BIN = findChromium()
   const installed = ['Chromium']
@@ -36,6 +37,7 @@ module.exports = async (config) => {
       'karma-mocha',
       'karma-chrome-launcher',
       'karma-firefox-launcher',
+      { 'launcher:HeadlessWebKit': ['type', WebKitLauncher], startWebKit: ['value', startWebKit] },
       { 'reporter:counts': ['type', CountsReporter] }
     ],
     files: [bundle, { pattern: `${bundle}.map`, included: false }],
@@ -63,6 +65,24 @@ module.exports = async (config) => {
     // five seconds.
     pingTimeout: 2 * TIMEOUT_MS,
     logLevel: config.LOG_WARN
+  })
+}
+
+/** Karma passes the arguments by their names. */
+function WebKitLauncher(baseLauncherDecorator, captureTimeoutLauncherDecorator, startWebKit) {
+  baseLauncherDecorator(this)
+  captureTimeoutLauncherDecorator(this)
+  this.name = 'WebKit'
+  this.on('start', (url) => {
+    const browser = startWebKit(url)
+    this.once('kill', (done) => browser.close().then(done))
+    browser.ended.then((output) => {
+      const hasCrashed = [this.STATE_BEING_CAPTURED, this.STATE_CAPTURED].includes(this.state)
+      if (hasCrashed) {
+        console.error(`WebKit has ended: ${output}`)
+      }
+      this._done(hasCrashed ? 'crashed' : undefined)
+    })
   })
 }
 

@@ -10,6 +10,9 @@ import { runJobs } from './lib/jobs.ts'
 const NODE_SPECS = listSpecs('{test,*/test}/**/*.spec.ts').filter(
   (spec) => !spec.endsWith('.browser.spec.ts')
 )
+/** The specs of storage and tabs. */
+const WEBKIT_SPECS =
+  '{{test,*/test}/**/*.browser,test/outbox/{storage,tabs},test/channel/channel}.spec.ts'
 /** Without a seed, these commands draw one. */
 const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
 
@@ -27,6 +30,8 @@ const LONG = {
   'chaos-pages': script(`test/chaos/main.ts --channel --messages 150${SEED}`),
   chaos: script(`test/chaos/main.ts --count 3${SEED}`),
   chromium: karma('Chromium', '--rest'),
+  webkit: { ...karma('WebKit', '--quick'), env: { BROWSERS: 'WebKit', SPECS: WEBKIT_SPECS } },
+  'webkit-pages': { command: 'mocha "test/webkit/*.spec.ts"' },
   fuzz: script(`--expose-gc test/fuzz/main.ts --frames 5000${SEED}`),
   mini: {
     ...mocha('--jobs 3 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),

@@ -14,9 +14,9 @@ exports.TIMEOUT_MS = 600_000
 exports.QUICK_TITLES = String.raw`^(?![^]*\[slow\])`
 exports.LONG_TITLES = String.raw`\[(slow|long)\]`
 
-/** Lists specs, without those that need other implementations. */
+/** Lists specs, without those that need other implementations or WebKit. */
 exports.listSpecs = (patterns) =>
   globSync(patterns, { cwd: ROOT, exclude: (path) => path.endsWith('node_modules') })
     .map((spec) => spec.replaceAll(sep, '/'))
-    .filter((spec) => !spec.startsWith('test/interop/'))
+    .filter((spec) => !/^test\/(interop|webkit)\//.test(spec))
     .sort()

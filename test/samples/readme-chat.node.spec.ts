@@ -1,15 +1,12 @@
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
-import { build } from 'esbuild'
 import { type Browser, chromium } from 'playwright-core'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { bundleReadme } from './readme.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
-
-const README_ADDRESS = "'/ip4/127.0.0.1/tcp/8100/ws'"
 
 describe("the README's chat", () => {
   let node: SeededNode
@@ -17,7 +14,7 @@ describe("the README's chat", () => {
   let browser: Browser
 
   before(async () => {
-    const script = await bundleChat()
+    const script = await bundleReadme('chat', 'location.hash.slice(1)')
     server = createServer(({ url }, response) => {
       response.setHeader('content-type', url === '/main.js' ? 'text/javascript' : 'text/html')
       response.end(url === '/main.js' ? script : '<body><script type=module src=main.js></script>')
@@ -57,19 +54,3 @@ describe("the README's chat", () => {
     expect(messages).to.deep.equal(['Ada: hello (sending)'])
   })
 })
-
-/** The bundle takes the address of its node from the fragment of the URL. */
-async function bundleChat(): Promise<string> {
-  const readme = readFileSync('README.md', 'utf8')
-  const [, code = ''] = /#region chat -->\s*^```ts\n([^]*?)^```/m.exec(readme) ?? []
-  expect(code).to.include(README_ADDRESS)
-  const contents = code.replace(README_ADDRESS, 'location.hash.slice(1)')
-  const { outputFiles } = await build({
-    stdin: { contents, loader: 'ts', resolveDir: import.meta.dirname },
-    tsconfig: 'tsconfig.json',
-    bundle: true,
-    format: 'esm',
-    write: false
-  })
-  return outputFiles[0]!.text
-}
