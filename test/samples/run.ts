@@ -131,7 +131,12 @@ async function servePages(folder: string, samples: readonly Sample[]): Promise<P
   return await preview({
     root: folder,
     configFile: false,
-    preview: { host: '127.0.0.1', port: await findPort() }
+    // Without the header, Vite would compress the library again for each page.
+    preview: {
+      host: '127.0.0.1',
+      port: await findPort(),
+      headers: { 'content-encoding': 'identity' }
+    }
   })
 }
 
