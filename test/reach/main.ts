@@ -92,6 +92,8 @@ const SELECTION: readonly Setup[] = [
   afterSwitch('npm'),
   afterSwitch('pnpm'),
   { name: 'waku-light-rln in Node 22', command: 'node_modules/node22/bin/node prover.js' },
+  inJest('Jest', `--config '{ "transform": {} }'`),
+  inJest('Jest, with jsdom and a set-up file', '--config jest.config.json'),
   typeCheck('6')
 ]
 
@@ -223,6 +225,14 @@ function inVitest(name: string, flags: string): Setup {
   return { name, command: `npx vitest run --testTimeout 0 ${flags} >&2 && echo "$NAME"` }
 }
 
+function inJest(name: string, flags: string): Setup {
+  const jest = "npx jest --roots jest --testRegex 'jest\\.js$' --testTimeout 600000"
+  return {
+    name,
+    command: `NODE_OPTIONS=--experimental-vm-modules ${jest} ${flags} >&2 && echo "$NAME"`
+  }
+}
+
 function withSdkAlias(bundler: string, command: string): Setup {
   return {
     name: `waku-light-sdk, as an alias in ${bundler}`,
@@ -267,6 +277,10 @@ function install(): void {
     join(project, 'jsdom-setup.js'),
     /```js\n([^`]*'ws'[^`]*)/.exec(platforms)?.[1] ?? ''
   )
+  const [, jestSetup = '', jestConfig = ''] =
+    /## Tests with Jest[^]*?```js\n([^`]*)[^]*?```json\n([^`]*)/.exec(platforms) ?? []
+  writeFileSync(join(project, 'jest.setup.cjs'), jestSetup)
+  writeFileSync(join(project, 'jest.config.json'), jestConfig)
   const others = setups.some((setup) => OTHERS.includes(setup)) ? OTHER_PACKAGES : []
   const args = ['install', '--no-package-lock', '--loglevel=error', ...tarballs, ...others]
   execFileSync('npm', args, options)

@@ -22,6 +22,8 @@ export function createBroadcastLocks(scope: string): TabLocks {
   const share = async <T>(name: string, callback: (lock: unknown) => Promise<T>): Promise<T> => {
     const lock = { name }
     tabs ??= new BroadcastChannel(`${scope}/shared`)
+    // jsdom drops the timer of a running query when a test ends, and the open channel would keep Node running.
+    ;(tabs as { unref?: () => void }).unref?.()
     tabs.onmessage = ({ data: [tab, held, isAsking] }: MessageEvent<[string, Held, boolean?]>) => {
       others.set(tab, { held, atMs: monotonicNowWithSleep() })
       if (isAsking) {
