@@ -22,7 +22,7 @@ function rewrite(path: string, change: (record: Uint8Array, row: number) => Uint
   database.function('change', (record, row) => change(record as Uint8Array, Number(row)))
   const tables = database.prepare("SELECT name FROM sqlite_schema WHERE sql LIKE '%value BLOB%'")
   for (const { name } of tables.all()) {
-    database.exec(`UPDATE ${name} SET value = change(value, rowid)`)
+    database.exec(`UPDATE ${String(name)} SET value = change(value, rowid)`)
   }
   database.close()
 }

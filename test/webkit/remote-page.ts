@@ -13,6 +13,7 @@ addEventListener('unhandledrejection', ({ reason }) => uncaught.push(String(reas
 
 socket.onmessage = async ({ data }) => {
   try {
+    // oxlint-disable-next-line typescript/no-implied-eval -- the test sends the code
     socket.send(JSON.stringify({ value: await new Function(`return ${data}`)() }))
   } catch (error) {
     socket.send(JSON.stringify({ error: String(error) }))

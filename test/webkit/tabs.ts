@@ -32,13 +32,13 @@ export async function openTwoTabs(url: string): Promise<TwoTabs> {
     throw new Error(`WebKit has ended: ${output}`)
   })
   const nextPage = (): Promise<WebSocket> =>
-    waitFor('a page has loaded', () => Promise.race([ended, arrived.shift()]))
+    waitFor('a page has loaded', () => Promise.race([ended, Promise.resolve(arrived.shift())]))
 
   async function nextTab(): Promise<Tab> {
     let socket = await nextPage()
     return {
       async evaluate(call, ...args) {
-        socket.send(`(${call})(...${JSON.stringify(args)})`)
+        socket.send(`(${String(call)})(...${JSON.stringify(args)})`)
         const [answer] = await Promise.race([ended, once(socket, 'message')])
         const { value, error } = JSON.parse(String(answer))
         if (error !== undefined) throw new Error(error)
