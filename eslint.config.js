@@ -28,6 +28,11 @@ const shapeOfCode = [
   }
 ]
 
+const tooNew = ['groupBy', 'isWellFormed', 'toWellFormed', 'fromAsync'].map((property) => ({
+  property,
+  message: 'Older browsers lack it, and the polyfills in docs/platforms.md do not add it.'
+}))
+
 const impure = [
   { object: 'Date', property: 'now', message: 'Pure folder: take the time as an argument.' },
   { object: 'Math', property: 'random', message: 'Pure folder: take random values as arguments.' },
@@ -67,6 +72,7 @@ export default defineConfig(
     rules: {
       '@typescript-eslint/no-non-null-assertion': 'error',
       'no-console': 'error',
+      'no-restricted-properties': ['error', ...tooNew],
       'no-warning-comments': ['error', { terms: ['todo', 'fixme', 'xxx'] }]
     }
   },
@@ -107,7 +113,7 @@ export default defineConfig(
   {
     files: ['src/message/**/*.ts', 'src/wire/**/*.ts', 'src/sync/engine/**/*.ts'],
     rules: {
-      'no-restricted-properties': ['error', ...impure],
+      'no-restricted-properties': ['error', ...impure, ...tooNew],
       'no-restricted-imports': [
         'error',
         { patterns: [{ group: ['**/clock.ts'], message: 'Pure folder: no clock.' }] }

@@ -18,6 +18,12 @@ import { toCommitment } from './values.ts'
  */
 export async function createProver(options: ProverOptions): Promise<Prover> {
   assertOptions(options)
+  if (typeof AbortSignal.any !== 'function') {
+    throw new RlnError(
+      'ERR_RLN_UNSUPPORTED',
+      'this browser lacks AbortSignal.any; update it, or load the polyfills from docs/platforms.md'
+    )
+  }
   if (!('subtle' in crypto)) {
     throw new RlnError(
       'ERR_RLN_UNSUPPORTED',

@@ -54,7 +54,7 @@ const RULES: Readonly<Record<keyof ProverOptions, Rule>> = {
   keystore: [(value) => isText(value) || isObject(value), 'the content of a keystore file'],
   password: [(value) => typeof value === 'string', 'a string'],
   files: [
-    (value) => (isText(value) || value instanceof URL) && URL.canParse(String(value), 'file:///'),
+    (value) => (isText(value) || value instanceof URL) && !!parseUrl(value, 'file:///'),
     'the URL or path of a folder'
   ],
   rpcUrl: [isRpcUrl, 'an http: or https: URL without a user name'],
@@ -107,7 +107,16 @@ export function assertOptions(options: unknown): void {
   )
 }
 
+/** `URL.parse`, which older browsers lack. */
+function parseUrl(value: unknown, base?: string): URL | undefined {
+  try {
+    return new URL(String(value), base)
+  } catch {
+    return undefined
+  }
+}
+
 function isRpcUrl(value: unknown): boolean {
-  const url = URL.canParse(String(value)) ? new URL(String(value)) : undefined
+  const url = parseUrl(value)
   return url !== undefined && /^https?:$/.test(url.protocol) && url.username + url.password === ''
 }

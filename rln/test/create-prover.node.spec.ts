@@ -51,6 +51,15 @@ describe('createProver in Node', () => {
     }
   })
 
+  it('names what an older browser lacks', async () => {
+    const kept = Object.getOwnPropertyDescriptor(AbortSignal, 'any')!
+    Reflect.deleteProperty(AbortSignal, 'any')
+    const creating = createProver({ ...options, lazy: true })
+    Object.defineProperty(AbortSignal, 'any', kept)
+    const error = await creating.catch((reason) => reason)
+    expect(`${error.code} ${error.message}`).to.match(/^ERR_RLN_UNSUPPORTED .*AbortSignal.any/)
+  })
+
   it('uses its options as they were at the time of the call', async () => {
     const { keystore } = options
     const parsed = (

@@ -68,7 +68,7 @@ export function contentTopicsByPubsubTopic(
   clusterId: number,
   numShardsInCluster: number
 ): Map<string, string[]> {
-  return Map.groupBy(contentTopics, (topic) =>
+  return groupBy(contentTopics, (topic) =>
     contentTopicToPubsubTopic(topic, clusterId, numShardsInCluster)
   )
 }
@@ -76,7 +76,20 @@ export function contentTopicsByPubsubTopic(
 export function groupByContentTopic<T extends { contentTopic: string }>(
   values: readonly T[]
 ): Map<string, T[]> {
-  return Map.groupBy(values, ({ contentTopic }) => contentTopic)
+  return groupBy(values, ({ contentTopic }) => contentTopic)
+}
+
+/** `Map.groupBy`, which older browsers lack. */
+function groupBy<T>(values: Iterable<T>, keyOf: (value: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>()
+  for (const value of values) {
+    const key = keyOf(value)
+    if (!groups.has(key)) {
+      groups.set(key, [])
+    }
+    groups.get(key)?.push(value)
+  }
+  return groups
 }
 
 export function isWireSizeUnderCap(wire: Uint8Array): boolean {

@@ -2,6 +2,7 @@ import { tcp } from '@libp2p/tcp'
 import { expect } from 'chai'
 import { WAKU_NETWORK } from 'waku-light/networks'
 import * as sdk from 'waku-light-sdk'
+import { findPort } from '../../scripts/lib/ports.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { getShared } from '../src/bootstrap.ts'
 import { toSettings } from '../src/options.ts'
@@ -23,6 +24,12 @@ describe('the options of waku-light-sdk', () => {
   afterEach(async () => {
     await rig.close()
     Object.assign(getShared(), { bootstrap: {}, isPublicInUse: false })
+  })
+
+  it('prints a wrong address, but not an outage, since the app has asked for no log', async () => {
+    const node = await rig.node({ bootstrapPeers: ['nonsense'] })
+    await errorOf(async () => node.dial(`/ip4/127.0.0.1/tcp/${await findPort()}/ws`))
+    expect(warnings.join()).to.include('address skipped').and.not.include('node fails')
   })
 
   // Only the settings, because a node would contact the network.

@@ -1,3 +1,4 @@
+import { groupBy } from '../lib/group-by.ts'
 import type { ArchivedMessage } from './archive.ts'
 import type { ChannelArchive, Receipt } from './channel-archive.ts'
 import { isKept } from './receipts.ts'
@@ -54,7 +55,7 @@ export async function readArrivals(
         batch.map(({ id }) => id)
       )
     ])
-    const byId = Map.groupBy(all, ({ id }) => id)
+    const byId = groupBy(all, ({ id }) => id)
     for (const [index, { id, seq: arrival }] of batch.entries()) {
       const message = messages[index]
       const receipt = byId.get(id)?.find(({ seq }) => seq === arrival)
@@ -99,7 +100,7 @@ export async function firstSeen(
   ids: readonly string[]
 ): Promise<({ timestamp: bigint | undefined } | undefined)[]> {
   const receipts = await archive.findReceipts(contentTopic, ids)
-  const copies = Map.groupBy(
+  const copies = groupBy(
     receipts.filter(({ isDecoded }) => isDecoded !== false),
     ({ id }) => id
   )

@@ -1,4 +1,5 @@
 import { toHex } from '../lib/bytes.ts'
+import { groupBy } from '../lib/group-by.ts'
 import { change, resultOf, storeOf } from '../lib/indexed-db.ts'
 import type { ArchivedMessage, Coverage } from './archive.ts'
 import type {
@@ -196,7 +197,7 @@ async function changePages<T extends Pick<Receipt, 'contentTopic' | 'seq'>>(
   items: readonly T[],
   rewrite: (receipts: readonly Receipt[], itemsOfPage: readonly T[]) => readonly Receipt[]
 ): Promise<void> {
-  const groups = Map.groupBy(items, (item) => toPageKey(item).join()).values()
+  const groups = groupBy(items, (item) => toPageKey(item).join()).values()
   await Promise.all(
     [...groups].map(async (group) => {
       const key = toPageKey(group[0] as T)

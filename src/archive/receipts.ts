@@ -1,4 +1,5 @@
 import { wallNow } from '../lib/clock.ts'
+import { groupBy } from '../lib/group-by.ts'
 import { aliasOf } from '../message/identity.ts'
 import { compareMessages } from '../message/order.ts'
 import type { ArchivedMessage, PruneLimits } from './archive.ts'
@@ -9,7 +10,7 @@ import { cutCoverage, timeOf, toPruneLimits } from './input.ts'
 export function byTopic<T extends { readonly contentTopic: string }>(
   items: readonly T[]
 ): Map<string, T[]> {
-  return Map.groupBy(items, ({ contentTopic }) => contentTopic)
+  return groupBy(items, ({ contentTopic }) => contentTopic)
 }
 
 /** Creates the receipts of new messages of one topic. */

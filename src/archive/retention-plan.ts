@@ -1,3 +1,4 @@
+import { groupBy } from '../lib/group-by.ts'
 import { isWithin, type TimeRange } from '../lib/ranges.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import { compareMessages } from '../message/order.ts'
@@ -219,7 +220,7 @@ function selectForgotten(
   )
   removed.sort((a, b) => ageOf(a) - ageOf(b) || b.seq - a.seq)
   return [
-    ...Map.groupBy(removed, (one) => (one.isDeletion ? 'deletion' : isUndecodable(one))).values()
+    ...groupBy(removed, (one) => (one.isDeletion ? 'deletion' : isUndecodable(one))).values()
   ].flatMap((kind) =>
     kind.filter(
       (receipt, index) =>

@@ -4,6 +4,7 @@ import { delay } from './deadline.ts'
 import { FreezeGuard } from './freeze-guard.ts'
 import { abort, resultOf, toStorageError } from './indexed-db.ts'
 import { deleteLeftover, inOrder, isMissing, withSharedLock } from './leftover-database.ts'
+import { assertPlatform } from './platform.ts'
 
 /** How long to wait for a database that another tab blocks, in milliseconds. */
 const OPEN_TIMEOUT_MS = 10_000
@@ -227,6 +228,7 @@ async function waitFor<T>(
   start: (stopTimer: () => void) => Promise<T>,
   timeoutMs: number
 ): Promise<T> {
+  assertPlatform()
   if (globalThis.indexedDB === undefined) {
     throw new StorageError('unavailable', 'IndexedDB is not available here')
   }

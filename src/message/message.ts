@@ -89,7 +89,8 @@ export function assertMessage(
     )
   }
   assertText('message.contentTopic', message.contentTopic)
-  if (!message.contentTopic.isWellFormed()) {
+  // Older browsers lack `isWellFormed`.
+  if (/\p{Surrogate}/u.test(message.contentTopic)) {
     throw new InvalidArgumentError('message.contentTopic', 'must be well-formed Unicode')
   }
   const { version, timestamp, meta, rateLimitProof, ephemeral } = message

@@ -18,6 +18,7 @@ const createHost: CreateHost = (init, addressDialTimeout) =>
  * connection: {@link LightNode.state} shows when it is there, and calls wait for it.
  *
  * @throws {@link InvalidArgumentError} for options that are invalid or conflict
+ * @throws {@link UnsupportedError} if the browser is too old
  *
  * @example
  * ```ts

@@ -12,6 +12,7 @@ import { definedOnly } from '../lib/checks.ts'
 import { after, MAX_TIMER_MS } from '../lib/clock.ts'
 import { assertTimeoutMs, withDeadline, withSignals } from '../lib/deadline.ts'
 import { isOffline, Listeners, onOnline } from '../lib/listeners.ts'
+import { assertPlatform } from '../lib/platform.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { CallOptions } from '../options.ts'
 import { adaptWindows, batchWrites } from '../peers/adapters.ts'
@@ -57,6 +58,7 @@ export async function startNode(
   createHost: CreateHost,
   options: LightNodeOptions
 ): Promise<LightNode> {
+  assertPlatform()
   assertNativeBytes?.()
   const given = definedOnly(upgradeNodeOptions(options ?? {}))
   const peerSettings = toPeerSettings(given, [...TIMINGS, 'privateKey', 'optimisticNegotiation'])

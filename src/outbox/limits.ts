@@ -1,4 +1,5 @@
 import { LimitExceededError } from '../errors.ts'
+import { groupBy } from '../lib/group-by.ts'
 import type { NewEntry } from './enqueue.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
@@ -47,7 +48,7 @@ export async function forgetOldest({
   readonly entries: EntryList
   readonly notifyTabs: (ids: readonly string[]) => void
 }): Promise<void> {
-  const excess = [...Map.groupBy(entries.finished().reverse(), kindOf)].flatMap(([kind, all]) => {
+  const excess = [...groupBy(entries.finished().reverse(), kindOf)].flatMap(([kind, all]) => {
     let bytes = 0
     return all.filter(({ sizeBytes }, index) => {
       bytes += kind === 'done' ? 0 : sizeBytes // Its content is gone.

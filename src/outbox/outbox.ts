@@ -1,3 +1,4 @@
+import { assertPlatform } from '../lib/platform.ts'
 import { type DeprecatedOutboxComponents, type OutboxInit, upgradeArguments } from './deprecated.ts'
 import { DurableOutbox } from './durable-outbox.ts'
 import type { EnqueueOptions } from './enqueue.ts'
@@ -73,6 +74,7 @@ export function createOutbox(
  *
  * @throws {@link InvalidArgumentError} for invalid options, or if an option needs a missing component
  * @throws {@link StorageError} if the storage cannot be read
+ * @throws {@link UnsupportedError} if the browser is too old
  *
  * @example
  * ```ts
@@ -90,6 +92,7 @@ export async function createOutbox(
   components: DeprecatedOutboxComponents,
   options: OutboxOptions = {}
 ): Promise<Outbox> {
+  assertPlatform('AbortSignal.any')
   const upgraded = upgradeArguments(components as OutboxComponents, options)
   return await openOutbox(upgraded[0], toSettings(...upgraded))
 }

@@ -102,10 +102,15 @@ export function toUrl(address: Multiaddr): URL | undefined {
   const host = valueOf('sni') ?? components[0]?.value ?? ''
   const scheme = components.some(({ name }) => name === 'wss' || name === 'tls') ? 'wss' : 'ws'
   const path = (valueOf('http-path') ?? '').replace(/^\/*/, '/')
+  return /^[a-z0-9._:-]+$/i.test(host)
+    ? parseUrl(`${scheme}://${host.includes(':') ? `[${host}]` : host}:${valueOf('tcp')}${path}`)
+    : undefined
+}
+
+/** `URL.parse`, which older browsers lack. */
+function parseUrl(text: string): URL | undefined {
   try {
-    return /^[a-z0-9._:-]+$/i.test(host)
-      ? new URL(`${scheme}://${host.includes(':') ? `[${host}]` : host}:${valueOf('tcp')}${path}`)
-      : undefined
+    return new URL(text)
   } catch {
     return undefined
   }
@@ -178,10 +183,9 @@ function normalise(text: string, refuse: (reason: string) => never): Multiaddr {
 
 /** Converts a websocket URL, which may end with `/p2p/{peer id}`, to a multiaddr. */
 function fromUrl(address: string, refuse: (reason: string) => never): string {
-  if (!/^wss?:[^@?#]*$/i.test(address) || !URL.canParse(address)) {
+  const { protocol, hostname, port, pathname } =
+    (/^wss?:[^@?#]*$/i.test(address) && parseUrl(address)) ||
     refuse('is a URL, but not of the form wss://{host}:{port}/{path}')
-  }
-  const { protocol, hostname, port, pathname } = new URL(address)
   const trimmed = pathname.replace(/(\/p2p\/\w+)\/+$/, (whole, end: string) =>
     findPathPeerId(end, refuse) === undefined ? whole : end
   )

@@ -1,4 +1,5 @@
 import { assertMethod } from '../lib/checks.ts'
+import { assertPlatform } from '../lib/platform.ts'
 import { addEarlierNames } from './deprecated.ts'
 import { Libp2pServicePeers } from './libp2p-service-peers.ts'
 import { assertLibp2pVersion } from './libp2p-version.ts'
@@ -33,6 +34,7 @@ export async function createServicePeers(
   libp2p: DialingLibp2p,
   options: ServicePeersOptions
 ): Promise<ManagedServicePeers> {
+  assertPlatform()
   assertMethod('libp2p', libp2p, 'handle')
   assertLibp2pVersion(libp2p)
   const settings = toPeerSettings(options)

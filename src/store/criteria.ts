@@ -2,6 +2,7 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import { InvalidArgumentError } from '../errors.ts'
 import { encodeText, toHex } from '../lib/bytes.ts'
 import { assertText } from '../lib/checks.ts'
+import { groupBy } from '../lib/group-by.ts'
 import { type TimeInput, toNanoseconds } from '../lib/time.ts'
 import { type NetworkConfig, toContentTopics, toPubsubTopic } from '../message/topics.ts'
 
@@ -87,7 +88,7 @@ export function toSubQueries(
   if (contentTopics.length === 0) {
     return [{ pubsubTopic, contentTopics }]
   }
-  const groups = Map.groupBy(
+  const groups = groupBy(
     contentTopics,
     (topic) => pubsubTopic ?? toPubsubTopic(topic, network, 'criteria.contentTopics')
   )

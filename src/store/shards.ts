@@ -1,4 +1,5 @@
 import { UnsupportedError } from '../errors.ts'
+import { groupBy } from '../lib/group-by.ts'
 import { warnOnce } from '../lib/input.ts'
 import { formatPubsubTopic, type NetworkConfig, parsePubsubTopic } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
@@ -67,7 +68,7 @@ export function splitByShard(criteria: Criteria, network: NetworkConfig): Criter
         : network.pubsubTopics
     return pubsubTopics.map((pubsubTopic) => ({ ...criteria, pubsubTopic }))
   }
-  const shards = Map.groupBy(toSubQueries(criteria, network), ({ pubsubTopic }) => pubsubTopic)
+  const shards = groupBy(toSubQueries(criteria, network), ({ pubsubTopic }) => pubsubTopic)
   return Array.from(shards, ([pubsubTopic, parts]) => ({
     ...criteria,
     pubsubTopic,

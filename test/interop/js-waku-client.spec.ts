@@ -1,7 +1,10 @@
 import { expect } from 'chai'
+import { createServicePeers } from 'waku-light'
+import { createMemoryArchive } from 'waku-light/archive'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
+import { createSync } from 'waku-light/sync'
 import {
   FILTER_SUBSCRIBE_PROTOCOL,
   LIGHT_PUSH_2_PROTOCOL,
@@ -11,6 +14,7 @@ import {
 } from 'waku-light/wire'
 import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { waitFor } from '../helpers/wait-for.ts'
+import { caught } from '../node/helpers/caught.ts'
 import { testEncryption } from './lib/encryption.ts'
 import { type JsMessage, type JsPages, type JsPush, JsWaku } from './lib/js-waku.ts'
 import { errorOf } from './lib/line-peer.ts'
@@ -27,6 +31,20 @@ import { Resources } from './lib/resources.ts'
 
 const COUNT = 45
 const MS = 1_000_000n
+
+describe("js-waku's libp2p 2", () => {
+  it('is refused with the version that is needed', async () => {
+    const url = new URL('js-waku/node_modules/libp2p/dist/src/index.js', import.meta.url)
+    const streamHost = await (await import(url.href)).createLibp2p({ start: false })
+    const calls = [
+      () => createServicePeers(streamHost, { serviceNodes: [] }),
+      () => createSync({ node: { streamHost }, archive: createMemoryArchive() })
+    ]
+    for (const call of calls) {
+      expect(String(await caught(call()))).to.match(/^UnsupportedError: .*libp2p 3\.0 or newer/)
+    }
+  })
+})
 
 describe('js-waku: client', () => {
   const resources = new Resources()

@@ -3,6 +3,7 @@ import { assertInteger, assertKnownKeys, assertMethod, assertText } from '../../
 import { withDeadline, withSignals } from '../../lib/deadline.ts'
 import { warnOnce } from '../../lib/input.ts'
 import { Listeners } from '../../lib/listeners.ts'
+import { assertPlatform } from '../../lib/platform.ts'
 import { toNanoseconds } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
 import type { Parts } from '../deletion/parts.ts'
@@ -45,6 +46,7 @@ const SAVING_MS = 3_000
  *
  * @throws {@link InvalidArgumentError} for wrong options
  * @throws {@link StorageError} if the database cannot be opened
+ * @throws {@link UnsupportedError} if the browser is too old
  *
  * @example
  * ```ts
@@ -66,6 +68,7 @@ export async function openChannel<T>(
   contentTopic: string,
   options: ChannelOptions<T>
 ): Promise<Channel<T>> {
+  assertPlatform('AbortSignal.any')
   return await openWithSettings(contentTopic, toSettings(contentTopic, options))
 }
 

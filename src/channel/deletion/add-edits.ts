@@ -1,5 +1,6 @@
 import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
+import { groupBy } from '../../lib/group-by.ts'
 import { isOnTopic } from '../topics.ts'
 import { type ChannelMessage, fromCopy } from '../view/channel-message.ts'
 import { toCopy } from '../view/decoder.ts'
@@ -29,7 +30,7 @@ export async function addEdits<T>(
   // On a full disk, edits may still have only their short names.
   const receipts = [...whole, ...short.filter((one) => !namesWholeSigner(one))]
   // Anybody can send an old edit again, so each counts with its earliest copy.
-  const edits = Map.groupBy(
+  const edits = groupBy(
     receipts
       .filter((one) => isKept(one) && !one.erased && isOnTopic(topic, one))
       .sort((a, b) => Number(a.timestamp - b.timestamp)),

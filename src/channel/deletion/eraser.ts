@@ -4,6 +4,7 @@ import type { Arrival } from '../../archive/arrivals.ts'
 import type { Receipt } from '../../archive/channel-archive.ts'
 import { isKept } from '../../archive/receipts.ts'
 import { copyBytes } from '../../lib/bytes.ts'
+import { groupBy } from '../../lib/group-by.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import { type Identity, identify } from '../../message/identity.ts'
 import { isFinished, isRetryable } from '../../outbox/entry.ts'
@@ -215,7 +216,7 @@ export class Eraser<T> {
         this.#show(facts, this.#toPlaceholder(facts.content)) // Even if the storage fails.
       }
     }
-    const stored = Map.groupBy((await findStored()).filter(hasPayload), ({ id }) => id)
+    const stored = groupBy((await findStored()).filter(hasPayload), ({ id }) => id)
     for (const [replayId, copies] of stored) {
       const facts = list.factsOf(replayId)
       const one: Found<T> | undefined =

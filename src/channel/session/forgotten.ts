@@ -1,5 +1,6 @@
 import { type ChannelArchive, updateMarks } from '../../archive/channel-archive.ts'
 import { NotStoredError } from '../../errors.ts'
+import { groupBy } from '../../lib/group-by.ts'
 import { earlier } from '../../lib/ranges.ts'
 import { identify } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
@@ -25,7 +26,7 @@ export async function noteForgotten(
   archive: ChannelArchive,
   entries: readonly OutboxEntry[]
 ): Promise<void> {
-  const marks = [...Map.groupBy(entries, toKey)].map(([key, own]) => {
+  const marks = [...groupBy(entries, toKey)].map(([key, own]) => {
     const update = (mark: unknown): Forgotten => {
       const { ids = [], count = 0, isLost = false, since } = (mark ?? {}) as Partial<Forgotten>
       const added = own.map(({ id }) => id).filter((id) => !ids.includes(id)) // A crash may have kept them.

@@ -2,6 +2,7 @@ import { selectReceipts } from '../../archive/arrivals.ts'
 import type { ChannelArchive } from '../../archive/channel-archive.ts'
 import { type Need, sizeOf, toSparedBytes } from '../../archive/retention.ts'
 import { wallNow } from '../../lib/clock.ts'
+import { groupBy } from '../../lib/group-by.ts'
 import { earlier, isWithin, type TimeRange } from '../../lib/ranges.ts'
 import { DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import type { FollowedNeed } from '../../resume/follower.ts'
@@ -78,7 +79,7 @@ export class Needs {
    */
   async toFetch(maxMessages: number, maxBytes?: number): Promise<FollowedNeed[]> {
     // Live messages are shown even while the storage fails.
-    const lasting = Map.groupBy(await this.#lasting().catch(() => []), toKey)
+    const lasting = groupBy(await this.#lasting().catch(() => []), toKey)
     const open = new Map((await this.#open.list()).map((topic) => [toKey(topic), topic]))
     const followed = [...open].map(async ([key, { contentTopic, pubsubTopic }]) => {
       const openedAt = await readOpenedAt(this.#archive, key).catch(() => undefined)

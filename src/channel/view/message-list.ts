@@ -1,3 +1,4 @@
+import { groupBy } from '../../lib/group-by.ts'
 import { MAX_ARRIVAL } from '../../lib/time.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
 import {
@@ -254,7 +255,7 @@ export class MessageList<T> {
 
   /** Drops the oldest: first those without a target, last the user's own and those by the author of the target. Unsent ones stay. */
   #drop(items: Item<T>[], isTooMuch: () => boolean, since: bigint): void {
-    const ranks = Map.groupBy(items.sort(compareItems), (item) => {
+    const ranks = groupBy(items.sort(compareItems), (item) => {
       const target = this.#targetOf(item)
       return target && (item.message.isOwn || haveSameSigner(item.content, target.content))
     })

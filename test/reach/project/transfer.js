@@ -21,6 +21,8 @@ export async function transfer(createLightNode, serviceNode, name) {
         throw new Error(`${name}: a push of ${payload.length} bytes is ${status}`)
       }
     }
+    // A newer peer store of libp2p keeps Deno from exiting once a connection has ended.
+    await Promise.all(node.streamHost.getConnections().map((connection) => connection.close()))
     const pages = []
     for await (const page of store.queryPages(
       { contentTopics: [contentTopic] },
