@@ -99,10 +99,10 @@ export {
   type ServicePeersOptions
 } from './peers/options.ts'
 export type { Service } from './peers/peer.ts'
+export type { FilterHost } from './peers/push-host.ts'
 export type {
   ClientComponents,
   DeliveryState,
-  FilterHost,
   KnownPeer,
   ManagedServicePeers,
   PeerRequest,

@@ -3,7 +3,7 @@
  *
  * @packageDocumentation
  */
-export type { FilterHost, PushReceiver } from '../peers/service-peers.ts'
+export type { FilterHost, PushReceiver } from '../peers/push-host.ts'
 export { FilterClient, type FilterClientInit } from './filter-client.ts'
 export {
   FILTER_DEFAULTS,

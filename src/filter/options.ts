@@ -1,6 +1,7 @@
 import type { StoredMessage } from '../message/message.ts'
 import type { CallOptions, ProgressEvent } from '../options.ts'
-import type { ClientComponents, FilterHost, StreamHost } from '../peers/service-peers.ts'
+import type { FilterHost } from '../peers/push-host.ts'
+import type { ClientComponents, StreamHost } from '../peers/service-peers.ts'
 
 /** Default options of {@link FilterClient.subscribe}. */
 export const FILTER_DEFAULTS = {
@@ -20,12 +21,11 @@ export interface FilterComponents extends ClientComponents {
 }
 
 /** What a {@link FilterClient} needs of an app that has its own libp2p: the result of `createServicePeers`. */
-export interface OwnFilterComponents
-  extends ClientComponents,
-    Partial<Omit<FilterComponents, 'servicePeers'>> {
-  /** Not used. It is allowed so that one object serves filter and sync. */
-  readonly streamHost?: StreamHost
-}
+export type OwnFilterComponents = ClientComponents &
+  Partial<FilterComponents> & {
+    /** Not used. It is allowed so that one object serves filter and sync. */
+    readonly streamHost?: StreamHost
+  }
 
 /** Which messages to receive. */
 export interface FilterCriteria {

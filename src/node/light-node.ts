@@ -3,10 +3,9 @@ import type { NetworkConfig } from '../message/topics.ts'
 import type { CallOptions } from '../options.ts'
 import type { ServicePeersOptions } from '../peers/options.ts'
 import type { Service } from '../peers/peer.ts'
-import type { ConnectionChange } from '../peers/push-host.ts'
+import type { ConnectionChange, FilterHost } from '../peers/push-host.ts'
 import type {
   ClientComponents,
-  FilterHost,
   KnownPeer,
   RequestQueue,
   ServicePeer,

@@ -19,9 +19,8 @@ import { adaptWindows, batchWrites } from '../peers/adapters.ts'
 import { openServicePeers } from '../peers/create-service-peers.ts'
 import { toPeerSettings } from '../peers/options.ts'
 import { assertService, type Service } from '../peers/peer.ts'
-import { MAX_INBOUND_STREAMS, type PushHost } from '../peers/push-host.ts'
+import { type FilterHost, MAX_INBOUND_STREAMS, type PushHost } from '../peers/push-host.ts'
 import type {
-  FilterHost,
   KnownPeer,
   ManagedServicePeers,
   RequestQueue,

@@ -1,9 +1,7 @@
-import type { Connection, StreamHandler } from '@libp2p/interface'
+import type { Connection, Libp2p, Stream, StreamHandler } from '@libp2p/interface'
 import { ClosedError } from '../errors.ts'
 import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
 import { hooksOf } from './connection-hooks.ts'
-import type { DialingLibp2p } from './options.ts'
-import type { FilterHost } from './service-peers.ts'
 
 /** Streams that a service node may open at a time. Some open one for each message. Each buffers about one frame. */
 export const MAX_INBOUND_STREAMS = 512
@@ -14,14 +12,31 @@ export interface ConnectionChange {
   readonly connected: boolean
 }
 
+/** Takes the streams in which service nodes push messages (12/WAKU2-FILTER). */
+export interface PushReceiver {
+  /** Reads the stream until the node closes it. */
+  receive(stream: Stream, connection: Connection): void
+}
+
+/** The place where a light node looks for its {@link PushReceiver}. */
+export interface FilterHost {
+  /** Set by the first `FilterClient` and shared by all. Undefined: the streams are closed. */
+  receiver?: PushReceiver | undefined
+}
+
+type Host = Pick<
+  Libp2p,
+  'handle' | 'unhandle' | 'getConnections' | 'addEventListener' | 'removeEventListener'
+>
+
 /** What filter needs of a libp2p: the streams in which nodes push messages, and the news of its connections. */
 export class PushHost {
   readonly filterHost: FilterHost = {}
-  readonly #libp2p: DialingLibp2p
+  readonly #libp2p: Host
   readonly #isServiceNode: (connection: Connection) => boolean
   #opened: Promise<boolean> | undefined
 
-  constructor(libp2p: DialingLibp2p, isServiceNode: (connection: Connection) => boolean) {
+  constructor(libp2p: Host, isServiceNode: (connection: Connection) => boolean) {
     this.#libp2p = libp2p
     this.#isServiceNode = isServiceNode
   }

@@ -1,4 +1,4 @@
-import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import type { Libp2p, Stream } from '@libp2p/interface'
 import type { PeerFailure } from '../errors.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { DeprecatedPeerRequest, DeprecatedServicePeers } from './deprecated-types.ts'
@@ -159,18 +159,6 @@ export interface ClientComponents {
 
 /** The part of libp2p that serves protocols in which nodes open streams to us, such as sync and filter. */
 export type StreamHost = Pick<Libp2p, 'handle' | 'unhandle' | 'getConnections' | 'peerStore'>
-
-/** Takes the streams in which service nodes push messages (12/WAKU2-FILTER). */
-export interface PushReceiver {
-  /** Reads the stream until the node closes it. */
-  receive(stream: Stream, connection: Connection): void
-}
-
-/** The place where a light node looks for its {@link PushReceiver}. */
-export interface FilterHost {
-  /** Set by the first `FilterClient` and shared by all. Undefined: the streams are closed. */
-  receiver?: PushReceiver | undefined
-}
 
 /** A service node that is known, and whether it is used. */
 export interface KnownPeer {

@@ -1,10 +1,9 @@
-import type { Connection, StreamCloseEvent } from '@libp2p/interface'
+import type { Connection, Libp2p, StreamCloseEvent } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode } from '../../errors.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { OVERTAKEN } from '../../lib/hedge.ts'
 import { reportAsync } from '../../lib/listeners.ts'
 import { hooksOf } from '../connection-hooks.ts'
-import type { DialingLibp2p } from '../options.ts'
 import { type Peer, serviceOf } from '../peer.ts'
 import type { EventLog } from './event-log.ts'
 import type { BaseNodeEvent, NodeEvent, NodeResult, ServiceHealth } from './node-event.ts'
@@ -16,7 +15,7 @@ const MIN_LEAD_MS = 200
 
 /** Options of a {@link Monitor}. */
 export interface MonitorInit {
-  readonly libp2p: DialingLibp2p
+  readonly libp2p: Pick<Libp2p, 'getConnections'> & Partial<Pick<Libp2p, 'status'>>
   readonly log: EventLog | undefined
   readonly onEvent: ((event: NodeEvent) => unknown) | undefined
   /** Aborted by `close()`. */
