@@ -407,6 +407,7 @@ export class FilterNode {
             protocols: [FILTER_SUBSCRIBE_PROTOCOL],
             encode: () => encodeFilterSubscribeRequest(request),
             readStatus,
+            contentTopics: type === 'subscribe' ? request.contentTopics : undefined,
             maxResponseBytes: MAX_RESPONSE_BYTES,
             isIdempotent: true,
             turn

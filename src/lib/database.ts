@@ -3,7 +3,7 @@ import { after } from './clock.ts'
 import { delay } from './deadline.ts'
 import { FreezeGuard } from './freeze-guard.ts'
 import { abort, resultOf, toStorageError } from './indexed-db.ts'
-import { deleteLeftover, inOrder, isMissing, withSharedLock } from './leftover-database.ts'
+import { deleteLeftover, isMissing, startWaiting, withSharedLock } from './leftover-database.ts'
 import { assertPlatform } from './platform.ts'
 
 /** How long to wait for a database that another tab blocks, in milliseconds. */
@@ -170,7 +170,8 @@ export async function visitDatabase<T>(
 export async function deleteDatabase(name: string, timeoutMs = OPEN_TIMEOUT_MS): Promise<void> {
   const start = async (): Promise<unknown> => await resultOf(indexedDB.deleteDatabase(name))
   try {
-    await waitFor(() => inOrder(name, start), timeoutMs)
+    startWaiting(name)
+    await waitFor(start, timeoutMs)
   } catch (error) {
     throw toStorageError(error)
   }

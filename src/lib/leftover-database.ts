@@ -8,8 +8,8 @@ const LOCK = 'waku-light/database/'
 /** A frozen tab can hold up both the lock and the list of databases. */
 const PATIENCE_MS = 5_000
 
-/** How many requests of this tab wait for a lock. */
-let waiting = 0
+/** The requests of this tab that wait for their lock, with the names of their databases. */
+const waiting = /* @__PURE__ */ new Map<() => void, string>()
 
 /** Whether a database certainly does not exist. Unlike opening it, this leaves nothing behind. */
 export async function isMissing(name: string): Promise<boolean> {
@@ -35,24 +35,26 @@ export async function deleteLeftover(name: string): Promise<void> {
 
 /** Makes a request for a database while no tab is in {@link deleteLeftover}. */
 export async function withSharedLock<T>(name: string, request: () => Promise<T>): Promise<T> {
-  let result: Promise<T> | undefined
-  const start = (): Promise<T> => {
-    waiting--
-    result = request()
-    return result
+  const { promise, resolve } = Promise.withResolvers<T>()
+  const start = (): void => {
+    if (waiting.delete(start)) {
+      resolve(request())
+    }
   }
-  waiting++
-  try {
-    await navigator.locks.request(LOCK + name, { mode: 'shared' }, start)
-  } catch {
-    // Either the request has failed, or this page has no locks and so deletes no leftovers.
-  }
-  return await (result ?? start())
+  const lock = async (): Promise<void> =>
+    await navigator.locks.request(LOCK + name, { mode: 'shared' }, async () => {
+      start()
+      await promise
+    })
+  waiting.set(start, name)
+  // Either the request has failed, or this page has no locks and so deletes no leftovers.
+  lock().catch(start)
+  return await promise
 }
 
-/** Makes a request at once, because the page may be closing, unless it would overtake one that waits for its lock. */
-export function inOrder<T>(name: string, request: () => Promise<T>): Promise<T> {
-  return waiting > 0 ? withSharedLock(name, request) : request()
+/** Makes the waiting requests for a database now. Its deletion must not overtake them, and cannot wait, since the page may be closing. */
+export function startWaiting(name: string): void {
+  waiting.forEach((database, start) => database === name && start())
 }
 
 /** Rejects before Firefox 126, which cannot list databases. */

@@ -38,7 +38,7 @@ export interface AttemptContext {
 /** Asks a node to publish a message, and ends the turn. Never rejects. */
 export async function askNode(
   { peer, turn }: Slot,
-  { bytes, info, checkAge }: EncodedMessage,
+  { bytes, info, checkAge, contentTopic }: EncodedMessage,
   { servicePeers, settings, signal, mayBeKnown }: AttemptContext
 ): Promise<PushAttempt> {
   const { now, clock, attemptTimeoutMs } = settings
@@ -72,6 +72,7 @@ export async function askNode(
       const isAccepted = status === 'published' || isAlreadySeen(answer)
       return { isAccepted, statusCode, statusDesc: `${reason} ${statusDesc}` }
     },
+    contentTopics: [contentTopic],
     turn,
     maxResponseBytes: MAX_RESPONSE_BYTES,
     isIdempotent: true, // all copies are one message to the network

@@ -46,6 +46,8 @@ export class Cluster {
   #network: NetworkConfig | undefined
   /** The shards of the node from which the network was learnt. Undefined if it was given. */
   #firstShards: readonly number[] | undefined
+  /** The address of that node. */
+  #learntFrom: string | undefined
 
   constructor(init: ClusterInit) {
     this.#init = init
@@ -102,6 +104,7 @@ export class Cluster {
     if (this.#network === undefined) {
       this.#network = toNetworkConfig(metadata)
       this.#firstShards = metadata.shards
+      this.#learntFrom = peer.address
       this.#init.onChange?.()
       this.#init.logger.info('network learnt', { peerId: peer.peerId, ...this.#network })
     }
@@ -147,7 +150,8 @@ export class Cluster {
         peerId,
         address: peer?.address,
         errorCode: refusal.code,
-        reason: refusal.message
+        reason: refusal.message,
+        ...(this.#learntFrom && { clusterLearntFrom: this.#learntFrom })
       })
     }
     if (peer !== undefined) {

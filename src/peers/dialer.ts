@@ -231,5 +231,7 @@ function describe(reason: unknown): string {
   if (reason instanceof AggregateError) {
     return reason.errors.map(describe).join('; ')
   }
-  return reason instanceof Error && reason.message !== '' ? reason.message : 'no reason given'
+  return reason instanceof Error && reason.message !== ''
+    ? reason.message
+    : 'no reason given; the node may be down or full'
 }

@@ -18,7 +18,7 @@ import { Discovery } from './discovery.ts'
 import { EventLog } from './events/event-log.ts'
 import { Monitor } from './events/monitor.ts'
 import type { RequestTrace } from './events/request-trace.ts'
-import { toLogger } from './events/safe-logger.ts'
+import { describeSkipped, toLogger } from './events/safe-logger.ts'
 import type { DialingLibp2p, PeerSettings } from './options.ts'
 import type { OtherTransports } from './other-transports.ts'
 import { type Peer, type Service, toPeers } from './peer.ts'
@@ -62,15 +62,15 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       allowPrivateAddresses: settings.allowPrivateAddresses ?? false
     }
     const { peers, skipped } = toPeers(settings.serviceNodes, policy, settings)
-    for (const { peerId, error } of skipped) {
-      logger.warn('address skipped', { peerId, reason: error.message })
+    for (const failure of skipped) {
+      logger.warn('address skipped', describeSkipped(failure))
     }
     this.#libp2p = libp2p
     this.#settings = settings
     this.#policy = policy
     this.#peers = new PeerList(libp2p, peers)
-    this.pushHost = new PushHost(libp2p, (connection) => !!this.#peers.ownerOf(connection))
-    const log = settings.logger ? new EventLog(logger) : undefined
+    this.pushHost = new PushHost(libp2p, (connection) => this.#peers.ownerOf(connection))
+    const log = settings.logger ? new EventLog(logger, signal) : undefined
     const monitor = new Monitor({ libp2p, log, onEvent: settings.onEvent || undefined, signal })
     this.#monitor = monitor
     this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs, others?.dialFirst, monitor)
@@ -224,7 +224,8 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       const peer = this.#find(peerId)
       const connect = (): Promise<ReadyConnection> =>
         this.#connector.connectTo(peer, deadline.signal)
-      const request = { ...given, protocols, trace: this.#monitor.trace(peer, protocols[0] ?? '') }
+      const trace = this.#monitor.trace(peer, protocols[0] ?? '', given.contentTopics)
+      const request = { ...given, protocols, trace }
       return await requestService(peer.forService(protocols), connect, request, deadline)
     })
   }

@@ -175,6 +175,11 @@ export class Peer {
     return withoutPeerId(this.multiaddrs[0] ?? '')
   }
 
+  /** True while a request to the node is running. */
+  get isBusy(): boolean {
+    return [...this.services.values()].some(({ pace }) => pace.running > 0)
+  }
+
   /** See {@link KnownPeer.health}. */
   get health(): Partial<Record<Service, ServiceHealth>> | undefined {
     const entries = SERVICES.flatMap(([name]) => {

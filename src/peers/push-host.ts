@@ -1,10 +1,16 @@
 import type { Connection, Libp2p, Stream, StreamHandler } from '@libp2p/interface'
 import { ClosedError } from '../errors.ts'
+import { delay } from '../lib/deadline.ts'
 import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
 import { hooksOf } from './connection-hooks.ts'
+import type { Peer } from './peer.ts'
 
 /** Streams that a service node may open at a time. Some open one for each message. Each buffers about one frame. */
 export const MAX_INBOUND_STREAMS = 512
+
+/** How long running requests may take before their connection is replaced, in milliseconds. It is half of the time for `subscribe`. */
+const FINISH_MS = 5_000
+const POLL_MS = 50
 
 /** A service node was connected or disconnected. */
 export interface ConnectionChange {
@@ -33,12 +39,12 @@ type Host = Pick<
 export class PushHost {
   readonly filterHost: FilterHost = {}
   readonly #libp2p: Host
-  readonly #isServiceNode: (connection: Connection) => boolean
+  readonly #ownerOf: (connection: Connection) => Peer | undefined
   #opened: Promise<boolean> | undefined
 
-  constructor(libp2p: Host, isServiceNode: (connection: Connection) => boolean) {
+  constructor(libp2p: Host, ownerOf: (connection: Connection) => Peer | undefined) {
     this.#libp2p = libp2p
-    this.#isServiceNode = isServiceNode
+    this.#ownerOf = ownerOf
   }
 
   get connectedPeers(): readonly string[] {
@@ -81,7 +87,7 @@ export class PushHost {
   }
 
   async #open(): Promise<boolean> {
-    const earlier = this.#libp2p.getConnections().filter(this.#isServiceNode)
+    const earlier = this.#libp2p.getConnections().filter(this.#ownerOf)
     try {
       const limits = { maxInboundStreams: MAX_INBOUND_STREAMS }
       await this.#libp2p.handle(FILTER_PUSH_PROTOCOL, this.#receive, limits)
@@ -90,6 +96,9 @@ export class PushHost {
     }
     // logos-delivery drops the subscriptions of a client that did not list the protocol when it connected.
     const replace = async (connection: Connection): Promise<void> => {
+      for (let ms = 0; ms < FINISH_MS && this.#ownerOf(connection)?.isBusy; ms += POLL_MS) {
+        await delay(POLL_MS)
+      }
       hooksOf(connection).isReplaced = true
       await connection.close().catch((error: Error) => connection.abort(error))
     }

@@ -54,7 +54,9 @@ export interface PeerRequest extends DeprecatedPeerRequest {
   readonly turn?: Turn | undefined
   /** Decodes the response for the request's event. What it throws only shows in that event. @internal */
   readonly readStatus?: ((response: PeerResponse & ServicePeer) => ResponseStatus) | undefined
-  /** Counts the bytes for that event. @internal */
+  /** The topics that the node has to allow. They tell the log when a 403 is over, and are in no event. @internal */
+  readonly contentTopics?: readonly string[] | undefined
+  /** Counts the bytes for the request's event. @internal */
   readonly trace?: RequestTrace | undefined
   /** True if the response may take long on a slow link. @internal */
   readonly isResponseLarge?: boolean | undefined

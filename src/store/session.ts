@@ -158,6 +158,7 @@ export class StoreSession {
         sentAtMs = monotonicNow()
         return this.#find(protocol).encode(query, requestId)
       },
+      contentTopics: query.contentTopics,
       readStatus: (answered) => ({ isAccepted: true, statusCode: decode(answered).statusCode }),
       maxResponseBytes,
       isIdempotent: true,

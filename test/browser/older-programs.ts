@@ -1,7 +1,7 @@
 // One small program for each part of the package. Each resolves with true if it has done its job.
 import { LightPushClient, StoreClient, text } from 'waku-light'
 import { createIndexedDbArchive, createMemoryArchive } from 'waku-light/archive'
-import { deleteStorage, listTopics, openChannel } from 'waku-light/channel'
+import { deleteStorage, forgetTopic, listTopics, openChannel } from 'waku-light/channel'
 import { loadKeyPair } from 'waku-light/encryption'
 import { downloadFile, uploadFile } from 'waku-light/files'
 import { FilterClient } from 'waku-light/filter'
@@ -71,6 +71,7 @@ export async function runPrograms(url: string): Promise<Record<string, string>> 
       return chat.messages.map(({ data }) => data).join() === 'hello,A,again'
     },
     async logout() {
+      await forgetTopic(name, contentTopic)
       await deleteStorage(name)
       return (await listTopics(name)).length === 0
     }

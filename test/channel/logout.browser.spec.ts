@@ -61,6 +61,15 @@ describe('the name of a storage', () => {
     expect(await listNames()).to.deep.equal([])
   })
 
+  it('is deleted without waiting for locks, since the page may be closing', async () => {
+    const held = Promise.withResolvers<void>()
+    const locking = navigator.locks.request(`waku-light/database/${name}`, () => held.promise)
+    const opening = new Database(name, { version: 1, upgrade() {} }).use(async () => {})
+    await deleteStorage(name).finally(held.resolve)
+    await Promise.allSettled([locking, opening])
+    expect(await listNames()).to.deep.equal([])
+  })
+
   it('is gone if a logout comes in the middle of a call', async () => {
     await databases.channelArchive(name)
     await visitStorage(name, async ({ outbox, forgetEntries, forgetMessages }) => {

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'chai'
 import { createServicePeers, type FilterHost, LightPushClient } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
@@ -14,7 +15,7 @@ describe("filter on an app's own libp2p", () => {
   afterEach(() => resources.release())
 
   async function start() {
-    const service = await startHistoryNode(0)
+    const service = await startHistoryNode(0, { authorize: () => sleep(50, true) })
     resources.add(() => service.close())
     const libp2p = await createOwnLibp2p()
     resources.add(() => libp2p.stop())
@@ -83,12 +84,13 @@ describe("filter on an app's own libp2p", () => {
   it('connects again if the node could not see that it takes pushes, and running calls go on', async () => {
     const { servicePeers, listed, notes, subscribe, push, expectDeliveries } = await start()
     await push()
-    const pushes = Array.from({ length: 40 }, push)
+    const pushes = Array.from({ length: 20 }, push)
     await pushes[0]
     const filter = new FilterClient({ servicePeers })
     expect(new Set((await Promise.all(pushes)).map(({ status }) => status))).to.deep.equal(
       new Set(['published'])
     )
+    expect(listed, 'they have ended on the first connection').to.deep.equal([false])
     await subscribe(filter)
     await expectDeliveries(1)
     expect(listed).to.deep.equal([false, true])

@@ -155,9 +155,12 @@ describe('dialFirst', () => {
   it('rejects with an Error even if the dial rejects with another value', async () => {
     const cases: [unknown, string][] = [
       [new Error('no route'), 'no route'],
-      [new Event('error'), 'no reason given'],
-      [undefined, 'no reason given'],
-      [new AggregateError([new Error('one'), new Event('error')]), 'one; no reason given']
+      [new Event('error'), 'no reason given; the node may be down or full'],
+      [undefined, 'no reason given; the node may be down or full'],
+      [
+        new AggregateError([new Error('one'), new Event('error')]),
+        'one; no reason given; the node may be down or full'
+      ]
     ]
     for (const [reason, text] of cases) {
       const error = await caught(dialFirst(dialer(fail(reason)).libp2p, [ONE], 1000, open))

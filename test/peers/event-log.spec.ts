@@ -1,7 +1,9 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { type NodeEvent, PEER_DEFAULTS } from 'waku-light'
+import { TimeoutError } from 'waku-light/errors'
 import { EventLog } from '../../src/peers/events/event-log.ts'
+import { RequestTrace } from '../../src/peers/events/request-trace.ts'
 import { Peer } from '../../src/peers/peer.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { recordLogger } from '../helpers/warnings.ts'
@@ -28,15 +30,17 @@ describe('the log of events', () => {
 
   function start() {
     const { logger, notes } = recordLogger()
-    const log = new EventLog(logger)
+    const closing = new AbortController()
+    const log = new EventLog(logger, closing.signal)
     const usual = new Peer('a', PEER_DEFAULTS)
     return {
+      closing,
       levels: () =>
         notes()
           .map((line) => line.split(' ')[0])
           .join(' '),
       read: (fields: Partial<NodeEvent>, peer = usual) =>
-        log.read({ ...GOOD, ...fields }, peer, true)
+        log.read({ ...GOOD, ...fields }, { peer, isConnected: true })
     }
   }
 
@@ -68,6 +72,27 @@ describe('the log of events', () => {
     }
   })
 
+  for (const then of ['nothing', 'an outage', 'close']) {
+    it(`ends a repeated fault by itself only if the node stays well, with ${then} meanwhile`, async () => {
+      const { read, levels, closing } = start()
+      for (let count = 0; count < 3; count++) {
+        read(LIMITED)
+        read({})
+      }
+      const before = levels()
+      if (then === 'an outage') {
+        read(DOWN)
+      } else if (then === 'close') {
+        closing.abort()
+      }
+      await clock.pass(200_000)
+      expect(levels()).to.equal(
+        before + { nothing: ' info', 'an outage': ' warn', close: '' }[then]
+      )
+      expect(clock.timers).to.equal(0)
+    })
+  }
+
   it('warns of a new cause, up to eight of them, and lets no other service hide it', () => {
     const { read, levels } = start()
     for (let statusCode = 400; statusCode < 450; statusCode++) {
@@ -87,6 +112,16 @@ describe('the log of events', () => {
     expect(levels()).to.equal('')
     read({ ...SLOW, outcome: 'cancelled' }) // as with AbortSignal.timeout
     expect(levels()).to.equal('warn')
+  })
+
+  it("blames a timeout on a node only if that had at least half of the call's time", async () => {
+    const outcomes: string[] = []
+    for (const ms of [40, 400]) {
+      const trace = new RequestTrace(GOOD.protocol, ({ outcome }) => outcomes.push(outcome))
+      await clock.pass(ms)
+      trace.fail(new TimeoutError('push', 500), true)
+    }
+    expect(outcomes).to.deep.equal(['cancelled', 'failed'])
   })
 
   it('names only five dead nodes of a public list, but every node of the app', () => {

@@ -31,6 +31,7 @@ import { createOwnLibp2p, HOSTS } from '../helpers/hosts.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { recordLogger, warningsOf } from '../helpers/warnings.ts'
 import { caught } from '../node/helpers/caught.ts'
+import { askEcho } from '../node/helpers/light-node.ts'
 import { startBlackHole, stopRawServers } from '../node/helpers/raw-server.ts'
 import { startScriptedNode, stopScriptedNodes } from '../node/helpers/scripted-node.ts'
 import { readRecipe, run } from '../samples/recipes.ts'
@@ -168,7 +169,8 @@ describe('the events of a light node', () => {
             'published'
           ])
           // The transport of an app's libp2p does not say why a socket has failed.
-          const expected = host === 'own' && fault === 'full of clients' ? /fails.*"dial"/ : cause
+          const expected =
+            host === 'own' && fault === 'full of clients' ? /fails.*"dial".*down or full/ : cause
           const explains = (line: string) =>
             line.startsWith('warn') && line.includes(broken) && expected.test(line)
           await waitFor('the warning', () => notes().some(explains))
@@ -234,7 +236,10 @@ describe('the events of a light node', () => {
         })
         await service.start()
         await push()
-        expect(notes().join('\n')).to.match(/"dial".*\ninfo service node works again/)
+        expect(failures()).to.have.length(
+          new Set(failures().map((line) => line.split('"reason"')[1])).size
+        )
+        expect(notes().join('\n')).to.match(/"dial"[^]*\ninfo service node works again/)
         expect(node.peers[0]?.health?.['light-push']?.outcome).to.equal('ok')
       })
 
@@ -244,10 +249,16 @@ describe('the events of a light node', () => {
           `ws://127.0.0.1:${port}/v1/secret`,
           `/ip4/127.0.0.1/tcp/${port}/ws/http-path/a%20secret%3Fkey%3Dsecret`,
           `ws://me:secret@127.0.0.1:${port}/secret?secret`,
+          `127.0.0.1:${port}/secret`,
+          `ws:/127.0.0.1:${port}/secret`,
+          `/ip4/127.0.0.1/tcp/${port}/ws/http-path/v1/secret`,
           `http://127.0.0.1:${port}/secret`
         ]
-        const { push, lines, events, failures } = await connect(addresses, host)
+        const { node, push, lines, events, failures } = await connect(addresses, host)
         await push({ retry: false })
+        for (const { peerId } of node.peers.slice(2)) {
+          await caught(askEcho(node, { peerId }))
+        }
         expect(failures()[0]).to.include(`${port}/ws/http-path/…`)
         expect(JSON.stringify([lines, events])).not.to.include('secret')
       })
@@ -299,6 +310,44 @@ describe('the events of a light node', () => {
     for (const service of ['store', 'filter']) {
       expect(requests(service)[0]).to.include({ outcome: 'refused', statusCode: 403 })
     }
+  })
+
+  it('end a 403 only when the node accepts the topic that it has refused', async () => {
+    let isMember = false
+    const address = await startService({
+      authorize: (request) => isMember || request.contentTopic !== contentTopic
+    })
+    const { node, notes } = await connect([address])
+    const use = async (topic: string) => {
+      await new LightPushClient(node).push({ contentTopic: topic, payload: Uint8Array.of(1) })
+      await new StoreClient(node).last({ contentTopics: [topic] }, 1).catch(() => {})
+      await new FilterClient(node)
+        .subscribe({ contentTopics: [topic] }, () => {})
+        .then(
+          (one) => one.close(),
+          () => {}
+        )
+    }
+    const recoveries = () =>
+      notes().filter((line) => /works again.*"(light-push|store|filter)"/.test(line))
+    await use(contentTopic)
+    await use('/open/1/lobby/plain')
+    expect(recoveries()).to.deep.equal([])
+    isMember = true
+    // Twice, since a slow answer on a busy machine is no recovery.
+    await use(contentTopic)
+    await use(contentTopic)
+    expect(recoveries()).to.have.length(3)
+  })
+
+  it('name the node whose cluster another one contradicts', async () => {
+    const [foreign, ours] = [await startService({ clusterId: 7 }), await startService()]
+    const { logger, notes } = recordLogger()
+    const node = await HOSTS.mini({ serviceNodes: [foreign], logger })
+    resources.add(() => node.close())
+    await node.network()
+    await warningsOf(() => caught(node.dial(ours)))
+    expect(notes().join('\n')).to.match(new RegExp(`${ours}.*"clusterLearntFrom":"${foreign}"`))
   })
 
   it('do not blame a node for an abort, for its removal or for `close`', async () => {

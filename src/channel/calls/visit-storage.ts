@@ -1,13 +1,15 @@
 import { forgetMessages } from '../../archive/forget-chunks.ts'
 import { openChannelArchive } from '../../archive/indexed-db-channel-archive.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
+import { assertPlatform } from '../../lib/platform.ts'
 import { replayId } from '../../message/identity.ts'
 import { forgetEntries, readEntries } from '../../outbox/indexed-db-storage.ts'
 import { toName } from '../options.ts'
 import type { ChannelStorage, StorageContents } from '../session/stores.ts'
 
-/** Checks the storage that an app has named. */
+/** Checks the storage that an app has named, and that the browser can open it. */
 export function assertStorage(storage: string | ChannelStorage): void {
+  assertPlatform()
   if (typeof storage !== 'string' && typeof storage?.visit !== 'function') {
     throw new InvalidArgumentError('storage', 'must be a name, or sqliteStorage(file) in Node')
   }

@@ -1,4 +1,4 @@
-import { monotonicNow } from '../../lib/clock.ts'
+import { type Cancel, every, monotonicNow } from '../../lib/clock.ts'
 import type { Logger } from '../../options.ts'
 import { METADATA_PROTOCOL } from '../../wire/metadata.ts'
 import type { Peer } from '../peer.ts'
@@ -36,19 +36,34 @@ interface Trouble {
   sinceMs: number
   failedAtMs: number
   recoveries: number
+  /** The content topics of the last request with status 403, until the node accepts them. Others may have worked all along. */
+  forbidden?: readonly string[] | undefined
+}
+
+/** What the log knows of an event, but does not write. */
+export interface EventContext {
+  readonly peer: Peer
+  readonly isConnected: boolean
+  readonly contentTopics?: readonly string[] | undefined
 }
 
 /** Writes each event to `debug`, a warning when a node starts to fail or fails in a new way, and a line when it works again. */
 export class EventLog {
   readonly #logger: Logger
   readonly #troubles = new WeakMap<Peer, Map<string, Trouble>>()
+  /** The troubles that have had a success, and end unless they fail again. */
+  readonly #calming = new Map<Trouble, Cancel>()
+  readonly #closing: AbortSignal
   #strangers = 0
 
-  constructor(logger: Logger) {
+  constructor(logger: Logger, closing: AbortSignal) {
     this.#logger = logger
+    this.#closing = closing
+    closing.addEventListener('abort', () => this.#calming.forEach((cancel) => cancel()))
   }
 
-  read(event: NodeEvent, peer: Peer, isConnected: boolean): void {
+  read(event: NodeEvent, context: EventContext): void {
+    const { peer, isConnected, contentTopics } = context
     this.#logger.debug(event.type, { ...event })
     if (isExpected(event)) {
       return
@@ -58,11 +73,11 @@ export class EventLog {
     const isService = type === 'request' && event.protocol !== METADATA_PROTOCOL
     const part = isService && (isAnswered || isConnected) ? event.service : CONNECTION
     if (isAnswered && !isSlow(event)) {
-      this.#succeed(event, peer, CONNECTION)
+      this.#succeed(event, context, CONNECTION)
     }
     if (outcome === 'refused' || outcome === 'failed') {
       const cause = `${statusCode} ${reason.replace(/\d+ (ms|bytes)/g, '')}`
-      if (this.#fail(peer, part, cause)) {
+      if (this.#fail(peer, part, cause, statusCode === 403 ? contentTopics : undefined)) {
         this.#logger.warn('service node fails', { ...event })
       }
     } else if (isSlow(event)) {
@@ -71,12 +86,12 @@ export class EventLog {
         this.#logger.warn('service node is slow', { ...event, reason: reason || waited })
       }
     } else if (outcome === 'ok') {
-      this.#succeed(event, peer, part)
+      this.#succeed(event, context, part)
     }
   }
 
   /** Counts a failure. Returns true if it is news. */
-  #fail(peer: Peer, part: string, cause: string): boolean {
+  #fail(peer: Peer, part: string, cause: string, forbidden?: readonly string[]): boolean {
     const isStranger = peer.source !== undefined && !peer.hasAnswered
     if (isStranger && !this.#troubles.has(peer) && this.#strangers++ >= MAX_STRANGERS) {
       return false
@@ -89,6 +104,10 @@ export class EventLog {
       trouble = { causes: new Set(), failures: 0, sinceMs: nowMs, failedAtMs: nowMs, recoveries }
       this.#troubles.set(peer, troubles.set(part, trouble))
     }
+    for (const affected of part === CONNECTION ? troubles.values() : [trouble]) {
+      this.#stopCalming(affected)
+    }
+    trouble.forbidden = forbidden?.length ? forbidden : trouble.forbidden
     trouble.failures++
     trouble.failedAtMs = nowMs
     const isNews = !trouble.causes.has(cause) && trouble.causes.size < MAX_CAUSES
@@ -98,19 +117,39 @@ export class EventLog {
     return isNews
   }
 
-  #succeed({ peerId, address }: NodeEvent, peer: Peer, part: string): void {
-    const trouble = this.#troubles.get(peer)?.get(part)
-    if (trouble === undefined || trouble.causes.size === 0) {
+  #succeed(
+    { peerId, address }: NodeEvent,
+    { peer, contentTopics }: EventContext,
+    service: string
+  ): void {
+    const trouble = this.#troubles.get(peer)?.get(service)
+    if (trouble === undefined || trouble.causes.size === 0 || this.#closing.aborted) {
       return
     }
-    const { failures, sinceMs, failedAtMs, recoveries } = trouble
-    if (monotonicNow() - failedAtMs >= (CALM_MS[recoveries] ?? MAX_CALM_MS)) {
+    if (trouble.forbidden?.every((topic) => contentTopics?.includes(topic))) {
+      trouble.forbidden = undefined
+    }
+    const { failures, sinceMs, failedAtMs, recoveries, forbidden } = trouble
+    const recover = (): void => {
+      this.#stopCalming(trouble)
       trouble.causes.clear()
       trouble.recoveries++
       const afterMs = Math.round(monotonicNow() - sinceMs)
-      const data = { peerId, address, service: part, failures, afterMs }
-      this.#logger.info('service node works again', data)
+      this.#logger.info('service node works again', { peerId, address, service, failures, afterMs })
     }
+    const calmMs = forbidden ? MAX_CALM_MS : (CALM_MS[recoveries] ?? MAX_CALM_MS)
+    const leftMs = failedAtMs + calmMs - monotonicNow()
+    if (leftMs > 0) {
+      this.#stopCalming(trouble)
+      this.#calming.set(trouble, every(leftMs, recover)) // Unlike `after`, it lets a process exit.
+    } else {
+      recover()
+    }
+  }
+
+  #stopCalming(trouble: Trouble): void {
+    this.#calming.get(trouble)?.()
+    this.#calming.delete(trouble)
   }
 }
 

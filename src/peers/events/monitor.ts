@@ -10,8 +10,8 @@ import type { BaseNodeEvent, NodeEvent, NodeResult, ServiceHealth } from './node
 import { RequestTrace } from './request-trace.ts'
 import { fromError, fromFailure, hidePaths } from './results.ts'
 
-/** A dial is overtaken by one that began at least this much later, in milliseconds. It is a little less than a node's head start. */
-const MIN_LEAD_MS = 200
+/** A dial is overtaken by one that began at least this much later, in milliseconds. That is well within a node's head start. */
+const MIN_LEAD_MS = 100
 
 /** Options of a {@link Monitor}. */
 export interface MonitorInit {
@@ -62,7 +62,7 @@ export class Monitor {
   }
 
   /** Begins the trace of a request. */
-  trace(peer: Peer, preferred: string): RequestTrace {
+  trace(peer: Peer, preferred: string, contentTopics?: readonly string[]): RequestTrace {
     const trace = new RequestTrace(preferred, (given) => {
       const result = (given.outcome === 'failed' && this.#explainOwnEnd(peer)) || given
       const { protocol, queuedAtMs, startedAtMs = monotonicNow(), sentBytes, receivedBytes } = trace
@@ -70,7 +70,7 @@ export class Monitor {
         const service = peer.forService([protocol])
         service.health = toHealth(service.health, result, trace)
       }
-      this.#emit(peer, () => ({
+      const create = (): NodeEvent => ({
         type: 'request',
         ...describe(peer, startedAtMs),
         service: serviceOf(protocol),
@@ -79,7 +79,8 @@ export class Monitor {
         sentBytes,
         receivedBytes,
         ...result
-      }))
+      })
+      this.#emit(peer, create, contentTopics)
     })
     return trace
   }
@@ -112,13 +113,14 @@ export class Monitor {
   }
 
   /** Makes an event only if somebody reads it. A node without a usable address has none: its name is the app's raw input. */
-  #emit(peer: Peer, create: () => NodeEvent): void {
+  #emit(peer: Peer, create: () => NodeEvent, contentTopics?: readonly string[]): void {
     const { libp2p, log, onEvent } = this.#init
     if ((log ?? onEvent) !== undefined && peer.multiaddrs.length > 0) {
       const event = create()
       // Later, so that a listener may call the light node.
       queueMicrotask(() => {
-        log?.read(event, peer, peer.connectionIn(libp2p) !== undefined)
+        const isConnected = peer.connectionIn(libp2p) !== undefined
+        log?.read(event, { peer, isConnected, contentTopics })
         reportAsync(() => onEvent?.(event))
       })
     }

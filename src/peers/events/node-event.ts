@@ -47,7 +47,7 @@ export interface NodeRequestEvent extends BaseNodeEvent {
   readonly protocol: string
   /** How long it waited before `startedAtMs`, such as for other requests, a rate limit or the connection. In milliseconds. */
   readonly queuedMs: number
-  /** The size of the request, without framing and encryption. */
+  /** The size of the request, without framing and encryption. For sync, both sizes count the comparison, and not the messages. */
   readonly sentBytes: number
   /** The size of the response, as far as it has arrived. */
   readonly receivedBytes: number

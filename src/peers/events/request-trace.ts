@@ -1,3 +1,4 @@
+import { hasErrorCode } from '../../errors.ts'
 import { monotonicNow } from '../../lib/clock.ts'
 import type { NodeResult } from './node-event.ts'
 import { fromError, fromFailure, fromStatus, type ResponseStatus } from './results.ts'
@@ -5,7 +6,9 @@ import { fromError, fromFailure, fromStatus, type ResponseStatus } from './resul
 /** Collects the facts of one request. {@link RequestTrace.end} or {@link RequestTrace.fail} turns them into its event. */
 export class RequestTrace {
   protocol: string
-  queuedAtMs = monotonicNow()
+  /** When it got its turn, and began to depend on the node. */
+  readonly #createdAtMs = monotonicNow()
+  queuedAtMs = this.#createdAtMs
   /** Undefined while the request waits. */
   startedAtMs: number | undefined
   sentBytes = 0
@@ -40,8 +43,11 @@ export class RequestTrace {
     this.#onEnd(result)
   }
 
-  /** See {@link fromError}. */
+  /** See {@link fromError}. A timeout is not the node's fault if the call has spent most of its time elsewhere. */
   fail(error: unknown, isAborted: boolean): void {
-    this.#onEnd(fromError(error, isAborted))
+    const ownMs = monotonicNow() - this.#createdAtMs
+    const isCutShort =
+      isAborted && hasErrorCode(error, 'ERR_TIMEOUT') && ownMs < error.timeoutMs / 2
+    this.#onEnd(isCutShort ? { outcome: 'cancelled' } : fromError(error, isAborted))
   }
 }

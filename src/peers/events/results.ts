@@ -69,5 +69,5 @@ export function fromError(error: unknown, isAborted: boolean): NodeResult {
 
 /** Removes the paths of URLs and multiaddrs from a text. Gateways keep access tokens there. */
 export function hidePaths(text: string): string {
-  return text.replace(/(:\/\/[^\s/\\]*[/\\]|\/http-path\/)\S*[^\s:;]/g, '$1…')
+  return text.replace(/(:\/\/[^\s/\\{]*[/\\]|\/http-path\/)\S*[^\s:;]/g, '$1…')
 }
