@@ -23,7 +23,7 @@ describe('go-waku: the command waku-light', () => {
 
   it('checks the node, and recognises its tcp port', async () => {
     const { code, stdout } = await command(['check', '--publish'], { env })
-    expect(stdout).to.match(/ok +shards +3, 5\n[^]*ok +received[^]*ok +stored/)
+    expect(stdout).to.match(/ok +shards +3, 5 \(\d+ ms\)\n[^]*ok +received[^]*ok +stored/)
     expect(code).to.equal(0)
     const wrong = await command(['check', go.tcpAddress.replace('/p2p/', '/ws/p2p/')])
     expect(wrong.stdout).to.include("libp2p's plain tcp port")
