@@ -18,7 +18,7 @@ const LAYERS = [
 ]
 
 /** The same within src/channel. */
-const CHANNEL_PARTS = ['calls', 'deletion', 'view', 'session', 'tabs']
+const CHANNEL_PARTS = ['calls', 'deletion', 'view', 'session', 'connector', 'tabs']
 
 const pattern = (entries) => `^src/(${entries.join('|').replaceAll('.', '\\.')})`
 

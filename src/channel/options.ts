@@ -59,14 +59,17 @@ export interface ChannelOptions<T, Input = T> {
    * Creates the light node. Called in the tab that connects for all tabs, and again after a pause if it fails. If that tab has had no
    * connection for ten seconds, the other tabs call it too, and one whose node connects takes over.
    *
-   * After `synced`, it is also called if the service nodes refuse the peer id. The new node replaces the old one if they admit it,
-   * or if it has the same peer id. Otherwise both stay open, so you can always use the node that `connect` has returned last. Leave it to the channel to close the earlier one.
+   * It is also called if the service nodes refuse the peer id: up to three times, and once more after each `synced` or reconnection.
+   * If that does not help in the tab that connects, the other tabs call it in turn. The new node replaces the old one if the service
+   * nodes admit it, or if it has the same peer id. Otherwise both stay open, so you can go on using the node that `connect` has returned
+   * last. Leave it to the channel to close the earlier one.
    *
    * It may return the same node for several storages. The last one to use the node closes it, also when another tab takes over the
    * connection from a frozen one. After that, `connect` has to create a new node.
    *
-   * Before a tab closes a node that it no longer needs after an outage, it calls `connect` once more. If it gets the same node, that
-   * stays open until the last channel of the storage closes in this tab.
+   * A tab that does not connect for the others closes its node after an outage, or if the connecting tab has the same peer id. The
+   * first time, it calls `connect` once more. If it gets the same node, that stays open until the last channel of the storage closes
+   * in this tab.
    */
   readonly connect: () => Promise<LightNode>
   /**

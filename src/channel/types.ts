@@ -118,8 +118,13 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    * @throws {@link StorageError} or {@link ClosedError}
    */
   get(id: string): Promise<ChannelMessage<T> | undefined>
-  /** Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice. */
-  retry(id: string): Promise<void>
+  /**
+   * Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice.
+   *
+   * Without an argument, resends all such messages of this channel, oldest first. That includes reactions and deletions that are not in
+   * `messages`. It leaves out cancelled messages, and published ones that only lack a store node's answer.
+   */
+  retry(id?: string): Promise<void>
   /**
    * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless the outcome is `cancelled`.
    * Later messages are still sent, and {@link Channel.flush} does not wait for this one.
@@ -148,7 +153,7 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
   /**
    * Waits until the channel has the newest messages that the store nodes have now. With `history: 'all'`, waits for all of them.
    *
-   * Call it after a login. It ends the pause after a failed `connect`, and calls `connect` again if the nodes refuse the peer id.
+   * Call it after a login. It ends the pause after a failed `connect`, and lets the tabs call `connect` again if the nodes refuse the peer id.
    *
    * @throws {@link TimeoutError} with {@link ChannelStatus.error} as its `cause`; without `timeoutMs`, the reason why no node answers
    * @throws {@link LimitExceededError} if the whole history is too large

@@ -76,6 +76,11 @@ export function isDenied(error: unknown): boolean {
   return someNode(error, (cause) => hasErrorCode(cause, 'ERR_REMOTE_STATUS') && isDenial(cause))
 }
 
+/** True if at least one node has answered 403. */
+export function isForbiddenSomewhere(error: unknown): boolean {
+  return someNode(error, (cause) => hasErrorCode(cause, 'ERR_REMOTE_STATUS') && isForbidden(cause))
+}
+
 /** True for "too many requests". */
 export function isRateLimit(error: unknown): boolean {
   return hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 429

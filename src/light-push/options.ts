@@ -12,7 +12,7 @@ import type { RateLimitProver } from './proof.ts'
 import { ProofQueue } from './proof-queue.ts'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, type LightPushProtocol } from './protocols.ts'
 import { PushQueue, queueOf } from './push-queue.ts'
-import type { PreparedMessage, PushAttempt } from './result.ts'
+import type { PreparedMessage, PushAttempt, PushResult } from './result.ts'
 
 /** Default options of {@link LightPushClient}; times in milliseconds. */
 export const LIGHT_PUSH_DEFAULTS = {
@@ -130,6 +130,8 @@ export interface PushOptions extends CallOptions<PushProgress> {
 export interface Sender extends Pick<PushSettings, 'now' | 'createTimestamp'> {
   /** Gets each form of the message before it is sent. If it rejects, that form is not sent. */
   readonly beforeSend?: ((message: WakuMessage, pubsubTopic: string) => Promise<void>) | undefined
+  /** A channel calls this if no node has taken that form, before it waits for a light node that is admitted. */
+  readonly afterRefusal?: ((result: PushResult) => Promise<void>) | undefined
 }
 
 /** Options of {@link LightPushClient}. */

@@ -72,12 +72,20 @@ export async function pushEntry(
     await saving
   }
 
+  // While the message waits, it can be cancelled for sure, and another tab can send it as a new one.
+  const afterRefusal = async (result: PushResult): Promise<void> => {
+    const { state, sent, isRetried } = entry
+    const change = { ...toUnpublished(result, previous && entry), state, sent, isRetried }
+    saving = writeEntry(session, entries.get(entry.id) ?? entry, change).catch(() => {}) // The result of the push is saved later.
+    await saving
+  }
+
   const spentMs = Math.max(0, clock() - toDate(timestamp).getTime())
   const options = {
     pubsubTopic: previous?.pubsubTopic ?? entry.pubsubTopic,
     proof: previous === undefined ? prover : repeatProof(previous.proof, prover),
     signal,
-    sender: { now: clock, createTimestamp, beforeSend },
+    sender: { now: clock, createTimestamp, beforeSend, afterRefusal },
     timeoutMs:
       prover !== undefined && previous === undefined
         ? PROVER_TIMEOUT_MS

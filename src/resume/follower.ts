@@ -71,6 +71,8 @@ export interface Follower {
   loadOlder(topic: Topic, count: number, signal: AbortSignal): Promise<boolean>
   /** Fetches what any reachable node has now. Rejects if none answers. */
   sync(topic: Topic, signal: AbortSignal): Promise<void>
+  /** Subscribes at once if the nodes have forbidden that so far. */
+  resubscribe(topic: Topic): void
   /** Compares all topics now. */
   wake(): void
   /** Reads a topic's coverage again, after it was pruned. */
@@ -247,6 +249,10 @@ export function createFollower(
     }
   }
 
+  function resubscribe(topic: Topic): void {
+    entries.get(toName(topic))?.topic.retryForbidden()
+  }
+
   return {
     run: (signal) =>
       delay(Infinity, signal).finally(() => {
@@ -279,8 +285,9 @@ export function createFollower(
       }),
     async sync(topic, signal) {
       await call(topic, signal, (scope, { sync }, ended) => sync(scope, ended))
-      entries.get(toName(topic))?.topic.retryForbidden() // The app may have logged in since.
+      resubscribe(topic) // The app may have logged in since.
     },
+    resubscribe,
     wake: () => groups.forEach(({ group }) => group.wake()),
     reload(contentTopic) {
       for (const { topic, stop } of entries.values()) {

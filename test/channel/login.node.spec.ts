@@ -1,170 +1,11 @@
 // Sessions that end, and logins, in simulated time. forbidden.node.spec.ts has the real node.
 import { expect } from 'chai'
-import type { Channel } from 'waku-light/channel'
-import { ConnectionError } from 'waku-light/errors'
-import type { LightNode } from 'waku-light/node'
-import {
-  decodeFilterSubscribeRequest,
-  decodeLightPushRequest,
-  decodeStoreQueryRequest,
-  decodeWakuMessage,
-  encodeFilterSubscribeResponse,
-  encodeLightPushResponse,
-  encodeStoreQueryResponse,
-  FILTER_SUBSCRIBE_PROTOCOL,
-  LIGHT_PUSH_3_PROTOCOL
-} from 'waku-light/wire'
 import { Random } from '../fuzz/random.ts'
-import type { FakeRequest } from '../helpers/fake-peers.ts'
 import { seed as firstSeed, runs } from '../helpers/property.ts'
+import { runDays } from './login-days.ts'
 import { test } from './owed-world.ts'
-import type { Tab } from './simulated-browser.ts'
-import { Link, type Network } from './simulated-network.ts'
+import { ACTIONS, App, ROOMS, SECRET, type Setup, statesOf } from './simulated-login.ts'
 import { MINUTE, SECOND, World } from './simulated-world.ts'
-
-const ROOMS = ['/app/1/a/text', '/app/1/b/text', '/app/1/c/text']
-const SECRET = '/app/1/secret/text'
-const ACTIONS = ['push', 'subscribe', 'query']
-
-interface Setup {
-  /** What needs a session. */
-  guarded?: string[]
-  /** The server refuses by throwing, and has done so for less than a minute. */
-  throws?: boolean
-  /** The server keeps only the last peer id. */
-  replaces?: boolean
-  /** `connect` returns a node even if the server has not registered it. */
-  isCareless?: boolean
-  /** `connect` always returns the same node of its tab. */
-  isShared?: boolean
-  /** All nodes have the same peer id. */
-  hasFixedKey?: boolean
-  /** The time that a registration, a refusal or a new node's first connection takes on top of the usual. */
-  lagMs?: () => number
-}
-
-/** An app with a login, and its server. */
-class App {
-  /** The tabs that know the credentials. */
-  loggedIn: (tab: Tab) => boolean = () => true
-  connects = 0
-  /** While set, `connect` never settles. */
-  hangs = false
-  /** The node that `connect` has made last. */
-  last: LightNode | undefined
-  /** The peer ids that may enter the secret room. */
-  readonly members = new Set<string>()
-  readonly open = new Set<LightNode>()
-  readonly sessions = new Set<string>()
-  readonly #world: World
-  readonly #setup: Setup
-  readonly #shared = new Map<Tab, LightNode>()
-  readonly #cutOff = new Set<string>()
-  #nodes = 0
-
-  constructor(world: World, setup: Setup = {}) {
-    this.#world = world
-    this.#setup = setup
-  }
-
-  join(topic: string, tab: Tab): Promise<Channel<string>> {
-    return this.#world.open({ connect: () => this.#connect(tab) }, tab, topic)
-  }
-
-  /** @param isNoticed - the nodes hang up, as they do when a message is due */
-  endSession(isNoticed = true): void {
-    const { network } = this.#world
-    this.sessions.clear()
-    this.loggedIn = () => false
-    network.nodes.forEach((node) => isNoticed && network.restart(node, 0))
-  }
-
-  cutOff(node: LightNode): void {
-    Object.assign(node, { state: { status: 'connecting', services: [] } })
-    this.#cutOff.add(node.peerId)
-  }
-
-  async #connect(tab: Tab): Promise<LightNode> {
-    const { isShared, isCareless, replaces, lagMs = () => 0 } = this.#setup
-    this.connects++
-    if (this.hangs) await new Promise(() => {})
-    const node = this.#shared.get(tab) ?? this.#createNode(tab)
-    if (isShared) this.#shared.set(tab, node)
-    this.last = node
-    const isLoggedIn = this.loggedIn(tab)
-    await new Promise((resolve) => setTimeout(resolve, 100 + lagMs()))
-    if (isLoggedIn) {
-      if (replaces) this.sessions.clear()
-      this.sessions.add(node.peerId)
-    } else if (!isCareless) {
-      if (!isShared) await node.close()
-      throw new Error('not logged in')
-    }
-    return node
-  }
-
-  #createNode(tab: Tab): LightNode {
-    const { network } = this.#world
-    const peerId = `light-${this.#setup.hasFixedKey ? 0 : this.#nodes++}`
-    const { lagMs } = this.#setup
-    const dialMs = lagMs?.()
-    const dialed = lagMs && new Promise((resolve) => setTimeout(resolve, dialMs))
-    const guarded: Pick<Network, 'nodes' | 'isUp' | 'answer'> = {
-      nodes: network.nodes,
-      isUp: (node) => network.isUp(node) && !this.#cutOff.has(peerId),
-      answer: async (node, link, request) => {
-        await dialed
-        if (this.#cutOff.has(peerId)) throw new ConnectionError('the connection was lost')
-        const refusal = this.#refuse(peerId, request)
-        await new Promise((resolve) => setTimeout(resolve, refusal ? 50 + (lagMs?.() ?? 0) : 0))
-        return refusal ?? (await network.answer(node, link, request))
-      }
-    }
-    const inner = Link.connect(tab, guarded as Network)
-    const node: LightNode = {
-      ...inner,
-      peerId,
-      state: { status: dialed ? 'connecting' : 'ready', services: [] },
-      close: async () => {
-        this.open.delete(node)
-        Object.assign(node, { state: { status: 'closed', services: [] } })
-        await inner.close()
-      }
-    }
-    if (dialMs !== undefined) {
-      setTimeout(() => this.open.has(node) && Object.assign(node, { state: inner.state }), dialMs)
-    }
-    this.open.add(node)
-    return node
-  }
-
-  #refuse(peerId: string, { protocol, bytes }: FakeRequest): Uint8Array | undefined {
-    const { guarded = ACTIONS, throws } = this.#setup
-    const judge = (action: string, topics: readonly string[], temporary: number) => {
-      if (topics.includes(SECRET) && !this.members.has(peerId)) return { statusCode: 403 }
-      if (this.sessions.has(peerId) || !guarded.includes(action)) return undefined
-      return throws
-        ? { statusCode: temporary, statusDesc: 'the node cannot check permissions just now' }
-        : { statusCode: 403 }
-    }
-    if (protocol === LIGHT_PUSH_3_PROTOCOL) {
-      const { requestId, message } = decodeLightPushRequest(bytes)
-      const status = judge('push', [decodeWakuMessage(message).contentTopic], 500)
-      return status && encodeLightPushResponse({ requestId, ...status })
-    }
-    if (protocol === FILTER_SUBSCRIBE_PROTOCOL) {
-      const { requestId, type, contentTopics } = decodeFilterSubscribeRequest(bytes)
-      const status = type === 'subscribe' ? judge('subscribe', contentTopics, 503) : undefined
-      return status && encodeFilterSubscribeResponse({ requestId, ...status })
-    }
-    const { requestId, contentTopics = [] } = decodeStoreQueryRequest(bytes, 1_000)
-    const status = judge('query', contentTopics, 503)
-    return status && encodeStoreQueryResponse({ requestId, ...status, messages: [] })
-  }
-}
-
-const statesOf = (rooms: Channel<string>[]) =>
-  rooms.map(({ status }) => status.error?.message ?? status.connection)
 
 async function runHistory(world: World, random: Random): Promise<void> {
   const setup: Setup = {
@@ -180,8 +21,7 @@ async function runHistory(world: World, random: Random): Promise<void> {
   const app = new App(world, setup)
   const tabs = [world.browser.openTab(), world.browser.openTab()]
   const own = random.pick(tabs)
-  // Only a failed `connect` tells a tab that its own may do better.
-  const isOwnSecret = !setup.isCareless && random.chance(0.4)
+  const isOwnSecret = random.chance(0.4)
   const about = JSON.stringify({ ...setup, start, isOneDown, leads: own === tabs[0], isOwnSecret })
   if (start === 'logged out') app.endSession()
   const rooms = [await app.join(ROOMS[0]!, tabs[0]!), await app.join(ROOMS[1]!, tabs[1]!)]
@@ -204,6 +44,10 @@ async function runHistory(world: World, random: Random): Promise<void> {
     // Only the push after `synced` shows that the session has ended, and it repeats temporary errors first.
     await world.pass((setup.throws || isOneDown ? 7 : 2) * SECOND)
   }
+  if (secret.length > 0 && (setup.replaces || setup.hasFixedKey)) {
+    // The attempt for the forbidden room displaces the new node, so all rooms move once more.
+    await world.pass(2 * SECOND)
+  }
   expect(statesOf(rooms), about).to.deep.equal(['live', 'live', 'live'])
   await world.finish(loggingIn)
   await world.pass(3 * SECOND)
@@ -221,10 +65,9 @@ async function runHistory(world: World, random: Random): Promise<void> {
     about
   ).to.deep.equal(['stored'])
   expect(statesOf(rooms), about).to.deep.equal(['live', 'live', 'live'])
-  expect(app.connects - connects, about).to.be.at.most(secret.length)
-  expect(app.open.size, about).to.be.at.most(
-    1 + secret.length + Number(isOwnSecret || setup.isShared)
-  )
+  // A forbidden room has up to three attempts, in both tabs.
+  expect(app.connects - connects, about).to.be.at.most(6 * secret.length)
+  expect(app.unused, about).to.deep.equal([])
   await world.finish(Promise.all([...rooms, ...secret].map((room) => room.close())))
   await world.pass(10 * SECOND)
   expect(setup.isShared ? 0 : app.open.size, about).to.equal(0)
@@ -255,11 +98,13 @@ async function runRace(world: World, random: Random): Promise<void> {
   await world.finish(chat.flush())
   await world.pass(10 * maxLagMs + 3 * SECOND)
   expect(statesOf(rooms)).to.deep.equal(['live', 'live'])
-  expect(app.open.size).to.equal(1)
+  expect(app.unused).to.deep.equal([])
 }
 
+/** After a large change, run `LOGIN_RUNS=1000`. */
 async function runSeeds(count: number, run: typeof runHistory): Promise<void> {
-  for (let seed = firstSeed; seed < firstSeed + runs(count); seed++) {
+  const endSeed = firstSeed + Number(process.env['LOGIN_RUNS'] ?? runs(count))
+  for (let seed = firstSeed; seed < endSeed; seed++) {
     const world = new World()
     await run(world, new Random(seed))
       .catch((error) =>
@@ -275,6 +120,9 @@ describe('a login', () => {
 
   it('works while the user keeps writing, however slow each step is [long]', () =>
     runSeeds(40, runRace))
+
+  it('comes back by itself while any tab has it, and is not polled for while none has [long]', () =>
+    runSeeds(30, runDays))
 
   test('is not polled for', async (world) => {
     const app = new App(world)

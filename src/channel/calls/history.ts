@@ -1,7 +1,7 @@
 import { MAX_NEEDED_MESSAGES } from '../../archive/retention.ts'
 import { LimitExceededError } from '../../errors.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
-import { monotonicNow, wallNow } from '../../lib/clock.ts'
+import { wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { type Changing, delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { judge } from '../../lib/verdict.ts'
@@ -11,6 +11,7 @@ import { loadScope } from '../session/needs.ts'
 import { NEEDS } from '../topics.ts'
 import type { Feed } from '../view/feed.ts'
 import { RELATED_EACH, type View } from '../view/view.ts'
+import { Patience } from './patience.ts'
 
 /** Limit of requests per `loadOlder` call that add nothing, in case the messages that arrive cannot be decoded. */
 const MAX_EMPTY_REQUESTS = 5
@@ -19,6 +20,7 @@ const LOAD_TIMEOUT_MS = 30_000
 const MAX_BACKOFF_MS = 10_000
 
 type Loaded = 'more' | 'end' | 'offline'
+type Request = (signal: AbortSignal) => Promise<unknown>
 
 /** Gets the past of a channel from the nodes: a page of it, or all. */
 export class History<T> {
@@ -74,13 +76,13 @@ export class History<T> {
   /**
    * Resolves when the view has what the nodes have now.
    *
-   * @param patienceMs - how long requests may fail in a row
+   * @param patienceMs - how long requests may fail without any progress
    */
   async sync(signal: AbortSignal, patienceMs: number): Promise<void> {
     const { tabs, topic } = this.#context
     let requests = 0
-    const again = (): Promise<unknown> => tabs.call({ name: 'sync', topic, isRepeat: true }, signal)
-    const sync = (): Promise<unknown> => (requests++ > 0 ? again() : this.#syncFirst(again, signal))
+    const again: Request = (ended) => tabs.call({ name: 'sync', topic, isRepeat: true }, ended)
+    const sync: Request = (ended) => (requests++ > 0 ? again(ended) : this.#syncFirst(again, ended))
     await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
     const { error } = this
@@ -90,16 +92,17 @@ export class History<T> {
   }
 
   /** The app may have logged in just now, and only this tab may know the credentials. */
-  async #syncFirst(again: () => Promise<unknown>, signal: AbortSignal): Promise<unknown> {
-    const { tabs, topic, login } = this.#context
-    login.expect(topic)
+  async #syncFirst(again: Request, signal: AbortSignal): Promise<unknown> {
+    const { tabs, topic, connector } = this.#context
+    const { earlierLeader, others } = connector
+    earlierLeader.noteSynced(topic)
     try {
-      return await tabs.call({ name: 'sync', topic }, signal)
+      return await tabs.call({ name: 'sync', topic, tab: others.id }, signal)
     } catch (error) {
-      if (!(await withSignals([signal], async () => await login.takingOver))) {
+      if (!(await withSignals([signal], async () => await earlierLeader.takingOver))) {
         throw error
       }
-      return await again()
+      return await again(signal)
     }
   }
 
@@ -213,8 +216,11 @@ export class History<T> {
     const { tabs, topic, settings } = this.#context
     const count = settings.history ? MAX_REQUEST_MESSAGES : settings.pageSize
     const call = { name: 'loadOlder', topic, count } as const
-    const load = (): Promise<unknown> =>
-      this.#loads.run(async () => this.#isLacking && (await tabs.call(call, signal)), signal)
+    const load: Request = (ended) =>
+      this.#loads.run(
+        async (turn) => this.#isLacking && (await tabs.call(call, turn.signal)),
+        ended
+      )
     for (let hasMore: unknown = true; hasMore === true && this.error === undefined; ) {
       hasMore = await this.#repeat(load, signal, patienceMs)
     }
@@ -222,21 +228,22 @@ export class History<T> {
 
   /** Repeats a request until it succeeds, and waits until the view has its messages. */
   async #repeat(
-    request: () => Promise<unknown>,
+    request: Request,
     signal: AbortSignal,
     patienceMs: number,
     isFinal?: (error: unknown) => boolean
   ): Promise<unknown> {
-    const endMs = monotonicNow() + patienceMs
+    const patience = new Patience(patienceMs, this.#state)
+    const remove = this.#context.tabs.onChange(() => patience.note(this.#state))
     const attempt = async (): Promise<unknown> => {
-      const result = await request()
+      const result = await patience.run(request, signal)
       await this.#feed.update()
       return result
     }
     return await retry(new Pauses({ maxBackoffMs: MAX_BACKOFF_MS }), attempt, signal, (error) => {
-      if (monotonicNow() >= endMs || isFinal?.(error)) {
+      if (patience.isOver || isFinal?.(error)) {
         throw error
       }
-    })
+    }).finally(remove)
   }
 }

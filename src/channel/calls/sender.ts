@@ -100,6 +100,20 @@ export class Sender<T> {
     await this.shown()
   }
 
+  /** Sends all failed messages again, oldest first. Related ones may be nowhere in the list, so it goes by the outbox. */
+  async retryAll(): Promise<void> {
+    const { outbox, signal } = this.#context
+    await outbox.refresh()
+    for (const { id } of listEntries(this.#context)) {
+      signal.throwIfAborted()
+      const entry = outbox.get(id) // Another tab may have retried or cancelled it meanwhile.
+      if (entry !== undefined && kindOf(entry) === 'failed') {
+        await this.#slices.run(() => outbox.retry(id))
+      }
+    }
+    await this.shown()
+  }
+
   /** Resolves when the view has the changes of the outbox so far, or the channel is closed. */
   async shown(): Promise<void> {
     await this.#view.change(async () => {}).catch(() => {})

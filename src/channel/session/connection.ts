@@ -1,7 +1,6 @@
-import { ConnectionError, TimeoutError } from '../../errors.ts'
-import { Pauses } from '../../lib/backoff.ts'
+import { ConnectionError } from '../../errors.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
-import { delay, until, withDeadline } from '../../lib/deadline.ts'
+import { until, withDeadline } from '../../lib/deadline.ts'
 import { Listeners, onOnline } from '../../lib/listeners.ts'
 import { fromMilliseconds } from '../../lib/time.ts'
 import { isDenied, judge } from '../../lib/verdict.ts'
@@ -10,22 +9,20 @@ import type { LightNode, NodeState } from '../../node/light-node.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
 import type { Follower } from '../../resume/follower.ts'
-import { toError } from '../tabs/tab-errors.ts'
+import type { StoreReader } from '../../store/store-reader.ts'
+import { type Clients, createClients } from '../connector/clients.ts'
+import { Connector, type ConnectorInit } from '../connector/connector.ts'
+import { CONNECT_TIMEOUT_MS, isReady } from '../connector/nodes.ts'
+import { toAccess } from '../connector/refusals.ts'
+import { findPushDenial } from '../connector/trials.ts'
+import { noteQueries, watchReconnections, watchSubscriptions } from '../connector/watch.ts'
+import { pack, unpack } from '../tabs/tab-errors.ts'
 import type { LeaderWork } from '../tabs/tab-group.ts'
 import type { Call, LeaderState } from '../tabs/tab-messages.ts'
-import type { Topic } from '../topics.ts'
-import { type Clients, createClients } from './clients.ts'
+import { type Topic, toKey } from '../topics.ts'
 import { toSkewMs } from './clock.ts'
 import { Following, type FollowingComponents, type FollowingSettings } from './following.ts'
-import { Login, type LoginInit } from './login.ts'
-import { type Lease, NodeSource, type NodeSourceInit } from './node-source.ts'
 
-/** How long a call waits for the app's `connect`. */
-const CONNECT_TIMEOUT_MS = 30_000
-/** After this time, `synced` no longer waits for a call of `connect`, but makes another. */
-const STALLED_MS = 10_000
-/** The longest pause between two calls of `connect` in a tab that stands by. */
-const MAX_STANDBY_PAUSE_MS = 20_000
 /** Calls of `synced` that are closer together share one redial, which would otherwise start anew for each channel. */
 const REDIAL_INTERVAL_MS = 1_000
 
@@ -35,101 +32,74 @@ export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOption
 
 interface ConnectionComponents
   extends FollowingComponents,
-    Pick<NodeSourceInit, 'isNodeAwaited' | 'ended'>,
-    Pick<LoginInit, 'tabs'> {
+    Pick<ConnectorInit, 'isNodeAwaited' | 'ended' | 'tabs'> {
   readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard' | 'retryNow'>
 }
 
-/** The loop that keeps a node. */
-interface Keeping {
-  readonly stop: AbortController
-  readonly done: Promise<void>
-  /** The signal of the standby, or of the term that has followed it. */
-  owner?: AbortSignal
-}
-
-/**
- * The work of the leading tab: it keeps a node, the follower and retention running for the channels of all tabs. A tab that stands by
- * keeps only the node.
- */
+/** The work of the leading tab: it runs the follower and retention for the channels of all tabs, with the node of its connector. */
 export class Connection implements LeaderWork {
-  readonly login: Login
+  readonly connector: Connector
   readonly #components: ConnectionComponents
   readonly #settings: ConnectionSettings
-  readonly #pauses = new Pauses()
-  readonly #changes = new Listeners<void>()
   readonly #nodeStates = new Listeners<NodeState>()
   readonly #following: Following
-  readonly #nodes: NodeSource
-  #keeping: Keeping | undefined
   /** Aborted when this tab stops leading. */
-  #term: AbortSignal | undefined
-  #node: LightNode | undefined
-  /** Set while this tab leads and has a node. */
-  #clients: Clients | undefined
-  /** The node that replaces the one in use, after a login. */
-  #next: Lease | undefined
-  /** Why there is no node. Its `waking` is aborted if there is a reason for another attempt. */
-  #failure: { readonly error: Error; readonly waking: AbortSignal } | undefined
-  /** The running call of `connect`, while there is no node. */
-  #taking: { readonly stop: AbortController; readonly sinceMs: number } | undefined
+  #term: AbortSignal = AbortSignal.abort()
+  /** Those of the follower. */
+  #followed: Clients | undefined
+  #states: LeaderState['topics'] = {}
   #redialedAtMs = -Infinity
+  /** Whether a message may be pausing because its push or its look-up was denied. */
+  #isOutboxDenied = false
 
   constructor(components: ConnectionComponents, settings: ConnectionSettings) {
     this.#components = components
     this.#settings = settings
-    this.#following = new Following(components, settings, () => this.#changes.emit())
-    this.#nodes = new NodeSource({
+    this.#following = new Following(components, settings, () => this.#onFollowerChange())
+    this.connector = new Connector({
       ...components,
       connect: settings.connect,
-      maxMessageBytes: () => components.topics.maxMessageBytes
-    })
-    this.login = new Login({
-      ended: components.ended,
+      proof: settings.proof,
+      maxMessageBytes: () => components.topics.maxMessageBytes,
       clients: () => this.#clients,
       topics: () => this.#following.topics,
-      stateOf: (topic) => this.#following.follower?.stateOf(topic),
-      sync: (topic, signal) => this.#ask(topic, signal, (one) => one.sync(topic, signal)),
-      resend: () => components.outbox().retryNow(),
-      tabs: components.tabs,
-      connect: () => this.#connectAgain(),
-      spare: () => {
-        const { node } = this.#nodes.spare ?? {}
-        return node?.state.status === 'closed' ? undefined : node
-      },
-      adopt: () => {
-        const { spare } = this.#nodes
-        this.#nodes.spare = undefined
-        this.#offer(spare)
-      }
+      resume: (topic) => this.#resume(topic)
     })
-    components.ended.addEventListener('abort', () => this.#offer(undefined))
   }
 
   get state(): LeaderState {
-    const topics = this.#following.states
+    const { nodes, isRenewing } = this.connector
+    const topics = { ...this.#following.states }
+    for (const topic of this.#following.topics) {
+      const state = topics[toKey(topic)]
+      topics[toKey(topic)] = state && { ...state, error: this.#explain(topic, state.error) }
+    }
     return {
       topics,
       isConnected: this.isConnected,
-      error: this.#components.stores.error ?? this.#failure?.error,
-      peerId: this.#node?.peerId,
-      connectFailureId: this.#nodes.failureId,
-      networkError: this.#node?.state.networkError,
+      isRenewing,
+      error:
+        this.#components.stores.error ??
+        (this.hasNode ? undefined : (nodes.stall ?? nodes.failure?.error)),
+      peerId: nodes.current?.peerId,
+      connectFailureId: nodes.failure?.id,
+      networkError: nodes.current?.state.networkError,
       clockSkewMs: toSkewMs(topics),
-      maxMessageBytes: this.#clients?.node.servicePeers.maxMessageBytes
+      maxMessageBytes: nodes.current?.servicePeers?.maxMessageBytes
     }
   }
 
   get hasNode(): boolean {
-    return this.#node !== undefined
+    return this.connector.nodes.current !== undefined
   }
 
   get isConnected(): boolean {
-    return this.#node?.state.status === 'ready'
+    return isReady(this.connector.nodes.current)
   }
 
-  get #isLeading(): boolean {
-    return this.#term?.aborted === false
+  /** Defined while this tab leads and has a node, except while that is being replaced. */
+  get #clients(): Clients | undefined {
+    return this.#followed?.node === this.connector.nodes.current ? this.#followed : undefined
   }
 
   /**
@@ -139,7 +109,7 @@ export class Connection implements LeaderWork {
    */
   get clients(): Clients {
     if (this.#clients === undefined) {
-      const cause = this.#failure?.error
+      const cause = this.connector.nodes.failure?.error
       throw new ConnectionError(
         cause ? `connect() has failed: ${cause.message}` : 'the channel is still connecting',
         { cause }
@@ -148,11 +118,28 @@ export class Connection implements LeaderWork {
     return this.#clients
   }
 
-  /** Pushes through the current node. */
-  readonly push: Pusher['push'] = async (...args) => await this.login.push(this.clients, ...args)
+  /** Pushes through the current node, or through a new one if that is refused. */
+  readonly push: Pusher['push'] = async (message, options = {}) => {
+    const result = await this.connector.pushes.push(this.clients, message, options, this.#term)
+    this.#isOutboxDenied ||= findPushDenial(result) !== undefined
+    return result
+  }
+
+  /** Looks for messages through the current node. */
+  readonly has: StoreReader['has'] = async (...args) => {
+    try {
+      return await this.clients.store.has(...args)
+    } catch (error) {
+      if (isDenied(error) && !this.#isOutboxDenied) {
+        this.#isOutboxDenied = true
+        this.#following.follower?.wake() // It finds out which topics are refused.
+      }
+      throw error
+    }
+  }
 
   onChange(listener: () => void): () => void {
-    return this.#changes.add(listener)
+    return this.connector.onChange(listener)
   }
 
   /** Calls a listener when the state of the current node changes. Returns a function that removes the listener. */
@@ -162,24 +149,15 @@ export class Connection implements LeaderWork {
 
   /** Looks for new topics, and connects at once if there is no connection. */
   wake(): void {
-    this.#pauses.wake()
+    this.connector.wake()
     this.#following.wake()
   }
 
   redial(): void {
-    this.#nodes.spareShared() // This tab may be about to lose the lead.
-    if (!this.isConnected) {
-      this.#pauses.wake()
-      this.#node?.reconnect()
-    }
+    this.connector.redial()
   }
 
-  async standBy(signal: AbortSignal): Promise<void> {
-    this.#nodes.spareShared()
-    await this.#keepNode(signal)
-  }
-
-  async answer(call: Call, signal: AbortSignal): Promise<unknown> {
+  async answer(call: Call, id: string, signal: AbortSignal): Promise<unknown> {
     const { topic } = call
     if (call.name === 'refresh') {
       return await this.#components.outbox().refresh()
@@ -194,69 +172,129 @@ export class Connection implements LeaderWork {
       case 'loadOlder':
         return await this.#ask(topic, signal, (one) => one.loadOlder(topic, call.count, signal))
       case 'sync':
-        if (!call.isRepeat) {
-          this.#expectLogin(topic)
-        }
-        return await this.login.sync(topic, signal)
+        return await this.#sync(call, id, signal)
       case 'push':
         await this.#waitForFollower(topic, signal)
         return await this.#push(call, signal)
     }
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    this.#term = signal
-    this.#pauses.wake()
-    this.#changes.emit()
-    await Promise.all([this.#keepNode(signal), this.#following.retain(signal)])
+  async run(term: AbortSignal): Promise<void> {
+    this.#term = term
+    this.connector.lead(term)
+    onOnline(() => this.#following.wake(), term)
+    await Promise.all([this.#useNodes(term), this.#following.retain(term)])
   }
 
-  /** Ends the pauses before the next `connect` and the next dial, and the wait for a `connect` that hangs. */
-  #expectLogin(topic: Topic): void {
-    this.login.expect(topic)
-    this.#pauses.wake()
-    if (monotonicNow() - (this.#taking?.sinceMs ?? Infinity) > STALLED_MS) {
-      this.#taking?.stop.abort(new TimeoutError('connect', STALLED_MS))
+  /** Returns the error of a topic. If it is a refusal, it also says why `connect` has not helped. */
+  #explain(topic: Topic, ofFollower: Error | undefined): Error | undefined {
+    const { refusals, nodes } = this.connector
+    const error =
+      ofFollower ??
+      refusals.errorOf(toAccess('push', topic)) ??
+      refusals.errorOf(toAccess('subscribe', topic))
+    const cause = nodes.stall ?? nodes.failure?.error
+    if (error === undefined || cause === undefined || !isDenied(error)) {
+      return error
     }
+    const reason = nodes.stall ? cause.message : `connect() has failed: ${cause.message}`
+    const copy = unpack(pack(error)) as Error
+    return Object.assign(copy, { message: `${error.message}; ${reason}`, cause })
+  }
+
+  #onFollowerChange(): void {
+    const before = this.#states
+    this.#states = this.#following.states
+    if (this.#clients !== undefined) {
+      noteQueries(before, this.#states, this.connector.refusals)
+    }
+    this.connector.notify()
+  }
+
+  /** Ends the pauses that follow a refusal. */
+  #resume(topic: Topic): void {
+    this.connector.pushes.repeat()
+    this.#resend()
+    this.#following.follower?.resubscribe(topic)
+    this.#ask(topic, this.#term, (one) => one.sync(topic, this.#term)).catch(() => {}) // Its status has the error.
+  }
+
+  #resend(): void {
+    if (this.#isOutboxDenied) {
+      this.#isOutboxDenied = false
+      this.#components.outbox().retryNow()
+    }
+  }
+
+  async #sync(call: Call & { name: 'sync' }, id: string, signal: AbortSignal): Promise<void> {
+    const { topic, isRepeat } = call
+    const sync = (): Promise<void> => this.#ask(topic, signal, (one) => one.sync(topic, signal))
+    if (isRepeat) {
+      return await sync()
+    }
+    this.connector.wake()
+    const onAnswered = this.connector.renewing.noteSynced(call, id)
+    const node = this.connector.nodes.current
     const isStuck =
-      this.#node?.state.nextRetryAtMs !== undefined ||
+      node?.state.nextRetryAtMs !== undefined ||
       isDenied(this.#following.follower?.stateOf(topic)?.error)
     if (isStuck && monotonicNow() - this.#redialedAtMs > REDIAL_INTERVAL_MS) {
       this.#redialedAtMs = monotonicNow()
-      this.#node?.reconnect()
+      node?.reconnect()
     }
+    this.#resend()
+    await sync().finally(onAnswered)
   }
 
   /** Waits until a topic is followed, or the attempts that are due have failed. */
   async #waitForFollower(topic: Topic, signal: AbortSignal): Promise<Follower> {
     const isOver = (): boolean =>
-      this.#next === undefined &&
-      (!!this.#following.follower?.stateOf(topic) || this.#failure?.waking.aborted === false)
+      this.connector.isPausing || !!(this.#clients && this.#following.follower?.stateOf(topic))
     await withDeadline('connect', { signal }, CONNECT_TIMEOUT_MS, (ended) =>
       until(this, isOver, ended)
     )
     const { follower } = this.#following
     if (follower === undefined) {
-      const cause = this.#failure?.error
+      const cause = this.connector.nodes.failure?.error
       throw new ConnectionError(cause?.message ?? 'there is no connection', { cause })
     }
     return follower
   }
 
-  /** Calls the follower, and the next one if the node is replaced meanwhile. */
+  /** Calls the follower, and again if the node is replaced meanwhile, or is admitted after a refusal. */
   async #ask<T>(
     topic: Topic,
     signal: AbortSignal,
     call: (follower: Follower) => Promise<T>
   ): Promise<T> {
-    for (;;) {
+    const { connector } = this
+    const { refusals } = connector
+    const access = toAccess('query', topic)
+    for (let hasWaited = false; ; ) {
       const follower = await this.#waitForFollower(topic, signal)
+      const isReplaced = (): boolean => !this.#clients || follower !== this.#following.follower
       try {
         return await call(follower)
       } catch (error) {
-        if (signal.aborted || (this.#next === undefined && follower === this.#following.follower)) {
+        signal.throwIfAborted()
+        if (isReplaced() && !connector.isPausing) {
+          continue
+        }
+        if (!isDenied(error) || hasWaited) {
           throw error
         }
+        if (!refusals.isStanding(access)) {
+          refusals.note(access, error as Error)
+          follower.wake() // Shows the error.
+        }
+        refusals.hurry(access)
+        const isOver = (): boolean =>
+          !connector.isRenewing || (isReplaced() && !refusals.isStanding(access))
+        await until(this, isOver, signal)
+        if (!refusals.isOver(access)) {
+          throw error
+        }
+        hasWaited = !isReplaced()
       }
     }
   }
@@ -284,126 +322,49 @@ export class Connection implements LeaderWork {
     }
   }
 
-  /** Keeps a node until the signal is aborted. A later call takes the node over, or the attempt to get one. */
-  async #keepNode(signal: AbortSignal): Promise<void> {
-    if (signal.aborted) {
-      return
-    }
-    const stop = new AbortController()
-    const keeping = (this.#keeping ??= { stop, done: this.#stayConnected(stop.signal) })
-    keeping.owner = signal
-    await delay(Infinity, signal).catch(() => {})
-    if (keeping.owner === signal) {
-      this.#keeping = undefined
-      this.#failure = undefined
-      keeping.stop.abort()
-      await keeping.done
-    }
-  }
-
-  /** Connects, and connects again whenever there is no node, until the signal is aborted. */
-  async #stayConnected(signal: AbortSignal): Promise<void> {
-    onOnline(() => this.wake(), signal)
-    for (let failures = 0; !signal.aborted; failures++) {
-      const { waking } = this.#pauses
-      try {
-        const lease = this.#next ?? (await this.#take(signal))
-        failures = 0
-        this.#next = lease === this.#next ? undefined : this.#next
-        this.#failure = undefined
-        await this.#use(lease.node, signal).finally(() => this.#giveBack(lease))
-      } catch (error) {
-        this.#failure = signal.aborted ? undefined : { error: toError(error), waking }
-        this.#changes.emit()
+  /** Runs a follower for each node that the connector puts into use. */
+  async #useNodes(term: AbortSignal): Promise<void> {
+    const { nodes } = this.connector
+    while (!term.aborted) {
+      const node = nodes.current
+      if (node === undefined) {
+        await until(this, () => this.hasNode, term).catch(() => {})
+        continue
       }
-      const pauseMs = Math.min(
-        this.#pauses.backoffMs(failures),
-        this.#isLeading ? Infinity : MAX_STANDBY_PAUSE_MS
-      )
-      await this.#pauses.wait(pauseMs, waking, signal).catch(() => {})
+      const release = nodes.hold(node)
+      await this.#use(node, term).catch(async (error: unknown) => {
+        nodes.fail(error)
+        await nodes.release()
+      })
+      const releasing = release().catch(() => {})
+      // A successor waits only if it has the same peer id, and would lose its subscription to this one's farewell.
+      if ((nodes.current ?? node).peerId === node.peerId) {
+        await releasing
+      }
     }
   }
 
-  async #take(signal: AbortSignal): Promise<Lease> {
-    const stop = new AbortController()
-    this.#taking = { stop, sinceMs: monotonicNow() }
+  async #use(node: LightNode, term: AbortSignal): Promise<void> {
+    const { nodes, refusals, notify } = this.connector
+    const clients = createClients(node)
+    const filter = { subscribe: watchSubscriptions(clients.filter.subscribe, refusals) }
+    const replaced = new AbortController()
+    const removers = [
+      node.onStateChange((state) => this.#nodeStates.emit(state)),
+      this.onChange(() => nodes.current === node || replaced.abort()),
+      watchReconnections(node, refusals)
+    ]
     try {
-      return await this.#nodes.take(AbortSignal.any([signal, stop.signal]))
-    } finally {
-      this.#taking = this.#taking?.stop === stop ? undefined : this.#taking
-    }
-  }
-
-  /** Calls `connect` although there may be a node. Returns false if that fails. */
-  async #connectAgain(): Promise<boolean> {
-    const options = { signal: this.#components.ended }
-    try {
-      const lease = await withDeadline('connect', options, CONNECT_TIMEOUT_MS, ({ signal }) =>
-        this.#nodes.take(signal)
-      )
-      if (lease.node === this.#node && this.#isLeading) {
-        await lease.release()
-      } else if (this.#isLeading && (this.#node ?? lease.node).peerId === lease.node.peerId) {
-        // The node in use is gone, or has the same peer id. Service nodes push only to the newest connection of one.
-        this.#offer(lease)
-        const isOver = (): boolean => this.#next !== lease && this.#clients !== undefined
-        await until(this, isOver, AbortSignal.any([options.signal, this.#term ?? options.signal]))
-      } else {
-        this.#nodes.keep(lease)
-      }
-      return true
-    } catch {
-      this.#nodes.spareShared() // A tab whose `connect` works may take the lead.
-      this.#changes.emit()
-      return false
-    }
-  }
-
-  #offer(next: Lease | undefined): void {
-    this.#next?.release().catch(() => {})
-    this.#next = next
-    this.#pauses.wake()
-    this.#changes.emit()
-  }
-
-  async #giveBack(lease: Lease): Promise<void> {
-    const releasing = this.#next ? lease.release() : this.#nodes.giveBack(lease)
-    // A successor waits only if it has the same peer id, and would lose its subscription to this one's farewell.
-    if ((this.#next ?? lease).node.peerId === lease.node.peerId) {
-      await releasing
-    } else {
-      releasing.catch(() => {})
-    }
-  }
-
-  async #use(node: LightNode, signal: AbortSignal): Promise<void> {
-    const closed = new AbortController()
-    const ended = AbortSignal.any([signal, closed.signal])
-    const removeListener = node.onStateChange((state) => {
-      this.#nodeStates.emit(state)
-      this.#changes.emit()
-      if (state.status === 'closed') {
-        closed.abort()
-      }
-    })
-    const stopWatching = this.onChange(() => this.#next && closed.abort())
-    try {
-      this.#node = node
-      this.#changes.emit()
-      await until(this, () => this.#isLeading, ended).catch(() => {})
-      if (ended.aborted) {
-        return
-      }
-      this.#clients = createClients(node)
+      this.#followed = clients
+      this.#isOutboxDenied = false
       this.#nodeStates.emit(node.state)
-      await this.#following.follow(this.#clients, ended)
+      notify()
+      await this.#following.follow({ ...clients, filter }, AbortSignal.any([term, replaced.signal]))
     } finally {
-      closed.abort()
-      removeListener()
-      stopWatching()
-      this.#node = undefined
-      this.#clients = undefined
-      this.#changes.emit()
+      replaced.abort()
+      removers.forEach((remove) => remove())
+      this.#followed = undefined
+      this.#onFollowerChange()
     }
   }
 }

@@ -26,7 +26,7 @@ export async function startSending(
   const { push } = connection
   const components: OutboxComponents = {
     lightPush: { push, pushWithSender: push },
-    store: { has: async (...args) => await connection.clients.store.has(...args) },
+    store: { has: connection.has },
     node: connection,
     archive: stores.archive,
     storage: stores.outbox

@@ -2,12 +2,12 @@ import { ClosedError, StorageError } from '../../errors.ts'
 import type { Semaphore } from '../../lib/concurrency.ts'
 import { warnOnce } from '../../lib/input.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
+import type { Connector } from '../connector/connector.ts'
 import { OpenTopics } from '../tabs/open-topics.ts'
 import { TabGroup } from '../tabs/tab-group.ts'
 import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
 import { createClock } from './clock.ts'
 import { Connection, type ConnectionSettings } from './connection.ts'
-import type { Login } from './login.ts'
 import { startSending } from './sending.ts'
 import { openStores, type Stores, type StoresInit } from './stores.ts'
 
@@ -16,7 +16,7 @@ export interface Session {
   readonly stores: Stores
   readonly outbox: DurableOutbox
   readonly tabs: TabGroup
-  readonly login: Login
+  readonly connector: Connector
   readonly topics: OpenTopics
   /** Lets the calls of a consumer take turns in this tab, by the name of its mark. */
   readonly consumers: Map<string, Semaphore>
@@ -87,6 +87,7 @@ export async function joinSession(sessions: Sessions, init: SessionInit): Promis
         try {
           await opened.outbox.close() // Needs the connection, to finish its requests.
           await opened.tabs.close()
+          await opened.connector.nodes.release()
           await opened.stores.archive.close()
         } finally {
           onClosed()
@@ -165,25 +166,25 @@ async function connectParts(
   const emit = (event: TabEvent): void => tabs.emit(event)
   const now = createClock(init, () => tabs.state)
   const topics = new OpenTopics(scope, locks, () => emit({ type: 'needs' }))
-  const connection = new Connection(
-    {
-      stores,
-      topics,
-      emit,
-      now,
-      isNodeAwaited,
-      ended: ending.signal,
-      outbox: (): DurableOutbox => outbox,
-      tabs: (): TabGroup => tabs
-    },
-    init
-  )
-  const isShared = typeof init.storage === 'string'
-  const tabs = new TabGroup({ scope, locks, isShared, stores, work: connection })
+  const components = {
+    stores,
+    topics,
+    emit,
+    now,
+    isNodeAwaited,
+    ended: ending.signal,
+    outbox: (): DurableOutbox => outbox
+  }
+  const tabs: TabGroup<Connection> = new TabGroup({
+    scope,
+    locks,
+    isShared: typeof init.storage === 'string',
+    stores,
+    createWork: (group) => new Connection({ ...components, tabs: group }, init)
+  })
+  const connection = tabs.work
   tabs.messages.add(({ type }) => {
-    if (type === 'leader') {
-      connection.login.check()
-    } else if (type === 'needs') {
+    if (type === 'needs') {
       connection.wake()
     } else if (type === 'delete') {
       ending.abort(createDeletedError())
@@ -192,12 +193,13 @@ async function connectParts(
   const outbox = await startSending({ connection, stores, tabs, now }, init).catch(
     async (error: unknown) => {
       await tabs.close()
+      await connection.connector.nodes.release()
       throw error
     }
   )
   return {
     connection,
-    login: connection.login,
+    connector: connection.connector,
     stores,
     outbox,
     tabs,

@@ -25,15 +25,15 @@ export interface ElectionInit {
   readonly answers: () => number
   /** How long the storage takes to answer this tab. */
   readonly storageMs: () => number
-  /** Runs while this tab waits, and calls `takeOver` if it has a connection that the leading tab lacks. Never rejects. */
-  readonly standBy: (takeOver: () => void, signal: AbortSignal) => Promise<void>
+  /** Called when this tab begins to wait, with a function that takes the lead at once. */
+  readonly onWaiting: (takeOver: () => void) => void
   /** Stops both waiting and leading. */
   readonly signal: AbortSignal
 }
 
 /** Makes this tab the leader whenever no other tab leads, or when the leading tab does not work. */
 export async function runElection(init: ElectionInit): Promise<void> {
-  const { name, locks, lead, standBy, signal } = init
+  const { name, locks, lead, onWaiting, signal } = init
   while (!signal.aborted) {
     const unfit = new AbortController()
     const waiting = new AbortController()
@@ -51,7 +51,7 @@ export async function runElection(init: ElectionInit): Promise<void> {
     const watching = AbortSignal.any([signal, waiting.signal])
     const takeOver = (): void => unfit.abort()
     detectFrozenLeader(init, watching).then(takeOver, () => {})
-    const standing = standBy(takeOver, watching)
+    onWaiting(takeOver)
     try {
       await hold({ signal: AbortSignal.any([signal, unfit.signal]) }).catch(async (error) => {
         if (waiting.signal.aborted || !unfit.signal.aborted) {
@@ -63,7 +63,6 @@ export async function runElection(init: ElectionInit): Promise<void> {
       await delay(RETRY_MS, signal).catch(() => {}) // The lock was stolen.
     }
     waiting.abort()
-    await standing
   }
 }
 

@@ -1,28 +1,28 @@
 import { ConnectionError, hasErrorCode } from '../../errors.ts'
 import { createRequestId } from '../../lib/bytes.ts'
 import { after, every } from '../../lib/clock.ts'
-import { Deadline, delay, until, withSignals } from '../../lib/deadline.ts'
+import { type Changing, Deadline, delay, until, withSignals } from '../../lib/deadline.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import type { Locks, TabLocks } from '../../lib/locks.ts'
 import { answerOldTab } from './deprecated.ts'
 import { runElection } from './leader.ts'
-import { runStandby, type Standby } from './standby.ts'
 import { pack, toError, unpack } from './tab-errors.ts'
-import type { Call, LeaderState, TabEvent, TabMessage } from './tab-messages.ts'
+import type { Call, LeaderState, TabMessage } from './tab-messages.ts'
 
 /** How often the leading tab tells a caller that its work moves, in milliseconds. */
 const PROGRESS_MS = 1_000
 
 /** What a tab does while it leads. */
-export interface LeaderWork extends Standby {
+export interface LeaderWork extends Changing {
+  readonly isConnected: boolean
   readonly state: LeaderState
   run(signal: AbortSignal): Promise<void>
   /** Tries to connect at once. */
   redial(): void
-  answer(call: Call, signal: AbortSignal): Promise<unknown>
+  answer(call: Call, id: string, signal: AbortSignal): Promise<unknown>
 }
 
-export interface GroupInit {
+export interface GroupInit<Work> {
   readonly scope: string
   /** Undefined if no other tab can share the storage. */
   readonly locks: TabLocks | undefined
@@ -32,32 +32,37 @@ export interface GroupInit {
     readonly checkMs: number
     check(): Promise<void>
   }
-  readonly work: LeaderWork
+  /** Gets the group, which must not post yet. */
+  readonly createWork: (tabs: TabGroup) => Work
 }
 
 /**
  * The tabs that share a storage. One of them leads. Calls, states and events take the same path in every tab, so a channel does not
  * know whether its tab is the one.
  */
-export class TabGroup {
+export class TabGroup<Work extends LeaderWork = LeaderWork> {
   /** Gets the messages of all tabs, including this one. */
   readonly messages = new Listeners<TabMessage>()
   state: LeaderState = { topics: {} }
   /** Identifies the leading tab; undefined until a leader has announced itself. */
   leader: string | undefined
-  readonly #init: GroupInit
+  readonly work: Work
+  readonly #init: GroupInit<Work>
   readonly #others: BroadcastChannel | undefined
   readonly #closing = new AbortController()
   readonly #election: Promise<void>
   /** The time during which this tab leads, or has last led. */
   #term: { readonly id: string; readonly signal: AbortSignal } | undefined
   #takeOver: (() => void) | undefined
+  #isTakingOver = false
   #answers = 0
   #isPublishing = false
 
-  constructor(init: GroupInit) {
-    const { scope, locks, stores, work } = init
+  constructor(init: GroupInit<Work>) {
+    const { scope, locks, stores } = init
     this.#init = init
+    const work = init.createWork(this)
+    this.work = work
     if (init.isShared && globalThis.BroadcastChannel !== undefined) {
       const others = new BroadcastChannel(scope)
       others.onmessage = ({ data }) => {
@@ -70,12 +75,6 @@ export class TabGroup {
     work.onChange(() =>
       work.isConnected && !this.state.isConnected ? this.#publish(false) : this.#publishSoon()
     )
-    const standby = {
-      tabs: this,
-      own: work,
-      isBroken: () => this.#isBroken,
-      askToRedial: () => this.#post({ type: 'redial' })
-    }
     this.#election = runElection({
       name: scope,
       locks,
@@ -88,9 +87,11 @@ export class TabGroup {
         this.#post({ type: 'ping' })
         stores.check().catch(() => {}) // Sets `stores.error`.
       },
-      standBy: (takeOver, signal) => {
+      onWaiting: (takeOver) => {
         this.#takeOver = takeOver
-        return runStandby(standby, takeOver, signal)
+        if (this.#isTakingOver) {
+          takeOver()
+        }
       },
       answers: () => this.#answers,
       storageMs: () => stores.checkMs,
@@ -104,8 +105,8 @@ export class TabGroup {
   }
 
   /** Tells all tabs, including this one. */
-  emit(event: TabEvent): void {
-    this.#post(event)
+  emit(message: TabMessage): void {
+    this.#post(message)
   }
 
   /** Lets the leading tab do something. If another tab takes over meanwhile, asks that one, unless a message could be sent twice. */
@@ -132,6 +133,10 @@ export class TabGroup {
     return await waiting.run(() => promise).finally(remove)
   }
 
+  get isLeading(): boolean {
+    return this.#ownId !== undefined
+  }
+
   /** Whether another tab leads, and this one could. */
   get canTakeOver(): boolean {
     return this.#ownId === undefined && !this.#isBroken
@@ -139,11 +144,13 @@ export class TabGroup {
 
   /** Resolves when this tab leads. */
   async takeOver(signal: AbortSignal): Promise<void> {
-    const isLeading = (): boolean => {
-      this.#takeOver?.() // Again at each change, because a tab that has just lost the lead does not stand by yet.
-      return this.#ownId !== undefined
+    this.#isTakingOver = true // A tab that has just lost the lead does not wait for it yet.
+    try {
+      this.#takeOver?.()
+      await until(this, () => this.isLeading, signal)
+    } finally {
+      this.#isTakingOver = false
     }
-    await until(this, isLeading, signal)
   }
 
   /** Runs the callback while this tab leads; for the outbox, so that only the leading tab sends. */
@@ -193,7 +200,7 @@ export class TabGroup {
           () => this.#publish(false)
         )
     } else if (ownId !== undefined && message.type === 'redial') {
-      this.#init.work.redial()
+      this.work.redial()
     } else if (this.#term !== undefined && message.type === 'call' && message.leader === ownId) {
       this.#answer(message.id, message.call, this.#term.signal)
     }
@@ -217,7 +224,7 @@ export class TabGroup {
       }
     })
     work
-      .run(() => this.#init.work.answer(call, work.signal))
+      .run(() => this.work.answer(call, id, work.signal))
       .finally(cancel)
       .then(
         (value) => reply({ value }),
@@ -243,7 +250,7 @@ export class TabGroup {
     const leader = this.#ownId
     this.#isPublishing = false
     if (leader !== undefined) {
-      this.#post({ type: 'leader', leader, state: this.#init.work.state, isWorking })
+      this.#post({ type: 'leader', leader, state: this.work.state, isWorking })
     }
   }
 }

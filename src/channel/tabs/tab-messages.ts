@@ -1,5 +1,6 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
-import type { StoredMessage } from '../../message/message.ts'
+import type { PushResult } from '../../light-push/result.ts'
+import type { StoredMessage, WakuMessage } from '../../message/message.ts'
 import type { OutboxMessage } from '../../outbox/entry.ts'
 import type { FollowerState } from '../../resume/follower.ts'
 import type { Topic } from '../topics.ts'
@@ -16,6 +17,8 @@ export interface LeaderState {
   readonly peerId?: string | undefined
   /** Identifies its last call of `connect`, if that has failed. It may still have a node from an earlier one. */
   readonly connectFailureId?: string | undefined
+  /** Whether it is looking for a node that is admitted. Earlier releases leave it out, and never ask other tabs for one. */
+  readonly isRenewing?: boolean | undefined
   /** How the service nodes disagree about the network. */
   readonly networkError?: Error | undefined
   /** How far the clock of this computer is ahead, if it is off by seconds. */
@@ -29,14 +32,61 @@ export type Call = {
   readonly topic: Topic
 } /** Results in false if there are no older messages. */ & (
   | { readonly name: 'loadOlder'; readonly count: number }
-  /** Only the first request of a call of `synced` can follow a login. */
-  | { readonly name: 'sync'; readonly isRepeat?: boolean }
+  /** Only the first request of a call of `synced` can follow a login. Earlier releases do not name their tab. */
+  | { readonly name: 'sync'; readonly isRepeat?: boolean; readonly tab?: string }
   /** Reads the outbox again, and ends the attempts of cancelled messages. */
   | { readonly name: 'refresh' }
   /** Results once the leading tab holds and writes nothing of a content topic whose channels are closed. */
   | { readonly name: 'release' }
   | { readonly name: 'push'; readonly message: OutboxMessage; readonly untilMs: number }
 )
+
+/** Something that the service nodes allow or refuse. */
+export interface Access extends Topic {
+  readonly action: 'push' | 'query' | 'subscribe'
+}
+
+/** How many more attempts a refusal may cause, and when. */
+export interface Allowance {
+  readonly access: Access
+  readonly attempts: number
+  readonly relapses: number
+  readonly dueInMs: number
+  readonly wasAdmitted: boolean
+}
+
+/** What a tab that takes the lead has to know, so that the tabs do not start the same attempts again and again. */
+export interface Handover {
+  readonly allowances: readonly Allowance[]
+  /** The time since the last call of `synced`, and the calls that are still running. */
+  readonly syncedAgoMs: number
+  readonly callIds: readonly string[]
+}
+
+/** A refused message, ready to be sent through another node. */
+export interface TrialPush {
+  readonly message: WakuMessage
+  readonly pubsubTopic: string | undefined
+  /** How far the clock that has stamped it is ahead of this computer's. */
+  readonly clockOffsetMs: number
+  readonly untilMs: number
+}
+
+/** What the leading tab can ask of any tab. Each method is about the node that `connect` has returned last in that tab. */
+export interface TabMethods {
+  /** Describes the node, if there is one and it is connected. */
+  spare(): Promise<{ readonly peerId: string } | undefined>
+  /** Calls the app's `connect`. */
+  connect(): Promise<{ readonly peerId: string }>
+  /** Tries to query or subscribe, and returns the error of each try. */
+  read(accesses: readonly Access[]): Promise<{
+    readonly errors: readonly (Error | undefined)[]
+    readonly isReady: boolean
+  }>
+  push(push: TrialPush): Promise<PushResult>
+  /** Takes the lead, and goes on where the asking tab has stopped. */
+  lead(handover: Handover): Promise<void>
+}
 
 /** News for all tabs. */
 export type TabEvent =
@@ -64,6 +114,23 @@ export type TabMessage =
   | { readonly type: 'ping' }
   /** Another tab is connected, and takes the lead unless the leading one connects soon. */
   | { readonly type: 'redial' }
+  /** Asks each tab for a message of the type `tab`. */
+  | { readonly type: 'roll-call' }
+  | {
+      readonly type: 'tab'
+      readonly tab: string
+      readonly hasSpare: boolean
+      readonly hasNewNode: boolean
+    }
+  /** The leading tab calls a method of another one, and gets a `result`. */
+  | {
+      readonly type: 'request'
+      readonly leader: string | undefined
+      readonly tab: string
+      readonly id: string
+      readonly method: keyof TabMethods
+      readonly argument: unknown
+    }
   | {
       readonly type: 'leader'
       readonly leader: string

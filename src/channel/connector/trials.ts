@@ -1,0 +1,138 @@
+import { RemoteStatusError } from '../../errors.ts'
+import type { FilterProgress } from '../../filter/options.ts'
+import { wallNow } from '../../lib/clock.ts'
+import { Deadline } from '../../lib/deadline.ts'
+import { fromMilliseconds } from '../../lib/time.ts'
+import { isDenial, isDenied, isForbidden } from '../../lib/verdict.ts'
+import type { RateLimitProver } from '../../light-push/proof.ts'
+import type { Pusher } from '../../light-push/pusher.ts'
+import type { PushAttempt, PushResult } from '../../light-push/result.ts'
+import type { LightNode } from '../../node/light-node.ts'
+import { toError } from '../tabs/tab-errors.ts'
+import type { Access, TabMethods, TrialPush } from '../tabs/tab-messages.ts'
+import type { Topic } from '../topics.ts'
+import { type Clients, createClients } from './clients.ts'
+import { isReady } from './nodes.ts'
+
+/** Finds out whether the service nodes let a node query or subscribe. */
+export async function tryReading(
+  node: LightNode,
+  accesses: readonly Access[],
+  signal: AbortSignal
+): ReturnType<TabMethods['read']> {
+  const clients = createClients(node)
+  const errors = await Promise.all(
+    accesses.map((access) => {
+      const trial = access.action === 'query' ? tryQuery : trySubscription
+      return trial(clients, access, signal).then(() => undefined, toError)
+    })
+  )
+  signal.throwIfAborted()
+  return { errors, isReady: isReady(node) }
+}
+
+/** Sends a refused message through another node. No other request tells whether a node may push. */
+export async function tryPushing(
+  node: LightNode,
+  { message, pubsubTopic, clockOffsetMs, untilMs }: TrialPush,
+  prover: RateLimitProver | undefined,
+  signal: AbortSignal
+): Promise<PushResult> {
+  const sender = {
+    now: () => wallNow() + clockOffsetMs,
+    createTimestamp: () => message.timestamp ?? 0n
+  }
+  // The outbox has saved the timestamp and the proof, and finds the message only with those.
+  const options = message.ephemeral ? { proof: prover } : { sender }
+  try {
+    const limits = { timeoutMs: untilMs - wallNow(), signal }
+    return await pushUntil(isDenial, createClients(node), message, {
+      ...options,
+      ...limits,
+      pubsubTopic
+    })
+  } catch (error) {
+    return { status: 'failed', attempts: [], error } // A push rejects only if nothing was sent.
+  }
+}
+
+/** Pushes a message. After a refusal, it does not spend seconds on asking again, or on nodes that are down. */
+export async function pushUntil(
+  isRefusal: (attempt: PushAttempt) => boolean,
+  { lightPush }: Clients,
+  ...[message, options]: Parameters<Pusher['push']>
+): Promise<PushResult> {
+  const attempts: PushAttempt[] = []
+  const isStuck = (): boolean =>
+    attempts.some(isRefusal) &&
+    attempts.some(({ retryHelps }) => retryHelps) &&
+    attempts.every((one) => isRefusal(one) || one.reason === 'not-sent')
+  const push = new Deadline([options?.signal])
+  try {
+    return await lightPush.push(message, {
+      ...options,
+      signal: push.signal,
+      onProgress({ type, detail }) {
+        if (type === 'light-push:attempted') {
+          attempts.push(detail)
+        } else if (type === 'light-push:pause' && isStuck()) {
+          push.abort(findPushDenial({ status: 'failed', attempts }))
+        }
+      }
+    })
+  } finally {
+    push.close()
+  }
+}
+
+/** Returns the answer that a login may change, if a push has failed with one. */
+export function findPushDenial({ status, attempts }: PushResult): Error | undefined {
+  const attempt =
+    status === 'failed' ? (attempts.find(isForbidden) ?? attempts.find(isDenial)) : undefined
+  if (attempt === undefined) {
+    return undefined
+  }
+  const { peerId, statusDesc = '', statusCode = isForbidden(attempt) ? 403 : 500 } = attempt
+  return new RemoteStatusError({ peerId, statusCode, statusDesc, requestId: '' })
+}
+
+/** The same for an event of a filter client, which reports those of all its subscriptions to each. */
+export function findFilterDenial(
+  { type, detail }: FilterProgress,
+  { contentTopic }: Topic
+): Error | undefined {
+  const isRefused = type === 'filter:refused' && detail.contentTopics.includes(contentTopic)
+  return isRefused && isDenied(detail.error) ? detail.error : undefined
+}
+
+async function tryQuery(
+  { store }: Clients,
+  { contentTopic, pubsubTopic }: Topic,
+  signal: AbortSignal
+): Promise<void> {
+  const timeStart = fromMilliseconds(wallNow())
+  const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart }
+  for await (const _ of store.queryHashes(criteria, { signal })) {
+    break
+  }
+}
+
+/** Ends at the first denial. A subscription would go on waiting for a node that is down. */
+async function trySubscription(
+  { filter }: Clients,
+  topic: Topic,
+  signal: AbortSignal
+): Promise<void> {
+  const denied = new AbortController()
+  const criteria = { contentTopics: [topic.contentTopic], pubsubTopic: topic.pubsubTopic }
+  const subscription = await filter.subscribe(criteria, () => {}, {
+    signal: AbortSignal.any([signal, denied.signal]),
+    onProgress(event) {
+      const error = findFilterDenial(event, topic)
+      if (error !== undefined) {
+        denied.abort(error)
+      }
+    }
+  })
+  await subscription.close()
+}
