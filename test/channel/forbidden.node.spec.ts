@@ -30,6 +30,7 @@ describe('a client that a node refuses', () => {
   let isAllowed: (request: AccessRequest) => boolean | Promise<boolean>
   let strict: ServiceNode
   let node: LightNode
+  let connects: number
 
   async function startNode(options: object): Promise<ServiceNode> {
     const started = await createServiceNode({
@@ -55,7 +56,10 @@ describe('a client that a node refuses', () => {
     const channel = await openChannel(topic, {
       codec: text(),
       storage,
-      connect: async () => node
+      async connect() {
+        connects++
+        return node
+      }
     })
     closables.push(channel)
     return channel
@@ -76,8 +80,19 @@ describe('a client that a node refuses', () => {
     expect(await countRefusals()).to.equal(count)
   }
 
+  /** The same for a channel. Each of its attempts tries a query and a subscription before it calls `connect`, and again afterwards. */
+  async function expectOnlyAttemptsAfter(count: number): Promise<void> {
+    await waitFor('the first attempt', () => connects > 1)
+    await sleep(WATCH_MS)
+    const refusals = await countRefusals()
+    const ofRunningAttempt = 2
+    expect(refusals).to.be.at.most(count + 4 * (connects - 1) + ofRunningAttempt)
+    expect(connects).to.be.at.most(5)
+  }
+
   beforeEach(async () => {
     isAllowed = () => false
+    connects = 0
     strict = await startNode({ authorize: (request: AccessRequest) => isAllowed(request) })
     node = await connect(strict)
   })
@@ -104,7 +119,7 @@ describe('a client that a node refuses', () => {
     await waitFor('the refusals', () => chat.status.error && chat.messages[0]?.status === 'failed')
     expect(chat.status.error).to.include(FORBIDDEN)
     expect(chat.status.connection).to.equal('offline')
-    await expectSilenceAfter(3) // push, query and subscribe
+    await expectOnlyAttemptsAfter(4) // query, subscribe, and the push twice
     expect(await errorOf(chat.synced({ timeoutMs: 120_000 }))).to.include(FORBIDDEN)
     expect(await errorOf(chat.send('typing', { ephemeral: true }))).to.include(FORBIDDEN)
 
@@ -206,7 +221,7 @@ describe('a client that a node refuses', () => {
     isAllowed = ({ action }) => action === 'push'
     const chat = await open(OPEN)
     await chat.send('hello')
-    await expectSilenceAfter(3) // query, subscribe and look-up
+    await expectOnlyAttemptsAfter(3) // query, subscribe and look-up
     expect(chat.messages[0]?.status).to.equal('published')
   })
 

@@ -7,6 +7,9 @@ import { test } from './owed-world.ts'
 import { ACTIONS, App, ROOMS, SECRET, type Setup, statesOf } from './simulated-login.ts'
 import { MINUTE, SECOND, World } from './simulated-world.ts'
 
+/** What a refusal causes by itself. */
+const ATTEMPTS = 3
+
 async function runHistory(world: World, random: Random): Promise<void> {
   const setup: Setup = {
     guarded: random.pick([ACTIONS, ACTIONS, ['push', 'subscribe'], ['push']]),
@@ -135,7 +138,7 @@ describe('a login', () => {
       await world.failure(chat.send('typing', { ephemeral: true }))
       await world.pass(MINUTE)
     }
-    expect([app.connects, app.open.size]).to.deep.equal([2, 1])
+    expect([app.connects, app.open.size]).to.deep.equal([1 + ATTEMPTS, 1])
   })
 
   test('does not call connect if the app has registered the node in use', async (world) => {
@@ -144,10 +147,11 @@ describe('a login', () => {
     const chat = await app.join(ROOMS[0]!, world.browser.openTab())
     const id = await world.finish(chat.send('hello'))
     await world.pass(MINUTE)
+    expect(app.connects).to.equal(1 + ATTEMPTS)
     app.sessions.add('light-0')
     await world.finish(chat.synced().then(() => chat.retry(id)))
     await world.finish(chat.flush())
-    expect(app.connects).to.equal(1)
+    expect(app.connects).to.equal(1 + ATTEMPTS)
   })
 
   test('works for an app that registers the node that connect has made last', async (world) => {
@@ -222,7 +226,7 @@ describe('a login', () => {
       await world.finish(rooms[0]!.synced())
     }
     await world.pass(20 * SECOND)
-    expect([statesOf(rooms), app.connects]).to.deep.equal([['live', 'live'], 5])
+    expect([statesOf(rooms), app.connects]).to.deep.equal([['live', 'live'], 6])
   })
 
   test('does not wait for a spare node that has lost its connection', async (world) => {
@@ -280,7 +284,7 @@ describe('a login', () => {
     await world.pass(MINUTE)
     app.loggedIn = () => true
     await world.finish(Promise.all(rooms.map((room) => room.synced())))
-    expect([app.connects, app.open.size]).to.deep.equal([2, 1])
+    expect([app.connects, app.open.size]).to.deep.equal([2 + ATTEMPTS, 1])
   })
 
   for (const leads of [true, false]) {
@@ -300,8 +304,12 @@ describe('a login', () => {
       }
       await world.pass(10 * MINUTE)
       expect([...seen]).to.deep.equal(['live'])
-      expect(app.connects).to.be.within(2, 7)
-      expect([...app.open].map(({ peerId }) => peerId)).to.deep.equal(['light-0', app.last?.peerId])
+      // Eleven calls of synced() and two refusals lead to eight attempts at most, each with one call in each tab.
+      expect(app.connects).to.be.within(2, leads ? 8 : 17)
+      expect([...app.open].map(({ peerId }) => peerId)).to.have.members([
+        'light-0',
+        ...[...app.returned.values()].map(({ peerId }) => peerId)
+      ])
     })
   }
 

@@ -196,6 +196,7 @@ export class App {
     const { guarded = ACTIONS, throws } = this.#setup
     const judge = (action: string, topics: readonly string[], temporary: number) => {
       if (topics.includes(SECRET) && !this.members.has(peerId)) return { statusCode: 403 }
+      if (topics.join() === SECRET) return undefined
       if (this.sessions.has(peerId) || !guarded.includes(action)) return undefined
       return throws
         ? { statusCode: temporary, statusDesc: 'the node cannot check permissions just now' }

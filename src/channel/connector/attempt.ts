@@ -51,7 +51,8 @@ export class Attempt {
     const accesses = [...toReads(refusals.standing), ...this.#sampleWorking()]
     for (const [index, error] of (await this.#tryNodeInUse(accesses)).entries()) {
       const access = accesses[index] as Access
-      if (error !== undefined && isDenied(error)) {
+      // One node's denial ends the trial of a subscription, which another node may accept.
+      if (error !== undefined && isDenied(error) && access.action === 'query') {
         refusals.note(access, error)
       } else if (error === undefined && refusals.isStanding(access)) {
         refusals.admit(access)

@@ -65,8 +65,8 @@ export class Connector {
   #leaving = new AbortController()
   /** The failed calls of `connect` in a row, and what ends the pause after the last one. */
   #backoff = { failures: 0, waking: this.#pauses.waking }
-  /** A tab that has never seen an outage loses the lead only by being frozen, and then closes its node without asking. */
-  #hasSeenOutage = false
+  /** Whether `retiring` asks `connect` before it closes a node. A tab that has only ever lost the lead by being frozen does not. */
+  #mustAskFirst = false
 
   constructor(init: ConnectorInit) {
     const { tabs, clients, ended } = init
@@ -126,7 +126,7 @@ export class Connector {
 
   /** Tries to connect at once, because another tab is connected. */
   redial(): void {
-    this.#hasSeenOutage = true
+    this.#mustAskFirst = true
     if (!isReady(this.nodes.current)) {
       this.wake()
       this.nodes.current?.reconnect()
@@ -208,6 +208,7 @@ export class Connector {
       tabs.state.peerId === nodes.latest?.peerId &&
       !this.#mustKeepLatest
     await until(tabs, isInTheWay, signal)
+    this.#mustAskFirst = true
     return 'retiring'
   }
 
@@ -215,7 +216,7 @@ export class Connector {
   async #standBy(signal: AbortSignal): Promise<State> {
     const { tabs } = this.#init
     const { nodes } = this
-    this.#hasSeenOutage = true
+    this.#mustAskFirst = true
     this.#backoff.failures = 0
     for (;;) {
       if (nodes.current === undefined) {
@@ -246,11 +247,11 @@ export class Connector {
     nodes.stopUsing()
     await nodes.settled(signal)
     if (nodes.latest !== undefined && !this.#mustKeepLatest) {
-      if (nodes.isShared === undefined) {
+      if (nodes.isShared === undefined && this.#mustAskFirst) {
         await retry(new Pauses(), () => nodes.connect(signal), signal)
       }
       if (!nodes.isShared) {
-        await nodes.release()
+        nodes.release().catch(() => {})
       }
     }
     this.earlierLeader.noteRetired()
@@ -286,15 +287,8 @@ export class Connector {
     const { nodes } = this
     const wasRefused = this.#state === 'renewing' && isReady(nodes.current)
     this.renewing.reset()
-    if (wasRefused || nodes.failure !== undefined) {
-      this.#enter('following')
-      nodes.stopUsing()
-    } else if (this.#hasSeenOutage) {
-      this.#enter('retiring')
-    } else {
-      this.#enter('following')
-      nodes.release().catch(() => {})
-    }
+    this.#enter(wasRefused || nodes.failure !== undefined ? 'following' : 'retiring')
+    nodes.stopUsing()
   }
 
   #onOwnNode(): void {

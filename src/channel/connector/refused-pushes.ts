@@ -57,12 +57,13 @@ export class RefusedPushes {
     options: Options,
     term: AbortSignal
   ): Promise<PushResult> {
-    const { refusals, clients, notify } = this.#init
+    const { refusals, clients, isRenewing, notify } = this.#init
     const push = new RefusedPush(message, options, notify)
     const { access } = push
     const gaveUpAtMs = this.#gaveUpAtMs.get(access.contentTopic) ?? -Infinity
     const waitMs = !message.ephemeral && monotonicNow() - gaveUpAtMs < QUEUED_MS ? 0 : WAIT_MS
     let endMs = push.endMs - MARGIN_MS
+    let awaitedAtMs: number | undefined
     for (let using = first; ; using = clients() ?? using) {
       const repeats = this.#repeats
       const isOutdated = (): boolean => repeats !== this.#repeats || using !== clients()
@@ -80,8 +81,13 @@ export class RefusedPushes {
       await options.sender?.afterRefusal?.(result)
       if (!isOutdated()) {
         refusals.note(access, denial)
+        // An earlier refusal may have had its attempt. The message waits for the next one, if that comes in time.
+        awaitedAtMs ??= refusals.dueAtMs < endMs ? refusals.dueAtMs : -Infinity
       }
-      await this.#wait(push, isOutdated, endMs - monotonicNow(), term)
+      const isHopeless = (): boolean => !isRenewing() && refusals.dueAtMs !== awaitedAtMs
+      const isOver = (): boolean =>
+        term.aborted || (isOutdated() ? clients() !== undefined : isHopeless())
+      await this.#wait(push, isOver, endMs - monotonicNow())
       if (push.result !== undefined) {
         return push.result
       }
@@ -106,24 +112,11 @@ export class RefusedPushes {
     }
   }
 
-  async #wait(
-    push: RefusedPush,
-    isOutdated: () => boolean,
-    timeoutMs: number,
-    term: AbortSignal
-  ): Promise<void> {
-    const { clients, isRenewing, refusals } = this.#init
-    // An earlier refusal may have had its attempt, and be waiting for the next one.
-    const dueAtMs = refusals.dueInMs < timeoutMs ? refusals.dueAtMs : undefined
-    const isHopeless = (): boolean => !isRenewing() && refusals.dueAtMs !== dueAtMs
-    const isOver = (): boolean =>
-      push.result !== undefined ||
-      term.aborted ||
-      (isOutdated() ? clients() !== undefined : isHopeless())
+  async #wait(push: RefusedPush, isOver: () => boolean, timeoutMs: number): Promise<void> {
     if (timeoutMs > 0) {
       this.waiting.add(push)
       await withDeadline('push', { signal: push.signal }, timeoutMs, (deadline) =>
-        until(this.#init, isOver, deadline)
+        until(this.#init, () => push.result !== undefined || isOver(), deadline)
       ).catch(() => {})
       this.waiting.delete(push)
       await push.trial

@@ -43,7 +43,9 @@ export async function tryPushing(
     createTimestamp: () => message.timestamp ?? 0n
   }
   // The outbox has saved the timestamp and the proof, and finds the message only with those.
-  const options = message.ephemeral ? { proof: prover } : { sender }
+  const { rateLimitProof } = message
+  const proof = rateLimitProof && (async () => rateLimitProof)
+  const options = message.ephemeral ? { proof: prover } : { proof, sender }
   try {
     const limits = { timeoutMs: untilMs - wallNow(), signal }
     return await pushUntil(isDenial, createClients(node), message, {

@@ -61,7 +61,7 @@ export function watchSubscriptions(subscribe: Subscribe, refusals: Refusals): Su
           }
         }
       })
-      subscription.onStateChange(() => isAccepted() && note())
+      subscription.onStateChange(() => isAccepted() && !refusals.isOver(access) && note())
       return subscription
     } finally {
       note()

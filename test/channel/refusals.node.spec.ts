@@ -1,0 +1,254 @@
+// What a channel does by itself when it is refused. login.node.spec.ts has the random histories, and what `synced` adds.
+import { expect } from 'chai'
+import type { Channel } from 'waku-light/channel'
+import { toScope } from '../../src/channel/tabs/tab-messages.ts'
+import { test } from './owed-world.ts'
+import { about, DELETED, deletion, signed } from './related-texts.ts'
+import { shown } from './related-world.ts'
+import { Browser, type Tab } from './simulated-browser.ts'
+import { App, nodeInUse, ROOMS, SECRET, type Setup, statesOf } from './simulated-login.ts'
+import { MINUTE, numbered, type Options, SECOND, type World } from './simulated-world.ts'
+
+const statusesOf = ({ messages }: Channel<string>) => messages.map(({ status }) => status)
+const publishedIn = ({ network }: World) =>
+  network.published.map(({ payload }) => `${Buffer.from(payload)}`)
+
+/** Opens one room in some tabs, of which the first leads. `chat` is that of the last. */
+async function start(world: World, setup: Setup = {}, count = 1, options?: Options) {
+  const app = new App(world, setup)
+  const tabs = Array.from({ length: count }, () => world.browser.openTab())
+  const rooms = []
+  for (const tab of tabs) rooms.push(await app.join(ROOMS[0]!, tab, options))
+  await world.pass(20 * SECOND)
+  return { app, tabs, chat: rooms.at(-1)! }
+}
+
+describe('a refused message', () => {
+  test('shows the 403 at once, and fails within ten seconds with all behind it if connect hangs', async (world) => {
+    const { app, chat } = await start(world, { guarded: ['push'] })
+    app.sessions.clear()
+    app.hangs = true
+    await world.finish(Promise.all(numbered('text', 3).map((one) => chat.send(one))))
+    await world.pass(0.3 * SECOND)
+    expect(chat.status.error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 403 })
+    await world.pass(9 * SECOND)
+    expect(statusesOf(chat)).to.deep.equal(['sending', 'sending', 'sending'])
+    await world.pass(0.6 * SECOND)
+    expect(statusesOf(chat)).to.deep.equal(['failed', 'failed', 'failed'])
+    await world.pass(SECOND)
+    expect(chat.status.error?.message).to.match(/403.*waiting for connect/)
+  })
+
+  test('keeps its limit and reports the 403 if it is ephemeral', async (world) => {
+    const { app, chat } = await start(world, { connectMs: 6 * SECOND }, 2)
+    app.sessions.clear()
+    const error = await world.failure(chat.send('typing', { ephemeral: true }))
+    expect(error).to.include({ statusCode: 403 })
+    await world.pass(MINUTE)
+    expect(publishedIn(world)).to.deep.equal([])
+  })
+
+  test('can be cancelled for sure while it waits', async (world) => {
+    const { app, chat } = await start(world, { guarded: ['push'], connectMs: 4 * SECOND }, 2)
+    app.sessions.clear()
+    const id = await world.finish(chat.send('oops'))
+    await world.pass(2 * SECOND)
+    expect(await world.finish(chat.cancel(id))).to.equal('cancelled')
+    await world.pass(MINUTE)
+    expect(publishedIn(world)).to.deep.equal([])
+  })
+
+  test('is sent at the next visit if the channel is closed while it waits', async (world) => {
+    const { app, chat } = await start(world, { connectMs: 4 * SECOND })
+    app.sessions.clear()
+    await world.finish(chat.send('hello'))
+    await world.pass(2 * SECOND)
+    await world.finish(chat.close())
+    const next = await app.join(ROOMS[0]!, world.browser.openTab())
+    await world.finish(next.flush())
+    expect(publishedIn(world)).to.deep.equal(['hello'])
+  })
+
+  test('waits for the second attempt if the first has failed just before', async (world) => {
+    const { app, chat } = await start(world)
+    app.endSession()
+    await world.pass(3 * SECOND)
+    app.loggedIn = () => true
+    await world.finish(chat.send('hello').then(() => chat.flush()))
+    expect(app.connects).to.equal(3)
+  })
+
+  for (const ephemeral of [false, true]) {
+    test(`leaves through the tab that is logged in, with a proof${ephemeral ? ', if it is ephemeral' : ' that is not made again'}`, async (world) => {
+      let proofs = 0
+      const proof = async () => Uint8Array.of(++proofs)
+      const setup = { guarded: ['push'], isCareless: true }
+      const { app, tabs, chat } = await start(world, setup, 2, { proof })
+      app.sessions.clear()
+      app.loggedIn = (tab) => tab === tabs[1]
+      await world.finish(chat.send('hello', { ephemeral }).then(() => chat.flush()))
+      await world.pass(3 * SECOND)
+      const sent = world.network.published.map(({ rateLimitProof }) => rateLimitProof?.[0])
+      expect(sent).to.deep.equal([ephemeral ? proofs : 1])
+      expect(nodeInUse(tabs[1]!)).to.equal(app.last)
+    })
+  }
+
+  test('keeps its 403 in the status until a message is admitted', async (world) => {
+    const { app, chat } = await start(world, { guarded: ['push'], isCareless: true })
+    await world.finish(chat.send('before').then(() => chat.flush()))
+    app.endSession(false)
+    await world.finish(chat.send('hello'))
+    await world.pass(10 * MINUTE)
+    expect(chat.status.error).to.include({ statusCode: 403 })
+    app.sessions.add(app.last!.peerId)
+    await world.finish(chat.retry().then(() => chat.flush()))
+    expect([statesOf([chat]), app.connects]).to.deep.equal([['live'], 4])
+  })
+})
+
+describe('a refused channel', () => {
+  test('says why connect has failed, in every tab, and calls it again after a reconnection', async (world) => {
+    const { app, chat } = await start(world, {}, 2)
+    app.endSession()
+    await world.pass(MINUTE)
+    expect(chat.status.error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 403 })
+    expect(chat.status.error?.cause).to.include({ message: 'not logged in' })
+    app.loggedIn = () => true
+    await world.pass(10 * MINUTE)
+    expect(app.connects).to.equal(1 + 2 * 3)
+    app.startOutage(0)
+    await world.pass(3 * SECOND)
+    expect([statesOf([chat]), app.connects]).to.deep.equal([['live'], 8])
+  })
+
+  test('says that its first connect has not returned', async (world) => {
+    const { chat } = await start(world, { connectMs: MINUTE })
+    expect(chat.status.error?.message).to.include('waiting for connect()')
+    await world.pass(MINUTE)
+    expect(statesOf([chat])).to.deep.equal(['live'])
+  })
+
+  test('uses a node that comes after its attempt has given up', async (world) => {
+    const { app, chat } = await start(world, { connectMs: 100 * SECOND })
+    await world.pass(2 * MINUTE)
+    app.sessions.clear()
+    app.startOutage(0)
+    await world.pass(4 * MINUTE)
+    expect([statesOf([chat]), app.unused]).to.deep.equal([['live'], []])
+  })
+
+  test('waits only once for tabs that have gone or are frozen', async (world) => {
+    const { app, tabs, chat } = await start(world, {}, 8)
+    tabs[1]!.freeze(MINUTE)
+    tabs.slice(2, -1).forEach((tab) => tab.crash())
+    tabs.at(-1)!.throttleMs = SECOND
+    app.sessions.clear()
+    app.loggedIn = (tab) => tab === tabs.at(-1)
+    await world.finish(chat.send('hello').then(() => chat.flush()))
+    expect(publishedIn(world)).to.deep.equal(['hello'])
+  })
+
+  test("does not give up its rooms for those of another tab's user, until that tab calls synced()", async (world) => {
+    const { app, tabs, chat } = await start(world, { isCareless: true })
+    app.loggedIn = (tab) => tab === tabs[0]
+    app.members.add('light-2')
+    const secret = await app.join(SECRET, world.browser.openTab())
+    await world.pass(10 * SECOND)
+    expect(app.last?.peerId).to.equal('light-2')
+    expect([statesOf([chat]), nodeInUse(tabs[0]!)?.peerId]).to.deep.equal([['live'], 'light-0'])
+    await world.finish(secret.synced())
+  })
+
+  test("closes a node that has the leader's peer id, in a tab that does not lead", async (world) => {
+    const { app, tabs, chat } = await start(world, { hasFixedKey: true }, 3)
+    await app.join(SECRET, tabs[0]!)
+    await world.pass(MINUTE)
+    expect([statesOf([chat]), app.open.size]).to.deep.equal([['live'], 1])
+  })
+
+  test('stops displacing another device, but comes back when the user writes', async (world) => {
+    const { app, chat } = await start(world, { replaces: true })
+    const phone = await app.join(ROOMS[0]!, new Browser('phone', world.time).openTab())
+    await world.pass(20 * MINUTE)
+    const { connects } = app
+    await world.pass(20 * MINUTE)
+    expect(app.connects).to.equal(connects).and.to.be.at.most(16)
+    for (let round = 0; round < 20; round++) {
+      const device = round % 2 === 0 ? chat : phone
+      await world.finish(device.send('hello').then(() => device.flush()))
+    }
+    expect(publishedIn(world)).to.have.length(20)
+  })
+
+  for (const [downMs, upMs] of [
+    [0, 3 * MINUTE],
+    [8 * SECOND, 5 * SECOND]
+  ] as const) {
+    test(`comes back any number of times, if the server is down for ${downMs} ms and up for ${upMs} ms`, async (world) => {
+      const { app, chat } = await start(world)
+      for (let round = 0; round < 12; round++) {
+        app.sessions.clear()
+        app.startOutage(downMs)
+        await world.pass(downMs + upMs)
+        expect([statesOf([chat]), app.connects]).to.deep.equal([['live'], round + 2])
+      }
+    })
+  }
+})
+
+describe('a tab whose leader is of an earlier release', () => {
+  /** Such a leader neither hears of other tabs, nor says whether it renews. */
+  function actAsEarlierRelease(tab: Tab): void {
+    for (const channel of tab.browser.channels) {
+      const { onmessage } = channel
+      const post = channel.postMessage.bind(channel)
+      if (channel.tab === tab && channel.name === toScope(tab.browser.name)) {
+        channel.onmessage = (event) =>
+          (event.data as { type: string }).type !== 'tab' && onmessage?.(event)
+        channel.postMessage = (message: { state?: object }) =>
+          post({ ...message, state: { ...message.state, isRenewing: undefined } })
+      }
+    }
+  }
+
+  test('takes over after synced() if only its own connect works', async (world) => {
+    const { app, tabs } = await start(world)
+    actAsEarlierRelease(tabs[0]!)
+    const own = world.browser.openTab()
+    const chat = await app.join(ROOMS[0]!, own)
+    app.endSession()
+    await world.pass(MINUTE)
+    app.loggedIn = (tab) => tab === own
+    await world.finish(chat.synced({ timeoutMs: 3 * SECOND }))
+    expect(nodeInUse(own)).to.equal(app.last)
+  })
+})
+
+describe('retry() without an id', () => {
+  test('sends all that has failed in order, listed or not, but nothing that was cancelled or is of another room', async (world) => {
+    const options = { codec: signed, about, deletion }
+    const { app, tabs, chat } = await start(world, {}, 2, options)
+    const other = await app.join(ROOMS[1]!, tabs[1]!)
+    const send = (data: string) => world.finish(chat.send(data))
+    const post = await send('ann-secret')
+    const reaction = await send(`ann-1 likes ${await send('ann-hello')}`)
+    await world.finish(chat.flush())
+    app.endSession(false)
+    const failed = [`ann-2 deletes ${post}`, `ann-3 deletes ${reaction}`, 'ann-morning']
+    for (const data of failed) await send(data)
+    const cancelled = await send('ann-oops')
+    await world.finish(other.send('elsewhere'))
+    await world.pass(MINUTE)
+    await world.finish(chat.cancel(cancelled))
+
+    app.loggedIn = () => true
+    await world.finish(chat.synced())
+    expect(await world.failure(chat.retry(undefined))).to.include({ code: 'ERR_INVALID_ARGUMENT' })
+    await world.finish(Promise.all([chat.retry(), chat.retry()]).then(() => chat.flush()))
+    expect(publishedIn(world).slice(3)).to.deep.equal(failed)
+    const ben = await app.join(ROOMS[0]!, new Browser('ben', world.time).openTab(), options)
+    await world.finish(ben.synced())
+    expect(shown(ben)).to.deep.equal([`${DELETED} ann-2`, 'ann-hello', 'ann-morning'])
+  })
+})
