@@ -119,12 +119,12 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    */
   get(id: string): Promise<ChannelMessage<T> | undefined>
   /**
-   * Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice.
-   *
-   * Without an argument, resends all such messages of this channel, oldest first. That includes reactions and deletions that are not in
-   * `messages`. It leaves out cancelled messages, and published ones that only lack a store node's answer.
+   * Resends everything that has failed in this channel, oldest first. That includes reactions and deletions that are not in `messages`.
+   * It leaves out cancelled messages, and published ones that only lack a store node's answer.
    */
-  retry(id?: string): Promise<void>
+  retry(...none: never[]): Promise<void> // With an empty list of parameters, an app's mock that takes an id would not compile.
+  /** Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice. */
+  retry(id: string): Promise<void>
   /**
    * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless the outcome is `cancelled`.
    * Later messages are still sent, and {@link Channel.flush} does not wait for this one.

@@ -175,7 +175,7 @@ class Days {
     expect(statusOf(chat, id), 'a message').to.equal('stored')
     const { data } = chat.messages.find((one) => one.id === id)!
     const copies = world.network.published.filter(
-      ({ payload }) => `${Buffer.from(payload)}` === data
+      ({ payload }) => Buffer.from(payload).toString() === data
     )
     expect(copies.length, 'copies').to.equal(1)
   }

@@ -11,7 +11,7 @@ import { MINUTE, numbered, type Options, SECOND, type World } from './simulated-
 
 const statusesOf = ({ messages }: Channel<string>) => messages.map(({ status }) => status)
 const publishedIn = ({ network }: World) =>
-  network.published.map(({ payload }) => `${Buffer.from(payload)}`)
+  network.published.map(({ payload }) => Buffer.from(payload).toString())
 
 /** Opens one room in some tabs, of which the first leads. `chat` is that of the last. */
 async function start(world: World, setup: Setup = {}, count = 1, options?: Options) {
@@ -244,7 +244,7 @@ describe('retry() without an id', () => {
 
     app.loggedIn = () => true
     await world.finish(chat.synced())
-    expect(await world.failure(chat.retry(undefined))).to.include({ code: 'ERR_INVALID_ARGUMENT' })
+    expect(await world.failure(chat.retry(undefined!))).to.include({ code: 'ERR_INVALID_ARGUMENT' })
     await world.finish(Promise.all([chat.retry(), chat.retry()]).then(() => chat.flush()))
     expect(publishedIn(world).slice(3)).to.deep.equal(failed)
     const ben = await app.join(ROOMS[0]!, new Browser('ben', world.time).openTab(), options)

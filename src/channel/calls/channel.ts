@@ -204,7 +204,7 @@ class OpenChannel<T> implements Channel<T> {
     return await getMessage(this.#context, this.#view, id)
   }
 
-  async retry(...ids: [id?: string]): Promise<void> {
+  async retry(...ids: string[]): Promise<void> {
     this.#closing.signal.throwIfAborted()
     // An id that is undefined by mistake must not send everything.
     await (ids.length === 0 ? this.#sender.retryAll() : this.#sender.retry(ids[0] as string))
