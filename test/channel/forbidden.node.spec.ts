@@ -174,6 +174,27 @@ describe('a client that a node refuses', () => {
     })
   }
 
+  for (const guarded of [['push'], ['push', 'query', 'subscribe']]) {
+    it(`registers a new peer id by itself when the server has forgotten who may ${guarded.join(', ')}`, async () => {
+      let registered: LightNode | undefined
+      isAllowed = ({ peerId, action }) => !guarded.includes(action) || peerId === registered?.peerId
+      const chat = await openChannel(OPEN, {
+        codec: text(),
+        connect: async () => (registered = await connect(strict))
+      })
+      closables.push(chat)
+      await waitFor('it is live', () => chat.status.connection === 'live')
+      const first = registered!
+      registered = undefined
+      await chat.send('Monday')
+      await waitFor('an outcome', () => chat.messages[0]?.status !== 'sending' && registered)
+      await chat.retry() // A busy machine may need longer to connect than the message waits.
+      await chat.flush()
+      await waitFor('the first node is closed', () => first.state.status === 'closed')
+      await waitFor('it works', () => chat.status.connection === 'live' && !chat.status.error)
+    })
+  }
+
   it('gets pushes at a node whose peer id had subscribed before it had a subscription itself', async () => {
     isAllowed = () => true
     const privateKey = await generateKeyPair('Ed25519')
