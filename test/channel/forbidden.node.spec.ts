@@ -13,6 +13,7 @@ import { createResume } from 'waku-light/resume'
 import { sqliteStorage } from 'waku-light/sqlite'
 import { StoreClient } from 'waku-light/store'
 import { type AccessRequest, createServiceNode, type ServiceNode } from 'waku-light-service-node'
+import { pingSubscriptions } from '../../src/channel/connector/clients.ts'
 import { isLong } from '../helpers/property.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 
@@ -213,6 +214,34 @@ describe('a client that a node refuses', () => {
     }
     await new LightPushClient(node).push({ contentTopic: OPEN, payload: new Uint8Array(1) })
     await waitFor('the message', () => received.length > 0)
+  })
+
+  it('gets pushes if a node with the same peer id has connected later, but has not subscribed', async () => {
+    isAllowed = () => true
+    const options = {
+      serviceNodes: strict.multiaddrs,
+      privateKey: await generateKeyPair('Ed25519')
+    }
+    const criteria = { contentTopics: [OPEN] }
+    const startTwin = async (): Promise<LightNode> => {
+      const twin = await createLightNode(options)
+      closables.push(twin)
+      await new StoreClient(twin).last(criteria, 1)
+      return twin
+    }
+    const first = await startTwin()
+    await startTwin()
+    const received = new Set<number | undefined>()
+    const expectPush = (byte: number) =>
+      waitFor('a message', async () => {
+        await new LightPushClient(node).push({ contentTopic: OPEN, payload: Uint8Array.of(byte) })
+        return received.has(byte)
+      })
+    await new FilterClient(first).subscribe(criteria, ({ payload }) => received.add(payload[0]))
+    await expectPush(1)
+    await startTwin()
+    pingSubscriptions(first)
+    await expectPush(2)
   })
 
   it('sends and goes live by itself when authorize has stopped throwing', async () => {

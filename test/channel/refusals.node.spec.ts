@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
 import { toScope } from '../../src/channel/tabs/tab-messages.ts'
-import { test } from './owed-world.ts'
+import { keepStores, openWith, test } from './owed-world.ts'
 import { about, DELETED, deletion, signed } from './related-texts.ts'
 import { shown } from './related-world.ts'
 import { Browser, type Tab } from './simulated-browser.ts'
@@ -54,6 +54,7 @@ describe('a refused message', () => {
     const id = await world.finish(chat.send('oops'))
     await world.pass(2 * SECOND)
     expect(await world.finish(chat.cancel(id))).to.equal('cancelled')
+    expect(chat.status.error).to.equal(undefined)
     await world.pass(MINUTE)
     expect(publishedIn(world)).to.deep.equal([])
   })
@@ -93,6 +94,22 @@ describe('a refused message', () => {
       expect(nodeInUse(tabs[1]!)).to.equal(app.last)
     })
   }
+
+  test('is not called failed if the tab through which it has left goes', async (world) => {
+    const { app, tabs } = await start(world, { guarded: ['push'] }, 2)
+    const chat = await app.join(ROOMS[1]!, tabs[0]!)
+    const { network } = world
+    const publish = network.publish.bind(network)
+    network.publish = (...args) => {
+      publish(...args)
+      tabs[1]!.crash()
+      network.nodes.forEach(({ subscribers }) => subscribers.clear())
+    }
+    app.sessions.clear()
+    app.loggedIn = (tab) => tab === tabs[1]
+    await world.finish(chat.send('hello').then(() => chat.flush()))
+    expect(publishedIn(world)).to.deep.equal(['hello'])
+  })
 
   test('keeps its 403 in the status until a message is admitted', async (world) => {
     const { app, chat } = await start(world, { guarded: ['push'], isCareless: true })
@@ -167,18 +184,85 @@ describe('a refused channel', () => {
     expect([statesOf([chat]), app.open.size]).to.deep.equal([['live'], 1])
   })
 
-  test('stops displacing another device, but comes back when the user writes', async (world) => {
-    const { app, chat } = await start(world, { replaces: true })
-    const phone = await app.join(ROOMS[0]!, new Browser('phone', world.time).openTab())
-    await world.pass(20 * MINUTE)
-    const { connects } = app
-    await world.pass(20 * MINUTE)
-    expect(app.connects).to.equal(connects).and.to.be.at.most(16)
-    for (let round = 0; round < 20; round++) {
-      const device = round % 2 === 0 ? chat : phone
-      await world.finish(device.send('hello').then(() => device.flush()))
+  for (const isBusy of [false, true]) {
+    test(`stops displacing another device${isBusy ? ', even with a timer and a forbidden room' : ''}, but comes back when the user writes`, async (world) => {
+      const { app, tabs, chat } = await start(world, { replaces: true })
+      const other = new Browser('phone', world.time).openTab()
+      const phone = await app.join(ROOMS[0]!, other)
+      for (const tab of isBusy ? [tabs[0]!, other] : []) await app.join(SECRET, tab)
+      const timer = setInterval(() => {
+        for (const device of isBusy ? [chat, phone] : []) {
+          device.send('here', { ephemeral: true }).catch(() => {})
+        }
+      }, 7 * SECOND)
+      await world.pass(25 * MINUTE)
+      const { connects } = app
+      await world.pass(10 * MINUTE)
+      clearInterval(timer)
+      expect(app.connects)
+        .to.equal(connects)
+        .and.to.be.at.most(2 * 12)
+      for (let round = 0; round < 20; round++) {
+        const device = round % 2 === 0 ? chat : phone
+        await world.finish(device.send('hello').then(() => device.flush()))
+      }
+      expect(publishedIn(world).filter((text) => text === 'hello')).to.have.length(20)
+    })
+  }
+
+  for (const [hanging, own] of [
+    [0, 0],
+    [0, 1],
+    [1, 0]
+  ] as const) {
+    test(`does not keep a login in tab ${own} waiting for an earlier connect that hangs in tab ${hanging}`, async (world) => {
+      const { app, tabs, chat } = await start(world, {}, 2)
+      app.hangs = tabs[hanging]!
+      app.endSession()
+      await world.pass(3 * SECOND)
+      app.hangs = hanging !== own && app.hangs
+      app.loggedIn = (tab) => tab === tabs[own]
+      await world.finish(chat.synced({ timeoutMs: 3 * SECOND }))
+      expect(nodeInUse(tabs[own]!)).to.equal(app.last)
+    })
+  }
+
+  test('says that it waits for the connect of another tab', async (world) => {
+    const { app, tabs, chat } = await start(world, {}, 2)
+    app.hangs = tabs[1]!
+    app.endSession()
+    await world.pass(15 * SECOND)
+    expect(chat.status.error?.message).to.match(/403.*connect\(\) in another tab/)
+  })
+
+  test('does not keep a login waiting for a tab with a spare node that has just gone', async (world) => {
+    const { app, tabs } = await start(world, {}, 2)
+    const chat = await app.join(ROOMS[1]!, tabs[0]!)
+    await app.join(SECRET, tabs[0]!)
+    await world.pass(3 * SECOND)
+    tabs[1]!.crash()
+    app.sessions.clear()
+    await world.finish(chat.synced({ timeoutMs: 3 * SECOND }))
+    expect(nodeInUse(tabs[0]!)).to.equal(app.last)
+  })
+
+  test('notices at once that the slow connect of another tab has displaced it', async (world) => {
+    const { app, tabs } = await start(world, { replaces: true, connectMs: 8 * SECOND }, 2)
+    app.startOutage(11 * SECOND)
+    await world.pass(50 * SECOND)
+    expect(app.connects).to.be.above(2)
+    expect(tabs.flatMap((tab) => nodeInUse(tab)?.peerId ?? [])).to.deep.equal([...app.sessions])
+  })
+
+  test('calls connect three times in 20 seconds for an app that answers each 403 with synced() and retry()', async (world) => {
+    const { app, chat } = await start(world, { guarded: ['push'], isCareless: true })
+    app.endSession(false)
+    await world.finish(chat.send('hello'))
+    for (const endMs = world.time.nowMs + MINUTE; world.time.nowMs < endMs; ) {
+      await world.finish(chat.synced().then(() => chat.retry()))
+      await world.pass(SECOND)
     }
-    expect(publishedIn(world)).to.have.length(20)
+    expect(app.connects).to.be.within(4, 11)
   })
 
   for (const [downMs, upMs] of [
@@ -187,7 +271,7 @@ describe('a refused channel', () => {
   ] as const) {
     test(`comes back any number of times, if the server is down for ${downMs} ms and up for ${upMs} ms`, async (world) => {
       const { app, chat } = await start(world)
-      for (let round = 0; round < 12; round++) {
+      for (let round = 0; round < 14; round++) {
         app.sessions.clear()
         app.startOutage(downMs)
         await world.pass(downMs + upMs)
@@ -226,6 +310,16 @@ describe('a tab whose leader is of an earlier release', () => {
 })
 
 describe('retry() without an id', () => {
+  test('does not send messages again that only wait for a store node', async (world) => {
+    keepStores(world, 0)
+    const chat = await openWith(world, { maxEntries: 2 })
+    for (const text of numbered('text', 4)) await world.finish(chat.send(text))
+    await world.pass(MINUTE)
+    await world.finish(chat.retry())
+    await world.pass(MINUTE)
+    expect(publishedIn(world)).to.deep.equal(numbered('text', 4))
+  })
+
   test('sends all that has failed in order, listed or not, but nothing that was cancelled or is of another room', async (world) => {
     const options = { codec: signed, about, deletion }
     const { app, tabs, chat } = await start(world, {}, 2, options)

@@ -47,8 +47,8 @@ export class App {
   /** The tabs that know the credentials. */
   loggedIn: (tab: Tab) => boolean = () => true
   connects = 0
-  /** While set, `connect` never settles. */
-  hangs = false
+  /** While set, `connect` never settles: in all tabs, or in this one. */
+  hangs: boolean | Tab = false
   /** Until then, the server registers nobody. */
   failsUntilMs = 0
   /** The node that `connect` has returned last in each tab. */
@@ -117,7 +117,7 @@ export class App {
   async #connect(tab: Tab): Promise<LightNode> {
     const { isShared, isCareless, replaces, lagMs = () => 0, connectMs = 0 } = this.#setup
     this.connects++
-    if (this.hangs) await new Promise(() => {})
+    if (this.hangs === true || this.hangs === tab) await new Promise(() => {})
     const node = this.#shared.get(tab) ?? this.#createNode(tab)
     if (isShared) this.#shared.set(tab, node)
     this.last = node

@@ -8,12 +8,14 @@ export interface Caller {
   readonly address: string
   /** The IPv4 address or IPv6 /64 network. Limits count by this. */
   readonly network: string
+  readonly connection?: Connection
 }
 
 /** Behind a trusted proxy, `remoteAddr` has the address of the client as well. */
-export function toCaller({ remotePeer, remoteAddr }: Connection): Caller {
+export function toCaller(connection: Connection): Caller {
+  const { remotePeer, remoteAddr } = connection
   const [, address = ''] = /\/ip[46]\/([^/]+)/.exec(remoteAddr.toString()) ?? []
   const network = toNetwork(address)
   // A socket that listens on both families reports an IPv4 client as ::ffff:a.b.c.d.
-  return { peer: remotePeer, address: isIPv4(network) ? network : address, network }
+  return { peer: remotePeer, address: isIPv4(network) ? network : address, network, connection }
 }

@@ -17,7 +17,7 @@ export interface PushQueueInit {
   readonly maxBytes: number
   readonly idleTimeoutMs: number
   nowMs(): number
-  /** The latest connection to the subscriber, if one is open. */
+  /** The connection on which to push, if one is open. */
   connection(): Connection | undefined
   /** While this is true, frames stay queued. */
   isHeld?(): boolean

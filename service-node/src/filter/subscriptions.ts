@@ -70,6 +70,8 @@ interface Subscriber {
   readonly queue: PushQueue
   readonly permissions: Permissions | undefined
   seenAtMs: number
+  /** The connection of its last ping or subscription, and when that came, by the clock of libp2p. */
+  asked: { readonly connection: Connection | undefined; readonly atMs: number }
 }
 
 /** A duplicate that arrives within this time is not pushed. */
@@ -118,7 +120,7 @@ export class FilterSubscriptions {
     caller?: Caller
   ): 'subscribed' | 'too-many-subscribers' | 'too-many-criteria' {
     const { maxSubscribers, maxCriteria } = this.#init.limits
-    const known = this.#touch(peer)
+    const known = this.#touch(peer, caller)
     const added = new Set(
       contentTopics
         .map((contentTopic) => toCriterion(pubsubTopic, contentTopic))
@@ -178,8 +180,8 @@ export class FilterSubscriptions {
   }
 
   /** Renews a client's subscription. Returns false if it has none. */
-  refresh(peer: PeerId): boolean {
-    return this.#touch(peer) !== undefined
+  refresh(peer: PeerId, caller?: Caller): boolean {
+    return this.#touch(peer, caller) !== undefined
   }
 
   /** Whether {@link FilterSubscriptions.push} would take a message for a duplicate. */
@@ -257,33 +259,44 @@ export class FilterSubscriptions {
   }
 
   /** Called for a client's request. Renews its subscription, and resumes its queue because the client is reachable. */
-  #touch(peer: PeerId): Subscriber | undefined {
+  #touch(peer: PeerId, caller?: Caller): Subscriber | undefined {
     const subscriber = this.#subscribers.get(peer.toString())
     if (subscriber === undefined || this.#isExpired(subscriber)) {
       this.unsubscribeAll(peer)
       return undefined
     }
     subscriber.seenAtMs = this.#init.nowMs()
+    if (caller !== undefined) {
+      subscriber.asked = { connection: caller.connection, atMs: Date.now() }
+    }
     subscriber.queue.resume()
     return subscriber
   }
 
+  /** The newest connection, since an earlier one may be dead. But two tabs may share a peer id, so one that has asked since wins. */
+  #connectionOf({ peer, asked: { connection, atMs } }: Subscriber): Connection | undefined {
+    const newest = this.#init.connectionTo(peer)
+    return connection?.status === 'open' && newest && newest.timeline.open <= atMs
+      ? connection
+      : newest
+  }
+
   #createSubscriber(peer: PeerId, caller: Caller | undefined): Subscriber {
-    const { limits, nowMs, connectionTo, check } = this.#init
+    const { limits, nowMs, check } = this.#init
     const permissions =
       check &&
       caller &&
       new Permissions({
         nowMs,
         check: (contentTopic) => {
-          const connection = connectionTo(peer)
+          const connection = this.#connectionOf(subscriber)
           return check(connection === undefined ? caller : toCaller(connection), contentTopic)
         },
         onRenewed: () => queue.resume(),
         onWithdrawn: () => {
           this.unsubscribeAll(peer)
           // Filter has no message for this. Otherwise the client would take itself for subscribed until its next ping.
-          const connection = connectionTo(peer)
+          const connection = this.#connectionOf(subscriber)
           connection?.close().catch((error: Error) => connection.abort(error))
         }
       })
@@ -291,7 +304,7 @@ export class FilterSubscriptions {
       ...this.#init,
       onDropped: (reason) => this.#init.onDropped(reason, peer),
       maxBytes: limits.maxBufferBytes,
-      connection: () => connectionTo(peer),
+      connection: () => this.#connectionOf(subscriber),
       isHeld: () => permissions?.isChecking === true
     })
     const subscriber: Subscriber = {
@@ -300,7 +313,8 @@ export class FilterSubscriptions {
       criteria: new Set(),
       queue,
       permissions,
-      seenAtMs: nowMs()
+      seenAtMs: nowMs(),
+      asked: { connection: caller?.connection, atMs: Date.now() }
     }
     this.#subscribers.set(peer.toString(), subscriber)
     queue.resume()

@@ -78,7 +78,7 @@ async function answer(
   const { subscriptions, limits } = config
   const { type, pubsubTopic, contentTopics } = request
   if (type === 'ping') {
-    return subscriptions.refresh(peer) ? OK : NOT_FOUND
+    return subscriptions.refresh(peer, caller) ? OK : NOT_FOUND
   }
   if (type === 'unsubscribe-all') {
     return subscriptions.unsubscribeAll(peer) ? OK : NOT_FOUND

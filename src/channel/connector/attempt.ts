@@ -31,6 +31,8 @@ export interface AttemptInit {
 export class Attempt {
   /** Another tab that should lead. */
   successor: TabMethods | undefined
+  /** Whether a node was admitted for something that had been refused. */
+  hasHelped = false
   readonly #init: AttemptInit
   /** Whether a new node was admitted for anything, which shows that `connect` has done its job. */
   #isLoginWorking = false
@@ -57,6 +59,7 @@ export class Attempt {
       } else if (error === undefined && refusals.isStanding(access)) {
         refusals.admit(access)
         resume(access)
+        this.hasHelped = true
       }
     }
   }
@@ -78,9 +81,8 @@ export class Attempt {
   }
 
   /** Lets the tabs call `connect`, until a node is admitted. */
-  async tryConnecting(tabs: readonly TabMethods[]): Promise<void> {
-    const { refusals, asked, own } = this.#init
-    const { syncedAtMs } = refusals
+  async tryConnecting(tabs: Iterable<TabMethods>): Promise<void> {
+    const { refusals, own } = this.#init
     const isForAll = refusals.takeReconnection()
     let tried: readonly Refusal[] | undefined
     let hasNode = false
@@ -103,17 +105,10 @@ export class Attempt {
         }
       })
     }
-    // A login in the meantime has earned an attempt of its own.
-    if (syncedAtMs === refusals.syncedAtMs) {
-      const left = refusals.standing.filter((refusal) => tried?.includes(refusal))
-      refusals.charge(
-        left,
-        hasNode ? this.#failure : 'no-node',
-        asked.length > 0 ? 'synced' : 'other'
-      )
-    }
+    const left = refusals.standing.filter((refusal) => tried?.includes(refusal))
+    refusals.charge(left, hasNode ? this.#failure : 'no-node')
     refusals.suspend(this.#untried.filter(({ isNew, isConfirmed }) => !isNew && !isConfirmed))
-    // Service nodes push only to the newest connection of a peer id.
+    // Service nodes prefer the newest connection of a peer id.
     this.successor ??= this.#twin === own ? undefined : this.#twin
   }
 
@@ -151,7 +146,7 @@ export class Attempt {
       refusals.suspend(this.#untried)
       this.#move(tab, admitted)
     }
-    pushed.forEach((push) => pushes.admit(push))
+    pushed.forEach(({ access }) => refusals.admit(access))
   }
 
   /** Returns the messages for which the node was admitted. */
@@ -169,6 +164,7 @@ export class Attempt {
     const { nodes, refusals, resume, own, signal } = this.#init
     signal.throwIfAborted()
     refusals.takeReconnection()
+    this.hasHelped = true
     if (tab !== own) {
       this.successor = tab
     } else if (nodes.spare !== undefined) {
@@ -190,7 +186,7 @@ export class Attempt {
   async #tryNodeInUse(accesses: readonly Access[]): Promise<readonly (Error | undefined)[]> {
     const { nodes, signal } = this.#init
     const node = nodes.current
-    return node && isReady(node) ? (await tryReading(node, accesses, signal)).errors : []
+    return node && isReady(node) ? (await tryReading(node, accesses, signal, true)).errors : []
   }
 
   #sampleWorking(): Access[] {

@@ -1,3 +1,4 @@
+import type { FilterNodes } from '../../filter/filter-nodes.ts'
 import { createSubscribe, type Subscribe } from '../../filter/subscribe.ts'
 import { createPusher, type Pusher } from '../../light-push/pusher.ts'
 import type { LightNode } from '../../node/light-node.ts'
@@ -10,6 +11,12 @@ export interface Clients {
   readonly lightPush: Pusher
   readonly store: StoreReader
   readonly filter: { readonly subscribe: Subscribe }
+}
+
+/** Tells the service nodes which connection wants the pushes, in case another tab has connected with the same peer id. */
+export function pingSubscriptions(node: LightNode | undefined): void {
+  const filterNodes = node?.filterHost?.receiver as FilterNodes | undefined
+  filterNodes?.all.forEach((one) => one.confirmSince(Infinity))
 }
 
 export function createClients(node: LightNode): Clients {

@@ -1,5 +1,6 @@
 import { ConnectionError } from '../../errors.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
+import { monotonicNow } from '../../lib/clock.ts'
 import { type Changing, delay, until, withDeadline } from '../../lib/deadline.ts'
 import { isOffline, Listeners, onOnline } from '../../lib/listeners.ts'
 import type { RateLimitProver } from '../../light-push/proof.ts'
@@ -8,7 +9,7 @@ import { OtherTabs } from '../tabs/other-tabs.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
 import type { TabMethods } from '../tabs/tab-messages.ts'
 import { EarlierLeader, isLeaderConnected } from './deprecated.ts'
-import { isReady, Nodes, type NodesInit } from './nodes.ts'
+import { isReady, Nodes, type NodesInit, STALLED_MS } from './nodes.ts'
 import { Refusals } from './refusals.ts'
 import { RefusedPushes, type RefusedPushesInit } from './refused-pushes.ts'
 import { Renewing, type RenewingInit } from './renewing.ts'
@@ -89,7 +90,7 @@ export class Connector {
       onNode: () => this.#onNewNode()
     })
     const { nodes, refusals, pushes, others } = this
-    this.renewing = new Renewing({ ...init, nodes, refusals, pushes, others, onChange })
+    this.renewing = new Renewing({ ...init, nodes, refusals, pushes, others, notify, onChange })
     this.earlierLeader = new EarlierLeader(tabs, own, ended)
     onOnline(() => this.wake(), ended)
     ended.addEventListener('abort', () => this.#enter('closed'))
@@ -261,7 +262,11 @@ export class Connector {
   async #connect(signal: AbortSignal): Promise<State> {
     const waking = this.#pauses.waking
     this.#backoff.waking = waking
-    await this.renewing.unlessStalled(this.nodes.connect(signal), signal).catch(() => {})
+    const stalledAtMs = monotonicNow() + STALLED_MS
+    await Promise.race([
+      this.nodes.connect(signal).catch(() => {}),
+      until(this, () => this.refusals.syncedAtMs > stalledAtMs, signal) // It may hang, so call it again.
+    ])
     // Other tabs are asked once this one has failed after the login.
     return this.renewing.isAsked && !waking.aborted ? 'renewing' : 'pausing'
   }

@@ -72,7 +72,7 @@ export class EarlierLeader {
       (await own.connect()).peerId === this.#tabs.state.peerId ||
       (await isAdmitted())
     if (isBetter) {
-      await own.lead({ allowances: [], syncedAgoMs: 0, callIds: [] })
+      await own.lead({ allowances: [], renewals: 0, syncedAgoMs: 0, callIds: [] })
     }
     return isBetter
   }

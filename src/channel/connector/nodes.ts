@@ -74,6 +74,14 @@ export class Nodes {
     )
   }
 
+  /** Notes that the running call of `connect` may never return, so that it is not joined. */
+  noteStall(): void {
+    if (this.#call !== undefined) {
+      this.stall = new ConnectionError('the channel is still waiting for connect() to return')
+      this.#listener.onChange()
+    }
+  }
+
   /** Waits for a running call of `connect`, however it ends. */
   async settled(signal: AbortSignal): Promise<void> {
     await withSignals([signal], async () => await this.#call?.catch(() => {}))
@@ -117,10 +125,7 @@ export class Nodes {
     const { connect, ended } = this.#init
     const settled = new AbortController()
     withSignals([settled.signal, ended], (signal) => delay(STALLED_MS, signal)).then(
-      () => {
-        this.stall = new ConnectionError('the channel is still waiting for connect() to return')
-        this.#listener.onChange()
-      },
+      () => this.#call === call && this.noteStall(),
       () => {}
     )
     const call: Promise<void> = Promise.resolve()

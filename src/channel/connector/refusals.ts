@@ -1,16 +1,16 @@
 import { monotonicNow } from '../../lib/clock.ts'
 import { isForbiddenSomewhere } from '../../lib/verdict.ts'
-import type { Access, Allowance } from '../tabs/tab-messages.ts'
+import type { Access, Handover } from '../tabs/tab-messages.ts'
 import type { Topic } from '../topics.ts'
 
 /** The pauses before the third and the second attempt for a refusal. The first has none. */
 const PAUSES_MS = [20_000, 5_000]
 const ATTEMPTS = PAUSES_MS.length + 1
 /**
- * If a server keeps one peer id for each login, two devices displace each other. So a refusal that comes back this often, each time
- * within {@link CALM_MS}, gets no more attempts.
+ * If a server keeps one peer id for each login, two devices displace each other. So after this many renewals in a row, each within
+ * {@link CALM_MS}, only a message that the user has written gets another.
  */
-const MAX_RELAPSES = 6
+const MAX_RENEWALS = 10
 /** Long enough for both devices to ask a store node, and so to notice that they were displaced. */
 const CALM_MS = 150_000
 /** For this long after `synced`, a node that cannot check permissions may mean a refusal. Later it is an outage. */
@@ -28,7 +28,8 @@ export interface Refusal {
   /** How many more attempts it may cause, and when the next one is due. */
   attempts: number
   dueAtMs: number
-  relapses: number
+  /** Whether the user has written a refused message. Ephemeral ones may come from a timer. */
+  isWritten: boolean
   /** Whether the nodes that the tabs have already are still to be tried. */
   isNew: boolean
   /** Whether a node that `connect` has made since was refused too. */
@@ -59,6 +60,9 @@ export class Refusals {
   #shared: Pick<Refusal, 'attempts' | 'dueAtMs'> | undefined
   /** When the last attempts have ended in vain. Those after `synced` count apart, so that the others cannot delay a login. */
   readonly #inVainAtMs = { synced: [] as number[], other: [] as number[] }
+  #chargedAtMs = -Infinity
+  /** The attempts in a row that have helped, and when the last one has. */
+  #renewals = { count: 0, atMs: -Infinity }
 
   constructor(onChange: () => void) {
     this.#onChange = onChange
@@ -71,9 +75,11 @@ export class Refusals {
 
   /** When an attempt may call `connect`. Infinity if none may. */
   get dueAtMs(): number {
-    const times = this.standing.map(({ attempts, dueAtMs }) =>
-      Math.min(attempts > 0 ? dueAtMs : Infinity, this.#reconnectedDueAtMs)
-    )
+    const times = this.standing
+      .filter(({ isWritten }) => isWritten || !this.#isContested)
+      .map(({ attempts, dueAtMs }) =>
+        Math.min(attempts > 0 ? dueAtMs : Infinity, this.#reconnectedDueAtMs)
+      )
     return Math.min(...times)
   }
 
@@ -101,8 +107,10 @@ export class Refusals {
   }
 
   /** Notes that the node in use was refused. */
-  note(access: Access, error: Error): void {
-    this.#forgetOld()
+  note(access: Access, error: Error, isWritten = false): void {
+    if (this.isOver(access)) {
+      this.#forgetOld()
+    }
     const isPush = access.action === 'push'
     const refusal = this.#all.get(toName(access)) ?? {
       ...this.#create(access),
@@ -113,7 +121,8 @@ export class Refusals {
       refusal.dueAtMs = Math.max(refusal.dueAtMs, this.#shared.dueAtMs)
     }
     refusal.error = error
-    refusal.isNew = isPush || refusal.relapses <= MAX_RELAPSES
+    refusal.isWritten ||= isWritten
+    refusal.isNew = isPush || !this.#isContested
     this.#all.set(toName(access), refusal)
     this.#onChange()
   }
@@ -122,19 +131,14 @@ export class Refusals {
   admit(access: Access): void {
     this.#admitted.add(toName(access))
     this.#shared = undefined
-    const refusal = this.#all.get(toName(access))
-    if (refusal?.error !== undefined) {
-      refusal.relapses += Number(this.#isStanding(refusal))
-      refusal.attempts = refusal.relapses > MAX_RELAPSES ? 0 : ATTEMPTS
-      refusal.dueAtMs = -Infinity
-      this.suspend([refusal])
+    if (this.#all.delete(toName(access))) {
+      this.#onChange()
     }
   }
 
-  /** Like {@link Refusals.admit}, but the next such refusal does not count as a relapse. */
-  forget(access: Access): void {
-    this.admit(access)
-    this.#all.delete(toName(access))
+  /** Notes that an attempt has helped. */
+  noteRenewal(): void {
+    this.#renewals = { count: this.#renewals.count + 1, atMs: monotonicNow() }
   }
 
   /** Ends refusals that may be over. If they come back soon, they have only the attempts that they had left. */
@@ -143,6 +147,7 @@ export class Refusals {
     for (const refusal of ended) {
       refusal.error = undefined
       refusal.isConfirmed = false
+      refusal.isWritten = false
       refusal.endedAtMs = monotonicNow()
     }
     if (ended.length > 0) {
@@ -150,15 +155,16 @@ export class Refusals {
     }
   }
 
-  /** Gives each refusal another attempt, because the app may have logged in. Those of the given topic get it at once. */
+  /** Gives each refusal another attempt, because the app may have logged in. Reading the given topic gets it at once. */
   noteSynced({ contentTopic }: Topic): void {
     this.syncedAtMs = monotonicNow()
+    this.#renewals.count = 0
     for (const refusal of this.#all.values()) {
-      const isAwaited = refusal.access.contentTopic === contentTopic
-      refusal.relapses = 0
+      const { access } = refusal
+      const isAwaited = access.contentTopic === contentTopic && access.action !== 'push'
       allowOne(refusal, isAwaited ? -Infinity : this.#pacedAtMs('synced'))
     }
-    this.#reopenPushes()
+    this.#reopenPushes('synced')
   }
 
   /** Ends the pause of a refusal that a call of the app waits for. */
@@ -172,16 +178,14 @@ export class Refusals {
 
   /** @param isAfterOutage - false if the service node may only have hung up on a peer id that was displaced */
   noteReconnection(isAfterOutage: boolean): void {
-    for (const refusal of isAfterOutage ? this.#all.values() : []) {
-      if (refusal.error === undefined && refusal.relapses > 0) {
-        refusal.attempts = ATTEMPTS
-      }
-      refusal.relapses = 0
+    this.#forgetOld()
+    if (isAfterOutage) {
+      this.#renewals.count = 0
     }
     if (this.standing.some(({ access }) => access.action !== 'push')) {
       this.#reconnectedDueAtMs = this.#pacedAtMs('other')
     }
-    this.#reopenPushes()
+    this.#reopenPushes('other')
   }
 
   /** Takes back the attempt that a reconnection has earned. Returns whether there was one. */
@@ -201,7 +205,7 @@ export class Refusals {
   }
 
   /** Notes that an attempt has not helped against some refusals. */
-  charge(refusals: readonly Refusal[], failure: Failure, cause: 'synced' | 'other'): void {
+  charge(refusals: readonly Refusal[], failure: Failure): void {
     if (refusals.length === 0) {
       return
     }
@@ -214,23 +218,31 @@ export class Refusals {
       // A user whose node may read nothing may still be allowed to write.
       this.#shared = { attempts: failure === 'no-node' ? attempts : Math.max(1, attempts), dueAtMs }
     }
+    const cause = this.syncedAtMs >= this.#chargedAtMs && this.isAfterLogin ? 'synced' : 'other'
+    this.#chargedAtMs = monotonicNow()
     this.#inVainAtMs[cause] = [...this.#inVainAtMs[cause], monotonicNow()].slice(-MAX_IN_WINDOW)
   }
 
   /** Returns what the next leading tab has to know, so that it does not start all attempts again. */
-  save(): Allowance[] {
+  save(): Omit<Handover, 'callIds'> {
     this.#forgetOld()
-    return [...this.#all.values()].map(({ access, attempts, relapses, dueAtMs }) => ({
+    const allowances = [...this.#all.values()].map(({ access, attempts, dueAtMs }) => ({
       access,
       attempts,
-      relapses,
       dueInMs: dueAtMs - monotonicNow(),
       wasAdmitted: this.#admitted.has(toName(access))
     }))
+    return {
+      allowances,
+      renewals: this.#renewals.count,
+      syncedAgoMs: monotonicNow() - this.syncedAtMs
+    }
   }
 
   /** Replaces all refusals with the result of {@link Refusals.save}. */
-  restore(allowances: readonly Allowance[]): void {
+  restore({ allowances = [], renewals = 0, syncedAgoMs = Infinity }: Partial<Handover>): void {
+    this.syncedAtMs = monotonicNow() - syncedAgoMs
+    this.#renewals = { count: renewals, atMs: monotonicNow() }
     this.#all.clear()
     this.#shared = undefined
     this.#reconnectedDueAtMs = Infinity
@@ -244,10 +256,10 @@ export class Refusals {
   }
 
   /** Only a message can tell whether pushes are still refused, so the next one gets an attempt. */
-  #reopenPushes(): void {
+  #reopenPushes(cause: 'synced' | 'other'): void {
     this.#shared = undefined
     const pushes = [...this.#all.values()].filter(({ access }) => access.action === 'push')
-    pushes.forEach((refusal) => allowOne(refusal, -Infinity))
+    pushes.forEach((refusal) => allowOne(refusal, this.#pacedAtMs(cause)))
     this.suspend(pushes)
     this.#onChange()
   }
@@ -259,9 +271,13 @@ export class Refusals {
       endedAtMs: monotonicNow(),
       attempts: ATTEMPTS,
       dueAtMs: -Infinity,
-      relapses: 0,
+      isWritten: false,
       isNew: false
     }
+  }
+
+  get #isContested(): boolean {
+    return this.#renewals.count >= MAX_RENEWALS
   }
 
   #isStanding(refusal: Refusal | undefined): boolean {
@@ -275,6 +291,9 @@ export class Refusals {
   }
 
   #forgetOld(): void {
+    if (monotonicNow() - this.#renewals.atMs > CALM_MS) {
+      this.#renewals.count = 0
+    }
     for (const [name, { error, endedAtMs }] of this.#all) {
       if (error === undefined && monotonicNow() - endedAtMs > CALM_MS) {
         this.#all.delete(name)

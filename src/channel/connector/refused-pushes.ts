@@ -73,14 +73,14 @@ export class RefusedPushes {
       const denial = findPushDenial(result)
       if (denial === undefined) {
         if (result.status === 'published') {
-          this.admit(push)
+          refusals.admit(access)
         }
         return result
       }
       endMs = Math.min(endMs, monotonicNow() + waitMs)
       await options.sender?.afterRefusal?.(result)
       if (!isOutdated()) {
-        refusals.note(access, denial)
+        refusals.note(access, denial, !message.ephemeral)
         // An earlier refusal may have had its attempt. The message waits for the next one, if that comes in time.
         awaitedAtMs ??= refusals.dueAtMs < endMs ? refusals.dueAtMs : -Infinity
       }
@@ -103,15 +103,6 @@ export class RefusedPushes {
     }
   }
 
-  /** A user who writes gets the login back however often it is lost. Ephemeral messages may come from a timer. */
-  admit({ access, isEphemeral }: RefusedPush): void {
-    if (isEphemeral) {
-      this.#init.refusals.admit(access)
-    } else {
-      this.#init.refusals.forget(access)
-    }
-  }
-
   async #wait(push: RefusedPush, isOver: () => boolean, timeoutMs: number): Promise<void> {
     if (timeoutMs > 0) {
       this.waiting.add(push)
@@ -127,7 +118,6 @@ export class RefusedPushes {
 /** One message, which may go to the service nodes through several light nodes. */
 export class RefusedPush {
   readonly access: Access
-  readonly isEphemeral: boolean
   readonly signal: AbortSignal | undefined
   /** After this time, it must not be sent. */
   readonly endMs: number
@@ -144,9 +134,8 @@ export class RefusedPush {
   constructor(message: Message, options: Options, notify: () => void) {
     const { pubsubTopic, timeoutMs = Infinity } = options
     this.access = toAccess('push', { contentTopic: message.contentTopic, pubsubTopic })
-    this.isEphemeral = message.ephemeral === true
     this.signal = options.signal
-    this.endMs = this.isEphemeral ? monotonicNow() + timeoutMs : Infinity
+    this.endMs = message.ephemeral ? monotonicNow() + timeoutMs : Infinity
     this.#message = message
     this.#options = options
     this.#notify = notify

@@ -1,10 +1,11 @@
-import { TimeoutError } from '../../errors.ts'
-import { monotonicNow } from '../../lib/clock.ts'
-import { type Changing, delay, withDeadline, withSignals } from '../../lib/deadline.ts'
-import type { OtherTabs } from '../tabs/other-tabs.ts'
+import { ConnectionError, TimeoutError } from '../../errors.ts'
+import { after, monotonicNow } from '../../lib/clock.ts'
+import { type Changing, Deadline, delay, until } from '../../lib/deadline.ts'
+import type { Asking, OtherTabs } from '../tabs/other-tabs.ts'
 import type { Call, Handover, TabMethods } from '../tabs/tab-messages.ts'
 import { type Topic, toKey } from '../topics.ts'
 import { Attempt, type AttemptInit } from './attempt.ts'
+import { pingSubscriptions } from './clients.ts'
 import { EARLIER_TAKEOVER_MS } from './deprecated.ts'
 import { CONNECT_TIMEOUT_MS, STALLED_MS } from './nodes.ts'
 
@@ -12,17 +13,28 @@ import { CONNECT_TIMEOUT_MS, STALLED_MS } from './nodes.ts'
 const GATHER_MS = 100
 /** A tab may hear that another one leads this long before it loses the lock. */
 const HANDOVER_MS = 5_000
+/** After `synced`, how long an attempt goes on waiting for a `connect` that began before the login. */
+const AFTER_LOGIN_MS = 1_000
 
+type Connecting = ReturnType<TabMethods['connect']>
 type SyncCall = Call & { readonly name: 'sync' }
+
+interface Round extends Asking {
+  /** Set if a login has ended the wait for a `connect`. The next attempt then starts with the first tab. */
+  isOutdated: boolean
+}
 
 export interface RenewingInit extends Changing, Omit<AttemptInit, 'own' | 'asked' | 'signal'> {
   readonly others: OtherTabs
+  readonly notify: () => void
 }
 
 /** The connector's state `renewing`: what makes an attempt due, and in which order it asks the tabs. */
 export class Renewing {
   /** Whether some tab has got a node since the last attempt. It may be admitted, and may have displaced the one in use. */
   hasNewNode = false
+  /** Set while the `connect` of another tab is overdue. */
+  stall: Error | undefined
   readonly #init: RenewingInit
   /** The topics of the calls of `synced` that no attempt has followed yet. */
   readonly #asked = new Map<string, Topic>()
@@ -47,13 +59,12 @@ export class Renewing {
 
   /** Notes a call of `synced` in any tab, which may follow a login. Returns a function to call when it has been answered. */
   noteSynced(call: SyncCall, id: string): () => void {
-    const { nodes, refusals, pushes } = this.#init
+    const { nodes, refusals } = this.#init
     if (!this.#callIds.has(id)) {
       this.#callIds.add(id)
       this.#lastSync = call
       this.#asked.set(toKey(call.topic), call.topic)
-      pushes.repeat()
-      refusals.noteSynced(call.topic)
+      this.#allow(call.topic)
     }
     return () => {
       this.#callIds.delete(id)
@@ -64,11 +75,9 @@ export class Renewing {
   }
 
   /** Goes on where the last leading tab has stopped. Without an argument, starts anew. */
-  reset({ allowances = [], syncedAgoMs = Infinity, callIds }: Partial<Handover> = {}): void {
-    const { refusals } = this.#init
-    refusals.restore(allowances)
-    refusals.syncedAtMs = monotonicNow() - syncedAgoMs
-    this.#callIds = new Set(callIds)
+  reset(handover: Partial<Handover> = {}): void {
+    this.#init.refusals.restore(handover)
+    this.#callIds = new Set(handover.callIds)
     this.#asked.clear()
     this.hasNewNode = false
   }
@@ -80,6 +89,7 @@ export class Renewing {
    */
   async run(thisTab: TabMethods, signal: AbortSignal): Promise<void> {
     const { nodes, refusals, others } = this.#init
+    const round: Round = { signal, startedAtMs: monotonicNow(), isOutdated: false }
     const mayConnect = nodes.current === undefined || refusals.dueInMs <= 0
     if (mayConnect) {
       others.callRoll()
@@ -87,71 +97,106 @@ export class Renewing {
     }
     const isThorough = mayConnect || this.hasNewNode
     this.hasNewNode = false
-    const own = this.#withTimeLimit(thisTab, signal)
-    const attempt = new Attempt({ ...this.#init, own, asked: [...this.#asked.values()], signal })
+    const asked = [...this.#asked.values()]
+    const own = { ...thisTab, connect: () => this.#connectHere(thisTab, round, asked.length > 0) }
+    const attempt = new Attempt({ ...this.#init, own, asked, signal })
     if (isThorough) {
       await attempt.checkNodeInUse()
     }
-    await attempt.trySpares([own, ...this.#reachOthers(true, signal)], refusals.takeNew(isThorough))
+    await attempt.trySpares([own, ...this.#reachOthers(true, round)], refusals.takeNew(isThorough))
     if (mayConnect) {
       this.#asked.clear()
-      await attempt.tryConnecting(this.#order(own, this.#reachOthers(false, signal)))
+      await attempt.tryConnecting(this.#takeTurns(own, round))
+      this.#asked.forEach((topic) => this.#allow(topic)) // A login in the meantime has earned an attempt of its own.
+    }
+    if (attempt.hasHelped) {
+      refusals.noteRenewal()
+    }
+    if (isThorough && attempt.successor === undefined && others.list(false).length > 0) {
+      pingSubscriptions(nodes.current)
     }
     if (attempt.successor !== undefined) {
       await this.#handOver(attempt.successor, signal)
     } else if (nodes.spare !== undefined && nodes.spare.peerId === nodes.current?.peerId) {
-      nodes.useLatest() // Service nodes push only to the newest connection of a peer id.
+      nodes.useLatest() // Service nodes prefer the newest connection of a peer id.
     } else if (mayConnect && nodes.failure && this.#lastSync && this.#lastSync.tab === undefined) {
       await delay(EARLIER_TAKEOVER_MS, signal)
     }
   }
 
-  /** Waits for `connect`, unless the app calls `synced` while it seems to hang. */
-  async unlessStalled<T>(connecting: Promise<T>, signal: AbortSignal): Promise<T> {
-    const stalledAtMs = monotonicNow() + STALLED_MS
-    const stop = new AbortController()
-    const remove = this.#init.onChange(() => {
-      if (this.#init.refusals.syncedAtMs > stalledAtMs) {
-        stop.abort(new TimeoutError('connect', STALLED_MS))
-      }
-    })
-    connecting.catch(() => {}) // The signal may be aborted already.
-    return await withSignals([signal, stop.signal], () => connecting).finally(remove)
+  #allow(topic: Topic): void {
+    this.#init.pushes.repeat()
+    this.#init.refusals.noteSynced(topic)
   }
 
   /** The leading tab comes first, so that the lead stays where it is. Without a node, its `connect` has just failed. */
-  #order(own: TabMethods, others: readonly TabMethods[]): readonly TabMethods[] {
+  *#takeTurns(own: TabMethods, round: Round): Generator<TabMethods> {
     const { current, stall } = this.#init.nodes
-    if (current === undefined) {
-      return others
+    const others = this.#reachOthers(false, round)
+    const all = stall === undefined ? [own, ...others] : [...others, own]
+    for (const tab of current === undefined ? others : all) {
+      if (!round.isOutdated) {
+        yield tab
+      }
     }
-    return stall === undefined ? [own, ...others] : [...others, own]
   }
 
   /** The tab that has called `synced` comes first. */
-  #reachOthers(mustHaveSpare: boolean, signal: AbortSignal): TabMethods[] {
+  #reachOthers(mustHaveSpare: boolean, round: Round): TabMethods[] {
     const { others } = this.#init
     const rank = (id: string): number => (id === this.#lastSync?.tab ? 0 : 1)
     return others
       .list(mustHaveSpare)
       .sort((a, b) => rank(a) - rank(b))
-      .map((id) => this.#withTimeLimit(others.reach(id, signal), signal))
+      .map((id) => others.reach(id, round))
+      .map((tab) => ({ ...tab, connect: () => this.#connectThere(tab, round) }))
   }
 
-  #withTimeLimit(tab: TabMethods, signal: AbortSignal): TabMethods {
-    const connect: TabMethods['connect'] = () =>
-      withDeadline('connect', { signal }, CONNECT_TIMEOUT_MS, (deadline) =>
-        this.unlessStalled(tab.connect(), deadline.signal)
-      )
-    return { ...tab, connect }
+  /** An app may call `synced` more often than its `connect` returns. So a call that follows one is not replaced soon. */
+  async #connectHere(tab: TabMethods, round: Round, isAsked: boolean): Connecting {
+    try {
+      return await this.#connect(tab, round, isAsked ? STALLED_MS : 0)
+    } finally {
+      if (round.isOutdated) {
+        this.#init.nodes.noteStall()
+      }
+    }
+  }
+
+  async #connectThere(tab: TabMethods, round: Round): Connecting {
+    const cancel = after(STALLED_MS, () => {
+      this.stall = new ConnectionError('the channel is still waiting for connect() in another tab')
+      this.#init.notify()
+    })
+    try {
+      return await this.#connect(tab, round, 0)
+    } finally {
+      cancel()
+      this.stall = undefined
+    }
+  }
+
+  /** @param minMs - how long to wait even if the app calls `synced` meanwhile */
+  async #connect(tab: TabMethods, round: Round, minMs: number): Connecting {
+    const { refusals } = this.#init
+    const { syncedAtMs } = refusals
+    const waiting = Deadline.start('connect', { signal: round.signal }, CONNECT_TIMEOUT_MS)
+    const endAfterLogin = async (): Promise<void> => {
+      await delay(minMs, waiting)
+      await until(this.#init, () => refusals.syncedAtMs !== syncedAtMs, waiting)
+      await delay(AFTER_LOGIN_MS, waiting)
+      round.isOutdated = true
+      waiting.abort(new TimeoutError('connect', AFTER_LOGIN_MS))
+    }
+    endAfterLogin().catch(() => {}) // The wait is over.
+    return await waiting.run(() => tab.connect()).finally(() => waiting.abort())
   }
 
   /** Resolves only if the other tab has not taken the lead. */
   async #handOver(successor: TabMethods, signal: AbortSignal): Promise<void> {
     const { refusals } = this.#init
     const handover = {
-      allowances: refusals.save(),
-      syncedAgoMs: monotonicNow() - refusals.syncedAtMs,
+      ...refusals.save(),
       callIds: [...this.#callIds]
     }
     await successor.lead(handover).then(

@@ -14,17 +14,22 @@ import type { Topic } from '../topics.ts'
 import { type Clients, createClients } from './clients.ts'
 import { isReady } from './nodes.ts'
 
-/** Finds out whether the service nodes let a node query or subscribe. */
+/**
+ * Finds out whether the service nodes let a node query or subscribe.
+ *
+ * @param isInUse - the node has had time to connect, so service nodes without a connection are not waited for
+ */
 export async function tryReading(
   node: LightNode,
   accesses: readonly Access[],
-  signal: AbortSignal
+  signal: AbortSignal,
+  isInUse = false
 ): ReturnType<TabMethods['read']> {
   const clients = createClients(node)
   const errors = await Promise.all(
     accesses.map((access) => {
       const trial = access.action === 'query' ? tryQuery : trySubscription
-      return trial(clients, access, signal).then(() => undefined, toError)
+      return trial(clients, access, signal, isInUse).then(() => undefined, toError)
     })
   )
   signal.throwIfAborted()
@@ -108,13 +113,27 @@ export function findFilterDenial(
 }
 
 async function tryQuery(
-  { store }: Clients,
+  { node, store }: Clients,
   { contentTopic, pubsubTopic }: Topic,
-  signal: AbortSignal
+  signal: AbortSignal,
+  isInUse: boolean
 ): Promise<void> {
   const timeStart = fromMilliseconds(wallNow())
   const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart }
-  for await (const _ of store.queryHashes(criteria, { signal })) {
+  const denied = new AbortController()
+  const denying = new Set<string>()
+  const hashes = store.queryHashes(criteria, {
+    signal: AbortSignal.any([signal, denied.signal]),
+    onProgress({ type, detail }) {
+      if (isInUse && type === 'store:peer-failed' && isDenied(detail.error)) {
+        denying.add(detail.peerId)
+        if (node.connectedPeers?.every((peerId) => denying.has(peerId))) {
+          denied.abort(detail.error)
+        }
+      }
+    }
+  })
+  for await (const _ of hashes) {
     break
   }
 }

@@ -188,16 +188,17 @@ export class Connection implements LeaderWork {
 
   /** Returns the error of a topic. If it is a refusal, it also says why `connect` has not helped. */
   #explain(topic: Topic, ofFollower: Error | undefined): Error | undefined {
-    const { refusals, nodes } = this.connector
+    const { refusals, nodes, renewing } = this.connector
     const error =
       ofFollower ??
       refusals.errorOf(toAccess('push', topic)) ??
       refusals.errorOf(toAccess('subscribe', topic))
-    const cause = nodes.stall ?? nodes.failure?.error
+    const stall = renewing.stall ?? nodes.stall
+    const cause = stall ?? nodes.failure?.error
     if (error === undefined || cause === undefined || !isDenied(error)) {
       return error
     }
-    const reason = nodes.stall ? cause.message : `connect() has failed: ${cause.message}`
+    const reason = stall ? cause.message : `connect() has failed: ${cause.message}`
     const copy = unpack(pack(error)) as Error
     return Object.assign(copy, { message: `${error.message}; ${reason}`, cause })
   }

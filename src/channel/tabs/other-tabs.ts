@@ -1,6 +1,6 @@
 import { ConnectionError } from '../../errors.ts'
 import { createRequestId } from '../../lib/bytes.ts'
-import { after, monotonicNow } from '../../lib/clock.ts'
+import { after, monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Deadline, delay } from '../../lib/deadline.ts'
 import { toError } from './tab-errors.ts'
 import type { TabGroup } from './tab-group.ts'
@@ -8,7 +8,7 @@ import type { TabMessage, TabMethods } from './tab-messages.ts'
 
 /** A tab that does not answer in this time has gone, or is frozen. The timers of a hidden tab fire once a second. */
 const ROLL_CALL_MS = 1_500
-/** The same for a tab that is known to be at work. */
+/** The same for a tab that has answered during this attempt, and may be busy with it. */
 const BUSY_MS = 5_000
 
 interface OtherTab {
@@ -16,6 +16,12 @@ interface OtherTab {
   heardAtMs: number
   /** When it got the first roll call that it has not answered. */
   calledAtMs: number
+}
+
+/** The attempt for which the leading tab asks. */
+export interface Asking {
+  readonly startedAtMs: number
+  readonly signal: AbortSignal
 }
 
 export interface OtherTabsInit {
@@ -61,12 +67,12 @@ export class OtherTabs {
     this.#init.tabs.emit({ type: 'roll-call' })
   }
 
-  /** Returns the methods of another tab. They reject if it stops answering. */
-  reach(tab: string, signal: AbortSignal): TabMethods {
+  /** Returns the methods of another tab for one attempt. They reject if it stops answering. */
+  reach(tab: string, attempt: Asking): TabMethods {
     const toMethod =
       (method: keyof TabMethods) =>
       (argument?: unknown): Promise<never> =>
-        this.#ask(tab, method, argument, signal) as Promise<never>
+        this.#ask(tab, method, argument, attempt) as Promise<never>
     return {
       spare: toMethod('spare'),
       connect: toMethod('connect'),
@@ -80,7 +86,7 @@ export class OtherTabs {
     tab: string,
     method: keyof TabMethods,
     argument: unknown,
-    signal: AbortSignal
+    { signal, startedAtMs }: Asking
   ): Promise<unknown> {
     const { tabs } = this.#init
     const id = createRequestId()
@@ -93,8 +99,16 @@ export class OtherTabs {
     const waiting = new Deadline([signal])
     try {
       return await waiting.run(() => {
-        this.#watch(tab, waiting).catch(reject)
-        tabs.emit({ type: 'request', leader: tabs.leader, tab, id, method, argument })
+        this.#watch(tab, startedAtMs, waiting).catch(reject)
+        tabs.emit({
+          type: 'request',
+          leader: tabs.leader,
+          tab,
+          id,
+          method,
+          argument,
+          sentAtMs: wallNow()
+        })
         return promise
       })
     } finally {
@@ -104,11 +118,11 @@ export class OtherTabs {
   }
 
   /** Rejects when a tab has stopped answering. */
-  async #watch(id: string, waiting: Deadline): Promise<never> {
+  async #watch(id: string, startedAtMs: number, waiting: Deadline): Promise<never> {
     for (let tab = this.#all.get(id); tab !== undefined; tab = this.#all.get(id)) {
       this.callRoll()
       const { calledAtMs, heardAtMs } = tab
-      const limitMs = calledAtMs - heardAtMs < 2 * BUSY_MS ? BUSY_MS : ROLL_CALL_MS
+      const limitMs = heardAtMs >= startedAtMs ? BUSY_MS : ROLL_CALL_MS
       await delay(calledAtMs + limitMs - monotonicNow(), waiting)
       if (this.#all.get(id) === tab) {
         this.#all.delete(id)
@@ -141,9 +155,15 @@ export class OtherTabs {
     }
   }
 
-  async #serve({ leader, method, argument }: TabMessage & { type: 'request' }): Promise<unknown> {
+  async #serve({
+    leader,
+    method,
+    argument,
+    sentAtMs
+  }: TabMessage & { type: 'request' }): Promise<unknown> {
     const { tabs, own } = this.#init
-    if (leader !== tabs.leader || !tabs.canTakeOver) {
+    const isStale = leader !== tabs.leader || wallNow() - sentAtMs > 2 * BUSY_MS // This tab was frozen.
+    if (isStale || !tabs.canTakeOver) {
       throw new ConnectionError('this tab cannot take over')
     }
     return await own[method](argument as never)

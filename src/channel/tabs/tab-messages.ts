@@ -50,7 +50,6 @@ export interface Access extends Topic {
 export interface Allowance {
   readonly access: Access
   readonly attempts: number
-  readonly relapses: number
   readonly dueInMs: number
   readonly wasAdmitted: boolean
 }
@@ -58,6 +57,8 @@ export interface Allowance {
 /** What a tab that takes the lead has to know, so that the tabs do not start the same attempts again and again. */
 export interface Handover {
   readonly allowances: readonly Allowance[]
+  /** The attempts in a row that have helped. */
+  readonly renewals: number
   /** The time since the last call of `synced`, and the calls that are still running. */
   readonly syncedAgoMs: number
   readonly callIds: readonly string[]
@@ -130,6 +131,7 @@ export type TabMessage =
       readonly id: string
       readonly method: keyof TabMethods
       readonly argument: unknown
+      readonly sentAtMs: number
     }
   | {
       readonly type: 'leader'
