@@ -1,5 +1,8 @@
 import { expect } from 'chai'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
+import { Patience } from '../../src/channel/calls/patience.ts'
+import { Deadline } from '../../src/lib/deadline.ts'
+import { test as testOnce } from './owed-world.ts'
 import { HOUR, inBothRoles, MINUTE, numbered, SECOND, type World } from './simulated-world.ts'
 
 function slowDownStores({ network }: World): void {
@@ -42,4 +45,21 @@ inBothRoles('synced() during a long download', (test) => {
       })
     }
   }
+})
+
+describe('the patience of synced()', () => {
+  testOnce(
+    'counts the bytes of a slow page, but not when the same page is downloaded again',
+    async (world) => {
+      const patience = new Patience(MINUTE, undefined)
+      const download = async (signal: AbortSignal): Promise<void> => {
+        await world.pass(70 * SECOND)
+        await new Deadline([signal]).run(async (step) => step.renew())
+      }
+      await patience.run(download, new AbortController().signal)
+      expect(patience.isOver).to.equal(false)
+      await patience.run(download, new AbortController().signal)
+      expect(patience.isOver).to.equal(true)
+    }
+  )
 })
