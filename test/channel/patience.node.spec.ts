@@ -18,7 +18,7 @@ inBothRoles('synced() during a long download', (test) => {
   for (const history of [undefined, 'all'] as const) {
     for (const isBack of [true, false]) {
       const what = history ? 'a whole history' : 'what was missed'
-      test(`of ${what} ${isBack ? 'survives each short outage' : 'rejects a minute after its last progress'}`, async (world, open) => {
+      test(`of ${what} ${isBack ? 'survives each short outage' : 'rejects a minute after its last progress [slow]'}`, async (world, open) => {
         if (history === undefined) {
           world.store(['first'], MINUTE)
           await world.finish((await open()).synced())

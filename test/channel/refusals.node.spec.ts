@@ -185,7 +185,7 @@ describe('a refused channel', () => {
   })
 
   for (const isBusy of [false, true]) {
-    test(`stops displacing another device${isBusy ? ', even with a timer and a forbidden room' : ''}, but comes back when the user writes`, async (world) => {
+    test(`stops displacing another device${isBusy ? ', even with a timer and a forbidden room' : ''}, but comes back when the user writes [slow]`, async (world) => {
       const { app, tabs, chat } = await start(world, { replaces: true })
       const other = new Browser('phone', world.time).openTab()
       const phone = await app.join(ROOMS[0]!, other)
@@ -269,7 +269,7 @@ describe('a refused channel', () => {
     [0, 3 * MINUTE],
     [8 * SECOND, 5 * SECOND]
   ] as const) {
-    test(`comes back any number of times, if the server is down for ${downMs} ms and up for ${upMs} ms`, async (world) => {
+    test(`comes back any number of times, if the server is down for ${downMs} ms and up for ${upMs} ms [slow]`, async (world) => {
       const { app, chat } = await start(world)
       for (let round = 0; round < 14; round++) {
         app.sessions.clear()
