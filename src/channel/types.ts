@@ -119,10 +119,10 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
    */
   get(id: string): Promise<ChannelMessage<T> | undefined>
   /**
-   * Resends everything that has failed in this channel, oldest first. That includes reactions and deletions that are not in `messages`.
-   * It leaves out cancelled messages, and published ones that only lack a store node's answer.
+   * Without an argument, resends everything that has failed in this channel, oldest first. That includes reactions and deletions that are
+   * not in `messages`. It leaves out cancelled messages, and published ones that only lack a store node's answer.
    */
-  retry(...none: never[]): Promise<void> // With an empty list of parameters, an app's mock that takes an id would not compile.
+  retry(...none: string[]): Promise<void> // With an empty list of parameters, apps' mocks and wrappers would not compile.
   /** Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice. */
   retry(id: string): Promise<void>
   /**

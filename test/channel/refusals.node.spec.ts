@@ -367,7 +367,12 @@ describe('retry() without an id', () => {
     app.loggedIn = () => true
     await world.finish(chat.synced())
     expect(await world.failure(chat.retry(undefined!))).to.include({ code: 'ERR_INVALID_ARGUMENT' })
-    await world.finish(Promise.all([chat.retry(), chat.retry()]).then(() => chat.flush()))
+    expect(await world.failure(chat.retry(post, post))).to.include({ code: 'ERR_INVALID_ARGUMENT' })
+    // Apps' mocks and wrappers of the earlier signature still compile.
+    const wrapper: Pick<typeof chat, 'retry'> = { retry: (...args) => chat.retry(...args) }
+    const mock: typeof wrapper = { retry: (id) => chat.retry(id.trim()) }
+    await world.finish(Promise.all([post].map(mock.retry.bind(mock))))
+    await world.finish(Promise.all([chat.retry(), wrapper.retry()]).then(() => chat.flush()))
     expect(publishedIn(world).slice(3)).to.deep.equal(failed)
     const ben = await app.join(ROOMS[0]!, new Browser('ben', world.time).openTab(), options)
     await world.finish(ben.synced())

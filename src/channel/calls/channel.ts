@@ -1,4 +1,4 @@
-import { ClosedError, hasErrorCode, StorageError } from '../../errors.ts'
+import { ClosedError, hasErrorCode, InvalidArgumentError, StorageError } from '../../errors.ts'
 import { assertInteger, assertKnownKeys, assertMethod, assertText } from '../../lib/checks.ts'
 import { withDeadline, withSignals } from '../../lib/deadline.ts'
 import { warnOnce } from '../../lib/input.ts'
@@ -206,6 +206,9 @@ class OpenChannel<T> implements Channel<T> {
 
   async retry(...ids: string[]): Promise<void> {
     this.#closing.signal.throwIfAborted()
+    if (typeof ids[1] === 'string') {
+      throw new InvalidArgumentError('id', 'must be a single one; call retry for each message')
+    }
     // An id that is undefined by mistake must not send everything.
     await (ids.length === 0 ? this.#sender.retryAll() : this.#sender.retry(ids[0] as string))
   }
