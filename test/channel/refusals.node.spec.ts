@@ -139,6 +139,25 @@ describe('a refused channel', () => {
     expect([statesOf([chat]), app.connects]).to.deep.equal([['live'], 8])
   })
 
+  test('shows the 403 while it polls, if only subscribing is refused', async (world) => {
+    const { app, chat } = await start(world, { guarded: ['subscribe'] })
+    app.endSession()
+    await world.pass(3 * SECOND)
+    expect(chat.status.connection).to.equal('polling')
+    expect(chat.status.error).to.include({ statusCode: 403 })
+  })
+
+  test('checks its subscriptions after another tab has called connect, which may have ended them', async (world) => {
+    const { app, tabs } = await start(world, { guarded: ['push'], hasFixedKey: true }, 2)
+    const chat = await app.join(ROOMS[0]!, tabs[0]!)
+    const { nodes } = world.network
+    nodes.forEach(({ subscribers }) => subscribers.clear())
+    app.endSession(false)
+    await world.finish(chat.send('hello'))
+    await world.pass(3 * SECOND)
+    expect(nodes.some(({ subscribers }) => subscribers.size > 0)).to.equal(true)
+  })
+
   test('says that its first connect has not returned', async (world) => {
     const { chat } = await start(world, { connectMs: MINUTE })
     expect(chat.status.error?.message).to.include('waiting for connect()')

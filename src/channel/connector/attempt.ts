@@ -40,7 +40,7 @@ export class Attempt {
   #isIncomplete = false
   /** The refusals that the last new node could not be tried against, because no message was waiting. */
   #untried: readonly Refusal[] = []
-  /** The last tab whose new node has the peer id of the one in use. */
+  /** The last tab whose new node is a twin: it has the peer id of the one in use. */
   #twin: TabMethods | undefined
 
   constructor(init: AttemptInit) {

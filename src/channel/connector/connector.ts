@@ -199,7 +199,7 @@ export class Connector {
     }
   }
 
-  /** A node with the leader's peer id would get the leader's pushes whenever its connection is the newer one. */
+  /** A twin is a node with the leader's peer id. It may get the leader's pushes whenever its connection is the newer one. */
   async #awaitTwin(signal: AbortSignal): Promise<State> {
     const { tabs } = this.#init
     const { nodes } = this
@@ -238,7 +238,7 @@ export class Connector {
     }
   }
 
-  /** An app that has only one node could never connect again if that was closed. After a failure, finding out would be polling. */
+  /** An app that has only one node could never connect again if that was closed. If `connect` fails, we cannot tell. */
   get #mustKeepLatest(): boolean {
     return this.nodes.isShared ?? this.nodes.failure !== undefined
   }
