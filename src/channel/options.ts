@@ -44,6 +44,12 @@ export interface Deletion<T> {
   /** The `data` of a deleted message. */
   readonly placeholder: T
   /**
+   * Tells what a related message does to its target. Never throws.
+   *
+   * @internal
+   */
+  changeOf(data: T): 'edit' | 'deletion' | undefined
+  /**
    * Starts to work in a channel, given its context, view and feed. They depend on this file, so their types cannot be named here.
    *
    * @internal

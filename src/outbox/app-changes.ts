@@ -1,4 +1,4 @@
-import { isRetryable, type OutboxEntry } from './entry.ts'
+import { isRetryable, type OutboxEntry, type Relation } from './entry.ts'
 import { toUnrelayed } from './push-entry.ts'
 import { changeEntry } from './session.ts'
 import type { OutboxStorage } from './storage.ts'
@@ -17,6 +17,21 @@ export function toRetried(entry: OutboxEntry, nowMs: number): OutboxEntry {
 /** Returns the last revision of a finished entry whose message a store node turns out to have. */
 export function toConfirmed(entry: OutboxEntry): OutboxEntry {
   return changeEntry(entry, { ...toUnrelayed(entry), state: 'stored' })
+}
+
+/** Sets the relation of an entry in the storage, from any tab. Returns the new entry, or undefined if there is none. */
+export async function relateEntry(
+  storage: OutboxStorage,
+  id: string,
+  relation: Relation
+): Promise<OutboxEntry | undefined> {
+  for (;;) {
+    const entry = await storage.entry(id)
+    const related = entry && { ...entry, relation, revision: entry.revision + 1 }
+    if (related === undefined || (await storage.put(related, false)) !== false) {
+      return related
+    }
+  }
 }
 
 /**

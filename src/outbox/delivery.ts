@@ -1,7 +1,7 @@
 import { backoffMs } from '../lib/backoff.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { definedOnly } from '../lib/checks.ts'
-import type { Caller, Deadline } from '../lib/deadline.ts'
+import { type Caller, type Changing, type Deadline, until } from '../lib/deadline.ts'
 import { MAX_ARRIVAL_MS } from '../lib/time.ts'
 import { judge, REFUSAL_RETRY_MS } from '../lib/verdict.ts'
 import { isAlreadySeen } from '../light-push/attempt.ts'
@@ -24,6 +24,7 @@ import {
   toUnrelayed
 } from './push-entry.ts'
 import { type EntryChange, finishEntry, type OutboxSession, saveEntry } from './session.ts'
+import { findWithdrawals, isUnpublished, type Withdrawal } from './withdrawals.ts'
 
 /**
  * Store nodes have received a message after this time, or never will. Doubles with each new timestamp, so that a message is sent
@@ -41,14 +42,25 @@ const ABSENT: EntryChange = {
   reason: 'absent',
   detail: 'no store node has the message; check that the clock of this device is less than 20 s off'
 }
+const DELETION_FAILED: EntryChange = {
+  reason: 'not-sent',
+  detail: 'the message is held back, because its deletion has failed; retry or cancel the deletion'
+}
+
+/** The entries of the content topic that wait behind a delivery. */
+interface Queue {
+  /** Lets the next one start. */
+  unblock(): void
+  /** Starts one of them ahead of its turn. */
+  letPass(entry: OutboxEntry): void
+}
 
 /** Brings one entry to its final state. Each step starts from the saved entry, so a crash between two steps does no harm. */
 export class Delivery {
   readonly #session: OutboxSession
   readonly #batches: LookUps
   readonly #id: string
-  /** Lets the next entry of the content topic start. */
-  readonly #unblock: () => void
+  readonly #queue: Queue
   readonly #rounds = new ProofRounds()
   /** The content, once it has been read for a push. */
   #message: OutboxMessage | undefined
@@ -63,11 +75,11 @@ export class Delivery {
   /** The clock corrections of the latest attempts that a node has refused, perhaps for their timestamp. */
   #refused: readonly number[] = []
 
-  constructor(session: OutboxSession, batches: LookUps, id: string, unblock: () => void) {
+  constructor(session: OutboxSession, batches: LookUps, id: string, queue: Queue) {
     this.#session = session
     this.#batches = batches
     this.#id = id
-    this.#unblock = unblock
+    this.#queue = queue
   }
 
   /** Rejects if the session ends first. */
@@ -80,12 +92,13 @@ export class Delivery {
         return
       }
       if (!isBlocking(entry, settings)) {
-        this.#unblock()
+        this.#queue.unblock()
       }
       const { waking } = pauses // Read before the step, so that a call of retryNow() during it counts.
+      const withdrawal = isUnpublished(entry) && findWithdrawals(entries).get(entry.id)
       let pauseMs: number | undefined
       try {
-        pauseMs = await this.#step(entry)
+        pauseMs = await (withdrawal ? this.#holdBack(entry, withdrawal) : this.#step(entry))
       } catch {
         signal.throwIfAborted()
         pauseMs = this.#backOffMs() // The storage or the archive has failed.
@@ -95,6 +108,17 @@ export class Delivery {
         this.#failedLookups = 0
       }
     }
+  }
+
+  /** While its deletion is sent, an entry keeps its place in the order, because the user may cancel the deletion. */
+  async #holdBack(entry: OutboxEntry, { state, cause }: Withdrawal): Promise<undefined> {
+    if (state !== 'waiting') {
+      return await this.#giveUp(entry, state === 'final' ? { isCancelled: true } : DELETION_FAILED)
+    }
+    const { entries, signal } = this.#session
+    const changing: Changing = { onChange: (listener) => entries.listeners.add(listener) }
+    this.#queue.letPass(cause)
+    await until(changing, () => entries.get(cause.id) !== cause, signal)
   }
 
   /** Returns how long to wait before the next step, in milliseconds. */
@@ -216,7 +240,7 @@ export class Delivery {
         sent,
         ...(entry.state === 'published' && !entry.isRetried && ABSENT)
       })
-      this.#unblock()
+      this.#queue.unblock()
       return CONFIRM_PAUSE_MS
     }
     const { state, sent, isRetried } = entry
@@ -258,7 +282,7 @@ export class Delivery {
     if (archive !== undefined) {
       if (change.state !== entry.state) {
         saved = await saveEntry(this.#session, entry, change)
-        this.#unblock()
+        this.#queue.unblock()
       }
       const message = this.#message ?? (await storage.message(entry.id))
       const copy = saved.sent.findLast(({ isStored }) => isStored) ?? findAccepted(saved)

@@ -5,7 +5,7 @@ import { type Work, withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
-import { cancelEntry, toConfirmed, toRetried } from './app-changes.ts'
+import { cancelEntry, relateEntry, toConfirmed, toRetried } from './app-changes.ts'
 import { needsNewTimestamp } from './clock-changes.ts'
 import { upgradeEntry } from './deprecated.ts'
 import { type EnqueueOptions, toEntry } from './enqueue.ts'
@@ -14,7 +14,8 @@ import {
   isRetryable,
   type OutboxChange,
   type OutboxEntry,
-  type OutboxMessage
+  type OutboxMessage,
+  type Relation
 } from './entry.ts'
 import { EntryList } from './entry-list.ts'
 import { findExcess } from './limits.ts'
@@ -22,6 +23,7 @@ import { type OutboxComponents, type OutboxSettings, type TabChannel } from './o
 import { changeEntry, type OutboxSession } from './session.ts'
 import { TopicQueues } from './topic-queues.ts'
 import { watchClock } from './watch-clock.ts'
+import { findWithdrawals } from './withdrawals.ts'
 
 /** How long {@link Outbox.close} waits for pending requests. */
 const CLOSE_TIMEOUT_MS = 3_000
@@ -87,11 +89,16 @@ export class DurableOutbox {
   }
 
   /** For channels: like {@link enqueue}, but waits for the storage whatever happens. So if it rejects, nothing is sent. */
-  async add(given: OutboxMessage, options: EnqueueOptions): Promise<OutboxEntry> {
+  async add(
+    given: OutboxMessage,
+    options: EnqueueOptions,
+    relation?: Relation
+  ): Promise<OutboxEntry> {
     this.#closing.signal.throwIfAborted()
     const checked = toEntry(given, options, this.#settings, this.#components)
     const { id, key, fingerprint } = checked.entry
-    const added = this.#entries.get(id) ?? (await this.#add(checked))
+    const entry = { ...checked.entry, ...(relation && { relation }) }
+    const added = this.#entries.get(id) ?? (await this.#add({ ...checked, entry }))
     if (added.fingerprint !== fingerprint && (key === undefined || added.key !== key)) {
       throw new InvalidArgumentError('id', 'belongs to a different message')
     }
@@ -163,6 +170,31 @@ export class DurableOutbox {
       }
       return entry
     })
+  }
+
+  /** For channels: says what an entry is about, if {@link add} was not told. */
+  async relate(id: string, relation: Relation): Promise<void> {
+    await withSignals([this.#closing.signal], async () => {
+      const entry = await relateEntry(this.#components.storage, id, relation)
+      if (entry !== undefined) {
+        this.#update(entry)
+        this.#notifyTabs([id])
+      }
+    })
+  }
+
+  /** For channels: cancels the entries that are withdrawn for good, and then those that are about them. */
+  async dropWithdrawn(): Promise<void> {
+    const dropped = new Set<string>()
+    for (let before = -1; dropped.size > before; ) {
+      before = dropped.size
+      for (const [id, { state }] of findWithdrawals(this.#entries)) {
+        if (state === 'final' && !dropped.has(id)) {
+          dropped.add(id)
+          await this.cancel(id, true)
+        }
+      }
+    }
   }
 
   /** For channels: drops the entries of a topic that were deleted from the storage, in all tabs. */
@@ -252,6 +284,7 @@ export class DurableOutbox {
       nextTimestamp: distinctTimes(this.#settings.clock),
       notifyTabs: (ids) => this.#notifyTabs(ids),
       onAnswer: (topic) => this.#reopen(topic),
+      dropWithdrawn: () => this.dropWithdrawn(),
       signal: AbortSignal.any([closing, lost]),
       lost
     }
@@ -362,14 +395,17 @@ export class DurableOutbox {
     this.#entries.delete(id)
   }
 
-  /** The tab that sends has the latest state of its unfinished entries, and only needs to learn about new, retried and cancelled ones. */
+  /** The tab that sends has the latest state of its unfinished entries, and only needs to learn what the app has added or changed. */
   #update(entry: OutboxEntry): void {
     const known = this.#entries.get(entry.id)
     if (this.#queues === undefined || known === undefined || isFinished(known)) {
       this.#entries.set(upgradeEntry(entry))
       this.#queues?.add(entry.id)
-    } else if (entry.isCancelled) {
+    } else if (entry.isCancelled || entry.relation?.kind !== known.relation?.kind) {
       this.#entries.overrule(entry)
+    }
+    if ((entry.relation || entry.isCancelled) && this.#entries.get(entry.id) !== known) {
+      this.#queues?.interruptWithdrawn()
     }
   }
 }

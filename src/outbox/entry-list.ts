@@ -12,6 +12,8 @@ export class EntryList {
   readonly retried = new Set<string>()
   /** The running deliveries, by the id of their entry. */
   readonly deliveries = new Map<string, Deadline>()
+  /** Whether any entry has had a relation. Until then, none can withdraw another. */
+  hasRelations = false
   readonly #entries = new Map<string, OutboxEntry>()
 
   get(id: string): OutboxEntry | undefined {
@@ -39,6 +41,7 @@ export class EntryList {
       return
     }
     this.#entries.set(entry.id, entry)
+    this.hasRelations ||= entry.relation !== undefined
     this.listeners.emit({ entry, previousState: previous?.state })
   }
 

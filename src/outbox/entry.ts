@@ -55,6 +55,17 @@ export interface SentMessage extends PreparedMessage {
   readonly isStored?: boolean | undefined
 }
 
+/**
+ * What a message of a channel does to another one.
+ *
+ * @internal
+ */
+export interface Relation {
+  readonly kind: 'edit' | 'deletion' | 'other'
+  /** The id of the other message. */
+  readonly target: string
+}
+
 /** An entry of the outbox, without the content of its message. Immutable and structured-cloneable. */
 export interface OutboxEntry {
   /** The id given to {@link Outbox.enqueue}, or a random one. */
@@ -102,6 +113,8 @@ export interface OutboxEntry {
    * @internal
    */
   readonly isCancelled?: true | undefined
+  /** @internal */
+  readonly relation?: Relation | undefined
   /** Set when the state is final. */
   readonly finishedAtMs?: number | undefined
 }

@@ -51,6 +51,8 @@ export interface OutboxSession {
   readonly notifyTabs: (ids: readonly string[]) => void
   /** Reports that a store node has answered about a content topic. */
   readonly onAnswer: (contentTopic: string) => void
+  /** Cancels the entries that are withdrawn for good. */
+  readonly dropWithdrawn: () => Promise<void>
   /** Stops sending. */
   readonly signal: AbortSignal
   /** Aborted once another tab may send, or has changed the entry of this delivery. Nothing may be written afterwards. */
@@ -102,5 +104,8 @@ export async function finishEntry(
   change: EntryChange
 ): Promise<undefined> {
   await saveEntry(session, entry, { ...change, finishedAtMs: session.settings.clock() })
-  await session.semaphores.forgetting.run(() => forgetOldest(session), undefined)
+  await session.semaphores.forgetting.run(async () => {
+    await session.dropWithdrawn() // First, because afterwards the entry that withdraws them may be gone.
+    await forgetOldest(session)
+  }, undefined)
 }

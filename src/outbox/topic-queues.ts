@@ -3,6 +3,7 @@ import { Delivery } from './delivery.ts'
 import { isFinished, type OutboxEntry } from './entry.ts'
 import { LookUps } from './look-ups.ts'
 import type { OutboxSession } from './session.ts'
+import { findWithdrawals } from './withdrawals.ts'
 
 /** Starts the deliveries of a session: ordered entries of a content topic one after the other, and all others at once. */
 export class TopicQueues {
@@ -38,6 +39,14 @@ export class TopicQueues {
     }
   }
 
+  /** Ends the attempts to send entries that the user has withdrawn. Their deliveries start again, and find out what to do. */
+  interruptWithdrawn(): void {
+    const { entries } = this.#session
+    for (const id of findWithdrawals(entries).keys()) {
+      entries.deliveries.get(id)?.abort()
+    }
+  }
+
   /** Resolves when the session has ended and the result of every pending request is saved. */
   async idle(): Promise<void> {
     await delay(Infinity, this.#session.signal).catch(() => {})
@@ -50,6 +59,15 @@ export class TopicQueues {
       this.#waiting.delete(topic)
     } else {
       this.#start(next.id, topic)
+    }
+  }
+
+  #letPass({ id, contentTopic }: OutboxEntry): void {
+    const waiting = this.#waiting.get(contentTopic) ?? []
+    const index = waiting.findIndex((entry) => entry.id === id)
+    if (index >= 0) {
+      waiting.splice(index, 1)
+      this.#start(id)
     }
   }
 
@@ -69,9 +87,10 @@ export class TopicQueues {
       signal: work.signal,
       lost: AbortSignal.any([lost, overruled.signal])
     }
+    const queue = { unblock, letPass: (other: OutboxEntry): void => this.#letPass(other) }
     entries.deliveries.set(id, overruled)
     const delivery = Promise.resolve() // Otherwise a long queue of published entries would be one deep recursion.
-      .then(() => overruled.race(() => new Delivery(session, this.#lookUps, id, unblock).run()))
+      .then(() => overruled.race(() => new Delivery(session, this.#lookUps, id, queue).run()))
       .catch(() => {}) // It was overruled, or the session has ended.
       .then(() => {
         work.close()
@@ -81,6 +100,9 @@ export class TopicQueues {
         if (!signal.aborted) {
           this.#deliveries.delete(id)
           this.add(id) // The app may have retried it just now.
+          if (entries.get(id)?.relation?.kind === 'deletion') {
+            this.interruptWithdrawn() // If it is back in the queue, what it holds back has to let it pass again.
+          }
           unblock()
         }
       })

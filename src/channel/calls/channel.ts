@@ -34,6 +34,7 @@ import { flush } from './flush.ts'
 import { getMessage } from './get-message.ts'
 import { History } from './history.ts'
 import { iterateNews } from './iterate-news.ts'
+import { Relations } from './relations.ts'
 import { cancelMessage, removeMessage } from './removing.ts'
 import { listEntries, Sender } from './sender.ts'
 import { isSameStatus, toStatus } from './status.ts'
@@ -108,6 +109,7 @@ class OpenChannel<T> implements Channel<T> {
   readonly #view: View<T>
   readonly #feed: Feed<T>
   readonly #history: History<T>
+  readonly #relations: Relations<T>
   readonly #sender: Sender<T>
   readonly #listeners = new Listeners<void>()
   readonly #closing = new AbortController()
@@ -140,7 +142,8 @@ class OpenChannel<T> implements Channel<T> {
     this.#view = new View(context)
     this.#feed = new Feed(context, this.#view)
     this.#history = new History(context, this.#view, this.#feed)
-    this.#sender = new Sender(context, this.#view)
+    this.#relations = new Relations(context, this.#view)
+    this.#sender = new Sender(context, this.#view, this.#relations)
     this.#status = toStatus(context, this.#view, this.#feed, undefined)
     const ephemeral = receiveEphemeral(context)
     this.onEphemeral = (listener) => ephemeral.add(listener)
@@ -189,6 +192,7 @@ class OpenChannel<T> implements Channel<T> {
       remove()
     })
     settings.deletion?.start(OpenChannel.partsOf(this))
+    await this.#relations.open().catch(() => {}) // The storage reports its failures itself.
     await this.#history.open()
   }
 
@@ -214,10 +218,12 @@ class OpenChannel<T> implements Channel<T> {
   }
 
   async cancel(id: string): Promise<CancelOutcome> {
+    await this.#relations.complete()
     return await cancelMessage(this.#context, this.#view, id)
   }
 
   async remove(id: string): Promise<void> {
+    await this.#relations.complete()
     await removeMessage(this.#context, this.#view, this.#feed, id)
   }
 

@@ -58,6 +58,7 @@ export async function flush<T>(
     }
     return until(outbox, isDone, deadline.follow(outbox.workOn([...entries.keys()])))
   })
+    .then(() => outbox.dropWithdrawn()) // A failed message is not missing if its deletion has left.
     .catch(() => signal.throwIfAborted())
     .finally(remove)
   await sender.shown()

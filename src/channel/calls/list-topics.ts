@@ -1,6 +1,6 @@
 import { byTopic, isKept } from '../../archive/receipts.ts'
 import { sizeOf } from '../../archive/retention.ts'
-import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
+import { isUnpublished } from '../../outbox/withdrawals.ts'
 import type { ChannelStorage, StorageContents } from '../session/stores.ts'
 import { isOnTopic, NEEDS, READ, type Topic, toKey, toNeedKey } from '../topics.ts'
 import { assertStorage, visitStorage } from './visit-storage.ts'
@@ -54,17 +54,12 @@ async function readTopics({ archive, outbox }: StorageContents): Promise<StoredT
       ...topic,
       messages: new Set(kept.map(({ id }) => id)).size,
       bytes: sizeOf(kept),
-      unsent: entries.filter((one) => toKey(one) === key && isUnsent(one)).length,
+      unsent: entries.filter((one) => toKey(one) === key && isUnpublished(one)).length,
       consumers: [...needs.keys()]
         .flatMap((one) => (one.startsWith(prefix) ? one.slice(prefix.length) : []))
         .sort()
     }
   })
-}
-
-function isUnsent(entry: OutboxEntry): boolean {
-  const isAccepted = entry.state === 'published' || entry.state === 'stored'
-  return !isAccepted && (!isFinished(entry) || isRetryable(entry))
 }
 
 function fromKey(key: string): Pick<StoredTopic, 'contentTopic' | 'pubsubTopic'> {

@@ -43,7 +43,7 @@ export async function removeMessage<T>(
     await archive.scrub?.()
   } catch (error) {
     rethrowUnlessFull(error)
-    // Counting decodes the message, which may need the reserve to erase it. If the tally is outdated by then, the feed counts again.
+    // Counting waits for the app's codec, which must not hold up the reserve. If the tally is outdated by then, the feed counts again.
     const marks = await feed.unread.without(toIds(replayId))
     let entry: OutboxEntry | undefined
     await reserve
@@ -87,7 +87,7 @@ export async function cancelMessage<T>(
   return 'may-have-left'
 }
 
-/** Ends the sending of a message, if this topic has it in the outbox. Returns its final entry. */
+/** Ends the sending of a message, if this topic has it in the outbox, and of what depends on it. Returns its final entry. */
 async function stop(
   { stores, outbox, key, signal }: ChannelContext<unknown>,
   id: string,
@@ -96,7 +96,9 @@ async function stop(
   assertText('id', id)
   signal.throwIfAborted()
   const known = await stores.outbox.entry(id)
-  return known && toKey(known) === key ? await outbox.cancel(id, dropContent) : undefined
+  const entry = known && toKey(known) === key ? await outbox.cancel(id, dropContent) : undefined
+  await (entry?.isCancelled && outbox.dropWithdrawn())
+  return entry
 }
 
 /** Ends an attempt to send a stopped message. It runs in the leading tab, and would go on to other nodes. */

@@ -10,11 +10,13 @@ import { createIdentity, identify } from '../../message/identity.ts'
 import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/entry.ts'
 import { kindOf } from '../../outbox/limits.ts'
+import { isDeletion } from '../../outbox/withdrawals.ts'
 import type { ChannelContext } from '../context.ts'
 import { readForgotten, toNotStoredError } from '../session/forgotten.ts'
 import { toKey } from '../topics.ts'
 import type { View } from '../view/view.ts'
 import { runSend } from './handlers.ts'
+import type { Relations } from './relations.ts'
 
 const EPHEMERAL_TIMEOUT_MS = 5_000
 /** How long a channel without a storage waits for unsent messages when it is closed. */
@@ -33,6 +35,7 @@ interface Encoded {
 export class Sender<T> {
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
+  readonly #relations: Relations<T>
   /** Keeps messages in the order of the calls, however long each takes to encode. */
   readonly #sends = new Semaphore(1, Infinity)
   readonly #nextTime: () => bigint
@@ -40,9 +43,10 @@ export class Sender<T> {
   readonly #slices = new TimeSlices()
   #leftAtMs = -Infinity
 
-  constructor(context: ChannelContext<T>, view: View<T>) {
+  constructor(context: ChannelContext<T>, view: View<T>, relations: Relations<T>) {
     this.#context = context
     this.#view = view
+    this.#relations = relations
     this.#nextTime = distinctTimes(context.now)
     const remove = context.outbox.onChange(({ entry, previousState }) => {
       if (entry.state !== previousState && kindOf(entry) !== 'unsent') {
@@ -56,14 +60,19 @@ export class Sender<T> {
     const { settings, signal } = this.#context
     const encoding = this.#encode(data, false) // Now, because the caller may change the data.
     encoding.catch(() => {}) // It is awaited in its turn.
-    const entry = await runSend(settings.sessions, (isInHandler) =>
-      this.#sends.run(
-        () => this.#slices.run(() => this.#enqueue(encoding, key, isInHandler)),
-        signal
+    try {
+      const entry = await runSend(settings.sessions, (isInHandler) =>
+        this.#sends.run(
+          () => this.#slices.run(() => this.#enqueue(encoding, key, isInHandler)),
+          signal
+        )
       )
-    )
-    await this.shown()
-    return entry.id
+      await (isDeletion(entry) && this.#relations.tellLeader())
+      await this.shown()
+      return entry.id
+    } finally {
+      encoding.then(({ id }) => this.#view.decoded.delete(id)).catch(() => {}) // It may never reach the list.
+    }
   }
 
   async sendEphemeral(data: T): Promise<string> {
@@ -95,7 +104,8 @@ export class Sender<T> {
     } else {
       const { contentTopic, payload, version, meta } = copy
       const options = { id, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered }
-      await outbox.add({ contentTopic, payload, version, meta }, options)
+      const relation = await this.#relations.describe(list.contentOf(id))
+      await outbox.add({ contentTopic, payload, version, meta }, options, relation)
     }
     await this.shown()
   }
@@ -164,10 +174,13 @@ export class Sender<T> {
   ): Promise<OutboxEntry> {
     const { outbox, topic, settings, signal } = this.#context
     const { id, message } = await withSignals([signal], () => encoding)
+    const relation =
+      settings.about &&
+      (await withSignals([signal], () => this.#relations.describeNew(id, message)))
     const options = { id, key, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered }
     const add = async (): Promise<OutboxEntry> => {
       signal.throwIfAborted()
-      return await outbox.add(message, options)
+      return await outbox.add(message, options, relation)
     }
     return await retry(new Pauses(), add, signal, (error) => {
       if (hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && this.#mayWait(isInHandler)) {

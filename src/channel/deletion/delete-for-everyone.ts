@@ -28,7 +28,8 @@ export interface DeletionOptions<T> {
  * be neither edited nor deleted. Consumers and `for await` still get them, and have to compare the signers themselves. They do not get a message that is erased before its turn.
  *
  * Your own deletion shows at once, with its status in the placeholder's `related`. The text is erased when the deletion comes back from a
- * node. Until then, the message returns if the deletion fails, or {@link Channel.cancel} stops it in time. To keep an unsent message from leaving at all, cancel that instead.
+ * node. Until then, the message returns if the deletion fails, or {@link Channel.cancel} stops it in time.
+ * If the message or its edits have not been sent yet, they are held back, and leave only if you cancel the deletion.
  *
  * @throws {@link InvalidArgumentError} for wrong options
  *
@@ -72,6 +73,7 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
   const rules = { placeholder, changeOf, hasEdits: options.isEdit !== undefined }
   return {
     placeholder,
+    changeOf,
     start(parts: Parts<T>) {
       const { list } = parts.view
       const eraser = new Eraser(parts, rules)

@@ -4,6 +4,7 @@ import type { OutboxEntry } from '../../outbox/entry.ts'
 import { kindOf } from '../../outbox/limits.ts'
 import { checkClock, createSettings, type OutboxComponents } from '../../outbox/options.ts'
 import { type Outbox, openOutbox } from '../../outbox/outbox.ts'
+import { isDeletion } from '../../outbox/withdrawals.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
 import type { Topic } from '../topics.ts'
 import type { Connection, ConnectionSettings } from './connection.ts'
@@ -60,7 +61,17 @@ export async function startSending(
   const outbox = await openOutbox(components, settings)
   keepOutboxCurrent(outbox, tabs, stores)
   endRefusalsOnCancel(outbox, connection)
+  scrubWithdrawn(outbox, stores)
   return outbox
+}
+
+/** Overwrites the texts that the outbox drops when their deletion has left. */
+function scrubWithdrawn(outbox: Outbox, { archive }: Stores): void {
+  outbox.onChange(({ entry }) => {
+    if (entry.isCancelled && outbox.list().some(isDeletion)) {
+      archive.scrub?.().catch(() => {}) // Retention tries again.
+    }
+  })
 }
 
 /** Takes the 403 of a room's pushes out of its status once the user has withdrawn all that was refused. */

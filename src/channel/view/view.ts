@@ -42,6 +42,8 @@ export class View<T> {
   isChanging = false
   /** Settles when the index has the edits and deletions that the storage had at the start. */
   indexed: Promise<unknown> | undefined
+  /** Messages of the outbox that were decoded before they have reached the list, by id. */
+  readonly decoded = new Map<string, Content<T> | undefined>()
   readonly #context: ChannelContext<T>
   /** Changes run one after the other, because decoding takes time. */
   readonly #changes = new Semaphore(1, Infinity)
@@ -182,7 +184,8 @@ export class View<T> {
     const isWanted = this.list.get(id) === undefined && (!isFinished(given) || isRetryable(given))
     const isNew = isWanted && !(isFinished(given) && (await this.#isStored(given)))
     const message = (isNew ? await outbox.message(id) : undefined) as WakuMessage | undefined
-    const content = message && (await decoder.decode(message, id))
+    const content = message && (this.decoded.get(id) ?? (await decoder.decode(message, id)))
+    this.decoded.delete(id)
     // The message has no hash before it is sent, and needs none, because its `meta` identifies it.
     const unsent = message &&
       content && { content, replayId: replayId({ ...message, messageHash: new Uint8Array() }) }
