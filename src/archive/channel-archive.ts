@@ -17,6 +17,8 @@ export interface Receipt extends ArchiveKey {
   readonly arrivedAtMs: number
   /** True if a channel has ever decoded the message, false if all that tried have failed. */
   readonly isDecoded?: boolean | undefined
+  /** Makes the next decoding cheaper; see `MemoSlot`. The archive deletes it with the payload. */
+  readonly memo?: Uint8Array | undefined
   /** `isDecoded` was false before it became true. */
   readonly isDecodedLate?: boolean | undefined
   /** The consumers that could not decode the message, and try again at their next start. */

@@ -1,23 +1,12 @@
-import { compareBytes, toHex } from '../lib/bytes.ts'
+import { toHex } from '../lib/bytes.ts'
 import { change, resultOf, storeOf } from '../lib/indexed-db.ts'
-import { compareMessages } from '../message/order.ts'
 import type { ArchivedMessage } from './archive.ts'
 import type { Receipt } from './channel-archive.ts'
-import {
-  CHUNK_SPAN,
-  type Chunk,
-  fromChunk,
-  invertKey,
-  toChunks,
-  toContents,
-  toTimeKey
-} from './chunk.ts'
-import type { PutInput, Selection } from './input.ts'
+import { type Chunk, fromChunk, toChunks, toContents } from './chunk.ts'
+import type { PutInput } from './input.ts'
 
 /** All object stores of an archive. */
 export const STORES: readonly string[] = ['chunks', 'marks', 'coverage', 'receipts', 'lastSeqs']
-/** Chunks in the first read of a walk: enough for a screen. Each further read doubles, up to the limit. */
-const FIRST_READ_CHUNKS = 4
 export const MAX_READ_CHUNKS = 32
 /** Reading a chunk costs about as much as this many look-ups of a hash. */
 const CHUNK_LOOKUPS = 4
@@ -221,59 +210,6 @@ export async function readMessages(
 
 export async function countMessages(database: IDBDatabase): Promise<number> {
   return await resultOf(storeOf(database, 'chunks').index('hashes').count())
-}
-
-/** Iterates over the matching messages in order. Holds one read in memory, and the chunks that overlap with the next one. */
-export async function* walkMessages(
-  run: Run,
-  { forward, topic, from, to, matches }: Selection
-): AsyncGenerator<ArchivedMessage> {
-  const order: typeof compareMessages = forward ? compareMessages : (a, b) => compareMessages(b, a)
-  const side = forward ? 'start' : 'end'
-  const index = topic === undefined ? side : `topic-${side}`
-  const upper = forward ? toTimeKey(to) : invertKey(toTimeKey(from - 1n))
-  let lower = forward ? toTimeKey(from - CHUNK_SPAN) : invertKey(toTimeKey(to + CHUNK_SPAN + 1n))
-  let pending: ArchivedMessage[] = []
-  let last: ArchivedMessage | undefined
-  for (
-    let limit = FIRST_READ_CHUNKS, isFirst = true;
-    ;
-    limit = Math.min(2 * limit, MAX_READ_CHUNKS)
-  ) {
-    const chunks =
-      compareBytes(lower, upper) < 0
-        ? await run((database) => {
-            const inIndex = (key: Key): IDBValidKey => (topic === undefined ? key : [topic, key])
-            const range = IDBKeyRange.bound(inIndex(lower), inIndex(upper), !isFirst, true)
-            const store = storeOf(database, 'chunks')
-            return resultOf<Chunk[]>(
-              (index === 'start' ? store : store.index(index)).getAll(range, limit)
-            )
-          })
-        : []
-    isFirst = false
-    let edge: ArchivedMessage | undefined
-    for (const chunk of chunks) {
-      const messages = fromChunk(chunk)
-      pending.push(...messages.filter(matches))
-      lower = chunk[side]
-      // The chunks of the next read start after this one does.
-      edge = chunks.length < limit ? undefined : messages.at(forward ? 0 : -1)
-    }
-    pending.sort(order)
-    const ready = edge === undefined ? pending : pending.filter((entry) => order(entry, edge) <= 0)
-    pending = pending.slice(ready.length)
-    for (const entry of ready) {
-      // A chunk that is rewritten during the walk may be read twice.
-      if (last === undefined || order(entry, last) > 0) {
-        last = entry
-        yield entry
-      }
-    }
-    if (edge === undefined) {
-      return
-    }
-  }
 }
 
 /**

@@ -8,7 +8,7 @@ const MAX_MESSAGES = 20
 const MAX_PAYLOAD_BYTES = 65_536
 /**
  * Longest time between the first and the last message of a chunk, in nanoseconds. A reader that starts at some time must look
- * this far back for chunks that reach into it.
+ * this far for chunks that reach across it.
  */
 export const CHUNK_SPAN = 300_000_000_000n
 
@@ -83,6 +83,12 @@ export function toKey(position: ArchivePosition): Uint8Array<ArrayBuffer> {
   const key = toTimeKey(timeOf(position))
   key.set(position.messageHash, TIME_BYTES)
   return key
+}
+
+/** Reverses {@link toKey}. */
+export function fromKey(key: Uint8Array): ArchivePosition {
+  const timestamp = new DataView(key.buffer, key.byteOffset).getBigUint64(0) - 2n ** 63n
+  return { timestamp, messageHash: key.subarray(TIME_BYTES) }
 }
 
 /** Returns the lowest key of a timestamp. Timestamps out of range are clamped. */

@@ -19,8 +19,7 @@ import {
   type ReceiptKeeper,
   type Run,
   readChunks,
-  readMessages,
-  walkMessages
+  readMessages
 } from './chunk-store.ts'
 import { addEarlierMethods, type EarlierArchiveMethods } from './deprecated.ts'
 import { GroupCommit } from './group-commit.ts'
@@ -36,6 +35,7 @@ import {
 import { pruneMessages } from './prune-chunks.ts'
 import { byTopic } from './receipts.ts'
 import { SCHEMA_VERSION, upgradeSchema } from './schema.ts'
+import { walkMessages } from './walk-chunks.ts'
 
 /** Options of {@link createIndexedDbArchive}. */
 export interface IndexedDbArchiveOptions {

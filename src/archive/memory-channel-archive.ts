@@ -15,7 +15,8 @@ import {
   namesOf,
   pruneByReceipts,
   toReceipts,
-  toRest
+  toRest,
+  toSaved
 } from './receipts.ts'
 import { toRemovalKey, toRemovalKeys, toRemoved } from './removals.ts'
 
@@ -124,7 +125,7 @@ export function createMemoryChannelArchive({ identify }: ChannelArchiveInit): Ch
     async updateReceipts(receipts, update, updateCoverage, updateMarks = {}) {
       const changes = receipts
         .flatMap(({ contentTopic, seq }) => topicOf(contentTopic).bySeq.get(seq) ?? [])
-        .map((old) => [old, update(old)] as const)
+        .map((old) => [old, toSaved(update(old))] as const)
       const changed = changes.filter((change) => changesMessage(...change))
       remove(
         changed.map(([old]) => old),

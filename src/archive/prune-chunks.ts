@@ -2,7 +2,7 @@ import { compareBytes } from '../lib/bytes.ts'
 import { change, resultOf } from '../lib/indexed-db.ts'
 import type { ArchivedMessage, Coverage } from './archive.ts'
 import { type Chunk, fromChunk, toChunks, toKey, toTimeKey } from './chunk.ts'
-import { countMessages, type Key, MAX_READ_CHUNKS, type Run, walkMessages } from './chunk-store.ts'
+import { countMessages, type Key, MAX_READ_CHUNKS, type Run } from './chunk-store.ts'
 import {
   cutCoverage,
   MAX_TIME,
@@ -11,6 +11,7 @@ import {
   type toPruneLimits,
   toSelection
 } from './input.ts'
+import { walkMessages } from './walk-chunks.ts'
 
 /**
  * Removes old messages.

@@ -10,7 +10,7 @@ import type {
 } from './channel-archive.ts'
 import { type Chunk, fromChunk } from './chunk.ts'
 import { changeMessages, MAX_READ_CHUNKS, STORES } from './chunk-store.ts'
-import { byTopic, changesMessage, namesOf, toReceipts, toRest } from './receipts.ts'
+import { byTopic, changesMessage, namesOf, toReceipts, toRest, toSaved } from './receipts.ts'
 import { toRemovalKey, toRemovalKeys, toRemoved } from './removals.ts'
 
 /** Receipts with consecutive numbers share a record, for the same reason as messages do. Part of the format. */
@@ -158,7 +158,7 @@ export async function updateReceipts(
     const changed = new Map<string, Receipt | undefined>()
     await changePages(pages, receipts, (all, wanted) =>
       all.flatMap((old) => {
-        const receipt = wanted.some(({ seq }) => seq === old.seq) ? update(old) : old
+        const receipt = wanted.some(({ seq }) => seq === old.seq) ? toSaved(update(old)) : old
         if (changesMessage(old, receipt)) {
           hashes.push(old.messageHash)
           changed.set(toHex(old.messageHash), receipt)

@@ -65,6 +65,18 @@ export function isKept(receipt: Receipt | undefined): boolean {
   return receipt !== undefined && receipt.prunedAtMs === undefined
 }
 
+/** Whether the archive has the payload of a receipt's message. */
+export function hasPayload(receipt: Receipt): boolean {
+  return isKept(receipt) && receipt.erased === undefined
+}
+
+/** Returns a changed receipt as it is saved: without its memo if the payload is gone. */
+export function toSaved(receipt: Receipt | undefined): Receipt | undefined {
+  return receipt?.memo === undefined || hasPayload(receipt)
+    ? receipt
+    : { ...receipt, memo: undefined }
+}
+
 /** Implements {@link Archive.prune} for an archive with receipts. */
 export async function pruneByReceipts(
   archive: Pick<ChannelArchive, 'receipts' | 'updateReceipts'>,

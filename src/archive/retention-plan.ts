@@ -73,7 +73,7 @@ export interface RetentionPlan {
   readonly forgotten: readonly Receipt[]
   /** Topics that lose messages which a reader needs. */
   readonly overflowed: readonly string[]
-  /** Some messages were not counted, because a channel is about to find out whether they are undecodable. */
+  /** Some messages stay for now, because a channel is about to decode them. */
   readonly isWaiting: boolean
 }
 
@@ -95,11 +95,12 @@ export function planRetention(
   const kept = receipts.filter(isKept).sort(compareMessages)
   const young = kept.filter(({ timestamp }) => timestamp >= before)
   const undecodable = byTopic(young.filter(isUndecodable))
-  const isUntried = ({ contentTopic, isDecoded, arrivedAtMs }: Receipt): boolean =>
+  const awaitsChannel = ({ contentTopic, isDecoded, arrivedAtMs }: Receipt): boolean =>
     isDecoded === undefined &&
     Math.abs(localMs - arrivedAtMs) < TRY_MS &&
-    needsByTopic.has(contentTopic) &&
-    undecodable.has(contentTopic)
+    needsByTopic.has(contentTopic)
+  const isUntried = (receipt: Receipt): boolean =>
+    awaitsChannel(receipt) && undecodable.has(receipt.contentTopic)
   const isNeeded = ({ contentTopic, seq }: Receipt): boolean =>
     needsByTopic.get(contentTopic)?.some((need) => isAwaited(need, seq)) === true
   const refused = new Set(
@@ -149,8 +150,13 @@ export function planRetention(
       (receipt) => receipt === firstShown || isNeeded(receipt) || isUntried(receipt)
     )
     const ceiling = Math.max(maxNeeded, all.filter((receipt) => fitting.has(receipt)).length)
-    const count = Math.max(Math.min(excess, unneeded), all.length - ceiling)
-    return { topic, all, count, unneeded }
+    // An open channel has to see each message, to count it and to obey a deletion.
+    const seen = countUntil(
+      all,
+      (one) => newest > 0 && one.timestamp >= before && awaitsChannel(one)
+    )
+    const count = Math.max(Math.min(excess, unneeded, seen), all.length - ceiling)
+    return { topic, all, count, unneeded, isWaiting: seen < Math.min(excess, unneeded) }
   })
 
   const extra = cuts
@@ -168,7 +174,8 @@ export function planRetention(
     return all.slice(0, end)
   })
   const forgotten = selectForgotten(receipts, needs, localMs)
-  return { dropped: [...dropped], pruned, forgotten, overflowed, isWaiting: young.some(isUntried) }
+  const isWaiting = young.some(isUntried) || cuts.some((cut) => cut.isWaiting)
+  return { dropped: [...dropped], pruned, forgotten, overflowed, isWaiting }
 }
 
 /** A message that was stored before there were receipts may have been decoded then. */

@@ -1,4 +1,4 @@
-import { toHex } from '../lib/bytes.ts'
+import { isSame, toHex } from '../lib/bytes.ts'
 import { wallNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { subtractRanges } from '../lib/ranges.ts'
@@ -124,9 +124,14 @@ export async function applyRetention(
   }
 }
 
-type TriedMessage = ArchivedMessage & { readonly receipt?: Receipt }
+/** A message that a channel has tried to decode. */
+export interface TriedMessage extends ArchivedMessage {
+  readonly receipt?: Receipt | undefined
+  /** What the codec wants to have saved. */
+  readonly memo?: Uint8Array | undefined
+}
 
-/** Records which messages a channel could decode. A message that was ever decoded never counts as undecodable. */
+/** Records which messages a channel could decode, and their memos. A message that was ever decoded never counts as undecodable. */
 export async function reportDecoding(
   archive: ChannelArchive,
   decoded: readonly TriedMessage[],
@@ -139,11 +144,19 @@ export async function reportDecoding(
     ])
     const resultOf = ({ isDecoded, messageHash }: Receipt): boolean | undefined =>
       isDecoded || (results.get(toHex(messageHash)) ?? isDecoded)
+    const memos = new Map(decoded.map(({ messageHash, memo }) => [toHex(messageHash), memo]))
+    const newMemoOf = (receipt: Receipt): Pick<Receipt, 'memo'> | undefined => {
+      const memo = memos.get(toHex(receipt.messageHash))
+      return memo && !isSame(memo, receipt.memo) ? { memo } : undefined
+    }
     const ids = messages.flatMap((message) => (message.receipt ? [] : archive.identify(message)))
     const changed = [
       ...messages.flatMap(({ receipt }) => receipt ?? []),
       ...(ids.length > 0 ? await archive.findReceipts(topic, ids) : [])
-    ].filter((receipt) => isKept(receipt) && resultOf(receipt) !== receipt.isDecoded)
+    ].filter(
+      (receipt) =>
+        isKept(receipt) && (resultOf(receipt) !== receipt.isDecoded || newMemoOf(receipt))
+    )
     const misjudged = changed.find(({ isDecoded }) => isDecoded === false)
     if (misjudged !== undefined) {
       await undoDrops(archive, misjudged)
@@ -151,6 +164,7 @@ export async function reportDecoding(
     if (changed.length > 0) {
       await archive.updateReceipts(changed, (receipt) => ({
         ...receipt,
+        ...newMemoOf(receipt),
         isDecoded: resultOf(receipt),
         ...(receipt.isDecoded === false && resultOf(receipt) && { isDecodedLate: true })
       }))

@@ -2,7 +2,7 @@ import { resultOf } from '../lib/indexed-db.ts'
 import { type Chunk, fromChunk, toChunks } from './chunk.ts'
 import { MAX_READ_CHUNKS } from './chunk-store.ts'
 
-export const SCHEMA_VERSION = 7
+export const SCHEMA_VERSION = 8
 
 /** Creates or upgrades the object stores of an archive. */
 export async function upgradeSchema(
@@ -10,7 +10,9 @@ export async function upgradeSchema(
   oldVersion: number
 ): Promise<void> {
   if (oldVersion >= 4) {
-    return // Versions 5 to 7 only keep out releases that would fetch removed messages again, drop names from the index, or shorten signers.
+    // Versions 5 to 8 only keep out releases that would fetch removed messages again, drop names from the index, shorten signers,
+    // or send withdrawn messages and leave memos behind.
+    return
   }
   if (oldVersion < 1) {
     result

@@ -12,6 +12,8 @@ export interface ChannelContext<T> extends Omit<Session, 'leave'> {
   readonly decoder: Decoder<T>
   /** Aborted when the channel is closed. */
   readonly signal: AbortSignal
+  /** Aborted a little later, when the channel must stop writing. If its topic or its storage is deleted, that is at once. */
+  readonly released: AbortSignal
   /** Tells the app's listeners if the messages or the status have changed. */
   readonly notify: () => void
 }

@@ -5,8 +5,8 @@ import { concatBytes } from '@noble/hashes/utils.js'
 import { isSame } from '../lib/bytes.ts'
 import { createKeyPair, type KeyPair, PUBLIC_KEY_BYTES, toKeyPair } from './keys.ts'
 
-const NONCE_BYTES = 12
-const TAG_BYTES = 16
+export const NONCE_BYTES = 12
+export const TAG_BYTES = 16
 const IV_BYTES = 16
 const MAC_BYTES = 32
 /** An uncompressed point has one byte for its form, then x and y. */
@@ -19,6 +19,14 @@ export type CreatePlain = (parameters: Uint8Array) => Uint8Array<ArrayBuffer>
 export interface Deciphered {
   readonly plain: Uint8Array
   readonly parameters: Uint8Array
+  readonly shared?: SharedSecret
+}
+
+/** What the keys of a message for a public key are made from. */
+export interface SharedSecret {
+  readonly secret: Uint8Array
+  /** The reader has written the message, and is not its recipient. */
+  readonly isOwn: boolean
 }
 
 /** The symmetric key that was imported last. Most calls use it again. */
@@ -69,7 +77,7 @@ export async function encryptAsymmetric(
 ): Promise<Uint8Array<ArrayBuffer>> {
   const counter = crypto.getRandomValues(new Uint8Array(IV_BYTES))
   const ephemeral = signingKey ? deriveEphemeral(signingKey, counter) : createKeyPair()
-  const { cipherKey, macKey } = deriveSharedKeys(ephemeral.privateKey, publicKey)
+  const { cipherKey, macKey } = toKeys(deriveSecret(ephemeral.privateKey, publicKey))
   const plain = createPlain(toParameters(ephemeral.publicKey, counter, macKey))
   const aes = await importKey(cipherKey, 'AES-CTR', 'encrypt')
   const content = await crypto.subtle.encrypt({ name: 'AES-CTR', counter, length: 128 }, aes, plain)
@@ -81,15 +89,13 @@ export async function encryptAsymmetric(
 export async function decryptAsymmetric(
   bytes: Uint8Array<ArrayBuffer>,
   privateKey: Uint8Array,
-  recipient: Uint8Array | undefined
+  recipient: Uint8Array | undefined,
+  known?: SharedSecret
 ): Promise<Deciphered> {
   const sender = bytes.subarray(0, PUBLIC_KEY_BYTES)
   const body = bytes.subarray(PUBLIC_KEY_BYTES, -MAC_BYTES)
-  const own = recipient && deriveEphemeral(privateKey, body.subarray(0, IV_BYTES))
-  const { cipherKey, macKey } =
-    recipient && own && isSameOrNegated(own.publicKey, sender)
-      ? deriveSharedKeys(own.privateKey, recipient)
-      : deriveSharedKeys(privateKey, sender)
+  const shared = known ?? findSecret(sender, body.subarray(0, IV_BYTES), privateKey, recipient)
+  const { cipherKey, macKey } = toKeys(shared.secret)
   const mac = await importKey(macKey, 'HMAC', 'verify')
   if (!(await crypto.subtle.verify('HMAC', mac, bytes.subarray(-MAC_BYTES), body))) {
     throw new RangeError('wrong authentication code')
@@ -98,7 +104,19 @@ export async function decryptAsymmetric(
   const aes = await importKey(cipherKey, 'AES-CTR', 'decrypt')
   const content = body.subarray(IV_BYTES)
   const plain = await crypto.subtle.decrypt({ name: 'AES-CTR', counter, length: 128 }, aes, content)
-  return { plain: new Uint8Array(plain), parameters: toParameters(sender, counter, macKey) }
+  return { plain: new Uint8Array(plain), parameters: toParameters(sender, counter, macKey), shared }
+}
+
+function findSecret(
+  sender: Uint8Array,
+  iv: Uint8Array,
+  privateKey: Uint8Array,
+  recipient: Uint8Array | undefined
+): SharedSecret {
+  const own = recipient && deriveEphemeral(privateKey, iv)
+  return recipient && own && isSameOrNegated(own.publicKey, sender)
+    ? { secret: deriveSecret(own.privateKey, recipient), isOwn: true }
+    : { secret: deriveSecret(privateKey, sender), isOwn: false }
 }
 
 /** Leaves out y, because the negated point gives the same message. The shared key stands for the recipient. */
@@ -119,14 +137,17 @@ function deriveEphemeral(signingKey: Uint8Array, iv: Uint8Array): KeyPair {
   return toKeyPair(hmac(sha256, signingKey, iv))
 }
 
-/** Derives the keys that both sides share from one side's private key and the other side's public key (ECDH). */
-function deriveSharedKeys(
-  privateKey: Uint8Array,
-  publicKey: Uint8Array
-): { readonly cipherKey: Uint8Array; readonly macKey: Uint8Array } {
+/** Derives the secret that both sides share from one side's private key and the other side's public key (ECDH). */
+function deriveSecret(privateKey: Uint8Array, publicKey: Uint8Array): Uint8Array {
   const [, ...x] = secp256k1.getSharedSecret(privateKey, publicKey)
-  const keys = sha256(Uint8Array.of(0, 0, 0, 1, ...x))
-  return { cipherKey: keys.subarray(0, 16), macKey: sha256(keys.subarray(16)) }
+  return sha256(Uint8Array.of(0, 0, 0, 1, ...x))
+}
+
+function toKeys(secret: Uint8Array): {
+  readonly cipherKey: Uint8Array
+  readonly macKey: Uint8Array
+} {
+  return { cipherKey: secret.subarray(0, 16), macKey: sha256(secret.subarray(16)) }
 }
 
 async function importKey(

@@ -5,6 +5,8 @@ import { copyBytes, encodeText, isSame, toHex } from '../lib/bytes.ts'
 import { assertMethod, assertObject, definedOnly } from '../lib/checks.ts'
 import type { Codec, EncodedContent } from '../message/codec.ts'
 import { joinKeyId, toReaderId } from '../message/key-id.ts'
+import { MEMO, type WithMemo } from '../message/memo.ts'
+import type { WakuMessage } from '../message/message.ts'
 import {
   assertDecryptOptions,
   assertEncryptOptions,
@@ -15,6 +17,7 @@ import {
 } from './encryption.ts'
 import { assertPublicKey } from './keys.ts'
 import { readLifetime } from './lifetime.ts'
+import { Memos } from './memos.ts'
 import { readStamp } from './stamp.ts'
 
 /** Keys of a room, which everybody with `key` can read. */
@@ -85,9 +88,11 @@ export function encrypted<T, Input = T>(
   }
   const readingKeys = copyKeys(reading)
   const writingKeys = writing && copyKeys(writing)
+  const readingKey = (readingKeys.key ?? readingKeys.privateKey) as Uint8Array
+  const memos = new Memos(readingKey, readingKeys.publicKey)
   return {
     keyId: joinKeyId(
-      hash([toReaderId(codec.keyId), readingKeys.key ?? readingKeys.privateKey, authors]),
+      hash([toReaderId(codec.keyId), readingKey, authors]),
       hash([codec.keyId, writingKeys])
     ),
     async encode(data, context) {
@@ -102,9 +107,10 @@ export function encrypted<T, Input = T>(
       const payload = (encoded as Partial<EncodedContent>).payload ?? (await encoded).payload
       return await sealEnvelope(payload, writingKeys, atCall)
     },
-    async decode(message) {
-      const atCall = { ...message, contentTopic: message.contentTopic }
-      const { payload, signer, padding } = await openEnvelope(message, readingKeys)
+    async decode(message: WakuMessage & WithMemo) {
+      const { [MEMO]: slot, ...atCall } = { ...message, contentTopic: message.contentTopic }
+      const memo = slot && memos.of(slot)
+      const { payload, signer, padding } = await openEnvelope(message, readingKeys, memo)
       if (authors?.some((author) => isSame(author, signer)) === false) {
         throw new DecryptionError('the message has the wrong signer')
       }

@@ -18,10 +18,12 @@ import {
   decodeEnvelope,
   type Envelope,
   encodeEnvelope,
+  hasSignature,
   MAX_PAYLOAD_BYTES
 } from './envelope.ts'
 import { assertKey, assertPrivateKey, assertPublicKey, assertWebCrypto } from './keys.ts'
 import { createLifetime } from './lifetime.ts'
+import type { Memo } from './memos.ts'
 import { createStamp } from './stamp.ts'
 
 /** `WakuMessage.version` of encrypted payloads. */
@@ -134,24 +136,33 @@ export async function decrypt(
 /** Decrypts with keys that are already checked. */
 export async function openEnvelope(
   message: Pick<WakuMessage, 'payload' | 'version'>,
-  { key, privateKey, publicKey }: DecryptOptions
+  { key, privateKey, publicKey }: DecryptOptions,
+  memo?: Memo
 ): Promise<Envelope> {
   if (message.version !== VERSION) {
     throw new DecryptionError('the message is not encrypted')
   }
   const payload = copyBytes(message.payload)
+  let known = memo && key === undefined ? await memo.recall(payload) : undefined
   let deciphered: Deciphered
   try {
     deciphered = await (key === undefined
-      ? decryptAsymmetric(payload, privateKey as Uint8Array, publicKey)
+      ? decryptAsymmetric(payload, privateKey as Uint8Array, publicKey, known?.shared)
       : decryptSymmetric(payload, key))
   } catch (cause) {
     const error = new DecryptionError('wrong key, or the message was altered', { cause })
     // Many recipients share a topic, each with their own key pair. The members of a room share one key.
     throw Object.assign(error, { isForOthers: key === undefined })
   }
-  const envelope = decodeEnvelope(deciphered.plain)
-  assertBinding(envelope, deciphered.parameters)
+  const { plain, parameters, shared } = deciphered
+  if (key !== undefined && hasSignature(plain)) {
+    known = await memo?.recall(payload)
+  }
+  const envelope = decodeEnvelope(plain, known?.signer)
+  assertBinding(envelope, parameters)
+  if (known === undefined) {
+    await memo?.keep(payload, { signer: envelope.signer, shared })
+  }
   return envelope
 }
 

@@ -66,15 +66,20 @@ export function encodeEnvelope(
   return plain
 }
 
+/** Whether a plain text says that it has a signature. */
+export function hasSignature([flags = 0]: Uint8Array): boolean {
+  return (flags & IS_SIGNED) !== 0
+}
+
 /**
- * Reads the plain text, and recovers the signer.
+ * Reads the plain text, and recovers the signer, unless that was done before.
  *
  * @throws {@link DecryptionError} if it is malformed
  */
-export function decodeEnvelope(plain: Uint8Array): Envelope {
+export function decodeEnvelope(plain: Uint8Array, signer?: Envelope['signer']): Envelope {
   const [flags = 0] = plain
   const lengthBytes = flags & LENGTH_BITS
-  const isSigned = (flags & IS_SIGNED) !== 0
+  const isSigned = hasSignature(plain)
   const signatureAt = plain.length - (isSigned ? SIGNATURE_BYTES : 0)
   const start = 1 + lengthBytes
   const length = plain.subarray(1, start).reduceRight((value, byte) => value * 256 + byte, 0)
@@ -83,13 +88,14 @@ export function decodeEnvelope(plain: Uint8Array): Envelope {
   }
   const payload = new Uint8Array(plain.subarray(start, start + length))
   const padding = plain.subarray(start + length, signatureAt)
-  const signature = isSigned ? readSignature(plain, signatureAt) : { isCanonical: false }
+  const signature = isSigned ? readSignature(plain, signatureAt, signer) : { isCanonical: false }
   return { payload, padding, ...signature }
 }
 
 function readSignature(
   plain: Uint8Array,
-  signatureAt: number
+  signatureAt: number,
+  signer: Envelope['signer']
 ): Pick<Envelope, 'signer' | 'isCanonical'> {
   const compact = plain.subarray(signatureAt, signatureAt + SIGNATURE_BYTES - 1)
   const recovery = plain.at(-1) ?? 0
@@ -97,9 +103,9 @@ function readSignature(
     // The specification says 27 or 28, implementations write 0 or 1.
     const bytes = Uint8Array.of(recovery % 27, ...compact)
     const signature = secp256k1.Signature.fromBytes(bytes, 'recovered')
-    const hash = keccak_256(plain.subarray(0, signatureAt))
+    const signed = plain.subarray(0, signatureAt)
     return {
-      signer: signature.recoverPublicKey(hash).toBytes(false),
+      signer: signer ?? signature.recoverPublicKey(keccak_256(signed)).toBytes(false),
       isCanonical: recovery < 2 && !signature.hasHighS()
     }
   } catch (cause) {

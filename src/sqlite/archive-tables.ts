@@ -7,7 +7,7 @@ import type {
 } from '../archive/channel-archive.ts'
 import { toKey, toTimeKey } from '../archive/chunk.ts'
 import type { PutInput, Selection } from '../archive/input.ts'
-import { byTopic, changesMessage, toReceipts, toRest } from '../archive/receipts.ts'
+import { byTopic, changesMessage, toReceipts, toRest, toSaved } from '../archive/receipts.ts'
 import { toRemovalKey, toRemovalKeys, toRemoved } from '../archive/removals.ts'
 import { toHex } from '../lib/bytes.ts'
 import { compareMessages } from '../message/order.ts'
@@ -174,7 +174,7 @@ export function updateReceipts(
     if (old === undefined) {
       continue
     }
-    const receipt = update(old)
+    const receipt = toSaved(update(old))
     if (receipt === undefined) {
       file.run(`DELETE FROM receipts ${where}`, contentTopic, seq)
     } else {

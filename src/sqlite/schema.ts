@@ -7,9 +7,9 @@ import { UNSCRUBBED } from './sqlite-file.ts'
 const APPLICATION_ID = 0x776c6368
 /**
  * Version 2 keeps out releases that would fetch removed messages again. Version 3 adds {@link NAMES}. Version 4 keeps out releases
- * that shorten the signers of deletions.
+ * that shorten the signers of deletions, and version 5 those that would send withdrawn messages and leave memos behind.
  */
-const SCHEMA_VERSION = 4
+const SCHEMA_VERSION = 5
 
 const NAMES = `CREATE TABLE IF NOT EXISTS receipt_names (topic TEXT, name TEXT, seq INTEGER, PRIMARY KEY (topic, name, seq)) WITHOUT ROWID;`
 

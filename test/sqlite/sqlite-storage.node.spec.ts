@@ -86,7 +86,7 @@ describe('sqliteStorage', () => {
     await (await open(newer)).archive.close()
     for (const path of [newer, foreign]) {
       const database = new DatabaseSync(path)
-      database.exec('CREATE TABLE more (a); PRAGMA user_version = 5')
+      database.exec('CREATE TABLE more (a); PRAGMA user_version = 6')
       database.close()
     }
     writeFileSync(notes, 'Buy milk')

@@ -37,9 +37,9 @@ import { iterateNews } from './iterate-news.ts'
 import { Relations } from './relations.ts'
 import { cancelMessage, removeMessage } from './removing.ts'
 import { listEntries, Sender } from './sender.ts'
-import { isSameStatus, toStatus } from './status.ts'
+import { isSameStatus, toStatus, toUnloaded } from './status.ts'
 
-/** How long `close` waits for a message that is being saved. */
+/** How long `close` waits for a message that is being saved or erased. */
 const SAVING_MS = 3_000
 
 /**
@@ -113,6 +113,7 @@ class OpenChannel<T> implements Channel<T> {
   readonly #sender: Sender<T>
   readonly #listeners = new Listeners<void>()
   readonly #closing = new AbortController()
+  readonly #releasing = new AbortController()
   #closed: Promise<void> | undefined
   #messages: readonly ChannelMessage<T>[] = []
   #status: ChannelStatus
@@ -126,6 +127,7 @@ class OpenChannel<T> implements Channel<T> {
       settings,
       decoder: new Decoder(settings),
       signal: this.#closing.signal,
+      released: this.#releasing.signal,
       notify: () => {
         const status = toStatus(context, this.#view, this.#feed, this.#history.error)
         const { connection, error } = status
@@ -133,6 +135,7 @@ class OpenChannel<T> implements Channel<T> {
         if (settings.deletion && this.#view.isChanging) {
           this.#show(this.#messages, { ...this.#status, connection, error })
         } else {
+          this.#view.list.setUnloaded(toUnloaded(this.#view, this.#feed))
           this.#show(this.#view.list.messages, status)
         }
       }
@@ -170,10 +173,11 @@ class OpenChannel<T> implements Channel<T> {
 
   /** Loads the messages of this browser, and starts to receive. */
   async load(): Promise<void> {
-    const { ended, signal, tabs, topic, settings } = this.#context
+    const { ended, released, tabs, topic, settings } = this.#context
     ended.throwIfAborted()
     const lose = (error: Error): void => {
       this.#end([], error)
+      this.#releasing.abort(error)
       this.close().catch(() => {})
     }
     const onLost = (): void => lose(ended.reason as Error)
@@ -187,7 +191,7 @@ class OpenChannel<T> implements Channel<T> {
       }
     })
     ended.addEventListener('abort', onLost)
-    signal.addEventListener('abort', () => {
+    released.addEventListener('abort', () => {
       ended.removeEventListener('abort', onLost)
       remove()
     })
@@ -262,7 +266,7 @@ class OpenChannel<T> implements Channel<T> {
 
   async markRead(): Promise<void> {
     this.#closing.signal.throwIfAborted()
-    await this.#feed.unread.markRead()
+    await this.#feed.unread.markRead(this.#feed.arrival)
     await this.#feed.update()
   }
 
@@ -309,9 +313,11 @@ class OpenChannel<T> implements Channel<T> {
     }
     this.#end(this.#view.list.messages, error)
     // Other tabs have to hear of a message that is being saved.
-    await withDeadline('close', {}, SAVING_MS, (ended) => this.#sender.queued(ended)).catch(
-      () => {}
-    )
+    await withDeadline('close', {}, SAVING_MS, async (ended) => {
+      await this.#sender.queued(ended)
+      await this.#view.erased?.()
+    }).catch(() => {})
+    this.#releasing.abort(new ClosedError('the channel'))
     await this.#session.leave()
   }
 

@@ -85,6 +85,10 @@ export class History<T> {
     const sync: Request = (ended) => (requests++ > 0 ? again(ended) : this.#syncFirst(again, ended))
     await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
+    await withSignals([signal], async () => {
+      await this.#feed.recount.running
+      await this.#view.erased?.()
+    })
     const { error } = this
     if (error !== undefined) {
       throw error

@@ -58,6 +58,7 @@ export async function removeMessage<T>(
       .finally(() => tellLeader(context, entry))
   }
   await feed.update()
+  await feed.recount.running
 }
 
 /** See {@link Channel.cancel}. */

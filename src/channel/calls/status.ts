@@ -1,8 +1,9 @@
-import { addRange } from '../../lib/ranges.ts'
+import { addRange, later, type TimeRange } from '../../lib/ranges.ts'
 import { toDate } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
 import { toNotStoredError } from '../session/forgotten.ts'
 import type { ChannelStatus } from '../types.ts'
+import { END } from '../view/channel-message.ts'
 import type { Feed } from '../view/feed.ts'
 import type { View } from '../view/view.ts'
 
@@ -19,8 +20,7 @@ export function toStatus<T>(
 ): ChannelStatus {
   const { status = 'offline', error } = state.topics[key] ?? {}
   const { completeSince, checkedUntil, gaps = [] } = checked ?? {}
-  const decodeError =
-    decoder.error && list.messages.every(({ isOwn }) => isOwn) ? decoder.error : undefined
+  const decodeError = list.othersCount === 0 ? decoder.error : undefined
   const missing = list.size > (settings.about ? 0 : 1) ? holes.after(list.firstTime, since) : []
   const loss = forgotten?.isLost ? toNotStoredError([], undefined, forgotten) : undefined
   const isChosen = topic.pubsubTopic !== undefined // The shards of the nodes do not move this topic.
@@ -40,6 +40,12 @@ export function toStatus<T>(
     undecodable: decoder.undecodable.size,
     error: stores.error ?? loss ?? state.error ?? ownError ?? error ?? networkError ?? decodeError
   }
+}
+
+/** Returns the times of which the list may lack messages, apart from the newest. */
+export function toUnloaded<T>({ since }: View<T>, { checked }: Feed<T>): TimeRange[] {
+  const { completeSince = END, gaps = [] } = checked ?? {}
+  return [{ from: 0n, to: later(completeSince, since) }, ...gaps]
 }
 
 /** Whether two statuses have the same content. */

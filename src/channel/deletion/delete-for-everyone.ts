@@ -6,8 +6,8 @@ import type { MessageList } from '../view/message-list.ts'
 import { haveSameSigner } from '../view/signers.ts'
 import { addEdits } from './add-edits.ts'
 import { catchUp } from './catch-up.ts'
-import { Eraser } from './eraser.ts'
 import type { Change, Parts, Rules } from './parts.ts'
+import { Reviewer } from './reviewer.ts'
 
 /** Options of {@link deleteForEveryone}. The functions are only asked about related messages. */
 export interface DeletionOptions<T> {
@@ -76,12 +76,13 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
     changeOf,
     start(parts: Parts<T>) {
       const { list } = parts.view
-      const eraser = new Eraser(parts, rules)
-      parts.context.decoder.review = (message, content) => eraser.review(message, content)
+      const reviewer = new Reviewer(parts, rules)
+      parts.context.decoder.review = (message, content) => reviewer.review(message, content)
       list.present = (message) => present(list, rules, message)
       parts.view.complete = (message, ids) => addEdits(parts, message, ids)
+      parts.view.erased = () => reviewer.eraser.idle
       parts.view.indexed = new Promise<void>((resolve) => {
-        catchUp(parts, eraser, resolve).catch(() => resolve()) // The channel is closed.
+        catchUp(parts, reviewer, resolve).catch(() => resolve()) // The channel is closed.
       })
     }
   }

@@ -1,6 +1,10 @@
 import type { ChannelContext } from '../context.ts'
+import type { Content } from '../view/channel-message.ts'
 import type { Feed } from '../view/feed.ts'
 import type { View } from '../view/view.ts'
+
+/** Any other target matches no message, and stays out of the index. */
+const MESSAGE_ID = /^[\da-f]{32,64}$/
 
 /** The parts of a channel that deletion works with. */
 export interface Parts<T> {
@@ -19,4 +23,12 @@ export interface Rules<T> {
   readonly hasEdits: boolean
   /** Only asked about related messages. Never throws. */
   readonly changeOf: (data: T) => Change | undefined
+}
+
+/** Returns what a message does to its target, if it is signed and not deleted itself. */
+export function changeOf<T>(
+  rules: Rules<T>,
+  { about = '', data, isDeleted, signer }: Content<T>
+): Change | undefined {
+  return MESSAGE_ID.test(about) && !isDeleted && signer?.length ? rules.changeOf(data) : undefined
 }

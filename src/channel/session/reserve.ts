@@ -19,8 +19,7 @@ const MAX_WAIT_MS = 15_000
  * Room that a storage holds back, because deleting a message has to write as well. Whatever gives up this room or could take it runs
  * in turn, across all tabs. Otherwise the room could be gone again before the deletion has used it.
  *
- * This is the innermost lock: the feed and the view hold theirs while they erase. So a task may wait only for the storage, and never for
- * the feed, the view, the decoder or another tab.
+ * A task should wait only for the storage, because it holds up all tabs.
  */
 export class Reserve {
   readonly #archive: ChannelArchive

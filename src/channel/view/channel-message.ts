@@ -1,4 +1,5 @@
 import { definedOnly } from '../../lib/checks.ts'
+import type { TimeRange } from '../../lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL, toDate } from '../../lib/time.ts'
 import type { DecodedContent } from '../../message/codec.ts'
 import type { Identity } from '../../message/identity.ts'
@@ -47,7 +48,10 @@ export interface ChannelMessage<T> {
    * here whatever their `status`, so leave out an edit that has `failed`.
    */
   readonly related?: readonly ChannelMessage<T>[] | undefined
-  /** True if `related` may be incomplete for another reason: there were too many, or the message is not in `messages`. */
+  /**
+   * True if `related` may be incomplete for another reason: there were too many, or the message is not in `messages`. It is also set for
+   * a message that was sent later than it was written, until the time in between is loaded. That may be a replay of a deleted message.
+   */
   readonly mayLackRelated?: boolean | undefined
   /** True if the author has deleted the message; see {@link deleteForEveryone}. `data` is then your `placeholder`. */
   readonly isDeleted?: boolean | undefined
@@ -70,6 +74,8 @@ export interface Content<T> extends DecodedContent<T> {
   readonly about?: string | undefined
   /** This is the placeholder of a message that was erased. */
   readonly isDeleted?: boolean | undefined
+  /** A new memo of the codec, to be saved in the receipt. */
+  readonly memo?: Uint8Array | undefined
   /** Size of the payload. */
   readonly sizeBytes: number
 }
@@ -96,6 +102,11 @@ export interface Facts<T> {
 export const END = 2n ** 63n
 /** Store nodes accept timestamps from 20 s before to 20 s after their own time, so a stored copy is at most this much earlier than its original. */
 export const MAX_BACKDATING = 40_000_000_000n
+/**
+ * Most messages are sent within this time after they were written, in nanoseconds. Nobody looks for an earlier copy of those, so at the
+ * top of the list such a copy stands in for its original until `loadOlder` reaches that.
+ */
+export const USUAL_DELAY = 1_000_000_000n
 
 /** Returns all ids by which others may know a message. */
 export function idsOf({
@@ -131,6 +142,15 @@ export function isBetter(a: Copy, b: Copy, content: Content<unknown>): boolean {
 export function toDistance(copy: Copy, { writtenAt = copy.writtenAt }: Content<unknown>): bigint {
   const delay = copy.timestamp - writtenAt
   return delay < 0n ? MAX_BACKDATING - delay : delay
+}
+
+/** Returns the time from the writing of a message to its copy, if that is long enough for the copy to be a replay. */
+export function toDelay({ copy, entry, content }: Facts<unknown>): TimeRange | undefined {
+  const from = content.writtenAt ?? copy?.writtenAt
+  const isOwnCopy = entry?.sent[0]?.timestamp === copy?.timestamp
+  return copy && from && !isOwnCopy && copy.timestamp - from > USUAL_DELAY
+    ? { from, to: copy.timestamp }
+    : undefined
 }
 
 /** Anybody can publish a payload again with a new timestamp, but only its author can set the time of writing. */

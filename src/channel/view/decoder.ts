@@ -1,10 +1,12 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
+import type { TriedMessage } from '../../archive/retention.ts'
 import { assertText } from '../../lib/checks.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import type { Codec } from '../../message/codec.ts'
 import { decodeContent, isForOthers } from '../../message/content.ts'
 import { identify } from '../../message/identity.ts'
 import { toReaderId } from '../../message/key-id.ts'
+import { MEMO, type MemoSlot } from '../../message/memo.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import type { ChannelOptions } from '../options.ts'
 import { toError } from '../tabs/tab-errors.ts'
@@ -31,17 +33,20 @@ export class Decoder<T> {
   ): Promise<Content<T> | undefined>
   readonly #codec: Codec<T>
   readonly #about: ChannelOptions<T>['about']
+  readonly #keepsMemos: boolean
   readonly #slices = new TimeSlices()
 
   constructor({
     codec,
     ownSigner,
-    about
-  }: Pick<ChannelOptions<T>, 'codec' | 'ownSigner' | 'about'>) {
+    about,
+    storage
+  }: Pick<ChannelOptions<T>, 'codec' | 'ownSigner' | 'about' | 'storage'>) {
     this.owner = ownSigner && toKeyName(ownSigner)
     this.reader = toReaderId(codec.keyId)
     this.#codec = codec
     this.#about = about
+    this.#keepsMemos = storage !== undefined
   }
 
   /**
@@ -64,20 +69,30 @@ export class Decoder<T> {
    * @param id - counts the message as undecodable in that case
    */
   async decode(
-    message: WakuMessage,
+    message: WakuMessage & Pick<TriedMessage, 'receipt'>,
     id?: string,
     isEphemeral = false
   ): Promise<Content<T> | undefined> {
+    const slot: MemoSlot = { saved: message.receipt?.memo }
+    const given = this.#keepsMemos && !isEphemeral ? { ...message, [MEMO]: slot } : message
     try {
       const { data, signer, writtenAt } = await this.#slices.run(() =>
-        decodeContent(this.#codec, message, isEphemeral)
+        decodeContent(this.#codec, given, isEphemeral)
       )
       const isOwn = this.owner !== undefined && this.owner === (signer && toKeyName(signer))
       const about = (!isEphemeral && this.#about?.(data)) || undefined
       if (about !== undefined) {
         assertText('the result of about', about)
       }
-      return { data, signer, writtenAt, isOwn, about, sizeBytes: message.payload.length }
+      return {
+        data,
+        signer,
+        writtenAt,
+        isOwn,
+        about,
+        memo: slot.fresh,
+        sizeBytes: message.payload.length
+      }
     } catch (error) {
       if (id !== undefined && this.undecodable.size < MAX_UNDECODABLE) {
         this.undecodable.add(id)

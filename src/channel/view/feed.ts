@@ -2,7 +2,7 @@ import type { ArchivedMessage } from '../../archive/archive.ts'
 import { type Arrival, type FreshReceipt, readArrivals } from '../../archive/arrivals.ts'
 import type { ArrivalEvent, Receipt } from '../../archive/channel-archive.ts'
 import { readRemovals } from '../../archive/removals.ts'
-import { reportDecoding } from '../../archive/retention.ts'
+import { reportDecoding, type TriedMessage } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import { replayId } from '../../message/identity.ts'
@@ -16,6 +16,7 @@ import { isOnTopic, OVERFLOW, toKey } from '../topics.ts'
 import { type ChannelMessage, type Content, type Copy, fromCopy } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
 import { Holes } from './holes.ts'
+import { Recount } from './recount.ts'
 import { Unread } from './unread.ts'
 import type { View } from './view.ts'
 
@@ -26,6 +27,8 @@ const MAX_FRESH = 1_000
 const MAX_FRESH_BYTES = 2_000_000
 /** Own messages are never unread, so a reload may as well count this many again. */
 const MAX_UNSAVED_OWN = 100
+/** Opening and updating wait for a recount of up to this many arrivals, so that the count is usually right at once. */
+const MAX_AWAITED_RECOUNT = 100
 
 /** A message that this storage has not had before. One with `isDeleted` takes back the news with its id. */
 export interface News<T> {
@@ -44,6 +47,7 @@ export class Feed<T> {
   /** The view has had all arrivals up to this one. */
   arrival = 0
   unread: Unread
+  readonly recount: Recount<T>
   /** The newest state of the topic whose messages have all reached the view. */
   checked: FollowerState | undefined
   /** Whether retention had to remove a part of a history that should be kept whole. */
@@ -65,7 +69,6 @@ export class Feed<T> {
   /** Whether the next update has to ask the storage for other changes than those. */
   #isStale = true
   readonly #updates = new Listeners<void>()
-  #cleared: AbortSignal
   /** The parts of the leader's state that caused the last update. */
   #seen = ''
   /** Ids of the latest news. While the storage fails, nothing else recognises a copy of a message that has left the list. */
@@ -75,8 +78,8 @@ export class Feed<T> {
     this.#context = context
     this.#view = view
     this.removed = view.list.removed
-    this.#cleared = context.stores.cleared
     this.unread = new Unread(context)
+    this.recount = new Recount(context, view, this)
   }
 
   /** Loads the messages of this browser, and listens until the channel is closed. */
@@ -102,6 +105,7 @@ export class Feed<T> {
       this.#addEntries(outbox.list(), false)
       await this.#update()
     }, signal)
+    await this.#awaitShortRecount()
     const { unread } = this
     unread.retry(unread.tally.skipped?.filter((one) => one <= known) ?? []).catch(stores.report)
   }
@@ -109,6 +113,7 @@ export class Feed<T> {
   /** Resolves when the view has everything that the archive has now. */
   async update(): Promise<void> {
     await this.#schedule(true)
+    await this.#awaitShortRecount()
   }
 
   /** Runs a task between two updates, so that none of them overwrites a tally that it saves. */
@@ -119,6 +124,11 @@ export class Feed<T> {
   /** Calls a listener when {@link Feed.arrival} may have grown, and after each update. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     return this.#updates.add(listener)
+  }
+
+  async #awaitShortRecount(): Promise<void> {
+    const { backlog, running } = this.recount
+    await (backlog > 0 && backlog <= MAX_AWAITED_RECOUNT && running)
   }
 
   async #schedule(isStale: boolean): Promise<void> {
@@ -151,8 +161,7 @@ export class Feed<T> {
   async #update(): Promise<void> {
     const { stores, tabs, topic, key, settings } = this.#context
     const { archive } = stores
-    if (this.#cleared.aborted) {
-      this.#cleared = stores.cleared
+    if (this.unread.cleared.aborted) {
       this.arrival = 0
       this.#removals = 0
       this.removed.clear()
@@ -173,7 +182,8 @@ export class Feed<T> {
         ])
       : [this.#fresh.at(-1)?.seq]
     let isWhole = true
-    for (let after = Math.min(this.arrival, unread.tally.until); after < last; ) {
+    this.recount.start()
+    for (let after = this.arrival; after < last; ) {
       const arrivals = await readArrivals(
         archive,
         topic.contentTopic,
@@ -184,12 +194,16 @@ export class Feed<T> {
       if (arrivals.some(({ timestamp = 0n }) => this.holes.isBefore(timestamp))) {
         this.holes.close((await loadScope(archive, topic)).saved?.compared ?? [])
       }
-      const mustSave = await this.#view.change(() => this.#addArrivals(arrivals))
       const end = arrivals.at(-1)?.arrival ?? last
-      isWhole &&= end - after === arrivals.length // Otherwise retention was faster.
+      if (end - after > arrivals.length) {
+        isWhole = false // Retention was faster.
+        await unread.adoptSaved()
+      }
+      const mustSave = await this.#view.change(() => this.#addArrivals(arrivals))
+      unread.miss(after, arrivals.length > 0 ? after : end)
       after = end
-      this.arrival = Math.max(this.arrival, after)
-      unread.add(after)
+      this.arrival = end
+      this.recount.start()
       if (mustSave) {
         unread.save()
       }
@@ -226,19 +240,21 @@ export class Feed<T> {
   async #addArrivals(arrivals: readonly Arrival[]): Promise<boolean> {
     const { stores, topic } = this.#context
     let unsaved = 0
-    const decoded: Arrival[] = []
-    const undecodable: Arrival[] = []
-    for (const message of arrivals.filter((one) => isOnTopic(topic, one))) {
-      const { arrival, isCopy } = message
-      const copy = await this.#add(message, !isCopy && arrival > this.arrival)
-      this.unread.add(
-        arrival,
-        isCopy || copy?.isOwn || copy?.about ? undefined : copy?.timestamp,
-        copy === undefined
-      )
-      const result = copy === undefined ? undecodable : decoded
-      result.push(message)
-      unsaved += Number(copy?.isOwn === true && arrival % MAX_UNSAVED_OWN > 0)
+    let previous = this.arrival
+    const decoded: TriedMessage[] = []
+    const undecodable: TriedMessage[] = []
+    for (const message of arrivals) {
+      const copy = toCopy(message, stores.secret)
+      const isHere = isOnTopic(topic, message)
+      const content = isHere ? await this.#add(message, !message.isCopy, copy) : undefined
+      this.unread.add(previous, message, copy, content)
+      previous = message.arrival
+      if (isHere) {
+        const result = content === undefined ? undecodable : decoded
+        result.push({ ...message, memo: content?.memo })
+      }
+      const isOwn = content !== undefined && (content.isOwn || copy.isOwn)
+      unsaved += Number(isOwn && message.arrival % MAX_UNSAVED_OWN > 0)
     }
     reportDecoding(stores.archive, decoded, undecodable).catch(stores.report)
     return unsaved < arrivals.length
@@ -247,10 +263,10 @@ export class Feed<T> {
   /** Returns undefined if the message is undecodable. */
   async #add(
     message: ArchivedMessage,
-    mayBeNew: boolean
-  ): Promise<(Copy & Pick<Content<T>, 'about'>) | undefined> {
+    mayBeNew: boolean,
+    copy: Copy = toCopy(message, this.#context.stores.secret)
+  ): Promise<Content<T> | undefined> {
     const view = this.#view
-    const copy = toCopy(message, this.#context.stores.secret)
     const isNew = mayBeNew && view.list.get(copy.replayId) === undefined
     const content = await view.decode(message, copy)
     if (content === undefined) {
@@ -261,7 +277,7 @@ export class Feed<T> {
       const storedAt = copy.isStored ? copy.timestamp : undefined
       this.#announce({ message: fromCopy(copy, content), sizeBytes: content.sizeBytes, storedAt })
     }
-    return { ...copy, isOwn: content.isOwn || copy.isOwn, about: content.about }
+    return content
   }
 
   #announce(news: News<T>): void {

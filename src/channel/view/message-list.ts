@@ -1,4 +1,5 @@
 import { groupBy } from '../../lib/group-by.ts'
+import type { TimeRange } from '../../lib/ranges.ts'
 import { MAX_ARRIVAL } from '../../lib/time.ts'
 import { isFinished, isRetryable, type OutboxEntry } from '../../outbox/entry.ts'
 import {
@@ -9,10 +10,12 @@ import {
   type Facts,
   idsOf,
   isBetter,
+  toDelay,
   toMessage,
   toOrder,
   toPagedTime
 } from './channel-message.ts'
+import { findHoldUps, isInLine } from './hold-ups.ts'
 import { RelatedItems } from './related-items.ts'
 import { haveSameSigner } from './signers.ts'
 import { SortedItems } from './sorted-items.ts'
@@ -26,8 +29,10 @@ interface Item<T> extends Facts<T> {
   /** The sort key, in nanoseconds. */
   readonly order: bigint
   readonly message: ChannelMessage<T>
-  /** The message as it was last shown while it waited for an earlier one. */
+  /** The message with the reason of an earlier one that it waits for. */
   behind?: ChannelMessage<T> | undefined
+  /** An earlier copy may have had related messages, in a time that is not loaded. */
+  mayBeReplay?: boolean
   /** The message with its related ones, until one of them changes. */
   full?: ChannelMessage<T> | undefined
 }
@@ -40,6 +45,8 @@ export class MessageList<T> {
   present?(message: ChannelMessage<T>): ChannelMessage<T>
   /** Size of all payloads. */
   sizeBytes = 0
+  /** How many messages are not the user's own, related ones included. */
+  othersCount = 0
   /** Ids and replay ids that the list refuses, because the user has removed their messages. */
   readonly removed = new Set<string>()
   /** By each of their ids. */
@@ -47,6 +54,10 @@ export class MessageList<T> {
   /** Messages are shown in one order and paged in another, because the archive does not know the time of writing. */
   readonly #shown = new SortedItems<Item<T>>(({ order }) => order)
   readonly #paged = new SortedItems<Item<T>>(toPagedTime)
+  /** The user's unsent messages, related ones included. */
+  readonly #line = new Set<Item<T>>()
+  /** See {@link toDelay}. */
+  readonly #delays = new Map<Item<T>, TimeRange>()
   #snapshot: readonly ChannelMessage<T>[] | undefined
 
   /** All messages, oldest first; unsent messages come last. Stays the same array until a message changes. */
@@ -78,7 +89,7 @@ export class MessageList<T> {
   /** Returns a message with its related ones, as the app sees it. */
   show(id: string): ChannelMessage<T> | undefined {
     const item = this.#items.get(id)
-    return item && (item.behind ?? this.#toFull(item))
+    return item && this.#toFull(item)
   }
 
   /** Returns what is known about a message, by any of its ids. */
@@ -88,18 +99,30 @@ export class MessageList<T> {
 
   /** Gives a message the related ones that the list has for its ids. */
   withRelated(message: ChannelMessage<T>, ids: readonly string[]): ChannelMessage<T> {
+    const listed = this.#items.get(message.id)
     const mayLackRelated =
-      ids.some((id) => this.related.mayLack(id)) || !this.#items.has(message.id)
+      !listed || listed.mayBeReplay || ids.some((id) => this.related.mayLack(id))
     return (
       this.present?.({
         ...message,
         related: this.related
           .list(ids)
           .sort(compareItems)
-          .map((item) => item.message),
+          .map((item) => item.behind ?? item.message),
         ...(mayLackRelated && { mayLackRelated })
       }) ?? message
     )
+  }
+
+  /** Takes the times of which the list may lack messages. */
+  setUnloaded(ranges: readonly TimeRange[]): void {
+    for (const [item, delay] of this.#delays) {
+      const mayBeReplay = ranges.some(({ from, to }) => from < delay.to && delay.from < to)
+      if (mayBeReplay !== Boolean(item.mayBeReplay)) {
+        item.mayBeReplay = mayBeReplay
+        this.#noteChange(item)
+      }
+    }
   }
 
   /** Replaces the content of a message. That counts as a change even if the list does not have it. */
@@ -115,12 +138,15 @@ export class MessageList<T> {
    * Drops related messages if they are too large together.
    *
    * @param since - earlier ones are no loss, because they are read again with their targets
+   * @returns whether they were too large
    */
-  trimRelated(maxBytes: number, since: bigint): void {
+  trimRelated(maxBytes: number, since: bigint): boolean {
     const { related } = this
-    if (related.sizeBytes > maxBytes) {
+    const isTooLarge = related.sizeBytes > maxBytes
+    if (isTooLarge) {
       this.#drop(related.list(), () => related.sizeBytes > SHRINK * maxBytes, since)
     }
+    return isTooLarge
   }
 
   /** Removes a message for good, by its id or its replay id. */
@@ -207,13 +233,22 @@ export class MessageList<T> {
     if (isDiscarded || this.removed.has(id) || this.removed.has(replayId)) {
       return
     }
-    const item = { ...facts, order: toOrder(facts), message: toMessage(facts) }
+    const message = toMessage(facts)
+    const item = { ...facts, order: toOrder(facts), message, behind: undefined, mayBeReplay: false }
     const { related } = this
     const { about, sizeBytes } = item.content
     const target = about ?? id
     idsOf(item).forEach((one) => this.#items.set(one, item))
     this.#noteChange(item)
+    this.othersCount += Number(!message.isOwn)
+    if (isInLine(item)) {
+      this.#line.add(item)
+    }
     if (about === undefined) {
+      const delay = this.present && toDelay(item)
+      if (delay !== undefined) {
+        this.#delays.set(item, delay)
+      }
       this.#shown.add(item)
       this.#paged.add(item)
       this.sizeBytes += sizeBytes
@@ -229,6 +264,9 @@ export class MessageList<T> {
     const { content } = item
     idsOf(item).forEach((id) => this.#items.delete(id))
     this.#noteChange(item)
+    this.othersCount -= Number(!item.message.isOwn)
+    this.#line.delete(item)
+    this.#delays.delete(item)
     if (content.about === undefined) {
       this.#shown.delete(item)
       this.#paged.delete(item)
@@ -243,7 +281,7 @@ export class MessageList<T> {
     const target = this.#targetOf(item)
     for (const one of [item, target, this.#targetOf(target)]) {
       if (one !== undefined) {
-        one.full = one.behind = undefined
+        one.full = undefined
       }
     }
     this.#snapshot = undefined // Also if the target is not in the list, because the app may quote it.
@@ -273,27 +311,21 @@ export class MessageList<T> {
   }
 
   #toFull(item: Item<T>): ChannelMessage<T> {
-    item.full ??= this.withRelated(item.message, idsOf(item))
+    item.full ??= this.withRelated(item.behind ?? item.message, idsOf(item))
     return item.full
   }
 
-  /** Gives the messages that wait for an earlier one the reason of that one. */
   #toMessages(): ChannelMessage<T>[] {
-    let reason: string | undefined
-    return this.#shown.toArray().map((item) => {
-      const { entry, behind } = item
-      const message = this.#toFull(item)
-      item.behind = undefined
-      if (message.status !== 'sending' || entry?.ordered === false) {
-        return message
+    const line = [...this.#line].sort(compareItems)
+    const reasons = findHoldUps(line)
+    for (const [index, item] of line.entries()) {
+      const reason = reasons[index]
+      if (reason !== item.behind?.reason) {
+        item.behind = reason === undefined ? undefined : { ...item.message, reason }
+        this.#noteChange(item)
       }
-      if (reason === undefined || message.reason !== undefined || entry?.state !== 'queued') {
-        reason ??= message.reason && `an earlier message is held up: ${message.reason}`
-        return message
-      }
-      item.behind = behind?.reason === reason ? behind : { ...message, reason }
-      return item.behind
-    })
+    }
+    return this.#shown.toArray().map((item) => this.#toFull(item))
   }
 }
 

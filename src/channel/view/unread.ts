@@ -10,28 +10,11 @@ import { later } from '../../lib/ranges.ts'
 import type { ChannelContext } from '../context.ts'
 import { type ReadMark, ReadMarks, toOpenedAt } from '../session/read-marks.ts'
 import { isOnTopic } from '../topics.ts'
-import type { Content } from './channel-message.ts'
+import type { Content, Copy } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
+import { isFirstCopy, MAX_SKIPPED, missUntil, type Tally, wasMissed } from './tally.ts'
 
 const TALLY = 'waku-light/channel/unread/'
-/** This many undecodable messages are tried again at each start. */
-const MAX_SKIPPED = 1_000
-
-/** Of the arrivals after `read` and up to `until`, `count` are unread. Saved, so that a reload does not decode them again. */
-interface Tally {
-  readonly read: number
-  readonly until: number
-  readonly count: number
-  readonly round?: number | undefined
-  /** How many removed ids of the topic it allows for. After any further one, the messages are counted again. */
-  readonly removals?: number | undefined
-  /** The `ownSigner` that it was counted with. */
-  readonly owner?: string | undefined
-  /** It was counted with the option `about`. */
-  readonly hasAbout?: true | undefined
-  /** The newest arrivals that could not be decoded, also from before `read`. Earlier releases saved none. */
-  readonly skipped?: readonly number[] | undefined
-}
 
 /**
  * Counts unread messages. All tabs with the same keys count the same arrivals, so it does not matter whose tally is saved last. Other
@@ -39,6 +22,10 @@ interface Tally {
  */
 export class Unread {
   tally: Tally = { read: -1, until: 0, count: 0 }
+  /** Changes when the count starts again, so that what was read for the last one is not added. */
+  version = 0
+  /** Aborted when the browser has emptied the storage that this count is for. */
+  readonly cleared: AbortSignal
   readonly #context: ChannelContext<unknown>
   readonly #marks: ReadMarks
   readonly #tallyKey: string
@@ -48,6 +35,7 @@ export class Unread {
   constructor(context: ChannelContext<unknown>) {
     const { stores, key, decoder } = context
     this.#context = context
+    this.cleared = stores.cleared
     this.#marks = new ReadMarks(stores.archive, key, decoder.reader)
     this.#tallyKey = TALLY + key + decoder.reader
   }
@@ -66,24 +54,17 @@ export class Unread {
   async load(arrival: number, removals: number): Promise<void> {
     const { stores, topic, decoder, settings } = this.#context
     const mark = (await this.#marks.read()) ?? (await this.#createMark(arrival))
-    const fits = (tally: Tally): boolean =>
-      tally.read === mark?.arrival &&
-      tally.round === mark.round &&
-      (tally.removals ?? 0) >= removals
-    if (mark !== undefined && !fits(this.tally)) {
+    if (mark !== undefined && !fits(this.tally, mark, removals)) {
       const { arrival: read, round } = mark
       const saved = (await stores.archive.getMark(this.#tallyKey)) as Tally | undefined
       const skipped = (saved?.skipped ?? this.tally.skipped ?? mark.skipped)?.filter(
         (one) => one <= read
       )
-      const { owner } = decoder
-      const hasAbout = settings.about && true
-      const isCurrent =
-        saved !== undefined && fits(saved) && saved.owner === owner && saved.hasAbout === hasAbout
+      const options = { owner: decoder.owner, hasAbout: settings.about && (true as const) }
       this.#mark = mark
-      this.tally = isCurrent
-        ? saved
-        : { read, round, owner, hasAbout, removals, until: read, count: 0, skipped }
+      this.version++
+      this.tally = { ...options, read, round, removals, until: read, count: 0, skipped }
+      this.tally = this.#isCurrent(saved) ? saved : this.tally
     }
     if (this.tally.skipped === undefined) {
       const { until } = this.tally
@@ -97,6 +78,14 @@ export class Unread {
           !(decoder.reader && receipt.isDecoded) // Only other keys have failed at it.
       )
       this.tally = { ...this.tally, skipped: found.map(({ seq }) => seq).slice(-MAX_SKIPPED) }
+    }
+  }
+
+  /** Continues from the saved tally if another channel has got further. That one may have counted messages that are gone by now. */
+  async adoptSaved(): Promise<void> {
+    const saved = (await this.#context.stores.archive.getMark(this.#tallyKey)) as Tally | undefined
+    if (this.#isCurrent(saved) && saved.until > this.tally.until) {
+      this.tally = saved
     }
   }
 
@@ -124,20 +113,30 @@ export class Unread {
   }
 
   /**
-   * Counts an arrival, unless it was counted before.
+   * Counts an arrival, unless it was counted before, or the tally has not got that far.
    *
-   * @param timestamp - given if it is a new message of somebody else
+   * @param previous - the last arrival before this one that the archive has
+   * @param content - undefined if the message is undecodable
    */
-  add(arrival: number, timestamp?: bigint, isUndecodable = false): void {
+  add(previous: number, message: Arrival, copy: Copy, content: Content<unknown> | undefined): void {
+    const { arrival } = message
+    this.miss(previous, arrival - 1)
     const { until, count, skipped = [] } = this.tally
-    if (arrival > until) {
-      const isUnread = timestamp !== undefined && timestamp >= this.#mark.since
+    if (arrival === until + 1) {
+      const isSkipped = content === undefined && isOnTopic(this.#context.topic, message)
       this.tally = {
         ...this.tally,
         until: arrival,
-        count: count + Number(isUnread),
-        skipped: isUndecodable ? [...skipped, arrival].slice(-MAX_SKIPPED) : skipped
+        count: count + Number(this.#counts(message, content, copy)),
+        skipped: isSkipped ? [...skipped, arrival].slice(-MAX_SKIPPED) : skipped
       }
+    }
+  }
+
+  /** Notes that the arrivals after `previous` and up to `last` are gone, unless the tally has not got that far. */
+  miss(previous: number, last: number): void {
+    if (this.tally.until >= previous) {
+      this.tally = missUntil(this.tally, last)
     }
   }
 
@@ -153,13 +152,16 @@ export class Unread {
       if (
         (seq > tally.read || isDecodedLate) &&
         seq <= tally.until &&
+        !wasMissed(tally, seq) &&
         !tally.skipped?.includes(seq)
       ) {
         const [message] = await readArrival(stores.archive, topic.contentTopic, seq)
         if (message === undefined || isDecodedLate) {
           return undefined
         }
-        count -= Number(this.#counts(message, await decoder.read(message)))
+        // Reading a deleted message would start to erase it, and take the room that the removal needs.
+        const content = await (message.erased ? decoder.read(message) : decoder.decode(message))
+        count -= Number(this.#counts(message, content))
       }
     }
     removals += ids.length
@@ -171,15 +173,17 @@ export class Unread {
     stores.archive.setMark(this.#tallyKey, this.tally, { signal }).catch(stores.report)
   }
 
-  /** Moves the mark behind the messages that are counted now. */
-  async markRead(): Promise<void> {
+  /** Moves the mark behind an arrival, and behind all that are counted now. */
+  async markRead(last: number): Promise<void> {
     const { tabs, key, topic } = this.#context
-    const { until: arrival, count, round = 0, skipped = [] } = this.tally
-    if (count > 0) {
+    const { until, count, round = 0, skipped = [], missed } = this.tally
+    const arrival = Math.max(until, last)
+    if (count > 0 || until < last || missed !== undefined) {
       // What the first fill has left out is older than what was read.
       const since = later(this.#mark.since, tabs.state.topics[key]?.skippedUntil ?? 0n)
       const mark: ReadMark = { arrival, since, round: round + 1, openedAt: await this.openedAt() }
-      await this.#marks.move(mark, skipped.length < MAX_SKIPPED ? skipped : undefined)
+      const knowsSkipped = until >= last && skipped.length < MAX_SKIPPED
+      await this.#marks.move(mark, knowsSkipped ? skipped : undefined)
       tabs.emit({ type: 'marked', contentTopic: topic.contentTopic })
     }
   }
@@ -195,20 +199,41 @@ export class Unread {
     return mark
   }
 
+  /** Whether a saved tally counts the same as this one. */
+  #isCurrent(saved: Tally | undefined): saved is Tally {
+    const { owner, hasAbout, removals = 0 } = this.tally
+    return (
+      saved !== undefined &&
+      fits(saved, this.#mark, removals) &&
+      saved.owner === owner &&
+      saved.hasAbout === hasAbout
+    )
+  }
+
   /** Whether an arrival is a new message of somebody else, and not about another one. */
-  #counts(message: Arrival | undefined, content: Content<unknown> | undefined): boolean {
+  #counts(
+    message: Arrival | undefined,
+    content: Content<unknown> | undefined,
+    copy?: Copy
+  ): boolean {
     const { stores, topic } = this.#context
     if (
       !message ||
       !content ||
-      message.isCopy ||
+      !isFirstCopy(this.tally, message, this.#mark.since) ||
       content.isOwn ||
       content.about ||
       !isOnTopic(topic, message)
     ) {
       return false
     }
-    const { isOwn, timestamp } = toCopy(message, stores.secret)
+    const { isOwn, timestamp } = copy ?? toCopy(message, stores.secret)
     return !isOwn && timestamp >= this.#mark.since
   }
+}
+
+function fits(tally: Tally, mark: ReadMark, removals: number): boolean {
+  return (
+    tally.read === mark.arrival && tally.round === mark.round && (tally.removals ?? 0) >= removals
+  )
 }

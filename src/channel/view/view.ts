@@ -1,7 +1,8 @@
 import type { ArchivedMessage } from '../../archive/archive.ts'
 import type { Arrival } from '../../archive/arrivals.ts'
 import type { Receipt } from '../../archive/channel-archive.ts'
-import { MAX_NEEDED_MESSAGES, reportDecoding } from '../../archive/retention.ts'
+import { ReceiptFinder } from '../../archive/receipt-finder.ts'
+import { MAX_NEEDED_MESSAGES, reportDecoding, type TriedMessage } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { earlier, later, type TimeRange } from '../../lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../lib/time.ts'
@@ -13,26 +14,20 @@ import {
   type ChannelMessage,
   type Content,
   type Copy,
-  MAX_BACKDATING,
-  toDistance
+  toDistance,
+  USUAL_DELAY
 } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
+import { EarlySearch } from './early-search.ts'
 import { MessageList } from './message-list.ts'
 import { findOriginal } from './originals.ts'
 import { MIN_RELATED_BYTES, toRelatedBytes } from './related-items.ts'
 
 /** Later than every timestamp. */
 const MAX_TIME = 2n ** 63n - 1n
-/**
- * Most messages are sent within this time after they were written, in nanoseconds. Nobody looks for an earlier copy of those, so at the
- * top of the list such a copy stands in for its original until `loadOlder` reaches that.
- */
-const USUAL_DELAY = 1_000_000_000n
 /** A page ends early after this many small related messages for each of its own, and a small page counts as one of 50. */
 export const RELATED_EACH = 40
 const USUAL_PAGE = 50
-/** How many messages before a page are searched for related ones from slow clocks. */
-const MAX_EARLY = 100
 
 /** The decoded messages of a channel: a window on the newest part of the archive, and the messages of the outbox. */
 export class View<T> {
@@ -53,6 +48,7 @@ export class View<T> {
   relatedRoom: number
   /** How many copies of related messages the list has got, whether it has kept them or not. */
   relatedCount = 0
+  readonly #early = new EarlySearch()
   #isExtending = false
   #maxCount: number
   #maxBytes: number
@@ -75,6 +71,9 @@ export class View<T> {
 
   /** Adds the related messages that an index has to a message from outside the list. */
   complete?(message: ChannelMessage<T>, ids: readonly string[]): Promise<ChannelMessage<T>>
+
+  /** Resolves when the messages that were found to be deleted so far are erased, or that has failed. */
+  erased?(): Promise<void>
 
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
   async open(): Promise<void> {
@@ -195,7 +194,8 @@ export class View<T> {
 
   async #readPage(timeStart: bigint): Promise<bigint | undefined> {
     const { stores, settings } = this.#context
-    const decoded: ArchivedMessage[] = []
+    const receipts = new ReceiptFinder(stores.archive)
+    const decoded: TriedMessage[] = []
     const future = fromMilliseconds(this.#context.now() + MAX_ARRIVAL_MS)
     let since = timeStart
     for await (const message of this.#walk(timeStart, this.since, 'backward')) {
@@ -211,27 +211,32 @@ export class View<T> {
         since = this.since
         break
       }
-      if (await this.#decodeAndAdd(message)) {
-        decoded.push(message)
-      }
+      decoded.push(...(await this.#readStored(message, receipts, () => true)))
     }
     this.since = since
-    reportDecoding(stores.archive, decoded, []).catch(stores.report)
-    await (settings.about && this.#readEarlyRelated())
-    return decoded.at(-1)?.timestamp
-  }
-
-  /** A reaction is dated before its target if the clock of its author is slow. */
-  async #readEarlyRelated(): Promise<void> {
-    let count = 0
-    for await (const message of this.#walk(this.since - MAX_BACKDATING, this.since, 'backward')) {
-      const copy = toCopy(message, this.#context.stores.secret)
-      const content = await this.decode(message, copy)
-      await (content?.about && this.#insert(message, copy, content))
-      if (++count === MAX_EARLY) {
-        break
+    const oldest = decoded.at(-1)?.timestamp
+    if (settings.about) {
+      for await (const message of this.#early.before(since, (from, to) =>
+        this.#walk(from, to, 'backward')
+      )) {
+        decoded.push(...(await this.#readStored(message, receipts, ({ about }) => about)))
       }
     }
+    reportDecoding(stores.archive, decoded, []).catch(stores.report)
+    return oldest
+  }
+
+  /** Decodes a message with the help of its receipt, and inserts it if it is wanted. Returns none if it is undecodable. */
+  async #readStored(
+    stored: ArchivedMessage,
+    receipts: ReceiptFinder,
+    isWanted: (content: Content<T>) => unknown
+  ): Promise<TriedMessage[]> {
+    const message = { ...stored, receipt: await receipts.find(stored).catch(() => undefined) }
+    const copy = toCopy(stored, this.#context.stores.secret)
+    const content = await this.decode(message, copy)
+    await (content && isWanted(content) && this.#insert(stored, copy, content))
+    return content ? [{ ...message, memo: content.memo }] : []
   }
 
   #walk(
@@ -247,11 +252,10 @@ export class View<T> {
     )
   }
 
-  async #decodeAndAdd(message: ArchivedMessage): Promise<boolean> {
+  async #decodeAndAdd(message: ArchivedMessage): Promise<void> {
     const copy = toCopy(message, this.#context.stores.secret)
     const content = await this.decode(message, copy)
     await (content && this.#insert(message, copy, content))
-    return content !== undefined
   }
 
   /** The list has what a store node has since this time. */
@@ -311,7 +315,9 @@ export class View<T> {
       writtenAt ??= message.version ? original.timestamp : undefined
     }
     this.list.addCopy(copy, { ...content, writtenAt })
-    this.list.trimRelated(this.#context.settings.maxListBytes, this.since)
+    if (this.list.trimRelated(this.#context.settings.maxListBytes, this.since)) {
+      this.#early.reset()
+    }
     const entry = this.#context.outbox.get(copy.id)
     if (entry !== undefined) {
       this.list.setEntry(entry)

@@ -1,0 +1,88 @@
+import { readArrivals } from '../../archive/arrivals.ts'
+import { reportDecoding, type TriedMessage } from '../../archive/retention.ts'
+import type { ChannelContext } from '../context.ts'
+import { isOnTopic } from '../topics.ts'
+import { toCopy } from './decoder.ts'
+import type { Unread } from './unread.ts'
+import type { View } from './view.ts'
+
+/**
+ * Brings a tally up to the arrivals that the view has had. It falls behind when the keys, the options or the read mark change. That can
+ * mean decoding the whole storage, so the view does not wait for it.
+ */
+export class Recount<T> {
+  /** Set while it runs. Never rejects. */
+  running: Promise<void> | undefined
+  readonly #context: ChannelContext<T>
+  readonly #view: View<T>
+  readonly #feed: { readonly arrival: number; readonly unread: Unread }
+
+  constructor(
+    context: ChannelContext<T>,
+    view: View<T>,
+    feed: { readonly arrival: number; readonly unread: Unread }
+  ) {
+    this.#context = context
+    this.#view = view
+    this.#feed = feed
+  }
+
+  /** How many arrivals are left to count. */
+  get backlog(): number {
+    const { arrival, unread } = this.#feed
+    return unread.cleared.aborted ? 0 : arrival - unread.tally.until
+  }
+
+  start(): void {
+    if (this.backlog > 0) {
+      this.running ??= this.#run()
+    }
+  }
+
+  async #run(): Promise<void> {
+    try {
+      while (this.backlog > 0) {
+        await this.#countBatch()
+      }
+    } catch (error) {
+      this.#context.stores.report(error) // The next update starts again.
+    } finally {
+      this.running = undefined
+    }
+  }
+
+  async #countBatch(): Promise<void> {
+    const { stores, topic, signal, notify } = this.#context
+    const { unread, arrival: last } = this.#feed
+    await unread.adoptSaved()
+    const { version } = unread
+    const isOutdated = (): boolean => unread.version !== version || unread.cleared.aborted
+    let previous = unread.tally.until
+    const arrivals = await readArrivals(stores.archive, topic.contentTopic, previous)
+    const due = arrivals.filter(({ arrival }) => arrival <= last)
+    const decoded: TriedMessage[] = []
+    const undecodable: TriedMessage[] = []
+    for (const message of due) {
+      signal.throwIfAborted()
+      const copy = toCopy(message, stores.secret)
+      const isHere = isOnTopic(topic, message)
+      const content = isHere ? await this.#view.decode(message, copy) : undefined
+      if (isOutdated()) {
+        return
+      }
+      unread.add(previous, message, copy, content)
+      previous = message.arrival
+      if (isHere) {
+        const result = content === undefined ? undecodable : decoded
+        result.push({ ...message, memo: content?.memo })
+      }
+    }
+    signal.throwIfAborted()
+    if (!isOutdated()) {
+      unread.miss(previous, due.length > 0 ? previous : last)
+      unread.save()
+      notify()
+      await reportDecoding(stores.archive, decoded, undecodable).catch(stores.report)
+    }
+  }
+}
