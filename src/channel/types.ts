@@ -28,7 +28,7 @@ export interface ChannelStatus {
   /**
    * How many messages of others, except related ones, have arrived since {@link Channel.markRead} was called in any tab. Late messages count, and so do those
    * that only a new version of your app could decode. A first visit counts what it fetches: up to a few hundred messages of the last
-   * six hours.
+   * six hours. If over a hundred stored messages have to be counted again, it grows in the background; {@link Channel.synced} waits for that.
    */
   readonly unread: number
   /** How many messages the codec could not decode. They are not in the list. */
@@ -127,7 +127,8 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
   retry(id: string): Promise<void>
   /**
    * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless the outcome is `cancelled`.
-   * Later messages are still sent, and {@link Channel.flush} does not wait for this one.
+   * Your unsent edits of it are withdrawn too, unless a node has accepted it. Other messages are still sent, and
+   * {@link Channel.flush} does not wait for this one.
    *
    * @throws {@link InvalidArgumentError} if there is no such message
    * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}

@@ -18,7 +18,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/outbox.md': [{ shows: /stored/ }],
   'docs/porting.md': [{ append: 'show(status)', shows: /published/ }],
   'docs/publishing.md': [{ append: 'show(status)', shows: /published/ }],
-  'docs/related.md': [{ shows: /Helo[^]*Hello[^]*was deleted/ }],
+  'docs/related.md': [{ shows: /Helo[^]*Hello 👋[^]*> Ada: Hello[^]*Anybody here[^]*was deleted/ }],
   'docs/resume.md': [{ shows: /earlier[^]*later/, isEndless: true }],
   'docs/rln.md': [], // It needs the crate, so test/interop runs it.
   'docs/shared-state.md': [{ shows: /1 for pizza/ }],

@@ -4,7 +4,7 @@ import { MAX_BACKDATING } from './channel-message.ts'
 /** At least this many messages before a page are searched, if they are close enough to it. */
 const MIN_COUNT = 100
 /** While the user scrolls, one search serves several pages, because starting a walk reads more than it needs. */
-const SCROLL_COUNT = 150
+const SCROLL_COUNT = 180
 const SCROLL_SPAN = 120_000_000_000n
 
 /** Goes through the messages before a page, each once. A reaction is dated before its target if the clock of its author is slow. */
