@@ -63,6 +63,24 @@ export function channelArchiveContract(
       expect(recent).to.include.members(removed.map(identify))
     })
 
+    it('deletes a memo with its payload, and takes none afterwards', async () => {
+      await archive.putMany(history(5))
+      const memo = Uint8Array.of(1, 2, 3)
+      const tried = (await arrivalsOf(A)).map((message) => ({ ...message, memo }))
+      const memos = async () => (await archive.receipts()).map((receipt) => receipt.memo)
+      await reportDecoding(archive, tried, [])
+      expect(await memos()).to.eql(tried.map(() => memo))
+      await keep(4)
+      await archive.prune({ maxCount: 3 })
+      await removeForGood(archive, A, ['m2'])
+      const erased = { id: 'm3', replayId: 'm3', isOwn: false, writtenAt: 0n }
+      await archive.updateReceipts([tried[3]!.receipt], (receipt) => ({ ...receipt, erased }))
+      for (let round = 0; round < 2; round++) {
+        expect(await memos()).to.eql([undefined, undefined, undefined, undefined, memo])
+        await reportDecoding(archive, tried, [])
+      }
+    })
+
     it('finds receipts by their names for as long as they have them', async () => {
       await archive.putMany(history(40))
       const receipts = await archive.receipts()

@@ -48,6 +48,36 @@ describe('createIndexedDbArchive', () => {
     await shared.clear()
   })
 
+  it('reads little more than a page from the middle of a busy time, in both directions', async () => {
+    const archive = await databases.archive()
+    const all = history(600)
+    await archive.putMany(all)
+    const original = Object.getOwnPropertyDescriptor(IDBRequest.prototype, 'result')!
+    let count = 0
+    Object.defineProperty(IDBRequest.prototype, 'result', {
+      get() {
+        const result = original.get!.call(this)
+        count += [result].flat().flatMap((record) => record?.contents ?? []).length
+        return result
+      }
+    })
+    try {
+      for (const direction of ['forward', 'backward'] as const) {
+        const page: StoredMessage[] = []
+        count = 0
+        for await (const message of archive.walk({ direction, after: all[305] })) {
+          if (page.push(message) === 50) break
+        }
+        expect(page).to.eql(
+          direction === 'forward' ? all.slice(306, 356) : all.slice(255, 305).reverse()
+        )
+        expect(count).to.be.within(50, 100)
+      }
+    } finally {
+      Object.defineProperty(IDBRequest.prototype, 'result', original)
+    }
+  })
+
   it('keeps messages and marks after it is closed and opened again', async () => {
     const name = databases.name()
     const first = await databases.archive(name)

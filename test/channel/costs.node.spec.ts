@@ -1,5 +1,8 @@
 import { expect } from 'chai'
 import { type Codec, text } from 'waku-light/channel'
+import { MEMO, type WithMemo } from '../../src/message/memo.ts'
+import { about, deletion, signed } from './related-texts.ts'
+import { keep } from './related-world.ts'
 import { MINUTE, numbered, SECOND, textsOf, World } from './simulated-world.ts'
 
 /** Lists the calls of the storage from now on. In IndexedDB, each is a transaction. */
@@ -49,6 +52,41 @@ describe('the work of a channel', () => {
     await world.pass(5 * SECOND)
     expect(chat.messages.at(-1)).to.include({ data: 'own', status: 'stored' })
     expect(calls, calls.join()).to.have.length.at.most(10)
+  })
+
+  it('is a few look-ups for a stored page of signed messages, which come with their memos', async () => {
+    const counts = { all: 0, withoutMemo: 0 }
+    const decode: typeof signed.decode = (message) => {
+      const slot = (message as WithMemo)[MEMO]!
+      counts.all++
+      if (slot.saved?.join() !== message.payload.join()) {
+        counts.withoutMemo++
+        slot.fresh = message.payload
+      }
+      return signed.decode(message)
+    }
+    for (let index = 0; index < 150; index++) {
+      keep(world, `ben-${index}`, MINUTE - index)
+    }
+    const options = { codec: { ...signed, decode }, about, deletion, pageSize: 25 }
+    await world.finish((await world.open(options)).send('ann-own'))
+    await world.pass(10 * SECOND)
+    world.connectError = new Error('offline')
+    const { archive } = world.browser
+    const calls = recordCalls(world)
+    const scroll = async (): Promise<number> => {
+      world.crash()
+      calls.length = counts.all = counts.withoutMemo = 0
+      const chat = await world.open(options)
+      while (chat.messages.length < 150) await world.finish(chat.loadOlder())
+      expect(calls.filter((name) => name === 'findReceipts')).to.have.length.below(20)
+      expect(counts.all).to.be.at.most(300)
+      return counts.withoutMemo
+    }
+    expect(await scroll()).to.equal(0)
+    // Earlier releases saved none.
+    await archive.updateReceipts(await archive.receipts(), ({ memo: _, ...receipt }) => receipt)
+    expect([await scroll(), await scroll()]).to.eql([151, 0])
   })
 
   it('does not include reading history back [slow]', async () => {

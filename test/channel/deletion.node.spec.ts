@@ -218,6 +218,46 @@ inBothRoles('deleting for everyone', (test) => {
     await expectErased(world)
   })
 
+  for (const deletes of [true, false]) {
+    test(`marks a replay on a new device until it has loaded the time of ${deletes ? 'the deletion' : 'the original'}`, async (world, open) => {
+      const { id, replay } = await postSecret(world)
+      await (deletes && world.publish(`ben-gone deletes ${id}`))
+      await world.pass(HOUR)
+      for (let index = 0; index < 300; index++) {
+        keep(world, `cat-${index}`, MINUTE + index)
+      }
+      await replay()
+      const channel = await open(obeying)
+      const secrets = () => shown(channel).filter((one) => !/^cat-\d+$/.test(one))
+      await world.pass(5 * SECOND)
+      expect(secrets()).to.eql(['ben-secret …'])
+      while ((await world.finish(channel.loadOlder(300))) !== 'end');
+      expect(secrets()).to.eql([deletes ? GONE : 'ben-secret'])
+    })
+  }
+
+  for (const call of ['synced', 'close'] as const) {
+    test(`goes on while erasing takes long, and lets ${call} wait for it`, async (world, open) => {
+      const id = keepSecret(world)
+      const channel = await open(obeying)
+      await world.pass(5 * SECOND)
+      const { archive } = world.browser
+      const { setMark } = archive
+      const room = Promise.withResolvers<void>()
+      archive.setMark = async (key, value) => {
+        await (key.endsWith('/room') && room.promise)
+        await setMark(key, value)
+      }
+      await world.publish(`ben-gone deletes ${id}`)
+      await world.publish('cat-after')
+      await world.finish(channel.send('ann-own'))
+      expect(shown(channel)).to.eql([GONE, 'cat-after', 'ann-own'])
+      expect(await storedTexts(world)).to.include('ben-secret')
+      world.time.after(2_500, room.resolve)
+      await world.finish(channel[call]().then(() => expectErased(world)))
+    })
+  }
+
   test('survives floods of reactions and of false deletions in a small storage [slow]', async (world, open) => {
     const id = keepSecret(world)
     keep(world, `ben-gone deletes ${id}`, 30 * MINUTE)

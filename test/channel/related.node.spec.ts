@@ -3,6 +3,7 @@ import type { Channel } from 'waku-light/channel'
 import { hasErrorCode } from 'waku-light/errors'
 import { stored } from '../archive/messages.ts'
 import { countServed } from '../resume/served.ts'
+import { refusePushes } from './owed-world.ts'
 import { about, signed } from './related-texts.ts'
 import { keep, prepare, shown } from './related-world.ts'
 import { Browser } from './simulated-browser.ts'
@@ -196,6 +197,41 @@ inBothRoles('a channel with the option about', (test) => {
       await world.pass(10 * SECOND)
       expect(shown(channel)).to.eql(['ben-9 cat-slow'])
       world.crash()
+    }
+  })
+
+  test('finds those of slow clocks at every page while the user scrolls', async (world, open) => {
+    for (const [index, id] of keepPosts(world, 40, 0, MINUTE, 10 * SECOND).entries()) {
+      keep(world, `cat-slow likes ${id}`, MINUTE + (40 - index) * 10 * SECOND + 35 * SECOND)
+    }
+    await world.finish((await open(related)).synced())
+    world.crash()
+    const channel = await open({ ...related, pageSize: 3 })
+    do {
+      expect(shown(channel).filter((one) => !one.endsWith('cat-slow'))).to.eql([])
+    } while ((await world.finish(channel.loadOlder())) === 'more')
+  })
+
+  test('reports no decoding error once somebody else has reacted', async (world, open) => {
+    const channel = await open({ about: (data) => (data === 'junk' ? expect.fail() : about(data)) })
+    const id = await world.finish(channel.send('ann-post'))
+    await world.finish(channel.send(`ann-own likes ${id}`))
+    await world.finish(channel.synced())
+    await world.publish('junk')
+    expect(channel.status.error).to.be.instanceOf(Error)
+    await world.publish(`ben-x likes ${id}`)
+    expect(channel.status.error).to.equal(undefined)
+  })
+
+  test('says why messages wait behind a related one', async (world, open) => {
+    refusePushes(world, () => 429)
+    const channel = await open(related)
+    await world.finish(channel.send(`ann-first likes ${MISSING}`))
+    const id = await world.finish(channel.send('ann-post'))
+    await world.finish(channel.send(`ann-last likes ${id}`))
+    await world.pass(20 * SECOND)
+    for (const { reason } of [channel.messages[0]!, channel.messages[0]!.related![0]!]) {
+      expect(reason).to.include('an earlier message is held up')
     }
   })
 

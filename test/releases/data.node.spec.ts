@@ -29,7 +29,7 @@ import { toBytes } from './room-options.ts'
 declare const page: typeof dataPage
 
 /** One release for each variant of a format. 182939a added fields to the records of 3108709, without a new version. */
-const RELEASES = ['9615d23', 'e4b5b28', '3108709', '182939a', 'abe9f3f', '7602a70']
+const RELEASES = ['9615d23', 'e4b5b28', '3108709', '182939a', 'abe9f3f', '7602a70', '1f4034c']
 const HISTORY = '/release/1/history/plain'
 const THREE_DAYS_MS = 3 * 24 * 3_600_000
 /** More than a page. */

@@ -1,0 +1,130 @@
+import { expect } from 'chai'
+import type { Channel, Codec } from 'waku-light/channel'
+import { about, deletion, signed } from './related-texts.ts'
+import { keep } from './related-world.ts'
+import {
+  inBothRoles,
+  MINUTE,
+  type Options,
+  SECOND,
+  TOPIC,
+  textsOf,
+  type World
+} from './simulated-world.ts'
+
+type Open = (options?: Options) => Promise<Channel<string>>
+
+function slow(ms: number): Codec<string> {
+  const decode: typeof signed.decode = async (message) => {
+    await new Promise((resolve) => setTimeout(resolve, ms))
+    return await signed.decode(message)
+  }
+  return { ...signed, decode }
+}
+
+/** Gives the nodes posts of the last hours, a minute apart, with two reactions each. */
+function keepPosts(world: World, count: number): string[] {
+  return Array.from({ length: count }, (_, index) => {
+    const ageMs = (count - index) * MINUTE
+    const id = keep(world, `ben-${index}`, ageMs)
+    keep(world, `cat-x likes ${id}`, ageMs - 1)
+    keep(world, `eve-x likes ${id}`, ageMs - 2)
+    return id
+  })
+}
+
+async function scrollBack(world: World, chat: Channel<string>): Promise<void> {
+  while ((await world.finish(chat.loadOlder(10))) !== 'end');
+}
+
+inBothRoles('counting unread messages again after a change of options', (test) => {
+  const upgraded = { codec: slow(100), about, deletion, pageSize: 2 }
+
+  async function prepare(world: World, open: Open): Promise<string[]> {
+    const ids = keepPosts(world, 60)
+    const chat = await open()
+    await world.finish(chat.synced())
+    expect(chat.status.unread).to.equal(180)
+    world.crash()
+    return ids
+  }
+
+  test('holds up neither the opening nor new messages, and is over when the channel is synced', async (world, open) => {
+    await prepare(world, open)
+    const startMs = world.time.nowMs
+    const chat = await open(upgraded)
+    await world.finish(chat.send('ann-own'))
+    await world.pass(SECOND)
+    await world.publish('ben-live')
+    expect(textsOf(chat)).to.include('ben-live')
+    expect(world.time.nowMs - startMs).to.be.below(5 * SECOND)
+    expect(await world.finish(chat.synced().then(() => chat.status.unread))).to.equal(61)
+  })
+
+  test('continues after a crash', async (world, open) => {
+    await prepare(world, open)
+    await open(upgraded)
+    await world.pass(15 * SECOND)
+    world.crash()
+    expect((await open(upgraded)).status.unread).to.equal(60)
+  })
+
+  test('ends when the user marks everything as read', async (world, open) => {
+    await prepare(world, open)
+    const chats = [await open(upgraded), await open(upgraded)]
+    await world.finish(chats[1]!.markRead())
+    await world.publish('ben-live')
+    await world.pass(MINUTE)
+    expect(chats.map(({ status }) => status.unread)).to.eql([1, 1])
+  })
+
+  test('leaves out messages that are removed meanwhile', async (world, open) => {
+    const ids = await prepare(world, open)
+    const chat = await open(upgraded)
+    await world.pass(2 * SECOND)
+    await world.finish(Promise.all([0, 20, 30, 50].map((index) => chat.remove(ids[index]!))))
+    expect(chat.status.unread).to.equal(56)
+  })
+
+  test('counts pruned messages once when they are fetched again', async (world, open) => {
+    await prepare(world, open)
+    for (let visit = 0; visit < 2; visit++) {
+      await world.browser.archive.prune({ maxCount: 30 })
+      const chat = await open({ about, pageSize: 2 })
+      await scrollBack(world, chat)
+      expect([chat.messages.length, chat.status.unread]).to.eql([60, 60])
+      world.crash()
+    }
+  })
+})
+
+inBothRoles('unread messages in a small storage', (test) => {
+  const small = { about, maxMessages: 10, pageSize: 1 }
+
+  async function publishMany(world: World): Promise<void> {
+    for (let index = 0; index < 120; index++) {
+      const payload = new TextEncoder().encode(`ben-${index}`)
+      world.network.publish({ contentTopic: TOPIC, payload, timestamp: world.ago(0) })
+      await world.pass(50)
+    }
+  }
+
+  test('are all counted, although they come faster than the codec decodes them', async (world, open) => {
+    const chat = await open({ ...small, codec: slow(500) })
+    await world.pass(15 * SECOND)
+    await publishMany(world)
+    await world.pass(2 * MINUTE)
+    expect([chat.status.unread, await world.browser.archive.count()]).to.eql([120, 10])
+  })
+
+  test('are all counted in a tab that was frozen until they were pruned [slow]', async (world, open) => {
+    await open(small)
+    const tab = world.browser.openTab()
+    const frozen = await world.open(small, tab)
+    await world.pass(15 * SECOND)
+    tab.freeze(MINUTE)
+    await publishMany(world)
+    await world.pass(MINUTE)
+    expect(frozen.status.unread).to.equal(120)
+  })
+})
