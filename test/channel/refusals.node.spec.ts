@@ -1,11 +1,10 @@
 // What a channel does by itself when it is refused. login.node.spec.ts has the random histories, and what `synced` adds.
 import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
-import { toScope } from '../../src/channel/tabs/tab-messages.ts'
 import { keepStores, openWith, test } from './owed-world.ts'
 import { about, DELETED, deletion, signed } from './related-texts.ts'
 import { shown } from './related-world.ts'
-import { Browser, type Tab } from './simulated-browser.ts'
+import { Browser } from './simulated-browser.ts'
 import { App, nodeInUse, ROOMS, SECRET, type Setup, statesOf } from './simulated-login.ts'
 import { MINUTE, numbered, type Options, SECOND, type World } from './simulated-world.ts'
 
@@ -298,62 +297,6 @@ describe('a refused channel', () => {
       }
     })
   }
-})
-
-describe('a tab beside one of an earlier release', () => {
-  /** Such a leader neither hears of other tabs, nor says whether it renews. */
-  function actAsEarlierRelease(tab: Tab): void {
-    for (const channel of tab.browser.channels) {
-      const { onmessage } = channel
-      const post = channel.postMessage.bind(channel)
-      if (channel.tab === tab && channel.name === toScope(tab.browser.name)) {
-        channel.onmessage = (event) =>
-          (event.data as { type: string }).type !== 'tab' && onmessage?.(event)
-        channel.postMessage = (message: { state?: object }) =>
-          post({ ...message, state: { ...message.state, isRenewing: undefined } })
-      }
-    }
-  }
-
-  test('tells the leader to connect again after it has displaced its peer id in an outage', async (world) => {
-    const { app, tabs } = await start(world, { replaces: true })
-    actAsEarlierRelease(tabs[0]!)
-    const chat = await app.join(ROOMS[0]!, world.browser.openTab())
-    app.loggedIn = (tab) => tab !== tabs[0] // Such a leader would not call connect by itself.
-    const calls: unknown[] = []
-    const listener = tabs[0]!.run(() => new BroadcastChannel(toScope(world.browser.name)))
-    listener.onmessage = ({ data }) => data.type === 'call' && calls.push(data.call.name)
-    app.startOutage(15 * SECOND)
-    await world.pass(5 * MINUTE)
-    expect(chat.status.error).to.include({ statusCode: 403 })
-    expect(calls).to.deep.equal(['sync'])
-  })
-
-  test('keeps a refused message waiting while that tab may take over after its synced()', async (world) => {
-    const { app, tabs, chat } = await start(world, { guarded: ['push'] })
-    const { tabs: group } = await tabs[0]!.sessions.get(world.browser.name)!.opening
-    const call = { name: 'sync', topic: { contentTopic: ROOMS[0]! } } as const
-    await world.finish(tabs[0]!.run(() => group.call(call, new AbortController().signal)))
-    app.endSession(false)
-    await world.finish(chat.send('hello'))
-    await world.pass(2 * SECOND)
-    expect(group.state.connectFailureId).to.be.a('string')
-    expect(statusesOf(chat)).to.deep.equal(['sending'])
-    await world.pass(2 * SECOND)
-    expect(statusesOf(chat)).to.deep.equal(['failed'])
-  })
-
-  test('takes over after synced() if only its own connect works', async (world) => {
-    const { app, tabs } = await start(world)
-    actAsEarlierRelease(tabs[0]!)
-    const own = world.browser.openTab()
-    const chat = await app.join(ROOMS[0]!, own)
-    app.endSession()
-    await world.pass(MINUTE)
-    app.loggedIn = (tab) => tab === own
-    await world.finish(chat.synced({ timeoutMs: 3 * SECOND }))
-    expect(nodeInUse(own)).to.equal(app.last)
-  })
 })
 
 describe('retry() without an id', () => {

@@ -3,7 +3,7 @@ import type { Channel } from 'waku-light/channel'
 import { StorageError } from 'waku-light/errors'
 import type { ConnectionChange, LightNode } from 'waku-light/node'
 import { createBroadcastLocks } from '../../src/channel/tabs/broadcast-locks.ts'
-import { type LeaderState, toScope } from '../../src/channel/tabs/tab-messages.ts'
+import { toScope } from '../../src/channel/tabs/tab-messages.ts'
 import { Listeners } from '../../src/lib/listeners.ts'
 import type { NodeState, NodeStatus } from '../../src/node/light-node.ts'
 import type { Tab } from './simulated-browser.ts'
@@ -121,21 +121,6 @@ class App {
     this.nodes.push(node)
     return node
   }
-
-  /** Makes the tab talk to others like a release that knows neither `isConnected` nor `redial`. */
-  actAsEarlierRelease(): void {
-    type Message = { readonly type?: string; readonly state?: LeaderState }
-    for (const channel of this.tab.browser.channels) {
-      const { onmessage } = channel
-      const post = channel.postMessage.bind(channel)
-      if (channel.tab === this.tab && channel.name === toScope(this.tab.browser.name)) {
-        channel.onmessage = (event) =>
-          (event.data as Message).type !== 'redial' && onmessage?.(event)
-        channel.postMessage = (message: Message) =>
-          post({ ...message, state: { ...message.state, isConnected: undefined } })
-      }
-    }
-  }
 }
 
 describe('tabs whose leader has no connection', () => {
@@ -190,19 +175,14 @@ describe('tabs whose leader has no connection', () => {
   }
 
   for (const [fault, setUp] of Object.entries({ down, rejecting, hanging })) {
-    for (const isEarlier of [false, true]) {
-      it(`hand the lead to a tab whose node works, from a leader ${isEarlier ? 'of an earlier release ' : ''}that is ${fault}`, async () => {
-        const [first] = await open(setUp)
-        if (isEarlier) {
-          first.actAsEarlierRelease()
-        }
-        const [second] = await open(up)
-        await world.pass(20 * SECOND)
-        expect(await second.leads()).to.equal(true)
-        await expectToWork(first, second)
-        expect([first.openNodes, second.openNodes, second.connects]).to.deep.equal([0, 1, 1])
-      })
-    }
+    it(`hand the lead to a tab whose node works, from a leader that is ${fault}`, async () => {
+      const [first] = await open(setUp)
+      const [second] = await open(up)
+      await world.pass(20 * SECOND)
+      expect(await second.leads()).to.equal(true)
+      await expectToWork(first, second)
+      expect([first.openNodes, second.openNodes, second.connects]).to.deep.equal([0, 1, 1])
+    })
   }
 
   for (const [fault, setUp] of Object.entries({ down, rejecting })) {
@@ -270,14 +250,6 @@ describe('tabs whose leader has no connection', () => {
     await world.pass(2 * MINUTE)
     expect(second.chat.status.connection).to.equal('offline')
     expect([first.connects, second.connects]).to.deep.equal([1, 0])
-  })
-
-  it('leave a working leader of an earlier release alone', async () => {
-    const [first] = await open(up)
-    first.actAsEarlierRelease()
-    const [second] = await open(up)
-    await world.pass(2 * MINUTE)
-    expect(second.connects).to.equal(0)
   })
 
   it('do not interrupt a slow first connection', async () => {

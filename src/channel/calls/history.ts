@@ -79,10 +79,13 @@ export class History<T> {
    * @param patienceMs - how long requests may fail without any progress
    */
   async sync(signal: AbortSignal, patienceMs: number): Promise<void> {
-    const { tabs, topic } = this.#context
+    const { tabs, topic, connector } = this.#context
     let requests = 0
-    const again: Request = (ended) => tabs.call({ name: 'sync', topic, isRepeat: true }, ended)
-    const sync: Request = (ended) => (requests++ > 0 ? again(ended) : this.#syncFirst(again, ended))
+    const sync: Request = (ended) => {
+      // The app may have logged in just now, and only this tab may know the credentials.
+      const origin = requests++ > 0 ? { isRepeat: true } : { tab: connector.others.id }
+      return tabs.call({ name: 'sync', topic, ...origin }, ended)
+    }
     await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
     await withSignals([signal], async () => {
@@ -92,21 +95,6 @@ export class History<T> {
     const { error } = this
     if (error !== undefined) {
       throw error
-    }
-  }
-
-  /** The app may have logged in just now, and only this tab may know the credentials. */
-  async #syncFirst(again: Request, signal: AbortSignal): Promise<unknown> {
-    const { tabs, topic, connector } = this.#context
-    const { earlierLeader, others } = connector
-    earlierLeader.noteSynced(topic)
-    try {
-      return await tabs.call({ name: 'sync', topic, tab: others.id }, signal)
-    } catch (error) {
-      if (!(await withSignals([signal], async () => await earlierLeader.takingOver))) {
-        throw error
-      }
-      return await again(signal)
     }
   }
 

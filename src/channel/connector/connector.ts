@@ -8,7 +8,6 @@ import type { LightNode } from '../../node/light-node.ts'
 import { OtherTabs } from '../tabs/other-tabs.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
 import type { TabMethods } from '../tabs/tab-messages.ts'
-import { EarlierLeader, isLeaderConnected } from './deprecated.ts'
 import { isReady, Nodes, type NodesInit, STALLED_MS } from './nodes.ts'
 import { Refusals } from './refusals.ts'
 import { RefusedPushes, type RefusedPushesInit } from './refused-pushes.ts'
@@ -57,7 +56,6 @@ export class Connector {
   readonly pushes: RefusedPushes
   readonly others: OtherTabs
   readonly renewing: Renewing
-  readonly earlierLeader: EarlierLeader
   readonly #init: ConnectorInit
   readonly #changes = new Listeners<void>()
   readonly #pauses = new Pauses()
@@ -91,7 +89,6 @@ export class Connector {
     })
     const { nodes, refusals, pushes, others } = this
     this.renewing = new Renewing({ ...init, nodes, refusals, pushes, others, notify, onChange })
-    this.earlierLeader = new EarlierLeader(tabs, own, ended)
     onOnline(() => this.wake(), ended)
     ended.addEventListener('abort', () => this.#enter('closed'))
     this.#enter(ended.aborted ? 'closed' : 'following')
@@ -183,7 +180,7 @@ export class Connector {
   /** Whether the leading tab has no connection, and this one could replace it. */
   get #isNeeded(): boolean {
     const { tabs } = this.#init
-    return tabs.leader !== undefined && tabs.canTakeOver && !isLeaderConnected(tabs.state)
+    return tabs.leader !== undefined && tabs.canTakeOver && !tabs.state.isConnected
   }
 
   /** Starts again if the browser was offline at the start or at the end of the wait. */
@@ -255,7 +252,6 @@ export class Connector {
         nodes.release().catch(() => {})
       }
     }
-    this.earlierLeader.noteRetired()
     return 'following'
   }
 

@@ -1,5 +1,4 @@
 import { ConnectionError, InvalidArgumentError } from '../../errors.ts'
-import { createRequestId } from '../../lib/bytes.ts'
 import { assertMethod } from '../../lib/checks.ts'
 import { delay, withSignals } from '../../lib/deadline.ts'
 import type { LightNode } from '../../node/light-node.ts'
@@ -33,7 +32,7 @@ interface Lease {
 /** Keeps two nodes of a session open, which are usually the same: the one in use, and the one that `connect` has returned last. */
 export class Nodes {
   /** Set if the last call of `connect` has failed. */
-  failure: { readonly id: string; readonly error: Error } | undefined
+  failure: Error | undefined
   /** Set while the last call of `connect` is overdue. */
   stall: Error | undefined
   /** Whether `connect` returns the same node each time. Undefined until it has returned twice. */
@@ -117,7 +116,7 @@ export class Nodes {
 
   /** Notes why there is no new node. */
   fail(error: unknown): void {
-    this.failure = { id: createRequestId(), error: toError(error) }
+    this.failure = toError(error)
     this.#listener.onChange()
   }
 

@@ -6,7 +6,6 @@ import type { Call, Handover, TabMethods } from '../tabs/tab-messages.ts'
 import { type Topic, toKey } from '../topics.ts'
 import { Attempt, type AttemptInit } from './attempt.ts'
 import { pingSubscriptions } from './clients.ts'
-import { EARLIER_TAKEOVER_MS } from './deprecated.ts'
 import { CONNECT_TIMEOUT_MS, STALLED_MS } from './nodes.ts'
 
 /** How long an attempt waits for other refusals and calls of `synced` that can share it. */
@@ -119,8 +118,6 @@ export class Renewing {
       await this.#handOver(attempt.successor, signal)
     } else if (nodes.spare !== undefined && nodes.spare.peerId === nodes.current?.peerId) {
       nodes.useLatest() // Service nodes prefer the newest connection of a peer id.
-    } else if (mayConnect && nodes.failure && this.#lastSync && this.#lastSync.tab === undefined) {
-      await delay(EARLIER_TAKEOVER_MS, signal)
     }
   }
 

@@ -80,9 +80,8 @@ export class Connection implements LeaderWork {
       isRenewing,
       error:
         this.#components.stores.error ??
-        (this.hasNode ? undefined : (nodes.stall ?? nodes.failure?.error)),
+        (this.hasNode ? undefined : (nodes.stall ?? nodes.failure)),
       peerId: nodes.current?.peerId,
-      connectFailureId: nodes.failure?.id,
       networkError: nodes.current?.state.networkError,
       clockSkewMs: toSkewMs(topics),
       maxMessageBytes: nodes.current?.servicePeers?.maxMessageBytes
@@ -109,7 +108,7 @@ export class Connection implements LeaderWork {
    */
   get clients(): Clients {
     if (this.#clients === undefined) {
-      const cause = this.connector.nodes.failure?.error
+      const cause = this.connector.nodes.failure
       throw new ConnectionError(
         cause ? `connect() has failed: ${cause.message}` : 'the channel is still connecting',
         { cause }
@@ -194,7 +193,7 @@ export class Connection implements LeaderWork {
       refusals.errorOf(toAccess('push', topic)) ??
       refusals.errorOf(toAccess('subscribe', topic))
     const stall = renewing.stall ?? nodes.stall
-    const cause = stall ?? nodes.failure?.error
+    const cause = stall ?? nodes.failure
     if (error === undefined || cause === undefined || !isDenied(error)) {
       return error
     }
@@ -256,7 +255,7 @@ export class Connection implements LeaderWork {
     )
     const { follower } = this.#following
     if (follower === undefined) {
-      const cause = this.connector.nodes.failure?.error
+      const cause = this.connector.nodes.failure
       throw new ConnectionError(cause?.message ?? 'there is no connection', { cause })
     }
     return follower

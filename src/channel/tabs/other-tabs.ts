@@ -33,7 +33,7 @@ export interface OtherTabsInit {
   readonly onNode: () => void
 }
 
-/** Lets the leading tab ask each of the others for a node. Tabs of earlier releases never show up here. */
+/** Lets the leading tab ask each of the others for a node. */
 export class OtherTabs {
   /** Identifies this tab. */
   readonly id: string = createRequestId()

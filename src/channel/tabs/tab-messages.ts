@@ -9,15 +9,13 @@ import type { Topic } from '../topics.ts'
 export interface LeaderState {
   /** By the key of the topic. */
   readonly topics: Readonly<Record<string, FollowerState | undefined>>
-  /** Whether its node is connected to a service node. Earlier releases leave it out. */
+  /** Whether its node is connected to a service node. */
   readonly isConnected?: boolean | undefined
   /** Why the storage fails, or why there is no node. */
   readonly error?: Error | undefined
-  /** That of its node. Earlier releases leave it out. */
+  /** That of its node. */
   readonly peerId?: string | undefined
-  /** Identifies its last call of `connect`, if that has failed. It may still have a node from an earlier one. */
-  readonly connectFailureId?: string | undefined
-  /** Whether it is looking for a node that is admitted. Earlier releases leave it out, and never ask other tabs for one. */
+  /** Whether it is looking for a node that is admitted. */
   readonly isRenewing?: boolean | undefined
   /** How the service nodes disagree about the network. */
   readonly networkError?: Error | undefined
@@ -32,7 +30,7 @@ export type Call = {
   readonly topic: Topic
 } /** Results in false if there are no older messages. */ & (
   | { readonly name: 'loadOlder'; readonly count: number }
-  /** Only the first request of a call of `synced` can follow a login. Earlier releases do not name their tab. */
+  /** Only the first request of a call of `synced` can follow a login. */
   | { readonly name: 'sync'; readonly isRepeat?: boolean; readonly tab?: string }
   /** Reads the outbox again, and ends the attempts of cancelled messages. */
   | { readonly name: 'refresh' }
