@@ -123,7 +123,10 @@ export async function bot(count: number): Promise<Figures> {
     const { message: bytes } = await withRoom({ count }, ({ serviceNodes }) =>
       runScript<number>('bot-client.ts', [join(folder, 'bot.db'), `${count}`, ...serviceNodes])
     )
-    return { [`a bot on SQLite consumes ${count.toLocaleString('en')}: passed to write calls (MB)`]: bytes / 1e6 }
+    return {
+      [`a bot on SQLite consumes ${count.toLocaleString('en')}: passed to write calls (MB)`]:
+        bytes / 1e6
+    }
   } finally {
     rmSync(folder, { recursive: true })
   }

@@ -116,6 +116,9 @@ describe('an encrypted conversation with edits and deletions', () => {
       )
     })
     expect(await textsOf(reader, ids)).to.eql(ids.map(() => 'deleted'))
+    await waitFor('only those have a memo', async () =>
+      (await archive.receipts()).every(({ memo, erased }) => Boolean(memo) === !erased)
+    )
     archive.walk = walk
     await reader.loadOlder(COUNT)
     expect(reader.messages.filter(({ isDeleted }) => isDeleted).map(({ id }) => id)).to.eql(ids)
