@@ -25,6 +25,8 @@ export class Browser {
   isOffline = false
   /** The archive takes no more messages. */
   isFull = false
+  /** While {@link isFull}, marks, receipts and the outbox cannot be written either. */
+  failsAllWrites = false
   /** How store nodes treat its queries. */
   storeAccess: 'open' | 'silent' | 'forbidden' = 'open'
   /** How long the archive takes for each call. */
@@ -140,6 +142,11 @@ export class Tab {
   readonly openStorage = async (): ReturnType<ChannelStorage['open']> =>
     await this.wait(async () => ({ archive: this.#openArchive(), outbox: this.#openOutbox() }))
 
+  #refusal(): Promise<never> | undefined {
+    const { isFull, failsAllWrites } = this.browser
+    return isFull && failsAllWrites ? Promise.reject(new StorageFullError()) : undefined
+  }
+
   #openArchive(): ChannelArchive {
     const { archive } = this.browser
     const removers: (() => void)[] = []
@@ -197,12 +204,12 @@ export class Tab {
       prune: (...args) => wait(() => archive.prune(...args)),
       getCoverage: (...args) => wait(() => archive.getCoverage(...args)),
       getMark: (...args) => wait(() => archive.getMark(...args)),
-      setMark: (...args) => wait(() => archive.setMark(...args)),
+      setMark: (...args) => wait(() => this.#refusal() ?? archive.setMark(...args)),
       identify: archive.identify,
       reserveBytes: archive.reserveBytes,
       receipts: (...args) => wait(() => archive.receipts(...args)),
       findReceipts: (...args) => wait(() => archive.findReceipts(...args)),
-      updateReceipts: (...args) => wait(() => archive.updateReceipts(...args)),
+      updateReceipts: (...args) => wait(() => this.#refusal() ?? archive.updateReceipts(...args)),
       lastSeq: (...args) => wait(() => archive.lastSeq(...args)),
       getMarks: (...args) => wait(() => archive.getMarks(...args)),
       // As in IndexedDB, only the tab that has written gets the messages.
@@ -231,8 +238,8 @@ export class Tab {
       )
     return {
       ...outbox,
-      add: (...args) => wait(() => outbox.add(...args)),
-      put: (...args) => wait(() => outbox.put(...args)),
+      add: (...args) => wait(() => this.#refusal() ?? outbox.add(...args)),
+      put: (...args) => wait(() => this.#refusal() ?? outbox.put(...args)),
       entries: () => wait(() => outbox.entries()),
       entry: (id) => wait(() => outbox.entry(id)),
       message: (id) => wait(() => outbox.message(id)),

@@ -83,6 +83,7 @@ export class Consumer {
       .filter(
         ({ text, firstMs }) =>
           !this.#handled.has(text) &&
+          !this.#room.ledger.mayBeGone(text, this.account) &&
           firstMs >= (this.#since?.getTime() ?? 0) &&
           (firstMs > atMs - WINDOW_MS || stored?.has(text))
       )

@@ -22,9 +22,7 @@ export class Events {
     const { random, limits } = this.#room
     const pauseMs = random.pick([0, 0, 700])
     for (let index = limits.maxEntries + random.int(3); index >= 0; index--) {
-      this.#after(index * pauseMs, () =>
-        this.#withVisit(user, (visit) => this.#writing.send(visit))
-      )
+      this.after(index * pauseMs, () => this.#withVisit(user, (visit) => this.#writing.send(visit)))
     }
   }
 
@@ -56,7 +54,7 @@ export class Events {
         user.keepSession(visit)
       }
       const comeBack = (): void =>
-        this.#after(random.pick([1, 3 * SECOND]), () =>
+        this.after(random.pick([1, 3 * SECOND]), () =>
           user.arrive(random.chance(0.5) && !visit.tab.isDead ? visit.tab : undefined)
         )
       const interrupt = (): void => {
@@ -71,7 +69,7 @@ export class Events {
           user.deleteStorage(visit).then(comeBack, (error) => room.problem('call', String(error)))
         }
       }
-      this.#after(SECOND, () => {
+      this.after(SECOND, () => {
         for (let count = 1 + random.int(2); count > 0; count--) {
           this.#writing.send(visit)
         }
@@ -112,7 +110,7 @@ export class Events {
       room.note('a consumer is busy')
       const ms = room.chatter(room.limits.maxNeeded + 3, 300) + room.random.pick([5, 70]) * SECOND
       consumer.busyUntilMs = room.time.nowMs + ms
-      this.#after(ms, () => {})
+      this.after(ms, () => {})
     }
   }
 
@@ -124,7 +122,7 @@ export class Events {
     user.noteHindrances()
     const before = user.visits[0]?.channel.messages ?? []
     room.chatter(room.limits.maxUnsaved + 2, 500)
-    this.#after(8 * SECOND, () => {
+    this.after(8 * SECOND, () => {
       const unsaved = user.visits[0]?.channel.messages.filter(
         (one) => !before.includes(one) && !one.isOwn && !user.account.received.has(one.data)
       )
@@ -136,13 +134,13 @@ export class Events {
   }
 
   /** A user writes without a connection. */
-  goOffline(user: User): void {
+  goOffline(user: User, write = (): void => this.write(user)): void {
     const ms = this.#room.random.pick([5 * SECOND, 40 * SECOND])
     this.#room.note(`${user.name} is offline for ${ms / SECOND} s`)
     user.browser.isOffline = true
     user.noteHindrances()
-    this.write(user)
-    this.#after(ms, () => {
+    write()
+    this.after(ms, () => {
       user.browser.isOffline = false
     })
   }
@@ -156,7 +154,7 @@ export class Events {
       browser.storeAccess = random.pick(['silent', 'forbidden'] as const)
       this.#room.note(`the stores are ${browser.storeAccess} to ${user.name} for ${ms / SECOND} s`)
       user.noteHindrances()
-      this.#after(ms, () => {
+      this.after(ms, () => {
         user.noteHindrances()
         browser.storeAccess = 'open'
       })
@@ -164,7 +162,7 @@ export class Events {
   }
 
   /** All nodes refuse pushes for a while, or do not store them. A user writes meanwhile. */
-  spoilPushes(user: User): void {
+  spoilPushes(user: User, write = (): void => this.write(user)): void {
     const { random, network, time } = this.#room
     const fault = random.pick(['refusesUntilMs', 'refusesUntilMs', 'forgetsUntilMs'] as const)
     const ms = random.pick([2 * SECOND, 20 * SECOND, 2 * MINUTE])
@@ -174,8 +172,8 @@ export class Events {
     for (const node of network.nodes) {
       node[fault] = time.nowMs + ms
     }
-    this.write(user)
-    this.#after(ms, () => {})
+    write()
+    this.after(ms, () => {})
   }
 
   /** Takes a node down while others write. If it is the only one and otherwise faultless, it gets those messages minutes later. */
@@ -187,9 +185,9 @@ export class Events {
     network.restart(node, 30 * SECOND)
     if (network.nodes.length === 1 && network.faultRate === 0) {
       node.healsAtMs = time.nowMs + random.pick([2, 3, 5]) * MINUTE
-      this.#after(node.healsAtMs - time.nowMs, () => room.note(`${node.peerId} fills its hole`))
+      this.after(node.healsAtMs - time.nowMs, () => room.note(`${node.peerId} fills its hole`))
     }
-    this.#after(room.chatter(5, 9 * SECOND), () => {})
+    this.after(room.chatter(5, 9 * SECOND), () => {})
   }
 
   #withVisit(user: User, act: (visit: Visit) => void): void {
@@ -199,7 +197,8 @@ export class Events {
     }
   }
 
-  #after(ms: number, run: () => void): void {
+  /** Plans a part of an event. The story does not end before it. */
+  after(ms: number, run: () => void): void {
     const { time } = this.#room
     this.endMs = Math.max(this.endMs, time.nowMs + ms)
     time.after(ms, run)

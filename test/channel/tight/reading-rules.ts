@@ -1,4 +1,5 @@
 import { RESUME_DEFAULTS } from '../../../src/resume/options.ts'
+import { parse } from '../related-texts.ts'
 import { MINUTE } from '../simulated-world.ts'
 import type { Post, Room } from './room.ts'
 import type { User, Visit } from './user.ts'
@@ -20,6 +21,22 @@ function isDue({ time }: Room, user: User, post: Post): boolean {
   return !post.isHealed || (isWatched && dueMs <= time.nowMs)
 }
 
+/** Whether a list has a place for a message. A related one needs its target, and only the author may edit or delete that. */
+function hasPlace({ channel, features }: Visit, { text }: Post): boolean {
+  const { author, kind, target } = parse(text)
+  return (
+    kind === undefined ||
+    features === 'none' ||
+    channel.messages.some(
+      ({ id, data, isDeleted, mayLackRelated }) =>
+        id === target &&
+        !isDeleted &&
+        !mayLackRelated &&
+        (kind === 'likes' || features === 'about' || parse(data).author === author)
+    )
+  )
+}
+
 /** Compares the lists of the readers with what the nodes have. */
 export class ReadingRules {
   readonly #room: Room
@@ -31,7 +48,8 @@ export class ReadingRules {
   }
 
   /** Call it while the tab has no task to run. */
-  check({ user, account, channel }: Visit): void {
+  check(visit: Visit): void {
+    const { user, account, channel } = visit
     const room = this.#room
     const { messages, status } = channel
     const checkedMs = status.checkedUntil?.getTime()
@@ -42,10 +60,12 @@ export class ReadingRules {
       return
     }
     const { firstCheckMs = Infinity } = account
-    const listed = new Set(messages.map(({ data }) => data))
-    // A message that waits to be sent is listed last, whatever its time.
+    const listed = new Set(
+      messages.flatMap((one) => [one, ...(one.related ?? [])]).map(({ data }) => data)
+    )
+    // A message that waits to be sent is listed last, whatever its time. A placeholder does not say whether it waits.
     const times = messages
-      .filter((one) => one.status !== 'sending')
+      .filter((one) => one.status !== 'sending' && !(one.isDeleted && one.isOwn))
       .map(({ sentAt }) => sentAt.getTime())
     const [fromMs, toMs] = [Math.min(...times), Math.max(...times)]
     const isInGap = ({ firstMs, lastMs }: Post): boolean =>
@@ -78,11 +98,12 @@ export class ReadingRules {
         listed.has(post.text) ||
         post.lastMs > checkedMs - OPEN_MS ||
         isInGap(post) ||
+        room.ledger.mayBeGone(post.text, account) ||
         !isDue(room, user, post)
       ) {
         continue
       }
-      if (post.firstMs > fromMs && (post.isHealed || post.lastMs < toMs)) {
+      if (post.firstMs > fromMs && (post.isHealed || post.lastMs < toMs) && hasPlace(visit, post)) {
         report(post.isHealed ? 'healed-hole' : 'silent-gap', post)
       } else if (
         post.firstMs > firstCheckMs &&

@@ -1,13 +1,18 @@
-import type { WakuMessage } from 'waku-light/message'
+import { messageHash, toHex, toPubsubTopic, type WakuMessage } from 'waku-light/message'
 import type { Limits } from '../../../src/channel/session/limits.ts'
 import { LIMITS } from '../../../src/channel/session/limits.ts'
 import type { Random } from '../../fuzz/random.ts'
 import type { FakeClock } from '../../helpers/fake-clock.ts'
-import { Network } from '../simulated-network.ts'
+import { NETWORK } from '../../helpers/fake-peers.ts'
 import { SECOND, TOPIC } from '../simulated-world.ts'
+import { Ledger } from './ledger.ts'
+import { WatchedNetwork } from './watched-network.ts'
 
 const decoder = new TextDecoder()
 const encoder = new TextEncoder()
+
+/** A `related` history also has reactions, edits, deletions, withdrawals, and channels with different options. */
+export type Kind = 'plain' | 'related'
 
 /** A message that every store node has. */
 export interface Post {
@@ -25,7 +30,9 @@ export interface Post {
 export class Room {
   readonly time: FakeClock
   readonly random: Random
-  readonly network: Network
+  readonly network: WatchedNetwork
+  readonly kind: Kind
+  readonly ledger = new Ledger()
   readonly limits: Required<Limits>
   readonly maxMessages: number
   readonly pageSize: number
@@ -37,11 +44,12 @@ export class Room {
   #count = 0
   #posts: { readonly stored: number; readonly all: readonly Post[] } = { stored: 0, all: [] }
 
-  constructor(time: FakeClock, random: Random) {
+  constructor(time: FakeClock, random: Random, kind: Kind) {
+    this.kind = kind
     this.time = time
     this.random = random
     this.#startMs = time.nowMs
-    this.network = new Network(time, random, 5 * SECOND, random.pick([1, 1, 2]))
+    this.network = new WatchedNetwork(time, random, 5 * SECOND, random.pick([1, 1, 2]))
     this.network.faultRate = random.pick([0, 0, 0.05])
     this.limits = {
       ...LIMITS,
@@ -103,14 +111,28 @@ export class Room {
     this.note(`others write ${count} messages, ${pauseMs} ms apart`)
     for (let index = 0; index < count; index++) {
       this.time.after(index * pauseMs, () =>
-        this.network.publish({
-          contentTopic: TOPIC,
-          payload: encoder.encode(this.nextText('other')),
-          timestamp: BigInt(this.time.nowMs) * 1_000_000n
-        })
+        this.#publish(this.kind === 'plain' ? this.nextText('other') : this.#invent())
       )
     }
     return count * pauseMs
+  }
+
+  /** Returns a signed post, or a text about one of the last posts, whoever wrote that. */
+  #invent(): string {
+    const { random, ledger, network } = this
+    const posts = ledger.all.filter(({ id, kind, text }) => id && !kind && network.fates.has(text))
+    const target = random.pick(posts.slice(-6))?.id
+    const kind = random.pick(['likes', 'edits', 'deletes'])
+    const text = this.nextText('cat') + (target && random.chance(0.4) ? ` ${kind} ${target}` : '')
+    this.note(`cat sends ${text}`)
+    return text
+  }
+
+  #publish(text: string): void {
+    const timestamp = BigInt(this.time.nowMs) * 1_000_000n
+    const message = { contentTopic: TOPIC, payload: encoder.encode(text), timestamp }
+    this.ledger.add(text).id = toHex(messageHash(toPubsubTopic(TOPIC, NETWORK), message))
+    this.network.publish(message)
   }
 }
 

@@ -4,8 +4,11 @@ import { simulateGlobals } from '../simulated-browser.ts'
 import { HOUR, MINUTE, SECOND } from '../simulated-world.ts'
 import { Events } from './events.ts'
 import { HEALING_MS, ReadingRules } from './reading-rules.ts'
-import { Room } from './room.ts'
+import { RelatedEvents } from './related-events.ts'
+import { checkErased, checkUnread } from './related-rules.ts'
+import { type Kind, Room } from './room.ts'
 import { User, type Visit } from './user.ts'
+import { WithdrawalRules } from './withdrawal-rules.ts'
 import { WritingRules } from './writing-rules.ts'
 
 /** The lists are checked this often. */
@@ -15,13 +18,14 @@ const SETTLING_MS = 100 * MINUTE
 
 /** Plays a random conversation in storages with tiny limits, and checks that the channels forget nothing that they owe. */
 export async function simulateTight(
-  seed: number
+  seed: number,
+  kind: Kind = 'plain'
 ): Promise<Pick<Room, 'problems' | 'log' | 'reached'>> {
   const time = new FakeClock({ startMs: 1_700_000_000_000 })
   const random = new Random(seed)
   const restore = simulateGlobals(time, random)
   try {
-    const room = new Room(time, random)
+    const room = new Room(time, random, kind)
     await new Story(room).play()
     return { problems: room.problems, log: room.log, reached: room.reached }
   } finally {
@@ -33,7 +37,9 @@ class Story {
   readonly #room: Room
   readonly #writing: WritingRules
   readonly #reading: ReadingRules
+  readonly #withdrawals: WithdrawalRules
   readonly #events: Events
+  readonly #related: RelatedEvents
   /** In some runs, she may never query. */
   readonly #ann: User
   /** Runs the consumers. */
@@ -45,6 +51,8 @@ class Story {
     this.#writing = new WritingRules(room)
     this.#reading = new ReadingRules(room)
     this.#events = new Events(room, this.#writing)
+    this.#withdrawals = new WithdrawalRules(room)
+    this.#related = new RelatedEvents(room, this.#events, this.#writing, this.#withdrawals)
     this.#ann = new User('ann', room)
     this.#ben = new User('ben', room)
     this.#users = [this.#ann, this.#ben]
@@ -72,6 +80,7 @@ class Story {
       await this.#playPhase(random.pick([30 * SECOND, 90 * SECOND]), phase)
     }
     await this.#calmDown()
+    await this.#checkErasing()
     await this.#checkWriters()
     await this.#checkConsumers()
   }
@@ -131,6 +140,13 @@ class Story {
     add(0.35, () => events.makeHole())
     add(0.7, () => events.startConsumer(this.#ben))
     add(phase === 0 ? 0.2 : 0.7, () => events.stallConsumer())
+    if (this.#room.kind === 'related') {
+      for (let count = 0; count < 3; count++) {
+        add(0.8, (user) => this.#related.reconsider(user))
+        add(0.6, (user) => this.#related.comment(user))
+        add(0.6, (user) => this.#related.openAgain(user))
+      }
+    }
     const endMs = time.nowMs + durationMs
     this.#users.forEach((user) => user.arrive())
     for (const { atMs, run } of plan.sort((a, b) => a.atMs - b.atMs)) {
@@ -145,6 +161,9 @@ class Story {
     const room = this.#room
     const { time, network, random } = room
     await this.#pass(Math.max(this.#events.endMs - time.nowMs, STEP_MS))
+    while (room.kind === 'related' && this.#events.endMs > time.nowMs) {
+      await this.#pass(STEP_MS)
+    }
     room.note('calms down')
     network.faultRate = 0
     for (const user of this.#users) {
@@ -155,6 +174,13 @@ class Story {
     }
     const hasHealed = room.posts.some(({ isHealed }) => isHealed)
     await this.#pass(hasHealed ? HEALING_MS + STEP_MS : 4 * MINUTE)
+  }
+
+  async #checkErasing(): Promise<void> {
+    for (const visit of this.#visits().filter(({ features }) => features === 'all')) {
+      await checkErased(this.#room, visit)
+      await this.#withdrawals.checkOutcomes(visit)
+    }
   }
 
   async #checkConsumers(): Promise<void> {
@@ -182,6 +208,7 @@ class Story {
       await this.#finish('flush', this.#writing.flush(visit))
     }
     this.#writing.checkCalls()
+    this.#withdrawals.checkCalls()
   }
 
   async #finish(name: string, call: Promise<void>): Promise<void> {
@@ -207,7 +234,10 @@ class Story {
       const isEmpty = this.#users.every(({ browser }) => browser.tabs.size === 0)
       await time.runUntil(Math.min(endMs, time.nowMs + (isEmpty ? 10 * MINUTE : STEP_MS)))
       this.#users.forEach((user) => user.noteHindrances())
-      this.#visits().forEach((visit) => this.#reading.check(visit))
+      for (const visit of this.#visits()) {
+        this.#reading.check(visit)
+        checkUnread(this.#room, visit)
+      }
       for (const consumer of this.#events.consumers.filter(({ account }) => !account.isDeleted)) {
         await consumer.watch()
       }

@@ -5,10 +5,16 @@ import { createDeletedError } from '../../../src/channel/session/session.ts'
 import { type TabEvent, toScope } from '../../../src/channel/tabs/tab-messages.ts'
 import { REFUSAL_RETRY_MS } from '../../../src/lib/verdict.ts'
 import type { OutboxStorage } from '../../../src/outbox/storage.ts'
+import { about, deletion, signed } from '../related-texts.ts'
 import { Browser, type Tab } from '../simulated-browser.ts'
 import { Link } from '../simulated-network.ts'
 import { MINUTE, SECOND, TOPIC } from '../simulated-world.ts'
 import { type Room, toText } from './room.ts'
+
+const FEATURES = { all: { about, deletion }, about: { about }, none: {} }
+
+/** Which options for related messages a channel has. */
+type Features = keyof typeof FEATURES
 
 /** A storage, from its creation until it is deleted. */
 export class Account {
@@ -17,6 +23,8 @@ export class Account {
   /** The texts that the archive has ever had. */
   readonly received = new Set<string>()
   isDeleted = false
+  /** No channel has opened it yet. */
+  isNew = true
   /** When a channel first showed that a store node had answered. */
   firstCheckMs: number | undefined
 
@@ -35,6 +43,7 @@ export interface Visit {
   readonly account: Account
   readonly tab: Tab
   readonly channel: Channel<string>
+  readonly features: Features
   isClosed: boolean
 }
 
@@ -54,11 +63,15 @@ export class User {
   readonly #room: Room
   #visits: Visit[] = []
   #opening = 0
+  /** The options of her main channel. */
+  readonly #features: Features
 
   constructor(name: string, room: Room) {
     this.name = name
     this.#room = room
     this.browser = new Browser(name, room.time)
+    this.browser.failsAllWrites = room.kind === 'related' && room.random.chance(0.7)
+    this.#features = room.kind === 'related' ? 'all' : 'none'
     this.account = new Account(this.browser)
   }
 
@@ -70,14 +83,14 @@ export class User {
     return this.#visits
   }
 
-  /** Opens the room, unless it is open. */
+  /** Opens her main channel, unless it is open. */
   arrive(tab?: Tab): void {
-    if (this.visits.length + this.#opening === 0) {
+    if (this.#opening === 0 && !this.visits.some(({ features }) => features === this.#features)) {
       this.open(tab)
     }
   }
 
-  open(tab?: Tab): void {
+  open(tab?: Tab, features = this.#features): void {
     const room = this.#room
     if (this.browser.tabs.size === 0) {
       this.arrivedAtMs = room.time.nowMs
@@ -88,14 +101,15 @@ export class User {
     if (this.account.firstCheckMs === undefined && room.posts.length > room.limits.firstCount) {
       room.reached.add('firstCount')
     }
-    room.note(`${this.name} opens the room in ${tab ? 'the same' : 'a new'} tab`)
+    const options = features === this.#features ? '' : `, with the options: ${features}`
+    room.note(`${this.name} opens the room in ${tab ? 'the same' : 'a new'} tab${options}`)
     const { account } = this
     const place = tab ?? this.browser.openTab()
     this.#opening++
-    this.#openTopic(place, TOPIC, (channel) => {
+    this.#openTopic(place, TOPIC, features, (channel) => {
       this.#opening--
       if (channel !== undefined) {
-        const visit = { user: this, account, tab: place, channel, isClosed: false }
+        const visit = { user: this, account, tab: place, channel, features, isClosed: false }
         this.#visits.push(visit)
         place.run(() => this.onOpen(visit))
       }
@@ -103,9 +117,9 @@ export class User {
   }
 
   /** Opens another topic, which keeps the session of a tab open when the room is closed. */
-  keepSession({ tab }: Visit): void {
+  keepSession({ tab }: Pick<Visit, 'tab'>): void {
     this.#room.note(`${this.name} opens another topic`)
-    this.#openTopic(tab, '/app/1/other/text', () => {})
+    this.#openTopic(tab, '/app/1/other/text', 'none', () => {})
   }
 
   close(visit: Visit): void {
@@ -152,12 +166,23 @@ export class User {
     }
   }
 
-  #openTopic(tab: Tab, topic: string, onEnd: (channel?: Channel<string>) => void): void {
+  /** Whether her full disk explains why a call has rejected. */
+  lacksRoom(error: unknown): boolean {
+    return this.browser.isFull && hasErrorCode(error, 'ERR_STORAGE_FULL')
+  }
+
+  #openTopic(
+    tab: Tab,
+    topic: string,
+    features: Features,
+    onEnd: (channel?: Channel<string>) => void
+  ): void {
     const { browser, account } = this
     const room = this.#room
     const opening = tab.run(() =>
       openChannel(topic, {
-        codec: text(),
+        codec: room.kind === 'related' ? signed : text(),
+        ...FEATURES[features],
         storage: this.name,
         pageSize: room.pageSize,
         maxMessages: room.maxMessages,
@@ -177,7 +202,18 @@ export class User {
         }
       })
     )
-    opening.then(onEnd, (error) => {
+    const onOpened = (channel: Channel<string>): void => {
+      account.isNew = false
+      onEnd(channel)
+    }
+    opening.then(onOpened, (error) => {
+      if (account.isNew && this.lacksRoom(error)) {
+        room.note(`${this.name} has no room for a new storage, and tries again later`)
+        const again = (): void =>
+          account.isDeleted ? onEnd() : this.#openTopic(tab, topic, features, onEnd)
+        tab.run(() => setTimeout(again, 3 * SECOND))
+        return
+      }
       if (!(account.isDeleted && hasErrorCode(error, 'ERR_STORAGE', 'ERR_CLOSED'))) {
         room.problem('call', `${this.name} cannot open ${topic}: ${String(error)}`)
       }

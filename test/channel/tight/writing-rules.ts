@@ -1,15 +1,12 @@
 import { hasErrorCode } from 'waku-light/errors'
-import { isFinished } from '../../../src/outbox/entry.ts'
+import { isFinished, isRetryable } from '../../../src/outbox/entry.ts'
+import type { Written } from './ledger.ts'
 import type { Room } from './room.ts'
 import type { Account, Visit } from './user.ts'
 
-interface Send {
+interface Send extends Written {
   readonly visit: Visit
-  readonly text: string
   readonly atMs: number
-  /** Set once the call has resolved. */
-  id?: string
-  rejection?: string
   /** A `flush` has rejected after the outbox had dropped it. */
   isReported?: boolean
 }
@@ -23,10 +20,12 @@ export class WritingRules {
     this.#room = room
   }
 
-  send(visit: Visit): void {
+  /** @param relation - the end of a related text */
+  send(visit: Visit, relation = ''): Written {
     const room = this.#room
     const { user, tab, channel, account } = visit
-    const send: Send = { visit, text: room.nextText(user.name), atMs: room.time.nowMs }
+    const written = room.ledger.add(room.nextText(user.name) + relation, account)
+    const send: Send = Object.assign(written, { visit, atMs: room.time.nowMs })
     const waiting = this.#countWaiting(account)
     this.#sends.push(send)
     room.note(`${user.name} sends ${send.text}`)
@@ -40,6 +39,7 @@ export class WritingRules {
           room.problem('send-limit', `${send.text} is rejected while only ${count} messages wait`)
         }
       } else if (
+        !(user.browser.failsAllWrites && user.lacksRoom(error)) &&
         !(hasErrorCode(error, 'ERR_CLOSED') && (visit.isClosed || account.isDeleted)) &&
         !(hasErrorCode(error, 'ERR_STORAGE') && account.isDeleted)
       ) {
@@ -50,25 +50,37 @@ export class WritingRules {
       .run(() => channel.send(send.text))
       .then((id) => {
         send.id = id
+        send.savedAtMs = room.time.nowMs
       }, onRejected)
       .catch((error) => room.problem('call', String(error)))
+    return send
   }
 
   /** `flush` must not resolve while a message is not stored, unless an earlier call has said that it was dropped. */
   async flush(visit: Visit): Promise<void> {
     const room = this.#room
     const { user, tab, channel, account } = visit
-    const owed = this.#resolved(account)
+    const owed = this.#owed(account)
+    const deleted = this.#resolved(account).filter(
+      ({ text }) =>
+        !room.network.pushed.has(text) &&
+        room.ledger.withdrawalsOf(text).some((one) => this.#fate(one.text).isStored)
+    )
     room.note(`${user.name} flushes`)
     try {
       await tab.run(() => channel.flush())
-      const lost = owed.filter(({ text, isReported }) => !isReported && !this.#fate(text).isStored)
+      const lost = this.#owed(account).filter(
+        (one) => owed.includes(one) && !one.isReported && !this.#fate(one.text).isStored
+      )
       if (lost.length > 0) {
         room.problem('flush', `it resolves, and no node has ${lost.map(({ text }) => text).join()}`)
       }
     } catch (error) {
       room.note(`the flush of ${user.name} rejects: ${String(error)}`)
       if (hasErrorCode(error, 'ERR_NOT_STORED')) {
+        for (const { text } of deleted.filter(({ id = '' }) => error.ids.includes(id))) {
+          room.problem('flush-withdrawn', `it reports ${text}, which was deleted before it left`)
+        }
         for (const send of await this.#dropped(account)) {
           send.isReported = true
         }
@@ -98,9 +110,11 @@ export class WritingRules {
       room.reached.add('maxFinished')
     }
     const saysDropped = hasErrorCode(channel.status.error, 'ERR_NOT_STORED')
-    for (const send of this.#resolved(account)) {
+    for (const send of this.#owed(account)) {
       const { isAccepted, isStored } = this.#fate(send.text)
-      const listed = channel.messages.find(({ data }) => data === send.text)
+      const listed = channel.messages
+        .flatMap((one) => [one, ...(one.related ?? [])])
+        .find(({ data }) => data === send.text)
       if (!isStored && dropped.includes(send)) {
         room.reached.add('maxFinished, of messages that are not stored')
       }
@@ -111,6 +125,11 @@ export class WritingRules {
         isStored ||
         (isAccepted && (hasLeft || user.shutOutUntilMs >= send.atMs)) ||
         listed?.reason !== undefined ||
+        // A related message is listed only with its target. `retry()` finds it in the outbox.
+        (send.kind !== undefined &&
+          entry !== undefined &&
+          isRetryable(entry) &&
+          !entry.isCancelled) ||
         (dropped.includes(send) && (saysDropped || send.isReported))
       if (!isAccountedFor) {
         room.problem(
@@ -127,6 +146,10 @@ export class WritingRules {
 
   #resolved(account: Account): Send[] {
     return this.#sends.filter(({ visit, id }) => visit.account === account && id !== undefined)
+  }
+
+  #owed(account: Account): Send[] {
+    return this.#resolved(account).filter((send) => !this.#room.ledger.mayBeWithdrawn(send))
   }
 
   /** The messages that the outbox no longer has. */
