@@ -19,6 +19,19 @@ export function toConfirmed(entry: OutboxEntry): OutboxEntry {
   return changeEntry(entry, { ...toUnrelayed(entry), state: 'stored' })
 }
 
+/** Returns the last revision of an entry that the user has stopped; see {@link cancelEntry}. */
+export function toCancelled(entry: OutboxEntry, dropContent: boolean, nowMs: number): OutboxEntry {
+  const state =
+    entry.state === 'sending' ? 'unknown' : entry.state === 'queued' ? 'failed' : entry.state
+  const isKept = !dropContent && state !== 'failed'
+  return changeEntry(entry, {
+    ...(isKept && { reason: 'unconfirmed', detail: 'sending was cancelled' }),
+    state,
+    isCancelled: true,
+    finishedAtMs: nowMs
+  })
+}
+
 /** Sets the relation of an entry in the storage, from any tab. Returns the new entry, or undefined if there is none. */
 export async function relateEntry(
   storage: OutboxStorage,
@@ -53,16 +66,8 @@ export async function cancelEntry(
     if (!entry || isDelivered || (entry.isCancelled && !(dropContent && isRetryable(entry)))) {
       return entry
     }
-    const state =
-      entry.state === 'sending' ? 'unknown' : entry.state === 'queued' ? 'failed' : entry.state
-    const isKept = !dropContent && state !== 'failed'
-    const cancelled = changeEntry(entry, {
-      ...(isKept && { reason: 'unconfirmed', detail: 'sending was cancelled' }),
-      state,
-      isCancelled: true,
-      finishedAtMs: nowMs
-    })
-    if ((await storage.put(cancelled, !isKept)) !== false) {
+    const cancelled = toCancelled(entry, dropContent, nowMs)
+    if ((await storage.put(cancelled, !isRetryable(cancelled))) !== false) {
       return cancelled
     }
   }

@@ -196,7 +196,11 @@ export class Delivery {
    * @param previous - sends the identical message again. Otherwise it gets a new timestamp.
    */
   async #send(entry: OutboxEntry, previous?: SentMessage): Promise<number | undefined> {
-    const { semaphores, settings, signal } = this.#session
+    const { entries, semaphores, settings, signal } = this.#session
+    const withdrawal = entry.state === 'published' && findWithdrawals(entries).get(entry.id)
+    if (withdrawal) {
+      return await this.#holdBack(entry, withdrawal)
+    }
     const isOrdered = entry.ordered !== false
     const push = async (turn: Deadline): Promise<number | undefined> =>
       previous && !isFresh(entry, settings) ? undefined : await this.#push(entry, previous, turn)

@@ -5,7 +5,7 @@ import { type Work, withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
-import { cancelEntry, relateEntry, toConfirmed, toRetried } from './app-changes.ts'
+import { cancelEntry, relateEntry, toCancelled, toConfirmed, toRetried } from './app-changes.ts'
 import { needsNewTimestamp } from './clock-changes.ts'
 import { upgradeEntry } from './deprecated.ts'
 import { type EnqueueOptions, toEntry } from './enqueue.ts'
@@ -23,7 +23,7 @@ import { type OutboxComponents, type OutboxSettings, type TabChannel } from './o
 import { changeEntry, type OutboxSession } from './session.ts'
 import { TopicQueues } from './topic-queues.ts'
 import { watchClock } from './watch-clock.ts'
-import { findWithdrawals } from './withdrawals.ts'
+import { dropWithdrawn, findWithdrawals, isUnpublished } from './withdrawals.ts'
 
 /** How long {@link Outbox.close} waits for pending requests. */
 const CLOSE_TIMEOUT_MS = 3_000
@@ -183,18 +183,9 @@ export class DurableOutbox {
     })
   }
 
-  /** For channels: cancels the entries that are withdrawn for good, and then those that are about them. */
+  /** For channels; see {@link dropWithdrawn}. */
   async dropWithdrawn(): Promise<void> {
-    const dropped = new Set<string>()
-    for (let before = -1; dropped.size > before; ) {
-      before = dropped.size
-      for (const [id, { state }] of findWithdrawals(this.#entries)) {
-        if (state === 'final' && !dropped.has(id)) {
-          dropped.add(id)
-          await this.cancel(id, true)
-        }
-      }
-    }
+    await dropWithdrawn(this.#entries, (id) => this.cancel(id, true))
   }
 
   /** For channels: drops the entries of a topic that were deleted from the storage, in all tabs. */
@@ -284,7 +275,7 @@ export class DurableOutbox {
       nextTimestamp: distinctTimes(this.#settings.clock),
       notifyTabs: (ids) => this.#notifyTabs(ids),
       onAnswer: (topic) => this.#reopen(topic),
-      dropWithdrawn: () => this.dropWithdrawn(),
+      drop: (id) => this.cancel(id, true),
       signal: AbortSignal.any([closing, lost]),
       lost
     }
@@ -383,10 +374,12 @@ export class DurableOutbox {
   /** Drops an entry that the storage no longer has. Ends it first, so that nobody waits for it for ever. */
   #forget(id: string): void {
     const entry = this.#entries.get(id)
-    if (entry !== undefined && !isFinished(entry)) {
-      if (this.#queues !== undefined) {
-        return // Its delivery finds out what became of it.
-      }
+    if (entry !== undefined && !isFinished(entry) && this.#queues !== undefined) {
+      return // Its delivery finds out what became of it.
+    }
+    if (entry !== undefined && isUnpublished(entry) && findWithdrawals(this.#entries).has(id)) {
+      this.#entries.set(toCancelled(entry, true, this.#settings.clock())) // This tab has missed that.
+    } else if (entry !== undefined && !isFinished(entry)) {
       const state = entry.state === 'queued' || entry.state === 'sending' ? 'unknown' : entry.state
       this.#entries.set(
         changeEntry(entry, { state, reason: 'lost', finishedAtMs: this.#settings.clock() })

@@ -4,6 +4,7 @@ import type { NewEntry } from './enqueue.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
 import type { OutboxComponents, OutboxSettings } from './options.ts'
+import { findWithdrawals } from './withdrawals.ts'
 
 /** What an entry waits for, or how it has ended. Each kind has limits of its own, so that none displaces another. */
 export type EntryKind = 'unsent' | 'published' | 'done' | 'unconfirmed' | 'failed'
@@ -41,20 +42,29 @@ export async function forgetOldest({
   components,
   settings,
   entries,
-  notifyTabs
+  notifyTabs,
+  drop
 }: {
   readonly components: OutboxComponents
   readonly settings: OutboxSettings
   readonly entries: EntryList
   readonly notifyTabs: (ids: readonly string[]) => void
+  readonly drop: (id: string) => Promise<unknown>
 }): Promise<void> {
-  const excess = [...groupBy(entries.finished().reverse(), kindOf)].flatMap(([kind, all]) => {
+  const oldest = [...groupBy(entries.finished().reverse(), kindOf)].flatMap(([kind, all]) => {
     let bytes = 0
     return all.filter(({ sizeBytes }, index) => {
       bytes += kind === 'done' ? 0 : sizeBytes // Its content is gone.
       return index >= settings.maxFinished || bytes > settings.maxBytes
     })
   })
+  // The user does not miss what she has withdrawn. An entry stays for as long as it holds back another one.
+  const withdrawals = findWithdrawals(entries)
+  const causes = new Set([...withdrawals.values()].map(({ cause }) => cause))
+  const excess = oldest.filter((entry) => !withdrawals.has(entry.id) && !causes.has(entry))
+  for (const { id } of oldest.filter((entry) => withdrawals.has(entry.id))) {
+    await drop(id)
+  }
   const owed = new Set(excess.filter((entry) => isRetryable(entry) && !entry.isCancelled).reverse())
   try {
     await (owed.size > 0 && settings.beforeForget?.([...owed]))

@@ -6,6 +6,7 @@ import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
 import { forgetOldest } from './limits.ts'
 import type { OutboxComponents, OutboxSettings } from './options.ts'
+import { dropWithdrawn } from './withdrawals.ts'
 
 /** A change to an entry. Omitted details of the last attempt are deleted. */
 export type EntryChange = Partial<
@@ -51,8 +52,8 @@ export interface OutboxSession {
   readonly notifyTabs: (ids: readonly string[]) => void
   /** Reports that a store node has answered about a content topic. */
   readonly onAnswer: (contentTopic: string) => void
-  /** Cancels the entries that are withdrawn for good. */
-  readonly dropWithdrawn: () => Promise<void>
+  /** Cancels an entry, and deletes its content. */
+  readonly drop: (id: string) => Promise<unknown>
   /** Stops sending. */
   readonly signal: AbortSignal
   /** Aborted once another tab may send, or has changed the entry of this delivery. Nothing may be written afterwards. */
@@ -105,7 +106,7 @@ export async function finishEntry(
 ): Promise<undefined> {
   await saveEntry(session, entry, { ...change, finishedAtMs: session.settings.clock() })
   await session.semaphores.forgetting.run(async () => {
-    await session.dropWithdrawn() // First, because afterwards the entry that withdraws them may be gone.
+    await dropWithdrawn(session.entries, session.drop)
     await forgetOldest(session)
   }, undefined)
 }

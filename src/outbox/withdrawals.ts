@@ -19,7 +19,7 @@ export interface Withdrawal {
 const STATES = ['final', 'waiting', 'failed'] as const
 
 /**
- * Returns the entries that the user has withdrawn before a node accepted them, by id. That follows from the saved entries alone, so it
+ * Returns the entries that the user has withdrawn, and that could otherwise be sent, by id. That follows from the saved entries alone, so it
  * holds after a crash, and in a tab that cannot decode them.
  */
 export function findWithdrawals(entries: EntryList): Map<string, Withdrawal> {
@@ -28,11 +28,14 @@ export function findWithdrawals(entries: EntryList): Map<string, Withdrawal> {
   const deletions = groupBy(all.filter(isDeletion), ({ relation }) => relation?.target)
   for (const entry of all.filter(canBeWithdrawn)) {
     const { kind, target = '' } = entry.relation ?? {}
+    const parent = entries.get(target)
+    const followsParent =
+      kind === 'edit' || parent?.state === 'queued' || parent?.state === 'failed'
     const candidates = (kind === 'edit' ? [entry.id, target] : [entry.id])
       .flatMap((id) => deletions.get(id) ?? [])
       .map((deletion) => byDeletion(entry, deletion))
-      .concat(byCancellation(entry, entries.get(target)))
-      .concat(kind === 'edit' ? found.get(target) : undefined) // A target is older, so it has had its turn.
+      .concat(byCancellation(entry, parent))
+      .concat(followsParent ? found.get(target) : undefined) // A target is older, so it has had its turn.
     const [withdrawal] = STATES.flatMap((state) => candidates.filter((one) => one?.state === state))
     if (withdrawal !== undefined) {
       found.set(entry.id, withdrawal)
@@ -41,19 +44,36 @@ export function findWithdrawals(entries: EntryList): Map<string, Withdrawal> {
   return found
 }
 
+/** Cancels the entries that are withdrawn for good. One that waits for a store node's answer goes on, so that it reaches the archive. */
+export async function dropWithdrawn(
+  entries: EntryList,
+  drop: (id: string) => Promise<unknown>
+): Promise<void> {
+  // The newest first, so that a failure leaves no entry without the one that withdraws it.
+  for (const [id, { state }] of [...findWithdrawals(entries)].reverse()) {
+    const entry = entries.get(id)
+    if (state === 'final' && entry !== undefined && (isUnpublished(entry) || isFinished(entry))) {
+      await drop(id)
+    }
+  }
+}
+
 export function isDeletion({ relation }: OutboxEntry): boolean {
   return relation?.kind === 'deletion'
 }
 
 /** Whether an entry still has a content that no node has accepted. */
 export function isUnpublished(entry: OutboxEntry): boolean {
-  const isAccepted = entry.state === 'published' || entry.state === 'stored'
-  return !isAccepted && (!isFinished(entry) || isRetryable(entry))
+  return entry.state !== 'published' && canBeSent(entry)
+}
+
+function canBeSent(entry: OutboxEntry): boolean {
+  return entry.state !== 'stored' && (!isFinished(entry) || isRetryable(entry))
 }
 
 /** A deletion is always sent, because its target may have left. */
 function canBeWithdrawn(entry: OutboxEntry): boolean {
-  return isUnpublished(entry) && !isDeletion(entry)
+  return canBeSent(entry) && !isDeletion(entry)
 }
 
 function byDeletion(entry: OutboxEntry, cause: OutboxEntry): Withdrawal | undefined {

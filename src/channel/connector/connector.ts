@@ -1,7 +1,7 @@
 import { ConnectionError } from '../../errors.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
 import { monotonicNow } from '../../lib/clock.ts'
-import { type Changing, delay, until, withDeadline } from '../../lib/deadline.ts'
+import { type Changing, Deadline, delay, until, withDeadline } from '../../lib/deadline.ts'
 import { isOffline, Listeners, onOnline } from '../../lib/listeners.ts'
 import type { RateLimitProver } from '../../light-push/proof.ts'
 import type { LightNode } from '../../node/light-node.ts'
@@ -77,6 +77,7 @@ export class Connector {
     this.pushes = new RefusedPushes({
       refusals: this.refusals,
       isRenewing: () => this.isRenewing,
+      stopTrial: (id) => tabs.emit({ type: 'stop-trial', id }),
       clients,
       notify,
       onChange
@@ -334,7 +335,21 @@ export class Connector {
         return { peerId: latest().peerId }
       },
       read: async (accesses) => await tryReading(latest(), accesses, signal),
-      push: async (push) => await tryPushing(latest(), push, this.#init.proof, signal),
+      push: async (push) => {
+        const { tabs, proof } = this.#init
+        const trial = new Deadline([signal])
+        const remove = tabs.messages.add((event) => {
+          if (event.type === 'stop-trial' && event.id === push.id) {
+            trial.abort()
+          }
+        })
+        try {
+          return await tryPushing(latest(), push, proof, trial.signal)
+        } finally {
+          remove()
+          trial.close()
+        }
+      },
       lead: async (handover) => {
         this.renewing.reset(handover)
         this.nodes.useLatest()

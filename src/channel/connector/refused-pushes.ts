@@ -1,3 +1,4 @@
+import { createRequestId } from '../../lib/bytes.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { type Changing, until, withDeadline } from '../../lib/deadline.ts'
 import { isDenial, isForbidden } from '../../lib/verdict.ts'
@@ -26,6 +27,8 @@ export interface RefusedPushesInit extends Changing {
   readonly clients: () => Clients | undefined
   /** Whether an attempt is running, or is about to. */
   readonly isRenewing: () => boolean
+  /** Ends a {@link TrialPush}, in whichever tab. */
+  readonly stopTrial: (id: string) => void
   readonly notify: () => void
 }
 
@@ -57,8 +60,8 @@ export class RefusedPushes {
     options: Options,
     term: AbortSignal
   ): Promise<PushResult> {
-    const { refusals, clients, isRenewing, notify } = this.#init
-    const push = new RefusedPush(message, options, notify)
+    const { refusals, clients, isRenewing } = this.#init
+    const push = new RefusedPush(message, options, this.#init)
     const { access } = push
     const gaveUpAtMs = this.#gaveUpAtMs.get(access.contentTopic) ?? -Infinity
     const waitMs = !message.ephemeral && monotonicNow() - gaveUpAtMs < QUEUED_MS ? 0 : WAIT_MS
@@ -127,18 +130,18 @@ export class RefusedPush {
   trial: Promise<unknown> | undefined
   readonly #message: Message
   readonly #options: Options
-  readonly #notify: () => void
+  readonly #init: RefusedPushesInit
   /** The form in which the outbox has last saved it. */
   #sent: { readonly message: WakuMessage; readonly pubsubTopic: string } | undefined
 
-  constructor(message: Message, options: Options, notify: () => void) {
+  constructor(message: Message, options: Options, init: RefusedPushesInit) {
     const { pubsubTopic, timeoutMs = Infinity } = options
     this.access = toAccess('push', { contentTopic: message.contentTopic, pubsubTopic })
     this.signal = options.signal
     this.endMs = message.ephemeral ? monotonicNow() + timeoutMs : Infinity
     this.#message = message
     this.#options = options
-    this.#notify = notify
+    this.#init = init
   }
 
   /** Sends it through the node in use. */
@@ -168,9 +171,14 @@ export class RefusedPush {
   }
 
   async #tryAt(tab: Pick<TabMethods, 'push'>): Promise<boolean | undefined> {
+    const push = { ...(await this.#prepare()), id: createRequestId() }
+    const stop = (): void => this.#init.stopTrial(push.id)
+    this.signal?.throwIfAborted()
+    this.signal?.addEventListener('abort', stop)
     const result = await tab
-      .push(await this.#prepare())
+      .push(push)
       .catch((error: unknown): PushResult => ({ status: 'unknown', attempts: [], error }))
+    this.signal?.removeEventListener('abort', stop)
     const isDenied = findPushDenial(result) !== undefined
     const isAnswered = result.attempts.some(
       ({ reason }) => reason !== 'not-sent' && reason !== 'no-answer'
@@ -179,13 +187,13 @@ export class RefusedPush {
       await this.#options.sender?.afterRefusal?.(result)
     } else {
       this.result = result
-      this.#notify()
+      this.#init.notify()
     }
     return isAnswered ? !isDenied : undefined
   }
 
   /** Lets the outbox save that the message leaves. One with a proof keeps its timestamp, since another proof would use up quota. */
-  async #prepare(): Promise<TrialPush> {
+  async #prepare(): Promise<Omit<TrialPush, 'id'>> {
     const { sender, pubsubTopic } = this.#options
     const untilMs = wallNow() + this.#timeoutMs
     if (sender === undefined || this.#sent === undefined) {

@@ -64,6 +64,8 @@ export interface Handover {
 
 /** A refused message, ready to be sent through another node. */
 export interface TrialPush {
+  /** Names it in the event `stop-trial`. */
+  readonly id: string
   readonly message: WakuMessage
   readonly pubsubTopic: string | undefined
   /** How far the clock that has stamped it is ahead of this computer's. */
@@ -93,6 +95,8 @@ export type TabEvent =
   | { readonly type: 'needs' }
   /** A mark that the channels of this topic read has changed. */
   | { readonly type: 'marked'; readonly contentTopic: string }
+  /** The message of a {@link TrialPush} must not be sent any more. */
+  | { readonly type: 'stop-trial'; readonly id: string }
   | { readonly type: 'ephemeral'; readonly message: StoredMessage }
   /** Messages that could not be saved in the archive. */
   | { readonly type: 'unsaved'; readonly messages: readonly ArchivedMessage[] }
