@@ -127,8 +127,8 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
   retry(id: string): Promise<void>
   /**
    * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless the outcome is `cancelled`.
-   * Your unsent edits of it are withdrawn too, unless a node has accepted it. Other messages are still sent, and
-   * {@link Channel.flush} does not wait for this one.
+   * If it has not left, your unsent messages that are `about` it are withdrawn too, except deletions. If it may have left, only its edits are.
+   * Other messages are still sent, and {@link Channel.flush} does not wait for this one.
    *
    * @throws {@link InvalidArgumentError} if there is no such message
    * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}

@@ -89,7 +89,7 @@ export function encrypted<T, Input = T>(
   const readingKeys = copyKeys(reading)
   const writingKeys = writing && copyKeys(writing)
   const readingKey = (readingKeys.key ?? readingKeys.privateKey) as Uint8Array
-  const memos = new Memos(readingKey, readingKeys.publicKey)
+  const memos = new Memos(readingKey, authors)
   return {
     keyId: joinKeyId(
       hash([toReaderId(codec.keyId), readingKey, authors]),

@@ -28,10 +28,13 @@ export class Memos {
   readonly #readingKey: Uint8Array
   /** The x of the other person's public key. */
   readonly #recipient: Uint8Array | undefined
+  readonly #ownKey: Uint8Array | undefined
   #key: Promise<CryptoKey> | undefined
 
-  /** @param publicKey - of the other person in a conversation */
-  constructor(readingKey: Uint8Array, publicKey: Uint8Array | undefined) {
+  /** @param authors - in a conversation, the uncompressed public keys of the user and of the other person */
+  constructor(readingKey: Uint8Array, authors: readonly Uint8Array[] = []) {
+    const [ownKey, publicKey] = authors
+    this.#ownKey = ownKey
     this.#readingKey = readingKey
     this.#recipient = publicKey?.subarray(1, 1 + X_BYTES)
   }
@@ -75,12 +78,13 @@ export class Memos {
     const secret = plain.subarray(PUBLIC_KEY_BYTES, PUBLIC_KEY_BYTES + SECRET_BYTES)
     const recipient = plain.subarray(PUBLIC_KEY_BYTES + SECRET_BYTES)
     const isOwn = recipient.some(Boolean)
-    // All conversations of a user share the key. What she has written to one person must not appear in the others.
-    if (isOwn && !isSame(recipient, this.#recipient)) {
+    const signer = plain.slice(0, PUBLIC_KEY_BYTES)
+    // A user's inbox and conversations share the key. What she has written to one person, or to herself, must not appear with others.
+    if ((isOwn || isSame(signer, this.#ownKey)) && !isSame(recipient, this.#recipient)) {
       return undefined
     }
     return {
-      signer: plain[0] === 0 ? undefined : plain.slice(0, PUBLIC_KEY_BYTES),
+      signer: signer.some(Boolean) ? signer : undefined,
       shared: secret.length > 0 ? { secret, isOwn } : undefined
     }
   }

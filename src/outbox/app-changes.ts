@@ -1,4 +1,4 @@
-import { isRetryable, type OutboxEntry, type Relation } from './entry.ts'
+import { isRetryable, type OutboxEntry } from './entry.ts'
 import { toUnrelayed } from './push-entry.ts'
 import { changeEntry } from './session.ts'
 import type { OutboxStorage } from './storage.ts'
@@ -32,17 +32,20 @@ export function toCancelled(entry: OutboxEntry, dropContent: boolean, nowMs: num
   })
 }
 
-/** Sets the relation of an entry in the storage, from any tab. Returns the new entry, or undefined if there is none. */
-export async function relateEntry(
+/** What any tab may add to an entry. */
+export type Amendment = Pick<OutboxEntry, 'relation' | 'heldBy'>
+
+/** Changes an entry in the storage, whatever its state. Returns the new entry, or undefined if there is none. */
+export async function amendEntry(
   storage: OutboxStorage,
   id: string,
-  relation: Relation
+  amendment: Amendment
 ): Promise<OutboxEntry | undefined> {
   for (;;) {
     const entry = await storage.entry(id)
-    const related = entry && { ...entry, relation, revision: entry.revision + 1 }
-    if (related === undefined || (await storage.put(related, false)) !== false) {
-      return related
+    const amended = entry && { ...entry, ...amendment, revision: entry.revision + 1 }
+    if (amended === undefined || (await storage.put(amended, false)) !== false) {
+      return amended
     }
   }
 }

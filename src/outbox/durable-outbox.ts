@@ -5,7 +5,14 @@ import { type Work, withSignals } from '../lib/deadline.ts'
 import { onOnline } from '../lib/listeners.ts'
 import { requestLock } from '../lib/locks.ts'
 import { distinctTimes } from '../lib/time.ts'
-import { cancelEntry, relateEntry, toCancelled, toConfirmed, toRetried } from './app-changes.ts'
+import {
+  type Amendment,
+  amendEntry,
+  cancelEntry,
+  toCancelled,
+  toConfirmed,
+  toRetried
+} from './app-changes.ts'
 import { needsNewTimestamp } from './clock-changes.ts'
 import { upgradeEntry } from './deprecated.ts'
 import { type EnqueueOptions, toEntry } from './enqueue.ts'
@@ -23,7 +30,13 @@ import { type OutboxComponents, type OutboxSettings, type TabChannel } from './o
 import { changeEntry, type OutboxSession } from './session.ts'
 import { TopicQueues } from './topic-queues.ts'
 import { watchClock } from './watch-clock.ts'
-import { dropWithdrawn, findWithdrawals, isUnpublished } from './withdrawals.ts'
+import {
+  dropWithdrawn,
+  findWithdrawals,
+  interruptWithdrawn,
+  isDeletion,
+  isUnpublished
+} from './withdrawals.ts'
 
 /** How long {@link Outbox.close} waits for pending requests. */
 const CLOSE_TIMEOUT_MS = 3_000
@@ -102,6 +115,9 @@ export class DurableOutbox {
     if (added.fingerprint !== fingerprint && (key === undefined || added.key !== key)) {
       throw new InvalidArgumentError('id', 'belongs to a different message')
     }
+    if (isDeletion(added) && this.#queues === undefined) {
+      await this.#markHeld(added).catch(() => {}) // The notification has to do then.
+    }
     return added
   }
 
@@ -174,8 +190,30 @@ export class DurableOutbox {
 
   /** For channels: says what an entry is about, if {@link add} was not told. */
   async relate(id: string, relation: Relation): Promise<void> {
+    await this.#amend(id, { relation })
+  }
+
+  /** For channels: lets no message of a topic leave this tab until a task has ended, which must not reject. */
+  postpone(contentTopic: string, task: Promise<void>): void {
+    const { postponed } = this.#entries
+    postponed.set(
+      contentTopic,
+      Promise.all([postponed.get(contentTopic), task]).then(() => {})
+    )
+  }
+
+  /** The tab that sends may be frozen, and hear of a deletion too late. A new revision keeps it from saving an attempt. */
+  async #markHeld(deletion: OutboxEntry): Promise<void> {
+    for (const [id, { cause }] of findWithdrawals(this.#entries)) {
+      if (cause.id === deletion.id && this.get(id)?.state === 'queued') {
+        await this.#amend(id, { heldBy: deletion.id })
+      }
+    }
+  }
+
+  async #amend(id: string, amendment: Amendment): Promise<void> {
     await withSignals([this.#closing.signal], async () => {
-      const entry = await relateEntry(this.#components.storage, id, relation)
+      const entry = await amendEntry(this.#components.storage, id, amendment)
       if (entry !== undefined) {
         this.#update(entry)
         this.#notifyTabs([id])
@@ -275,6 +313,7 @@ export class DurableOutbox {
       nextTimestamp: distinctTimes(this.#settings.clock),
       notifyTabs: (ids) => this.#notifyTabs(ids),
       onAnswer: (topic) => this.#reopen(topic),
+      reload: (id) => this.#reload(id),
       drop: (id) => this.cancel(id, true),
       signal: AbortSignal.any([closing, lost]),
       lost
@@ -364,6 +403,9 @@ export class DurableOutbox {
 
   async #reload(id: string): Promise<void> {
     const entry = await this.#components.storage.entry(id)
+    if (entry?.heldBy !== undefined && this.#entries.get(entry.heldBy) === undefined) {
+      await this.#reload(entry.heldBy)
+    }
     if (entry !== undefined) {
       this.#update(entry)
     } else {
@@ -391,14 +433,20 @@ export class DurableOutbox {
   /** The tab that sends has the latest state of its unfinished entries, and only needs to learn what the app has added or changed. */
   #update(entry: OutboxEntry): void {
     const known = this.#entries.get(entry.id)
+    const mayWithdraw = (entry.relation || entry.isCancelled) && entry.revision !== known?.revision
+    const before = mayWithdraw && this.#queues && findWithdrawals(this.#entries)
     if (this.#queues === undefined || known === undefined || isFinished(known)) {
       this.#entries.set(upgradeEntry(entry))
       this.#queues?.add(entry.id)
-    } else if (entry.isCancelled || entry.relation?.kind !== known.relation?.kind) {
+    } else if (
+      entry.isCancelled ||
+      entry.relation?.kind !== known.relation?.kind ||
+      entry.heldBy !== known.heldBy
+    ) {
       this.#entries.overrule(entry)
     }
-    if ((entry.relation || entry.isCancelled) && this.#entries.get(entry.id) !== known) {
-      this.#queues?.interruptWithdrawn()
+    if (before) {
+      interruptWithdrawn(this.#entries, before)
     }
   }
 }

@@ -14,6 +14,10 @@ export class EntryList {
   readonly deliveries = new Map<string, Deadline>()
   /** Whether any entry has had a relation. Until then, none can withdraw another. */
   hasRelations = false
+  /** Changes with each entry. */
+  version = 0
+  /** By content topic, what has to end before a message leaves. Never rejects. */
+  readonly postponed = new Map<string, Promise<unknown>>()
   readonly #entries = new Map<string, OutboxEntry>()
 
   get(id: string): OutboxEntry | undefined {
@@ -41,6 +45,7 @@ export class EntryList {
       return
     }
     this.#entries.set(entry.id, entry)
+    this.version++
     this.hasRelations ||= entry.relation !== undefined
     this.listeners.emit({ entry, previousState: previous?.state })
   }
@@ -54,5 +59,6 @@ export class EntryList {
   delete(id: string): void {
     this.#entries.delete(id)
     this.retried.delete(id)
+    this.version++
   }
 }

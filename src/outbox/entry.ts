@@ -64,6 +64,8 @@ export interface Relation {
   readonly kind: 'edit' | 'deletion' | 'other'
   /** The id of the other message. */
   readonly target: string
+  /** If that was cancelled before this one was written, the revision of its entry. */
+  readonly afterRevision?: number
 }
 
 /** An entry of the outbox, without the content of its message. Immutable and structured-cloneable. */
@@ -115,6 +117,12 @@ export interface OutboxEntry {
   readonly isCancelled?: true | undefined
   /** @internal */
   readonly relation?: Relation | undefined
+  /**
+   * The id of the last deletion that has held this entry back. It tells a sending tab that has not heard of that deletion yet.
+   *
+   * @internal
+   */
+  readonly heldBy?: string | undefined
   /** Set when the state is final. */
   readonly finishedAtMs?: number | undefined
 }

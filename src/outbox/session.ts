@@ -52,6 +52,8 @@ export interface OutboxSession {
   readonly notifyTabs: (ids: readonly string[]) => void
   /** Reports that a store node has answered about a content topic. */
   readonly onAnswer: (contentTopic: string) => void
+  /** Reads an entry that another tab has written. */
+  readonly reload: (id: string) => Promise<void>
   /** Cancels an entry, and deletes its content. */
   readonly drop: (id: string) => Promise<unknown>
   /** Stops sending. */
@@ -67,7 +69,7 @@ export function changeEntry(entry: OutboxEntry, change: EntryChange): OutboxEntr
 
 /** Changes an entry in the storage, then in memory, then in other tabs. Rejects if the storage does. Returns the new entry. */
 export async function writeEntry(
-  { components, entries, notifyTabs, lost }: OutboxSession,
+  { components, entries, notifyTabs, reload, lost }: OutboxSession,
   entry: OutboxEntry,
   change: EntryChange
 ): Promise<OutboxEntry> {
@@ -77,6 +79,7 @@ export async function writeEntry(
   if ((await components.storage.put(changed, dropContent)) === false) {
     const stored = await components.storage.entry(entry.id)
     if (stored !== undefined) {
+      await (stored.heldBy && reload(stored.heldBy))
       lost.throwIfAborted()
       entries.overrule(stored) // Another tab was faster. This aborts `lost`.
     } else if (change.attempts !== undefined) {

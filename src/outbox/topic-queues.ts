@@ -3,7 +3,6 @@ import { Delivery } from './delivery.ts'
 import { isFinished, type OutboxEntry } from './entry.ts'
 import { LookUps } from './look-ups.ts'
 import type { OutboxSession } from './session.ts'
-import { findWithdrawals } from './withdrawals.ts'
 
 /** Starts the deliveries of a session: ordered entries of a content topic one after the other, and all others at once. */
 export class TopicQueues {
@@ -13,6 +12,8 @@ export class TopicQueues {
   readonly #deliveries = new Map<string, Promise<void>>()
   /** By content topic: the entries that wait for an earlier one. A topic is missing if nothing blocks it. */
   readonly #waiting = new Map<string, OutboxEntry[]>()
+  /** Ids of unfinished entries that an earlier one has let pass. */
+  readonly #passing = new Set<string>()
 
   constructor(session: OutboxSession) {
     this.#session = session
@@ -25,25 +26,21 @@ export class TopicQueues {
   /** Sends an entry when it is its turn, unless it is finished. */
   add(id: string): void {
     const entry = this.#session.entries.get(id)
-    if (entry === undefined || isFinished(entry) || this.#deliveries.has(id)) {
+    if (entry === undefined || isFinished(entry)) {
+      this.#passing.delete(id)
+      return
+    }
+    if (this.#deliveries.has(id)) {
       return
     }
     const waiting = this.#waiting.get(entry.contentTopic)
-    if (entry.ordered === false) {
+    if (entry.ordered === false || this.#passing.has(id)) {
       this.#start(id)
     } else if (waiting === undefined) {
       this.#waiting.set(entry.contentTopic, [entry])
       this.#startNext(entry.contentTopic)
     } else if (!waiting.some((other) => other.id === id)) {
       waiting.splice(waiting.findLastIndex(({ seq }) => seq < entry.seq) + 1, 0, entry)
-    }
-  }
-
-  /** Ends the attempts to send entries that the user has withdrawn. Their deliveries start again, and find out what to do. */
-  interruptWithdrawn(): void {
-    const { entries } = this.#session
-    for (const id of findWithdrawals(entries).keys()) {
-      entries.deliveries.get(id)?.abort()
     }
   }
 
@@ -65,6 +62,7 @@ export class TopicQueues {
   #letPass({ id, contentTopic }: OutboxEntry): void {
     const waiting = this.#waiting.get(contentTopic) ?? []
     const index = waiting.findIndex((entry) => entry.id === id)
+    this.#passing.add(id)
     if (index >= 0) {
       waiting.splice(index, 1)
       this.#start(id)
@@ -100,9 +98,6 @@ export class TopicQueues {
         if (!signal.aborted) {
           this.#deliveries.delete(id)
           this.add(id) // The app may have retried it just now.
-          if (entries.get(id)?.relation?.kind === 'deletion') {
-            this.interruptWithdrawn() // If it is back in the queue, what it holds back has to let it pass again.
-          }
           unblock()
         }
       })

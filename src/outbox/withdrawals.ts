@@ -18,11 +18,23 @@ export interface Withdrawal {
 /** If an entry was withdrawn in several ways, the first of these decides. */
 const STATES = ['final', 'waiting', 'failed'] as const
 
+type Withdrawals = ReadonlyMap<string, Withdrawal>
+
+/** Hundreds of deliveries may ask between two changes. */
+const cache = /* @__PURE__ */ new WeakMap<EntryList, [version: number, found: Withdrawals]>()
+
 /**
  * Returns the entries that the user has withdrawn, and that could otherwise be sent, by id. That follows from the saved entries alone, so it
  * holds after a crash, and in a tab that cannot decode them.
  */
-export function findWithdrawals(entries: EntryList): Map<string, Withdrawal> {
+export function findWithdrawals(entries: EntryList): Withdrawals {
+  const [version, cached] = cache.get(entries) ?? []
+  const found = (version === entries.version && cached) || search(entries)
+  cache.set(entries, [entries.version, found])
+  return found
+}
+
+function search(entries: EntryList): Withdrawals {
   const found = new Map<string, Withdrawal>()
   const all = entries.hasRelations ? entries.list() : []
   const deletions = groupBy(all.filter(isDeletion), ({ relation }) => relation?.target)
@@ -31,17 +43,29 @@ export function findWithdrawals(entries: EntryList): Map<string, Withdrawal> {
     const parent = entries.get(target)
     const followsParent =
       kind === 'edit' || parent?.state === 'queued' || parent?.state === 'failed'
-    const candidates = (kind === 'edit' ? [entry.id, target] : [entry.id])
-      .flatMap((id) => deletions.get(id) ?? [])
-      .map((deletion) => byDeletion(entry, deletion))
-      .concat(byCancellation(entry, parent))
-      .concat(followsParent ? found.get(target) : undefined) // A target is older, so it has had its turn.
-    const [withdrawal] = STATES.flatMap((state) => candidates.filter((one) => one?.state === state))
+    // A target is older, so it has had its turn.
+    let withdrawal =
+      byCancellation(entry, parent) ?? (followsParent ? found.get(target) : undefined)
+    for (const id of kind === 'edit' ? [entry.id, target] : [entry.id]) {
+      for (const deletion of deletions.get(id) ?? []) {
+        const next = byDeletion(entry, deletion)
+        withdrawal = rankOf(next) < rankOf(withdrawal) ? next : withdrawal
+      }
+    }
     if (withdrawal !== undefined) {
       found.set(entry.id, withdrawal)
     }
   }
   return found
+}
+
+/** Ends the attempts to send the entries that were not withdrawn before. Their deliveries start again, and find out what to do. */
+export function interruptWithdrawn(entries: EntryList, before: Withdrawals): void {
+  for (const id of findWithdrawals(entries).keys()) {
+    if (!before.has(id)) {
+      entries.deliveries.get(id)?.abort()
+    }
+  }
 }
 
 /** Cancels the entries that are withdrawn for good. One that waits for a store node's answer goes on, so that it reaches the archive. */
@@ -76,6 +100,10 @@ function canBeWithdrawn(entry: OutboxEntry): boolean {
   return canBeSent(entry) && !isDeletion(entry)
 }
 
+function rankOf(withdrawal: Withdrawal | undefined): number {
+  return withdrawal === undefined ? STATES.length : STATES.indexOf(withdrawal.state)
+}
+
 function byDeletion(entry: OutboxEntry, cause: OutboxEntry): Withdrawal | undefined {
   if (cause.state === 'failed') {
     // The list shows the message again, so the user may go on to edit it.
@@ -85,15 +113,22 @@ function byDeletion(entry: OutboxEntry, cause: OutboxEntry): Withdrawal | undefi
   return { state: isWaiting ? 'waiting' : 'final', cause }
 }
 
-/** A cancelled message that may have left stays in the list. It only takes along the edits that were written until then. */
+/**
+ * A message that has never left takes along all its edits, and whatever else was written about it until it was cancelled. One that may
+ * have left stays in the list, and takes along only the edits that were written until then.
+ */
 function byCancellation(
-  { relation, enqueuedAtMs }: OutboxEntry,
+  { relation }: OutboxEntry,
   cause: OutboxEntry | undefined
 ): Withdrawal | undefined {
   if (!cause?.isCancelled) {
     return undefined
   }
-  const isEarlierEdit = relation?.kind === 'edit' && enqueuedAtMs <= (cause.finishedAtMs ?? 0)
-  const applies = cause.state === 'failed' || (cause.state === 'unknown' && isEarlierEdit)
+  const isEdit = relation?.kind === 'edit'
+  const isEarlier = relation?.afterRevision !== cause.revision
+  const applies =
+    cause.state === 'failed'
+      ? isEdit || isEarlier
+      : cause.state === 'unknown' && isEdit && isEarlier
   return applies ? { state: 'final', cause } : undefined
 }

@@ -258,6 +258,23 @@ inBothRoles('deleting for everyone', (test) => {
     })
   }
 
+  for (const call of ['synced', 'close'] as const) {
+    test(`lets ${call} wait for many deletions that the storage had before the app knew them`, async (world, open) => {
+      for (let index = 0; index < 20; index++) {
+        keep(
+          world,
+          `ben-gone deletes ${keep(world, 'ben-secret', HOUR + index * MINUTE)}`,
+          HOUR + index * MINUTE - 1
+        )
+      }
+      await world.finish((await open({ codec: signed, about })).synced())
+      world.crash()
+      world.browser.archiveMs = 100
+      const channel = await open({ ...obeying, pageSize: call === 'close' ? 20 : 1 })
+      await world.finish(channel[call]().then(() => expectErased(world)))
+    })
+  }
+
   test('survives floods of reactions and of false deletions in a small storage [slow]', async (world, open) => {
     const id = keepSecret(world)
     keep(world, `ben-gone deletes ${id}`, 30 * MINUTE)

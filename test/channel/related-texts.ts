@@ -28,6 +28,15 @@ export const signed: Codec<string> = {
   }
 }
 
+/** Like {@link signed}, but takes some time for each message. */
+export function slow(ms: number): Codec<string> {
+  const decode: typeof signed.decode = async (message) => {
+    await new Promise((resolve) => setTimeout(resolve, ms))
+    return await signed.decode(message)
+  }
+  return { ...signed, decode }
+}
+
 export const about = (data: string): string | undefined => parse(data).target
 
 export const deletion = deleteForEveryone<string>({

@@ -4,7 +4,7 @@ import { hasErrorCode } from 'waku-light/errors'
 import { stored } from '../archive/messages.ts'
 import { countServed } from '../resume/served.ts'
 import { refusePushes } from './owed-world.ts'
-import { about, signed } from './related-texts.ts'
+import { about, signed, slow } from './related-texts.ts'
 import { keep, prepare, shown } from './related-world.ts'
 import { Browser } from './simulated-browser.ts'
 import {
@@ -210,6 +210,30 @@ inBothRoles('a channel with the option about', (test) => {
     do {
       expect(shown(channel).filter((one) => !one.endsWith('cat-slow'))).to.eql([])
     } while ((await world.finish(channel.loadOlder())) === 'more')
+  })
+
+  test('saves a message that is still being decoded when it is closed', async (world, open) => {
+    const channel = await open({ about, codec: slow(500) })
+    const sending = channel.send('ann-last')
+    await world.pass(100)
+    await world.finish(Promise.all([channel.close(), sending]))
+    expect(shown(await open(related))).to.eql(['ann-last'])
+  })
+
+  test('does not mark a message that has waited if that time is loaded, also offline', async (world, open) => {
+    world.connectError = new Error('offline')
+    const ben = await world.open(related, new Browser('ben', world.time).openTab())
+    await world.finish(ben.send('ben-waited'))
+    await world.pass(5 * SECOND)
+    world.connectError = undefined
+    await world.finish(ben.flush())
+    for (let visit = 0; visit < 2; visit++) {
+      const channel = await open(related)
+      await world.pass(5 * SECOND)
+      expect(shown(channel)).to.eql(['ben-waited'])
+      world.crash()
+      world.connectError = new Error('offline')
+    }
   })
 
   test('reports no decoding error once somebody else has reacted', async (world, open) => {

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
-import type { Channel, Codec } from 'waku-light/channel'
-import { about, deletion, signed } from './related-texts.ts'
+import type { Channel } from 'waku-light/channel'
+import { StorageError } from 'waku-light/errors'
+import { about, deletion, slow } from './related-texts.ts'
 import { keep } from './related-world.ts'
 import {
   inBothRoles,
@@ -13,14 +14,6 @@ import {
 } from './simulated-world.ts'
 
 type Open = (options?: Options) => Promise<Channel<string>>
-
-function slow(ms: number): Codec<string> {
-  const decode: typeof signed.decode = async (message) => {
-    await new Promise((resolve) => setTimeout(resolve, ms))
-    return await signed.decode(message)
-  }
-  return { ...signed, decode }
-}
 
 /** Gives the nodes posts of the last hours, a minute apart, with two reactions each. */
 function keepPosts(world: World, count: number): string[] {
@@ -59,6 +52,32 @@ inBothRoles('counting unread messages again after a change of options', (test) =
     expect(textsOf(chat)).to.include('ben-live')
     expect(world.time.nowMs - startMs).to.be.below(5 * SECOND)
     expect(await world.finish(chat.synced().then(() => chat.status.unread))).to.equal(61)
+  })
+
+  test('is complete when the channel is synced, although a read has failed', async (world, open) => {
+    await prepare(world, open)
+    const chat = await open({ ...upgraded, deletion: undefined })
+    const { archive } = world.browser
+    const { get } = archive
+    await world.pass(SECOND)
+    archive.get = () => {
+      archive.get = get
+      return Promise.reject(new StorageError('failed', 'the disk has failed'))
+    }
+    expect(await world.finish(chat.synced().then(() => chat.status.unread))).to.equal(60)
+  })
+
+  test('keeps undecodable ones for a later codec, also if it is cut short by markRead', async (world, open) => {
+    keepPosts(world, 60)
+    const refusing = (data: string) => (data === 'ben-50' ? expect.fail() : about(data))
+    await world.finish((await open({ about: refusing, ownSigner: new Uint8Array(33) })).synced())
+    world.crash()
+    await world.finish((await open({ ...upgraded, about: refusing })).markRead())
+    await world.publish('ben-live')
+    world.crash()
+    const chat = await open({ about })
+    await world.pass(SECOND)
+    expect(chat.status.unread).to.equal(2)
   })
 
   test('continues after a crash', async (world, open) => {

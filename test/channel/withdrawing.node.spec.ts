@@ -1,8 +1,9 @@
 import { expect } from 'chai'
 import { type Channel, text } from 'waku-light/channel'
+import { StorageFullError } from 'waku-light/errors'
 import { warningsOf } from '../helpers/warnings.ts'
-import { refusePushes } from './owed-world.ts'
-import { about, DELETED, deletion, signed } from './related-texts.ts'
+import { refusePushes, test as testAlone } from './owed-world.ts'
+import { about, DELETED, deletion, signed, slow } from './related-texts.ts'
 import { shown, storedTexts } from './related-world.ts'
 import { inBothRoles, MINUTE, SECOND, type World } from './simulated-world.ts'
 
@@ -136,8 +137,8 @@ inBothRoles('deleting a message that has not left', (test) => {
   test('also holds back what a channel without the options has written', async (world, open) => {
     goOffline(world)
     const plain = await open({ codec: signed })
-    await world.finish(plain.send(`ann-gone deletes ${await write(world, plain)}`))
     const chat = await open(obeying)
+    await world.finish(plain.send(`ann-gone deletes ${await write(world, plain)}`))
     await world.finish(chat.send(`ann-gone deletes ${await write(world, plain)}`))
     await world.finish(chat.cancel(await write(world, plain)))
     await goOnline(world)
@@ -149,9 +150,35 @@ inBothRoles('deleting a message that has not left', (test) => {
     const earlier = await open({ codec: signed }) // Its entries have no relation.
     await world.finish(earlier.send(`ann-gone deletes ${await write(world, earlier)}`))
     world.crash()
+    world.connectError = undefined
+    await world.open({ ...obeying, codec: slow(500) })
+    await world.pass(5 * SECOND)
+    expect(published(world)).to.eql(['ann-gone', 'ann-other'])
+  })
+
+  test('does the same once a disk that was full at the start has room', async (world, open) => {
+    goOffline(world)
+    const earlier = await open({ codec: signed })
+    await world.finish(earlier.send(`ann-gone deletes ${await write(world, earlier)}`))
+    const { outbox } = world.browser
+    const { put } = outbox
+    outbox.put = () => Promise.reject(new StorageFullError())
     await open(obeying)
+    outbox.put = put
+    await world.pass(5 * SECOND)
     await goOnline(world)
     expect(published(world)).to.eql(['ann-gone', 'ann-other'])
+  })
+
+  test('says why later messages wait', async (world, open) => {
+    goOffline(world)
+    refusePushes(world, () => 429)
+    const chat = await open(obeying)
+    await world.finish(chat.send(`ann-gone deletes ${await write(world, chat)}`))
+    await goOnline(world)
+    expect(chat.messages.find(({ data }) => data === 'ann-other')!.reason).to.include(
+      'the disk is full'
+    )
   })
 
   test('changes nothing if the deletion has another signer', async (world, open) => {
@@ -177,6 +204,23 @@ inBothRoles('deleting a message that has not left', (test) => {
   })
 })
 
+describe('a leading tab that has not heard of a deletion', () => {
+  testAlone('does not send the deleted message', async (world) => {
+    goOffline(world)
+    await world.open(obeying)
+    const chat = await world.open(obeying)
+    const id = await write(world, chat)
+    for (const channel of [...world.browser.channels].filter(({ name }) =>
+      name.includes('/outbox/')
+    )) {
+      channel.close()
+    }
+    await world.finish(chat.send(`ann-gone deletes ${id}`))
+    await goOnline(world)
+    expect(published(world)).to.eql(['ann-gone', 'ann-other'])
+  })
+})
+
 inBothRoles('stopping a message with unsent edits', (test) => {
   for (const call of ['cancel', 'remove'] as const) {
     for (const options of [obeying, { about }]) {
@@ -186,8 +230,9 @@ inBothRoles('stopping a message with unsent edits', (test) => {
         const id = await write(world, chat)
         const stopping = chat[call](id).then(() => storedTexts(world))
         expect(await world.finish(stopping)).to.eql(['ann-other'])
+        await world.finish(chat.send(`ann-later likes ${id}`))
         await goOnline(world)
-        expect(published(world)).to.eql(['ann-other'])
+        expect(published(world)).to.eql(['ann-other', 'ann-later'])
       })
     }
   }

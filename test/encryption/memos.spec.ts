@@ -81,6 +81,14 @@ describe('the memo of an encrypted message', () => {
     expect(await read(room(), unsigned, fresh)).to.eql({ content, fresh: undefined })
   })
 
+  it('does not open a note to herself for her conversations, after her inbox has read it', async () => {
+    const message = await write(talk(ann, ann))
+    const { fresh } = await read(inbox(ann), message)
+    expect(await read(talk(ann, ben), message, fresh).catch(({ code }) => code)).to.equal(
+      'ERR_DECRYPTION'
+    )
+  })
+
   it("does not open an own message for the user's other conversations", async () => {
     const message = await write(talk(ann, ben))
     const { fresh } = await read(talk(ann, ben), message)

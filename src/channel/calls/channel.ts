@@ -196,7 +196,7 @@ class OpenChannel<T> implements Channel<T> {
       remove()
     })
     settings.deletion?.start(OpenChannel.partsOf(this))
-    await this.#relations.open().catch(() => {}) // The storage reports its failures itself.
+    await (settings.about && this.#relations.open())
     await this.#history.open()
   }
 
@@ -222,12 +222,10 @@ class OpenChannel<T> implements Channel<T> {
   }
 
   async cancel(id: string): Promise<CancelOutcome> {
-    await this.#relations.complete()
     return await cancelMessage(this.#context, this.#view, id)
   }
 
   async remove(id: string): Promise<void> {
-    await this.#relations.complete()
     await removeMessage(this.#context, this.#view, this.#feed, id)
   }
 
@@ -315,7 +313,7 @@ class OpenChannel<T> implements Channel<T> {
     // Other tabs have to hear of a message that is being saved.
     await withDeadline('close', {}, SAVING_MS, async (ended) => {
       await this.#sender.queued(ended)
-      await this.#view.erased?.()
+      await this.#view.erased?.(ended)
     }).catch(() => {})
     this.#releasing.abort(new ClosedError('the channel'))
     await this.#session.leave()

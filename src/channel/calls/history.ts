@@ -89,7 +89,8 @@ export class History<T> {
     await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
     await withSignals([signal], async () => {
-      await this.#feed.recount.running
+      await this.#feed.recount.finish(signal)
+      await this.#view.indexed
       await this.#view.erased?.()
     })
     const { error } = this

@@ -1,33 +1,51 @@
-import { withDeadline } from '../../lib/deadline.ts'
+import { withSignals } from '../../lib/deadline.ts'
 import { warnOnce } from '../../lib/input.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import type { OutboxEntry, OutboxMessage, Relation } from '../../outbox/entry.ts'
-import { isDeletion, isUnpublished } from '../../outbox/withdrawals.ts'
+import { isUnpublished } from '../../outbox/withdrawals.ts'
 import type { ChannelContext } from '../context.ts'
 import { toKey } from '../topics.ts'
 import type { Content } from '../view/channel-message.ts'
 import { haveSameSigner } from '../view/signers.ts'
 import type { View } from '../view/view.ts'
 
-/** A leading tab that takes longer to answer is frozen or gone, and sends nothing. */
-const LEADER_MS = 1_000
-
 /** Tells the outbox what the user's messages are about, because the tab that sends them may not have the codec. */
 export class Relations<T> {
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
+  /** Ids of the entries that may be edits or deletions without saying so: an earlier release or a channel with other options may have written them. */
+  readonly #unchecked = new Set<string>()
 
   constructor(context: ChannelContext<T>, view: View<T>) {
     this.#context = context
     this.#view = view
   }
 
-  /** Calls {@link Relations.complete} before the list is loaded, because the first connection may come sooner than that. */
+  /** Checks the entries that are there before this tab sends them, and further ones until the channel is closed. Never rejects. */
   async open(): Promise<void> {
-    for (const { id } of this.#listVague()) {
-      this.#view.decoded.set(id, await this.#read(id))
+    const { outbox, stores, signal } = this.#context
+    const removers = [
+      outbox.onChange(({ entry, previousState }) => {
+        if (
+          previousState === undefined &&
+          !this.#view.decoded.has(entry.id) &&
+          this.#isVague(entry)
+        ) {
+          this.#unchecked.add(entry.id)
+          this.#check(entry.id).catch(() => {})
+        }
+      }),
+      stores.changes.add(() => {
+        if (stores.error === undefined) {
+          this.#checkAll().catch(() => {})
+        }
+      })
+    ]
+    signal.addEventListener('abort', () => removers.forEach((remove) => remove()))
+    for (const { id } of outbox.list().filter((entry) => this.#isVague(entry))) {
+      this.#unchecked.add(id)
     }
-    await this.complete()
+    await this.#checkAll()
   }
 
   /** Describes a new message by what readers get, which may differ from the data that the app has passed. */
@@ -35,13 +53,14 @@ export class Relations<T> {
     const copy = structuredClone(message) as WakuMessage // A codec may change it.
     const content = await this.#context.decoder.decode(copy)
     this.#view.decoded.set(id, content)
-    const relation = await this.describe(content)
-    await (relation?.kind === 'deletion' && this.complete())
-    return relation
+    return await this.describe(content)
   }
 
   /** Returns what the outbox has to know of an own message. That is saved unencrypted, so it is nothing for most reactions. */
-  async describe(content: Content<T> | undefined): Promise<Relation | undefined> {
+  async describe(
+    content: Content<T> | undefined,
+    writtenAtMs = Infinity
+  ): Promise<Relation | undefined> {
     if (content?.about === undefined || content.isDeleted) {
       return undefined
     }
@@ -58,63 +77,61 @@ export class Relations<T> {
     if (entry !== undefined && toKey(entry) !== key) {
       return undefined
     }
+    const isLater = entry?.isCancelled && writtenAtMs > (entry.finishedAtMs ?? 0)
+    const relation = { target, ...(isLater && { afterRevision: entry.revision }) }
     if (kind === 'edit' || (kind === 'deletion' && (await this.#isAuthor(content, target)))) {
-      return { kind, target }
+      return { kind, ...relation }
     }
     const hasLeft = facts?.copy || !entry || entry.state === 'published' || entry.state === 'stored'
-    return hasLeft ? undefined : { kind: 'other', target }
+    return hasLeft ? undefined : { kind: 'other', ...relation }
   }
 
-  /** Describes the unsent messages of an earlier release, or of a channel with other options. Never rejects. */
-  async complete(): Promise<void> {
-    try {
-      for (const entry of this.#listVague()) {
-        const relation = await this.describe(this.#contentOf(entry.id))
-        if (relation !== undefined && relation.kind !== entry.relation?.kind) {
-          await this.#context.outbox.relate(entry.id, relation)
-        }
+  #isVague(entry: OutboxEntry): boolean {
+    const { kind = 'other' } = entry.relation ?? {}
+    return kind === 'other' && isUnpublished(entry) && toKey(entry) === this.#context.key
+  }
+
+  /** The storage reports its failures itself, and this runs again when it has recovered. */
+  async #checkAll(): Promise<void> {
+    const { outbox, topic, signal } = this.#context
+    const checking = withSignals([signal], async () => {
+      for (const id of this.#unchecked) {
+        await this.#check(id)
       }
-    } catch {
-      // The storage reports its failures itself.
-    }
+    }).catch(() => {})
+    outbox.postpone(topic.contentTopic, checking)
+    await checking
   }
 
-  /** Resolves when the leading tab knows what a new deletion holds back. Never rejects. */
-  async tellLeader(): Promise<void> {
-    const { tabs, topic, signal } = this.#context
-    if (!this.#listUnsent().every(isDeletion)) {
-      await withDeadline('send', { signal }, LEADER_MS, (ended) =>
-        tabs.call({ name: 'refresh', topic }, ended.signal)
-      ).catch(() => {})
+  async #check(id: string): Promise<void> {
+    const { outbox, signal } = this.#context
+    const content = await this.#read(id)
+    const entry = outbox.get(id)
+    const relation = await this.describe(content, entry?.enqueuedAtMs)
+    signal.throwIfAborted()
+    if (entry && relation && this.#isVague(entry) && relation.kind !== entry.relation?.kind) {
+      await outbox.relate(id, relation)
     }
+    this.#unchecked.delete(id)
   }
 
   /** Whether readers will obey a deletion, as far as this device can tell. */
   async #isAuthor(deletion: Content<T>, target: string): Promise<boolean> {
     const entry = this.#context.outbox.get(target)
-    const content = this.#contentOf(target) ?? (await this.#read(target))
+    const content = await this.#read(target)
     const hasOtherKeys = content === undefined && entry !== undefined && isUnpublished(entry)
     return !hasOtherKeys && haveSameSigner(deletion, content ?? deletion)
   }
 
-  #listUnsent(): OutboxEntry[] {
-    const { outbox, key } = this.#context
-    return outbox.list().filter((entry) => toKey(entry) === key && isUnpublished(entry))
-  }
-
-  /** Returns the entries that may be edits or deletions without saying so. */
-  #listVague(): OutboxEntry[] {
-    const entries = this.#context.settings.about ? this.#listUnsent() : []
-    return entries.filter(({ relation }) => relation === undefined || relation.kind === 'other')
-  }
-
-  #contentOf(id: string): Content<T> | undefined {
-    return this.#view.list.contentOf(id) ?? this.#view.decoded.get(id)
-  }
-
   async #read(id: string): Promise<Content<T> | undefined> {
     const { outbox, decoder } = this.#context
-    const message = (await outbox.message(id)) as WakuMessage | undefined
-    return message && (await decoder.decode(message))
+    const { list, decoded } = this.#view
+    const known = list.contentOf(id) ?? decoded.get(id)
+    const message = known ? undefined : ((await outbox.message(id)) as WakuMessage | undefined)
+    const content = message ? await decoder.decode(message) : known
+    if (message !== undefined && list.get(id) === undefined && this.#unchecked.has(id)) {
+      decoded.set(id, content) // The list is about to decode it too.
+    }
+    return content
   }
 }

@@ -1,8 +1,7 @@
 import { hasErrorCode, type NotStoredError } from '../../errors.ts'
-import { Pauses, retry } from '../../lib/backoff.ts'
 import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
-import { type Caller, until, withDeadline, withSignals } from '../../lib/deadline.ts'
+import { type Caller, delay, until, withDeadline, withSignals } from '../../lib/deadline.ts'
 import { distinctTimes } from '../../lib/time.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import { encodeContent } from '../../message/content.ts'
@@ -10,7 +9,6 @@ import { createIdentity, identify } from '../../message/identity.ts'
 import { assertMessage, DEFAULT_MAX_MESSAGE_BYTES } from '../../message/message.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage } from '../../outbox/entry.ts'
 import { kindOf } from '../../outbox/limits.ts'
-import { isDeletion } from '../../outbox/withdrawals.ts'
 import type { ChannelContext } from '../context.ts'
 import { readForgotten, toNotStoredError } from '../session/forgotten.ts'
 import { toKey } from '../topics.ts'
@@ -67,7 +65,6 @@ export class Sender<T> {
           signal
         )
       )
-      await (isDeletion(entry) && this.#relations.tellLeader())
       await this.shown()
       return entry.id
     } finally {
@@ -172,22 +169,24 @@ export class Sender<T> {
     key: string | undefined,
     isInHandler: boolean
   ): Promise<OutboxEntry> {
-    const { outbox, topic, settings, signal } = this.#context
+    const { outbox, topic, settings, signal, released } = this.#context
     const { id, message } = await withSignals([signal], () => encoding)
+    // `close` lets a message that has got this far be saved.
     const relation =
       settings.about &&
-      (await withSignals([signal], () => this.#relations.describeNew(id, message)))
+      (await withSignals([released], () => this.#relations.describeNew(id, message)))
     const options = { id, key, pubsubTopic: topic.pubsubTopic, ordered: settings.ordered }
-    const add = async (): Promise<OutboxEntry> => {
-      signal.throwIfAborted()
-      return await outbox.add(message, options, relation)
-    }
-    return await retry(new Pauses(), add, signal, (error) => {
-      if (hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && this.#mayWait(isInHandler)) {
-        return FULL_OUTBOX_MS
+    for (;;) {
+      try {
+        released.throwIfAborted()
+        return await outbox.add(message, options, relation)
+      } catch (error) {
+        if (!hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') || !this.#mayWait(isInHandler)) {
+          throw error
+        }
       }
-      throw error
-    })
+      await delay(FULL_OUTBOX_MS, signal)
+    }
   }
 
   /** Whether to wait for room in the outbox. A consumer can always be slowed down, and others while messages leave. */

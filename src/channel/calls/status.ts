@@ -1,4 +1,4 @@
-import { addRange, later, type TimeRange } from '../../lib/ranges.ts'
+import { addRange, subtractRanges, type TimeRange } from '../../lib/ranges.ts'
 import { toDate } from '../../lib/time.ts'
 import type { ChannelContext } from '../context.ts'
 import { toNotStoredError } from '../session/forgotten.ts'
@@ -43,9 +43,12 @@ export function toStatus<T>(
 }
 
 /** Returns the times of which the list may lack messages, apart from the newest. */
-export function toUnloaded<T>({ since }: View<T>, { checked }: Feed<T>): TimeRange[] {
-  const { completeSince = END, gaps = [] } = checked ?? {}
-  return [{ from: 0n, to: later(completeSince, since) }, ...gaps]
+export function toUnloaded<T>({ since }: View<T>, { checked, compared }: Feed<T>): TimeRange[] {
+  const unfetched =
+    checked?.completeSince === undefined
+      ? subtractRanges([{ from: 0n, to: compared.at(-1)?.to ?? END }], compared)
+      : [{ from: 0n, to: checked.completeSince }, ...checked.gaps]
+  return [{ from: 0n, to: since }, ...unfetched]
 }
 
 /** Whether two statuses have the same content. */

@@ -80,7 +80,10 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
       parts.context.decoder.review = (message, content) => reviewer.review(message, content)
       list.present = (message) => present(list, rules, message)
       parts.view.complete = (message, ids) => addEdits(parts, message, ids)
-      parts.view.erased = () => reviewer.eraser.idle
+      parts.view.erased = (deadline) => {
+        deadline?.follow(reviewer.eraser)
+        return reviewer.eraser.idle
+      }
       parts.view.indexed = new Promise<void>((resolve) => {
         catchUp(parts, reviewer, resolve).catch(() => resolve()) // The channel is closed.
       })

@@ -2,6 +2,7 @@ import { findCopies } from '../../archive/aliases.ts'
 import type { Receipt } from '../../archive/channel-archive.ts'
 import { hasPayload } from '../../archive/receipts.ts'
 import { copyBytes } from '../../lib/bytes.ts'
+import { monotonicNow } from '../../lib/clock.ts'
 import { groupBy } from '../../lib/group-by.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import { identify } from '../../message/identity.ts'
@@ -33,6 +34,7 @@ export class Eraser<T> {
   readonly #slices = new TimeSlices()
   /** The keys of the tasks that have not started. */
   readonly #waiting = new Set<string>()
+  #movedAtMs = -Infinity
 
   /** @param hide - called with each further message that it finds in the storage */
   constructor(parts: Parts<T>, rules: Rules<T>, index: DeletionIndex<T>, hide: Hide) {
@@ -57,6 +59,11 @@ export class Eraser<T> {
   erase({ id, replayId, alias }: Ids, content: Content<T>, target: string): void {
     const rest = toRest(content)
     this.#add(replayId, () => this.#erase({ id, replayId, alias }, rest, target))
+  }
+
+  /** When a message was last erased. */
+  movedAtMs(): number {
+    return this.#movedAtMs
   }
 
   #add(key: string, task: () => Promise<void>): void {
@@ -132,6 +139,7 @@ export class Eraser<T> {
       )
       await archive.scrub?.()
     }, signal)
+    this.#movedAtMs = monotonicNow()
   }
 }
 

@@ -5,6 +5,7 @@ import { readRemovals } from '../../archive/removals.ts'
 import { reportDecoding, type TriedMessage } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
 import { Listeners } from '../../lib/listeners.ts'
+import type { TimeRange } from '../../lib/ranges.ts'
 import { replayId } from '../../message/identity.ts'
 import type { OutboxEntry } from '../../outbox/entry.ts'
 import type { FollowerState } from '../../resume/follower.ts'
@@ -50,6 +51,8 @@ export class Feed<T> {
   readonly recount: Recount<T>
   /** The newest state of the topic whose messages have all reached the view. */
   checked: FollowerState | undefined
+  /** The times that had been compared with store nodes when a channel with `about` was opened. */
+  compared: readonly TimeRange[] = []
   /** Whether retention had to remove a part of a history that should be kept whole. */
   hasOverflowed = false
   /** Own messages that the outbox had to forget. */
@@ -99,6 +102,9 @@ export class Feed<T> {
     signal.addEventListener('abort', () => removers.forEach((remove) => remove()))
     let known = 0
     await this.#turns.run(async () => {
+      if (this.#context.settings.about) {
+        this.compared = (await loadScope(stores.archive, topic)).saved?.compared ?? []
+      }
       known = await stores.archive.lastSeq(topic.contentTopic)
       this.arrival = known
       await this.#view.open()
@@ -107,7 +113,8 @@ export class Feed<T> {
     }, signal)
     await this.#awaitShortRecount()
     const { unread } = this
-    unread.retry(unread.tally.skipped?.filter((one) => one <= known) ?? []).catch(stores.report)
+    const { skipped = [], until } = unread.tally
+    unread.retry(skipped.filter((one) => one <= Math.min(known, until))).catch(stores.report)
   }
 
   /** Resolves when the view has everything that the archive has now. */

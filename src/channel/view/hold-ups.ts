@@ -12,10 +12,16 @@ export function isInLine({ entry, message }: Sending): boolean {
 
 /** Returns a reason for each message of a line that has none of its own, and waits for an earlier one that has. */
 export function findHoldUps(line: readonly Sending[]): (string | undefined)[] {
+  // A message that is held back waits for its deletion, although that comes later.
+  const deletions = line.filter(({ entry }) => entry?.relation?.kind === 'deletion')
+  const held = new Map(
+    deletions.map(({ entry, message }) => [entry?.relation?.target, message.reason])
+  )
   let reason: string | undefined
   return line.map(({ entry, message }) => {
     const isBehind = message.reason === undefined && entry?.state === 'queued'
-    reason ??= message.reason && `an earlier message is held up: ${message.reason}`
+    const own = held.get(message.id) ?? message.reason
+    reason ??= own && `an earlier message is held up: ${own}`
     return isBehind ? reason : undefined
   })
 }

@@ -1,18 +1,21 @@
 import { readArrivals } from '../../archive/arrivals.ts'
 import { reportDecoding, type TriedMessage } from '../../archive/retention.ts'
+import { Pauses, retry } from '../../lib/backoff.ts'
 import type { ChannelContext } from '../context.ts'
 import { isOnTopic } from '../topics.ts'
 import { toCopy } from './decoder.ts'
 import type { Unread } from './unread.ts'
 import type { View } from './view.ts'
 
+const MAX_ATTEMPTS = 5
+
 /**
  * Brings a tally up to the arrivals that the view has had. It falls behind when the keys, the options or the read mark change. That can
  * mean decoding the whole storage, so the view does not wait for it.
  */
 export class Recount<T> {
-  /** Set while it runs. Never rejects. */
-  running: Promise<void> | undefined
+  /** Set while it runs. Never rejects, but results in the error that has ended it. */
+  running: Promise<unknown> | undefined
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
   readonly #feed: { readonly arrival: number; readonly unread: Unread }
@@ -39,13 +42,32 @@ export class Recount<T> {
     }
   }
 
-  async #run(): Promise<void> {
+  /** Resolves when everything is counted. Rejects if the storage keeps failing. */
+  async finish(signal: AbortSignal): Promise<void> {
+    let attempts = 0
+    const attempt = async (): Promise<void> => {
+      this.start()
+      const error = await this.running
+      if (error !== undefined) {
+        throw error
+      }
+    }
+    await retry(new Pauses(), attempt, signal, (error) => {
+      if (++attempts === MAX_ATTEMPTS) {
+        throw error
+      }
+    })
+  }
+
+  async #run(): Promise<unknown> {
     try {
       while (this.backlog > 0) {
         await this.#countBatch()
       }
+      return undefined
     } catch (error) {
       this.#context.stores.report(error) // The next update starts again.
+      return error
     } finally {
       this.running = undefined
     }

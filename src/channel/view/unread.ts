@@ -57,9 +57,8 @@ export class Unread {
     if (mark !== undefined && !fits(this.tally, mark, removals)) {
       const { arrival: read, round } = mark
       const saved = (await stores.archive.getMark(this.#tallyKey)) as Tally | undefined
-      const skipped = (saved?.skipped ?? this.tally.skipped ?? mark.skipped)?.filter(
-        (one) => one <= read
-      )
+      // Those after the mark stay too, in case the user moves it before they have had their turn.
+      const skipped = saved?.skipped ?? this.tally.skipped ?? mark.skipped
       const options = { owner: decoder.owner, hasAbout: settings.about && (true as const) }
       this.#mark = mark
       this.version++
@@ -99,8 +98,8 @@ export class Unread {
       if (message !== undefined && content === undefined) {
         continue
       }
-      const { count, skipped = [] } = this.tally
-      const isUnread = skipped.includes(seq) && this.#counts(message, content)
+      const { until, count, skipped = [] } = this.tally
+      const isUnread = seq <= until && skipped.includes(seq) && this.#counts(message, content)
       this.tally = {
         ...this.tally,
         count: count + Number(isUnread),
@@ -124,11 +123,12 @@ export class Unread {
     const { until, count, skipped = [] } = this.tally
     if (arrival === until + 1) {
       const isSkipped = content === undefined && isOnTopic(this.#context.topic, message)
+      const others = skipped.includes(arrival) ? skipped.filter((one) => one !== arrival) : skipped
       this.tally = {
         ...this.tally,
         until: arrival,
         count: count + Number(this.#counts(message, content, copy)),
-        skipped: isSkipped ? [...skipped, arrival].slice(-MAX_SKIPPED) : skipped
+        skipped: isSkipped ? [...others, arrival].slice(-MAX_SKIPPED) : others
       }
     }
   }

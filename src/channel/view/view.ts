@@ -4,6 +4,7 @@ import type { Receipt } from '../../archive/channel-archive.ts'
 import { ReceiptFinder } from '../../archive/receipt-finder.ts'
 import { MAX_NEEDED_MESSAGES, reportDecoding, type TriedMessage } from '../../archive/retention.ts'
 import { Semaphore } from '../../lib/concurrency.ts'
+import type { Deadline } from '../../lib/deadline.ts'
 import { earlier, later, type TimeRange } from '../../lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../lib/time.ts'
 import { replayId } from '../../message/identity.ts'
@@ -72,8 +73,8 @@ export class View<T> {
   /** Adds the related messages that an index has to a message from outside the list. */
   complete?(message: ChannelMessage<T>, ids: readonly string[]): Promise<ChannelMessage<T>>
 
-  /** Resolves when the messages that were found to be deleted so far are erased, or that has failed. */
-  erased?(): Promise<void>
+  /** Resolves when the messages that were found to be deleted so far are erased, or that has failed. Each renews the deadline. */
+  erased?(deadline?: Deadline): Promise<void>
 
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
   async open(): Promise<void> {
