@@ -4,7 +4,7 @@ import type { NewEntry } from './enqueue.ts'
 import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
 import type { OutboxComponents, OutboxSettings } from './options.ts'
-import { findWithdrawals } from './withdrawals.ts'
+import { dropWithdrawn, findWithdrawals } from './withdrawals.ts'
 
 /** What an entry waits for, or how it has ended. Each kind has limits of its own, so that none displaces another. */
 export type EntryKind = 'unsent' | 'published' | 'done' | 'unconfirmed' | 'failed'
@@ -37,7 +37,7 @@ export function findExcess(
     : undefined
 }
 
-/** Removes the oldest finished entries of each kind that has passed its limits. */
+/** Drops withdrawn entries, and removes the oldest finished ones of each kind that has passed its limits. */
 export async function forgetOldest({
   components,
   settings,
@@ -58,13 +58,13 @@ export async function forgetOldest({
       return index >= settings.maxFinished || bytes > settings.maxBytes
     })
   })
-  // The user does not miss what she has withdrawn. An entry stays for as long as it holds back another one.
+  await dropWithdrawn(entries, drop, oldest)
+  // A withdrawn entry and the one that withdraws it stay or leave together.
   const withdrawals = findWithdrawals(entries)
   const causes = new Set([...withdrawals.values()].map(({ cause }) => cause))
-  const excess = oldest.filter((entry) => !withdrawals.has(entry.id) && !causes.has(entry))
-  for (const { id } of oldest.filter((entry) => withdrawals.has(entry.id))) {
-    await drop(id)
-  }
+  const excess = oldest.filter(
+    (entry) => entries.get(entry.id) === entry && !withdrawals.has(entry.id) && !causes.has(entry)
+  )
   const owed = new Set(excess.filter((entry) => isRetryable(entry) && !entry.isCancelled).reverse())
   try {
     await (owed.size > 0 && settings.beforeForget?.([...owed]))

@@ -6,7 +6,6 @@ import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
 import type { EntryList } from './entry-list.ts'
 import { forgetOldest } from './limits.ts'
 import type { OutboxComponents, OutboxSettings } from './options.ts'
-import { dropWithdrawn } from './withdrawals.ts'
 
 /** A change to an entry. Omitted details of the last attempt are deleted. */
 export type EntryChange = Partial<
@@ -108,8 +107,5 @@ export async function finishEntry(
   change: EntryChange
 ): Promise<undefined> {
   await saveEntry(session, entry, { ...change, finishedAtMs: session.settings.clock() })
-  await session.semaphores.forgetting.run(async () => {
-    await dropWithdrawn(session.entries, session.drop)
-    await forgetOldest(session)
-  }, undefined)
+  await session.semaphores.forgetting.run(() => forgetOldest(session), undefined)
 }

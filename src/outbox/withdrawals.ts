@@ -68,15 +68,21 @@ export function interruptWithdrawn(entries: EntryList, before: Withdrawals): voi
   }
 }
 
-/** Cancels the entries that are withdrawn for good. One that waits for a store node's answer goes on, so that it reaches the archive. */
+/**
+ * Cancels the entries that are withdrawn for good. One that waits for a store node's answer goes on, so that it reaches the archive.
+ *
+ * @param leaving - entries that the outbox is about to forget. A failed deletion among them can no longer be cancelled
+ */
 export async function dropWithdrawn(
   entries: EntryList,
-  drop: (id: string) => Promise<unknown>
+  drop: (id: string) => Promise<unknown>,
+  leaving: readonly OutboxEntry[] = []
 ): Promise<void> {
   // The newest first, so that a failure leaves no entry without the one that withdraws it.
-  for (const [id, { state }] of [...findWithdrawals(entries)].reverse()) {
+  for (const [id, { state, cause }] of [...findWithdrawals(entries)].reverse()) {
     const entry = entries.get(id)
-    if (state === 'final' && entry !== undefined && (isUnpublished(entry) || isFinished(entry))) {
+    const isFinal = state === 'final' || leaving.includes(cause)
+    if (isFinal && entry !== undefined && (isUnpublished(entry) || isFinished(entry))) {
       await drop(id)
     }
   }

@@ -35,7 +35,8 @@ export class WritingRules {
       if (hasErrorCode(error, 'ERR_LIMIT_EXCEEDED')) {
         room.reached.add('maxEntries')
         const count = Math.max(await this.#countWaiting(account), await waiting)
-        if (count < room.limits.maxEntries - 1) {
+        // A call in a tab that has crashed still sees the outbox of that moment.
+        if (count < room.limits.maxEntries - 1 && !tab.isDead) {
           room.problem('send-limit', `${send.text} is rejected while only ${count} messages wait`)
         }
       } else if (
