@@ -1,7 +1,16 @@
 import { expect } from 'chai'
 import { type Channel, deleteForEveryone } from 'waku-light/channel'
 import { StorageFullError } from 'waku-light/errors'
-import { about, DELETED, deletion, describeMessage, signed, signerOf } from './related-texts.ts'
+import { stored } from '../archive/messages.ts'
+import {
+  about,
+  DELETED,
+  deletion,
+  describeMessage,
+  signed,
+  signerOf,
+  slow
+} from './related-texts.ts'
 import { keep, shown, storedTexts } from './related-world.ts'
 import { Browser } from './simulated-browser.ts'
 import { DAY, HOUR, inBothRoles, MINUTE, SECOND, type World } from './simulated-world.ts'
@@ -274,6 +283,47 @@ inBothRoles('deleting for everyone', (test) => {
       await world.finish(channel[call]().then(() => expectErased(world)))
     })
   }
+
+  test('marks a replay whose deletion may be in a gap, or before the page', async (world, open) => {
+    const options = { ...obeying, maxMessages: 20, pageSize: 5 }
+    keep(world, 'cat-first', MINUTE)
+    await world.finish((await open(options)).synced())
+    world.crash()
+    await world.pass(HOUR)
+    world.network.nodes.forEach((node) => (node.forgetsUntilMs = world.time.nowMs + 5 * SECOND))
+    const ben = await world.open(obeying, new Browser('ben', world.time).openTab())
+    await world.finish(ben.send('ben-secret'))
+    await world.pass(3 * SECOND)
+    await world.finish(ben.close())
+    await world.pass(HOUR)
+    for (let index = 0; index < 300; index++) {
+      keep(world, `cat-${index}`, MINUTE + index)
+    }
+    await world.publish('', { ...world.network.published[0], timestamp: world.ago(0) })
+    for (const more of [{ pageSize: 1_000 }, { maxMessages: 10_000 }]) {
+      const channel = await open({ ...options, ...more })
+      await world.pass(8 * SECOND)
+      expect(channel.status.gaps).to.have.length('pageSize' in more ? 1 : 0)
+      expect(shown(channel)).to.include('ben-secret …')
+      world.crash()
+    }
+  })
+
+  test('opens without a deleted message that was stored while it was closed', async (world, open) => {
+    const { id } = await postSecret(world)
+    world.browser.storeAccess = 'silent'
+    const original = world.network.published[0]!
+    await world.pass(MINUTE)
+    await open(obeying)
+    await world.pass(5 * SECOND)
+    await world.publish(`ben-gone deletes ${id}`)
+    await world.pass(MINUTE)
+    await world.publish('cat-between')
+    world.crash()
+    await world.browser.archive.putMany([stored(0n, '', { ...original, timestamp: world.ago(0) })])
+    const channel = await open({ ...obeying, pageSize: 1, codec: slow(500) })
+    expect(shown(channel)).to.eql([DELETED])
+  })
 
   test('survives floods of reactions and of false deletions in a small storage [slow]', async (world, open) => {
     const id = keepSecret(world)

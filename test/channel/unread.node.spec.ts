@@ -97,13 +97,15 @@ inBothRoles('counting unread messages again after a change of options', (test) =
     expect(chats.map(({ status }) => status.unread)).to.eql([1, 1])
   })
 
-  test('leaves out messages that are removed meanwhile', async (world, open) => {
-    const ids = await prepare(world, open)
-    const chat = await open(upgraded)
-    await world.pass(2 * SECOND)
-    await world.finish(Promise.all([0, 20, 30, 50].map((index) => chat.remove(ids[index]!))))
-    expect(chat.status.unread).to.equal(56)
-  })
+  for (const indices of [[20], [0, 20, 30, 50]]) {
+    test(`leaves out ${indices.length} that the user removes meanwhile`, async (world, open) => {
+      const ids = await prepare(world, open)
+      const chat = await open(upgraded)
+      await world.pass(2 * SECOND)
+      await world.finish(Promise.all(indices.map((index) => chat.remove(ids[index]!))))
+      expect(chat.status.unread).to.equal(60 - indices.length)
+    })
+  }
 
   test('counts pruned messages once when they are fetched again', async (world, open) => {
     await prepare(world, open)

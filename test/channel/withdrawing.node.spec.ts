@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { type Channel, text } from 'waku-light/channel'
 import { StorageFullError } from 'waku-light/errors'
 import { warningsOf } from '../helpers/warnings.ts'
-import { refusePushes, test as testAlone } from './owed-world.ts'
+import { openWith, refusePushes, test as testAlone } from './owed-world.ts'
 import { about, DELETED, deletion, signed, slow } from './related-texts.ts'
 import { shown, storedTexts } from './related-world.ts'
 import { inBothRoles, MINUTE, SECOND, type World } from './simulated-world.ts'
@@ -204,8 +204,75 @@ inBothRoles('deleting a message that has not left', (test) => {
   })
 })
 
-describe('a leading tab that has not heard of a deletion', () => {
-  testAlone('does not send the deleted message', async (world) => {
+describe('a deleted message that has not left', () => {
+  for (const isForgotten of [false, true]) {
+    testAlone(
+      `${isForgotten ? 'leaves a full outbox' : 'stays in a full outbox'} with its failed deletion`,
+      async (world) => {
+        goOffline(world)
+        refusePushes(world, () => 400)
+        const chat = await openWith(world, { maxFinished: 1 }, obeying)
+        const id = await world.finish(chat.send('ann-secret'))
+        const gone = await world.finish(chat.send(`ann-gone deletes ${id}`))
+        await goOnline(world)
+        await world.finish(isForgotten ? chat.send('ann-other') : chat.cancel(gone))
+        await world.pass(5 * SECOND)
+        const left = [isForgotten ? 'ann-other' : 'ann-secret']
+        expect([shown(chat), await storedTexts(world)]).to.eql([left, left])
+      }
+    )
+  }
+
+  testAlone(
+    'leaves no placeholder in a tab that was frozen until the outbox had forgotten it',
+    async (world) => {
+      goOffline(world)
+      const chat = await openWith(world, { maxFinished: 1 }, obeying)
+      const tab = world.browser.openTab()
+      const frozen = await world.open(obeying, tab)
+      await world.finish(chat.send(`ann-gone deletes ${await write(world, chat)}`))
+      tab.freeze(30 * SECOND)
+      await goOnline(world)
+      expect(shown(frozen)).to.eql(['ann-other'])
+    }
+  )
+
+  testAlone('is not sent by the trial of a new node after a refusal', async (world) => {
+    let isBusy = true
+    refusePushes(world, () => (world.connects.length < 2 ? 403 : isBusy && 429))
+    const chat = await world.open(obeying)
+    const id = await world.finish(chat.send('ann-secret'))
+    await world.pass(2 * SECOND)
+    expect(world.connects).to.have.length(2)
+    await world.finish(chat.send(`ann-gone deletes ${id}`))
+    isBusy = false
+    await world.pass(20 * SECOND)
+    expect(published(world)).to.eql(['ann-gone'])
+  })
+
+  testAlone('is not reported by flush if it had failed', async (world) => {
+    refusePushes(world, (data) => data === 'ann-secret' && 400)
+    const chat = await world.open(obeying)
+    const id = await world.finish(chat.send('ann-secret'))
+    await world.pass(5 * SECOND)
+    const { outbox } = world.browser
+    const { put } = outbox
+    outbox.put = (entry, drops) =>
+      world.time.sleep(entry.isCancelled ? 10 * SECOND : 0).then(() => put(entry, drops))
+    await world.finish(chat.send(`ann-gone deletes ${id}`))
+    expect(await world.failure(chat.flush())).to.equal(undefined)
+  })
+
+  testAlone('is sent if the deletion comes from a channel that cannot read it', async (world) => {
+    goOffline(world)
+    const id = await world.finish((await world.open(obeying)).send('ann-post'))
+    const other = await world.open({ ...obeying, about: (data) => about(data) ?? expect.fail() })
+    await world.finish(other.send(`ben-gone deletes ${id}`))
+    await goOnline(world)
+    expect(published(world)).to.eql(['ann-post', 'ben-gone'])
+  })
+
+  testAlone('is not sent by a leading tab that has not heard of the deletion', async (world) => {
     goOffline(world)
     await world.open(obeying)
     const chat = await world.open(obeying)

@@ -101,6 +101,23 @@ describe('deleting from an SQLite file', () => {
     expect(chat.messages.map(({ data }) => data)).to.deep.equal(['ann-kept', DELETED])
   })
 
+  it('leaves no byte of a message that was deleted before it left, although its channel is closed', async () => {
+    const chat = await open(TOPIC, {
+      codec: signed,
+      about,
+      deletion,
+      connect: () => new Promise(() => {})
+    })
+    await chat.send(`ann-gone deletes ${await chat.send('ann-private')}`)
+    await chat.close()
+    expect(isOnDisk('private')).to.equal(true)
+    await open(OTHER)
+    await waitFor('the deletion has left', async () =>
+      (await listTopics(sqliteStorage(path))).every(({ unsent }) => unsent === 0)
+    )
+    expect([isOnDisk('private'), server.messageCount()]).to.deep.equal([false, 1])
+  })
+
   it('leaves no byte of a message that has grown too old', async () => {
     await write(await open(TOPIC, { storage: undefined }), 'expired')
     await (await open()).synced()
