@@ -86,6 +86,7 @@ export async function encryptAsymmetric(
   return concatBytes(ephemeral.publicKey, body, new Uint8Array(mac))
 }
 
+/** @param known - from an earlier call with the same bytes, which has checked their authentication code */
 export async function decryptAsymmetric(
   bytes: Uint8Array<ArrayBuffer>,
   privateKey: Uint8Array,
@@ -96,9 +97,11 @@ export async function decryptAsymmetric(
   const body = bytes.subarray(PUBLIC_KEY_BYTES, -MAC_BYTES)
   const shared = known ?? findSecret(sender, body.subarray(0, IV_BYTES), privateKey, recipient)
   const { cipherKey, macKey } = toKeys(shared.secret)
-  const mac = await importKey(macKey, 'HMAC', 'verify')
-  if (!(await crypto.subtle.verify('HMAC', mac, bytes.subarray(-MAC_BYTES), body))) {
-    throw new RangeError('wrong authentication code')
+  if (known === undefined) {
+    const mac = await importKey(macKey, 'HMAC', 'verify')
+    if (!(await crypto.subtle.verify('HMAC', mac, bytes.subarray(-MAC_BYTES), body))) {
+      throw new RangeError('wrong authentication code')
+    }
   }
   const counter = body.subarray(0, IV_BYTES)
   const aes = await importKey(cipherKey, 'AES-CTR', 'decrypt')

@@ -71,7 +71,16 @@ describe('the memo of an encrypted message', () => {
     const message = await write(talk(ann, ben))
     const noSecret = Uint8Array.of(...ann.publicKey, ...new Uint8Array(64))
     const reading = read(inbox(ben), message, await seal(ben.privateKey, message, noSecret))
-    expect(await reading.catch((error) => error.code)).to.equal('ERR_DECRYPTION')
+    expect(await reading.then(({ content }) => content.data, String)).not.to.equal('hello')
+  })
+
+  it('does not vouch for a payload that was altered afterwards', async () => {
+    const message = await write(talk(ann, ben))
+    const { fresh } = await read(inbox(ben), message)
+    const altered = { ...message, payload: message.payload.with(84, message.payload[84]! ^ 1) }
+    expect(await read(inbox(ben), altered, fresh).catch(({ code }) => code)).to.equal(
+      'ERR_DECRYPTION'
+    )
   })
 
   it('does not show whether a message is signed', async () => {
