@@ -60,7 +60,9 @@ export async function pushEntry(
       ...(skewMs !== 0 && { skewMs })
     }
     const isChanged = previous && compareBytes(previous.messageHash, copy.messageHash) !== 0
-    await entries.postponed.get(entry.contentTopic)
+    if (entries.postponed.has(entry.contentTopic)) {
+      await entries.postponed.get(entry.contentTopic)
+    }
     if (hasEnded || signal.aborted || isChanged) {
       throw new StorageError('failed', 'the message must not be sent any more')
     }

@@ -2,6 +2,7 @@ import { readArrivals } from '../../archive/arrivals.ts'
 import { reportDecoding, type TriedMessage } from '../../archive/retention.ts'
 import { Pauses, retry } from '../../lib/backoff.ts'
 import type { ChannelContext } from '../context.ts'
+import { toError } from '../tabs/tab-errors.ts'
 import { isOnTopic } from '../topics.ts'
 import { toCopy } from './decoder.ts'
 import type { Unread } from './unread.ts'
@@ -15,7 +16,7 @@ const MAX_ATTEMPTS = 5
  */
 export class Recount<T> {
   /** Set while it runs. Never rejects, but results in the error that has ended it. */
-  running: Promise<unknown> | undefined
+  running: Promise<Error | undefined> | undefined
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
   readonly #feed: { readonly arrival: number; readonly unread: Unread }
@@ -59,7 +60,7 @@ export class Recount<T> {
     })
   }
 
-  async #run(): Promise<unknown> {
+  async #run(): Promise<Error | undefined> {
     try {
       while (this.backlog > 0) {
         await this.#countBatch()
@@ -67,7 +68,7 @@ export class Recount<T> {
       return undefined
     } catch (error) {
       this.#context.stores.report(error) // The next update starts again.
-      return error
+      return toError(error)
     } finally {
       this.running = undefined
     }

@@ -1,6 +1,8 @@
 import type { CancelOutcome } from 'waku-light/channel'
 import { parse } from '../related-texts.ts'
-import type { Account } from './user.ts'
+
+/** A user's storage. The ledger only compares them. */
+type Account = object
 
 /** A call of `cancel` or `remove`. */
 export interface Stop {
