@@ -58,6 +58,15 @@ describe('connections', () => {
         expect((await push(client, address, encodeMessage())).statusCode).to.equal(200)
       })
     }
+
+    it(`connects to a peer that offers ${name}`, async () => {
+      const listen = ['/ip4/127.0.0.1/tcp/0']
+      const { libp2p } = await resources.client({ clusterId: CLUSTER, muxers, listen })
+      await (await resources.node()).connect(String(libp2p.getMultiaddrs()[0]))
+      expect(libp2p.getConnections().map(({ multiplexer }) => multiplexer)).to.deep.equal([
+        name === 'mplex alone' ? '/mplex/6.7.0' : '/yamux/1.0.0'
+      ])
+    })
   }
 
   it('serves wss when it has a certificate', async () => {

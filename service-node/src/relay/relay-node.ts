@@ -167,7 +167,7 @@ function prepareForManyClients(node: RelayNode): void {
 }
 
 /**
- * Turns off early muxer negotiation in Noise for inbound connections. There, each side picks the first muxer in the other side's list, so
+ * Turns off early muxer negotiation in Noise. It picks the first muxer in the other side's list, whichever side has dialed, so
  * the connection would hang if the peer prefers mplex. Without it, the muxer is negotiated after the handshake.
  */
 function createNoise(): (
@@ -176,6 +176,9 @@ function createNoise(): (
   const factory = batchWrites(noise())
   return (components) => {
     const encrypter = factory(components)
+    const secureOutbound = encrypter.secureOutbound.bind(encrypter)
+    encrypter.secureOutbound = (wire, options) =>
+      secureOutbound(wire, { ...options, skipStreamMuxerNegotiation: true })
     const secureInbound = encrypter.secureInbound.bind(encrypter)
     encrypter.secureInbound = async (wire, options) => {
       const secured = await secureInbound(wire, { ...options, skipStreamMuxerNegotiation: true })

@@ -18,6 +18,7 @@ export interface ClientInit {
   clusterId?: number
   muxers?: (() => StreamMuxerFactory)[]
   privateKey?: PrivateKey
+  listen?: string[]
 }
 
 /** A plain libp2p client that looks like a light client to the node. */
@@ -28,10 +29,16 @@ export class Client {
     this.libp2p = libp2p
   }
 
-  static async start({ clusterId, muxers = [yamux()], privateKey }: ClientInit): Promise<Client> {
+  static async start({
+    clusterId,
+    muxers = [yamux()],
+    privateKey,
+    listen = []
+  }: ClientInit): Promise<Client> {
     const libp2p = await createLibp2p({
       start: false,
       privateKey,
+      addresses: { listen },
       transports: [tcp(), webSockets()],
       connectionEncrypters: [noise()],
       streamMuxers: muxers,
