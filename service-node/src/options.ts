@@ -41,7 +41,8 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * Malformed topics are refused. Messages of other applications that are already in the database stay there, but clients cannot find them.
    *
    * Named `peers` may relay other applications. The node passes those messages on to its other peers, but does not archive them.
-   * Resume and sync download them only to drop them, so turn both off if that traffic is large.
+   * Resume and sync download those that relay has missed, and drop them. The node remembers the last 250,000 until it stops, so
+   * that it does not download them again.
    *
    * @default all
    */
@@ -175,7 +176,7 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * `waku_connections_closed_total{limit="idle"}`.
    *
    * The default pings every 60 s and waits 20 s. If the link carried data, the node notices its death up to 90 s later. With mplex,
-   * which acknowledges nothing, that can take 23 minutes.
+   * which acknowledges nothing, that can take 23 minutes. A relay peer is dropped after ten silent seconds, whatever this option says.
    *
    * @default 80000, and more for an answer that waits behind other data on a slow link
    */

@@ -8,6 +8,7 @@ import { FaultLog } from './admin/fault-log.ts'
 import { Metrics } from './admin/metrics.ts'
 import { StorageWatch } from './admin/storage-watch.ts'
 import type { Archive } from './archive/archive.ts'
+import { Dropped } from './archive/dropped.ts'
 import { openArchive } from './archive/open-archive.ts'
 import { describeListenError, errorMessage, ServiceNodeError } from './errors.ts'
 import { FilterSubscriptions } from './filter/subscriptions.ts'
@@ -28,6 +29,8 @@ import { Publisher } from './relay/publisher.ts'
 import { Relay, type RelayResult } from './relay/relay.ts'
 import { createRelayNode, type RelayNode } from './relay/relay-node.ts'
 import { repairRelay } from './relay/relay-repair.ts'
+import { Resender } from './relay/resender.ts'
+import { watchRelayPeers } from './relay/watch-relay-peers.ts'
 import { NodeResume, type Resumed } from './resume/node-resume.ts'
 import { StorePeers } from './resume/store-peers.ts'
 import { startSync } from './sync/node-sync.ts'
@@ -117,8 +120,10 @@ export async function createServiceNode(options: ServiceNodeOptions = {}): Promi
 class RunningNode implements ServiceNode {
   readonly #options: ResolvedOptions
   readonly #archive: Archive
+  readonly #dropped: Dropped
   readonly #node: RelayNode
   readonly #relay: Relay
+  readonly #resender: Resender
   readonly #metrics: Metrics
   readonly #faults: FaultLog
   readonly #storageWatch: StorageWatch
@@ -147,10 +152,12 @@ class RunningNode implements ServiceNode {
     const { clusterId, shards } = options
     this.#options = options
     this.#archive = archive
+    this.#dropped = new Dropped(options)
     this.#node = node
     this.#faults = faults
     this.#storageWatch = new StorageWatch(archive, faults, options.now)
     this.#relay = new Relay(node.services.pubsub, options.pubsubTopics, options.maxMessageBytes)
+    this.#resender = new Resender(node, options.pubsubTopics, options.now)
     this.#metrics = new Metrics({
       connectionCount: () => node.getConnections().length,
       closedConnections: () => limits.counts,
@@ -169,6 +176,7 @@ class RunningNode implements ServiceNode {
     this.#access = access
     relayWithNamedPeersOnly(node.services.pubsub, access)
     repairRelay(node, options.pubsubTopics, access.namedPeers)
+    watchRelayPeers(node, options.pubsubTopics, access.namedPeers, faults)
     this.#subscriptions = new FilterSubscriptions({
       limits: options.filter,
       idleTimeoutMs: options.idleTimeoutMs,
@@ -210,6 +218,7 @@ class RunningNode implements ServiceNode {
       options,
       faults,
       archive,
+      dropped: this.#dropped,
       store: this.#store,
       peers: this.#storePeers,
       metrics: this.#metrics
@@ -303,11 +312,13 @@ class RunningNode implements ServiceNode {
     await this.#node.start()
     this.#relay.start((pubsubTopic, message, encoded) => {
       this.#metrics.relayed.inc()
+      this.#resender.add(pubsubTopic, encoded)
       publisher.receive(pubsubTopic, message, encoded).catch((error: unknown) => {
         faults.error({ reason: errorMessage(error) }, 'cannot archive a relayed message')
       })
     })
     this.#node.services.pubsub.addEventListener('gossipsub:heartbeat', () => {
+      this.#resender.resend() // First, because these messages are older.
       publisher.relayLate().catch((error: unknown) => {
         faults.error({ reason: errorMessage(error) }, 'cannot relay a message')
       })
@@ -332,6 +343,7 @@ class RunningNode implements ServiceNode {
         access,
         applications,
         archive,
+        dropped: this.#dropped,
         fleet: this.#fleet,
         relay: { publish: this.#publish.bind(this) },
         subscriptions: this.#subscriptions,
@@ -367,6 +379,7 @@ class RunningNode implements ServiceNode {
     const result = await this.#relay.publish(pubsubTopic, encoded)
     if (result.status === 'relayed') {
       this.#metrics.published.inc()
+      this.#resender.add(pubsubTopic, encoded)
     }
     return result
   }
@@ -378,6 +391,7 @@ class RunningNode implements ServiceNode {
         options: this.#forClients,
         access: this.#access,
         archive: this.#archive,
+        dropped: this.#dropped,
         node: this.#node,
         store: this.#store,
         metrics: this.#metrics

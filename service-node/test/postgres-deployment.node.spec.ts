@@ -21,6 +21,7 @@ import {
 import { seed } from '../../test/helpers/property.ts'
 import type { Archive, Retention } from '../src/archive/archive.ts'
 import { type ArchivedMessage, toArchivedMessage } from '../src/archive/archived-message.ts'
+import { Dropped } from '../src/archive/dropped.ts'
 import { openArchive } from '../src/archive/open-archive.ts'
 import { PostgresDatabase } from '../src/archive/postgres-database.ts'
 import { toColumn } from '../src/archive/postgres-topics.ts'
@@ -174,7 +175,8 @@ describe('PostgreSQL as it is deployed [slow]', () => {
     const archives = [await open(), await open(':memory:')]
     await run(`CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
       CREATE TRIGGER fail BEFORE INSERT ON messages EXECUTE FUNCTION fail()`)
-    const init = { ...resolveOptions({ clusterId: CLUSTER }), windowMs: 1e9, onLoad() {} }
+    const options = resolveOptions({ clusterId: CLUSTER })
+    const init = { ...options, dropped: new Dropped(options), windowMs: 1e9, onLoad() {} }
     const message = {
       ...makeMessage({ payload: new Uint8Array(100_000) }),
       pubsubTopic: TOPIC,

@@ -5,9 +5,11 @@ import { expect } from 'chai'
 import { RELAY_PROTOCOL } from 'waku-light-service-node'
 import { findPort } from '../../scripts/lib/ports.ts'
 import { sideBySide } from '../../test/helpers/side-by-side.ts'
+import { SlowLink } from '../../test/helpers/slow-link.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { startFaultyLink } from './helpers/faulty-link.ts'
-import { encodeMessage, TOPIC } from './helpers/messages.ts'
+import { encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
+import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 
 /** Longer than identify and gossipsub wait for an answer. */
@@ -44,6 +46,71 @@ describe('relay between two nodes [slow]', () => {
         }
       })
     }
+  }
+
+  for (const kind of ['dies', 'is cut'] as const) {
+    it(`loses nothing that was published while their link ${kind}, without resume`, async (resources) => {
+      // The clock stands still, so that a busy machine does not make the messages too old.
+      const options = { now: () => NOW, admin: { port: 0 } }
+      const port = await findPort()
+      const listener = await resources.node({
+        ...options,
+        listen: [`/ip4/127.0.0.1/tcp/${port}/ws`]
+      })
+      const link = await startFaultyLink(port, { kind, ms: 60_000 })
+      resources.add(link.close)
+      const dialer = await resources.node({ ...options, peers: [link.url] })
+      const behind = await resources.node({ ...options, peers: [dialer.multiaddrs[0]!] })
+      const nodes = [listener, dialer, behind]
+      await waitFor(
+        'the mesh',
+        async () => (await metric(dialer, 'waku_relay_mesh_peers\\{.*\\}')) === 2
+      )
+      await waitFor('the relay', () => nodes.every((node) => node.relayPeerCount(TOPIC) > 0))
+      const client = await resources.client()
+      await Promise.all(nodes.map(({ multiaddrs }) => client.dial(multiaddrs[0])))
+      await sleep(2000)
+      link.start()
+      for (const [index, node] of nodes.entries()) {
+        for (const length of [10, 150_000]) {
+          const message = encodeMessage({
+            timestamp: NOW,
+            payload: new Uint8Array(length).fill(index)
+          })
+          expect((await push(client, node.multiaddrs[0], message)).statusCode).to.equal(200)
+        }
+      }
+      await waitFor('all messages everywhere', () =>
+        nodes.every((node) => node.messageCount() === 6)
+      )
+      expect(link.connections()).to.be.above(1)
+    })
+  }
+
+  for (const sender of ['dialer', 'listener']) {
+    it(`keeps a slow link on which a message of the ${sender} takes over ten seconds`, async (resources) => {
+      const warnings: string[] = []
+      const ignore = () => {}
+      const warn = (_: object, text: string) => void warnings.push(text)
+      const options = { now: () => NOW, logger: { debug: ignore, info: ignore, warn, error: warn } }
+      const listener = await resources.node(options)
+      const link = new SlowLink({ kbitPerSecond: 1e6 })
+      resources.add(() => link.close())
+      const dialer = await resources.node({
+        ...options,
+        peers: [await link.relay(listener.multiaddrs[1]!)]
+      })
+      await waitFor(
+        'the relay',
+        () => dialer.relayPeerCount(TOPIC) + listener.relayPeerCount(TOPIC) === 2
+      )
+      link.kbitPerSecond = 50
+      const [from, to] = sender === 'dialer' ? [dialer, listener] : [listener, dialer]
+      const message = encodeMessage({ timestamp: NOW, payload: new Uint8Array(120_000) })
+      await push(await resources.client(), from.multiaddrs[0], message)
+      await waitFor('the message', () => to.messageCount() === 1 || warnings.length > 0)
+      expect(warnings).to.deep.equal([])
+    })
   }
 
   it('does not break again when a half-open connection times out', async (resources) => {

@@ -2,6 +2,7 @@
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { Stream } from '@libp2p/interface'
 import { CHUNK_BYTES, type Chunks, compact } from './chunks.ts'
+import { deleteOldest } from './delete-oldest.ts'
 
 /** The messages that peers can ask for after they were announced. Store resume fetches what a peer misses. */
 const MAX_CACHED_BYTES = 16 * 1024 * 1024
@@ -133,15 +134,5 @@ function limitIds({ seenCache, score: { deliveryRecords } }: Internals): void {
       records.delete(queue.shift()?.msgId ?? '')
     }
     return ensureRecord(id)
-  }
-}
-
-/** Callers delete many at once, because a map is slow to find its first entry after deletions. */
-function deleteOldest(map: Map<string, unknown>, isTooLarge: () => boolean): void {
-  for (const key of map.keys()) {
-    if (!isTooLarge()) {
-      return
-    }
-    map.delete(key)
   }
 }

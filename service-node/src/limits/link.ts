@@ -22,7 +22,7 @@ export interface TimeLimit {
   readonly isFixed: boolean
 }
 
-/** What libp2p hides in a connection. A websocket that this node dialed shows no socket. */
+/** What libp2p hides in a connection. */
 interface ConnectionInternals {
   readonly muxer: { ping?(): Promise<unknown> }
   readonly maConn?: { readonly socket?: Socket; readonly websocket?: { readonly _socket?: Socket } }
@@ -56,6 +56,16 @@ export class Link {
   /** The age of the oldest data that may not have reached the client. */
   get unconfirmedMs(): number {
     return performance.now() - this.#confirmed.atMs
+  }
+
+  /** All that has arrived on the connection so far. */
+  get readBytes(): number {
+    return this.#countBytes().read
+  }
+
+  /** Pings the other side, unless a ping is still waiting for its turn. */
+  ping(): void {
+    void (this.#nextPing ?? this.#ping())
   }
 
   /** Pings the client, and resolves with whether it answered in time. */

@@ -9,6 +9,7 @@ import {
   isArchivable,
   toArchivedMessage
 } from '../archive/archived-message.ts'
+import type { Dropped } from '../archive/dropped.ts'
 import type { Clock } from '../clock.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { Fleet } from './fleet.ts'
@@ -31,6 +32,7 @@ export interface PublisherComponents {
   /** Messages of other applications are relayed between named peers, but not archived. */
   readonly applications: readonly string[] | undefined
   readonly archive: Pick<Archive, 'insert' | 'pages'>
+  readonly dropped: Pick<Dropped, 'add'>
   readonly fleet: Pick<Fleet, 'stateOf'>
   readonly relay: Pick<Relay, 'publish'>
   readonly subscriptions: Pick<FilterSubscriptions, 'push' | 'hasPushed'>
@@ -99,6 +101,8 @@ export class Publisher {
     this.#components.subscriptions.push(row)
     if (this.#isKept(message)) {
       await this.#components.archive.insert(row)
+    } else if (isArchivable(message, this.#components.now())) {
+      this.#components.dropped.add(row) // It is of another application, and the peers' stores will list it.
     }
     this.#remember(toHex(row.hash), undefined)
   }

@@ -1,5 +1,5 @@
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { ResolvedOptions } from '../options.ts'
 
 /** How this node introduces itself in identify. */
@@ -8,13 +8,17 @@ export const USER_AGENT = 'waku-light-service-node'
 /** logos-delivery shuts a peer out for minutes if it asks to join the mesh within 60 s of leaving it. */
 const DELAY_MS = 65_000
 
-/** Internals of gossipsub: for each pubsub topic and peer, the end of its backoff. */
-interface Backoffs {
+/** Internals of gossipsub. */
+interface Internals {
+  /** For each pubsub topic and peer, the end of its backoff. */
   readonly backoff: Map<string, Map<string, number>>
+  onIncomingStream(stream: Stream, connection: Connection): void
 }
 
 /**
- * Keeps the node from asking to join a peer's mesh soon after a disconnect, or after a start with a key that the peer may know.
+ * Keeps the node from asking to join a peer's mesh soon after a disconnect, after the end of the peer's relay stream, or after a start
+ * with a key that the peer may know. Call it before the node starts.
+ *
  * Meanwhile, the node accepts an invitation, still publishes to the peer, and fetches the messages that the peer announces.
  * Nodes of this package have no such penalty, so they are joined at once.
  */
@@ -29,14 +33,7 @@ export function delayRejoining(
   const leftAtMs = new Map<string, number>()
   const ownPeers = new Set<string>()
 
-  node.addEventListener('peer:identify', ({ detail }) => {
-    if (detail.agentVersion === USER_AGENT) {
-      ownPeers.add(detail.peerId.toString())
-    }
-  })
-  node.addEventListener('peer:disconnect', ({ detail }) => {
-    const peerId = detail.toString()
-    ownPeers.delete(peerId)
+  function noteLeaving(peerId: string): void {
     leftAtMs.delete(peerId)
     leftAtMs.set(peerId, nowMs())
     for (const [oldest, timeMs] of leftAtMs) {
@@ -45,10 +42,28 @@ export function delayRejoining(
       }
       leftAtMs.delete(oldest)
     }
+  }
+
+  node.addEventListener('peer:identify', ({ detail }) => {
+    if (detail.agentVersion === USER_AGENT) {
+      ownPeers.add(detail.peerId.toString())
+    }
+  })
+  node.addEventListener('peer:disconnect', ({ detail }) => {
+    ownPeers.delete(detail.toString())
+    noteLeaving(detail.toString())
   })
 
+  // logos-delivery resets its stream after ten quiet minutes, and keeps the connection.
+  const gossipsub = node.services.pubsub as unknown as Internals
+  const onIncomingStream = gossipsub.onIncomingStream.bind(gossipsub)
+  gossipsub.onIncomingStream = (stream, connection) => {
+    stream.addEventListener('close', () => noteLeaving(connection.remotePeer.toString()))
+    onIncomingStream(stream, connection)
+  }
+
   // gossipsub calls `has` before it asks to join, and `get` when it is invited. A real entry would make it penalise the invitation.
-  const { backoff } = node.services.pubsub as unknown as Backoffs
+  const { backoff } = gossipsub
   for (const pubsubTopic of pubsubTopics) {
     const peers = new Map<string, number>()
     peers.has = (peerId) =>

@@ -1,8 +1,6 @@
-import { RPC } from '@libp2p/gossipsub/message'
 import type { Connection, Stream } from '@libp2p/interface'
-import { toFrame } from '../streams.ts'
-import { RELAY_PROTOCOL } from './relay.ts'
 import type { RelayNode } from './relay-node.ts'
+import { canSend, findRelayPeers, relayStreamsOf, toGreeting, trySend } from './relay-streams.ts'
 
 /** The mean time between two checks. A relay is set up anew once two checks in a row have found it broken. */
 const CHECK_MS = 5_000
@@ -20,8 +18,7 @@ export function repairRelay(
   namedPeers: ReadonlySet<string>
 ): void {
   const { pubsub, identify } = node.services
-  const subscriptions = pubsubTopics.map((topic) => ({ topic, subscribe: true }))
-  const greeting = toFrame(RPC.encode({ subscriptions, messages: [] }))
+  const greeting = toGreeting(pubsubTopics)
   const greeted = new WeakSet<Stream>()
   /** For the newest connection of a peer, how many checks in a row it has failed. */
   const failures = new WeakMap<Connection, number>()
@@ -33,9 +30,7 @@ export function repairRelay(
     for (const [peerId, newest] of findRelayPeers(node, namedPeers)) {
       const streams = node.getConnections(newest.remotePeer).flatMap(relayStreamsOf)
       const ours = streams.find(canSend)
-      // If the peer has replaced a stream that is still open, gossipsub may be sending into a half-open connection.
-      const hasLeftover = streams.filter(({ direction }) => direction === 'inbound').length > 1
-      if (ours !== undefined && subscribers.has(peerId) && !hasLeftover) {
+      if (ours !== undefined && subscribers.has(peerId)) {
         failures.delete(newest)
         greetAgain(ours, streams)
       } else {
@@ -48,11 +43,7 @@ export function repairRelay(
   function greetAgain(ours: Stream, streams: readonly Stream[]): void {
     if (!ours.writableNeedsDrain && streams.some((stream) => !greeted.has(stream))) {
       streams.forEach((stream) => greeted.add(stream))
-      try {
-        ours.send(greeting)
-      } catch {
-        // That has reset the stream, which the next check finds.
-      }
+      trySend(ours, greeting)
     }
   }
 
@@ -80,26 +71,4 @@ export function repairRelay(
   }
   node.addEventListener('start', schedule)
   node.addEventListener('stop', () => clearTimeout(timer))
-}
-
-/** Returns the newest connection of each peer that is named or has a relay stream. */
-function findRelayPeers(node: RelayNode, namedPeers: ReadonlySet<string>): Map<string, Connection> {
-  const peers = new Map<string, Connection>()
-  for (const connection of node.getConnections()) {
-    const peerId = connection.remotePeer.toString()
-    const isWanted =
-      peers.has(peerId) || namedPeers.has(peerId) || relayStreamsOf(connection).length > 0
-    if (isWanted && connection.status === 'open') {
-      peers.set(peerId, connection)
-    }
-  }
-  return peers
-}
-
-function relayStreamsOf({ streams }: Connection): Stream[] {
-  return streams.filter(({ protocol }) => protocol === RELAY_PROTOCOL)
-}
-
-function canSend({ direction, writeStatus }: Stream): boolean {
-  return direction === 'outbound' && writeStatus === 'writable'
 }

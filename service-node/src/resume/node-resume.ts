@@ -10,6 +10,7 @@ import { createResume, type Resume, type ResumeState } from 'waku-light/resume'
 import type { StoreClient } from 'waku-light/store'
 import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
+import type { Dropped } from '../archive/dropped.ts'
 import { type DeprecatedResumed, ResumeObserver } from '../deprecated.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
@@ -37,6 +38,7 @@ export interface NodeResumeInit {
   readonly faults: Logger
   readonly options: ResolvedOptions
   readonly archive: Archive
+  readonly dropped: Dropped
   readonly store: StoreClient
   /** The peers to ask. */
   readonly peers: Pick<StorePeers, 'trusted' | 'onChange'>
@@ -100,7 +102,7 @@ export class NodeResume {
   }
 
   #create({ windowMs: maxWindowMs, intervalMs }: NonNullable<ResolvedOptions['resume']>): Resume {
-    const { options, archive, metrics, peers } = this.#init
+    const { options, archive, dropped, metrics, peers } = this.#init
     const store = this.#observer.watch(this.#init.store)
     const onLoad = this.#observer.onLoad.bind(this.#observer)
     const { now, pubsubTopics, requestTimeoutMs, retention } = options
@@ -109,7 +111,7 @@ export class NodeResume {
     const limitMs = requestTimeoutMs * PEER_TIMEOUT_FACTOR
     return createResume(
       {
-        archive: toResumeArchive(archive, { ...options, windowMs, onLoad }, (count) => {
+        archive: toResumeArchive(archive, { ...options, dropped, windowMs, onLoad }, (count) => {
           this.#added += count
           metrics.resumed.inc(count)
         }),

@@ -1,30 +1,29 @@
 import type { Coverage } from 'waku-light/archive'
 import { StorageError, StorageFullError } from 'waku-light/errors'
-import { messageSizeBytes, toNanoseconds } from 'waku-light/message'
+import { toNanoseconds } from 'waku-light/message'
 import type { ResumeComponents } from 'waku-light/resume'
-import { isOfApplications } from '../access/applications.ts'
 import type { Archive, Mark } from '../archive/archive.ts'
 import { fromStoredMessage, isStorable, toStoredMessage } from '../archive/archived-message.ts'
 import { isDiskFull } from '../archive/database-errors.ts'
+import type { Dropped } from '../archive/dropped.ts'
 import type { ArchiveKey } from '../archive/order.ts'
 import { errorMessage } from '../errors.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { decodeMark, encodeMark, fromFirstReleaseMark, toFirstReleaseKey } from './marks.ts'
 
 const KEYS_PER_PAGE = 100
+const NO_END = 2n ** 63n
 
 /**
- * Adapts the node's archive to resume. Leaves out messages on other shards or of other applications, those that are too old or too large, and those that are
+ * Adapts the node's archive to resume. Leaves out the messages that the node drops, those that are too old, and those that are
  * ephemeral or without a timestamp. The coverage belongs to one set of shards and applications: after a change, resume starts again.
  *
  * @param onAdd - called with the number of new messages
  */
 export function toResumeArchive(
   archive: Archive,
-  init: Pick<
-    ResolvedOptions,
-    'now' | 'maxMessageBytes' | 'pubsubTopics' | 'retention' | 'applications'
-  > & {
+  init: Pick<ResolvedOptions, 'now' | 'pubsubTopics' | 'retention' | 'applications'> & {
+    readonly dropped: Dropped
     /** How much history the archive should have. */
     readonly windowMs: number
     /** Called with the start of that history, and the time until which the archive is complete. */
@@ -32,9 +31,8 @@ export function toResumeArchive(
   },
   onAdd: (count: number) => void
 ): ResumeComponents['archive'] {
-  const { now, maxMessageBytes, pubsubTopics, applications } = init
-  const served = new Set(pubsubTopics)
-  const scope = [...[...served].sort(), ...(applications?.toSorted() ?? [])]
+  const { now, dropped, pubsubTopics, applications } = init
+  const scope = [...[...new Set(pubsubTopics)].sort(), ...(applications?.toSorted() ?? [])]
   const toKey = (name: string): string => JSON.stringify(['coverage', name, ...scope])
   /** Messages before this time are not wanted, or have been deleted because there were too many. */
   const findStart = async (): Promise<bigint> => {
@@ -50,14 +48,9 @@ export function toResumeArchive(
     async putMany(messages, { coverage = {}, signal } = {}) {
       signal?.throwIfAborted()
       const start = await findStart()
-      const taken = messages.filter(
-        (message) =>
-          served.has(message.pubsubTopic) &&
-          isOfApplications(message.contentTopic, applications) &&
-          isStorable(message) &&
-          (message.timestamp ?? 0n) >= start &&
-          messageSizeBytes(message) <= maxMessageBytes
-      )
+      const taken = dropped
+        .sift(messages)
+        .filter((message) => isStorable(message) && (message.timestamp ?? 0n) >= start)
       const rows = taken.map((message) => fromStoredMessage(message, now()))
       const changes = Object.entries(coverage).map(
         ([name, change]) =>
@@ -82,7 +75,9 @@ export function toResumeArchive(
 
     has: async (hashes) =>
       await Promise.all(
-        hashes.map(async (hash) => (await archive.pages.findHash(hash)) !== undefined)
+        hashes.map(
+          async (hash) => dropped.has(hash) || (await archive.pages.findHash(hash)) !== undefined
+        )
       ),
 
     async getCoverage(name) {
@@ -97,14 +92,16 @@ export function toResumeArchive(
 
     async *walkKeys({ timeStart, timeEnd, direction } = {}, { signal } = {}) {
       const forward = direction !== 'backward'
+      const timeFrom = timeStart && toNanoseconds(timeStart, 'timeStart')
+      const timeUntil = timeEnd && toNanoseconds(timeEnd, 'timeEnd')
       let after: ArchiveKey | undefined
       do {
         signal?.throwIfAborted()
         const page = await archive.pages.readPage({
           order: 'timestamp-hash',
           contentTopics: [],
-          timeFrom: timeStart && toNanoseconds(timeStart, 'timeStart'),
-          timeTo: timeEnd && toNanoseconds(timeEnd, 'timeEnd') - 1n,
+          timeFrom,
+          timeTo: timeUntil && timeUntil - 1n,
           after,
           forward,
           limit: KEYS_PER_PAGE,
@@ -119,6 +116,11 @@ export function toResumeArchive(
         }
         after = page.next && page.last
       } while (after !== undefined)
+      // A peer lists only hashes, and resume learns from these timestamps how far the list reached. Their order does not matter for
+      // that. Without them, it would list everything since the application's last message each time.
+      for (const { hash, ...key } of dropped.between(timeFrom ?? 0n, timeUntil ?? NO_END)) {
+        yield { ...key, messageHash: Uint8Array.from(hash) }
+      }
     }
   }
 }

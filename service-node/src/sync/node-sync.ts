@@ -6,6 +6,7 @@ import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import type { Access } from '../access/access.ts'
 import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
+import type { Dropped } from '../archive/dropped.ts'
 import { errorMessage } from '../errors.ts'
 import { afterLeavingTime } from '../leaving.ts'
 import { DEFAULT_OPTIONS, type ResolvedOptions } from '../options.ts'
@@ -22,6 +23,7 @@ export interface NodeSyncInit {
   readonly options: ResolvedOptions
   readonly access: Access
   readonly archive: Archive
+  readonly dropped: Dropped
   readonly node: RelayNode
   /** Fetches messages that are too large to transfer. */
   readonly store: StoreClient
@@ -33,13 +35,13 @@ export interface NodeSyncInit {
  * protocols to the first peer. Sync serves no lookups, because the node already answers store queries by hash.
  */
 export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
-  const { options, archive, store } = init
+  const { options, archive, dropped, store } = init
   const { sync: given, now, retention } = options
   if (given === false) {
     return undefined
   }
   const sync = await createSync(
-    { node: toSyncNode(init), archive: toSyncArchive(archive, options), store },
+    { node: toSyncNode(init), archive: toSyncArchive(archive, dropped, options), store },
     {
       ...(given === true ? undefined : given),
       pubsubTopics: options.pubsubTopics,

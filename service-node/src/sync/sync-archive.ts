@@ -1,32 +1,27 @@
-import { messageSizeBytes, toHex } from 'waku-light/message'
+import { toHex } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
-import type { SyncArchive } from 'waku-light/sync'
-import { isOfApplications } from '../access/applications.ts'
+import type { SyncArchive, SyncKey } from 'waku-light/sync'
 import type { Archive } from '../archive/archive.ts'
 import { fromStoredMessage, toStoredMessage } from '../archive/archived-message.ts'
+import type { Dropped } from '../archive/dropped.ts'
+import type { MessageKey } from '../archive/key-reader.ts'
 import type { ResolvedOptions } from '../options.ts'
 
 const MAX_TIME = 2n ** 63n - 1n
 
 /**
  * Adapts the node's archive to sync. It accepts messages of any age: only pushed and relayed messages are checked against the node's
- * clock.
+ * clock. The messages that the node has dropped count as present, although it cannot deliver them.
  */
 export function toSyncArchive(
   archive: Archive,
-  {
-    now,
-    maxMessageBytes,
-    applications
-  }: Pick<ResolvedOptions, 'now' | 'maxMessageBytes' | 'applications'>
+  dropped: Dropped,
+  { now, pubsubTopics }: Pick<ResolvedOptions, 'now' | 'pubsubTopics'>
 ): SyncArchive {
+  const isServed = ({ pubsubTopic }: MessageKey): boolean => pubsubTopics.includes(pubsubTopic)
   return {
     async putMany(messages) {
-      const fitting = messages.filter(
-        (message) =>
-          messageSizeBytes(message) <= maxMessageBytes &&
-          isOfApplications(message.contentTopic, applications)
-      )
+      const fitting = dropped.sift(messages)
       const areNew = await archive.insertAll(
         fitting.map((message) => fromStoredMessage(message, now()))
       )
@@ -51,13 +46,21 @@ export function toSyncArchive(
       return hashes.map((hash) => found.get(toHex(hash)))
     },
     async *walkKeys({ timeStart, timeEnd = MAX_TIME }, { signal }) {
-      for await (const { hash, ...key } of archive.keys.walk(timeStart, timeEnd, signal)) {
-        yield { ...key, messageHash: Uint8Array.from(hash) }
+      for await (const key of archive.keys.walk(timeStart, timeEnd, signal)) {
+        yield toSyncKey(key)
       }
+      yield* dropped.between(timeStart, timeEnd).filter(isServed).map(toSyncKey)
     },
-    onAdd: (listener) =>
-      archive.subscribe((added) =>
-        listener(added.map(({ hash, ...key }) => ({ ...key, messageHash: Uint8Array.from(hash) })))
-      )
+    onAdd(listener) {
+      const removals = [
+        archive.subscribe((added) => listener(added.map(toSyncKey))),
+        dropped.subscribe((key) => listener([key].filter(isServed).map(toSyncKey)))
+      ]
+      return () => removals.forEach((remove) => remove())
+    }
   }
+}
+
+function toSyncKey({ hash, timestamp, pubsubTopic, contentTopic }: MessageKey): SyncKey {
+  return { messageHash: Uint8Array.from(hash), timestamp, pubsubTopic, contentTopic }
 }

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { waitFor } from '../../../test/helpers/wait-for.ts'
 
 export interface Fault {
-  /** `stalls` holds all bytes back. `is cut` ends the dialer's side at once, and the other side after `ms`. */
-  readonly kind: 'stalls' | 'is cut'
+  /** `stalls` holds all bytes back. `is cut` ends the dialer's side at once, and the other side after `ms`. `dies` passes nothing ever again. */
+  readonly kind: 'stalls' | 'is cut' | 'dies'
   readonly ms: number
   /** The fault starts with this chunk, or else with `over()`. */
   readonly chunk?: number
@@ -23,7 +23,8 @@ export async function startFaultyLink(port: number, { kind, ms, chunk }: Fault) 
     if (isFirst) {
       start = () => {
         if (kind === 'is cut') dialer.destroy()
-        return (held ??= sleep(ms))
+        held ??= kind === 'dies' ? new Promise(() => {}) : sleep(ms)
+        return kind === 'dies' ? Promise.resolve() : held
       }
     }
     for (const [from, to] of [
@@ -45,6 +46,8 @@ export async function startFaultyLink(port: number, { kind, ms, chunk }: Fault) 
   return {
     url: `ws://127.0.0.1:${(server.address() as AddressInfo).port}`,
     connections: () => sockets.length / 2,
+    /** Starts the fault at once. */
+    start: () => void start(),
     async over() {
       await waitFor('the dial', () => sockets.length > 0)
       await sleep(2000)
