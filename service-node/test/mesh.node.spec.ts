@@ -19,8 +19,9 @@ describe('a gateway to the reference node', () => {
   const meshSize = (node: ServiceNode): Promise<number> =>
     metric(node, 'waku_relay_mesh_peers\\{.*\\}')
 
-  for (const event of ['restart', 'lost connection']) {
-    it(`publishes at once after a ${event}, shows the empty mesh, and joins it a minute later`, async () => {
+  for (const event of ['restart', 'lost connection', 'reset of the quiet stream']) {
+    const isReset = event.startsWith('reset')
+    it(`publishes at once after a ${event}, shows the empty mesh, and joins it a minute later${isReset ? ' [slow]' : ''}`, async () => {
       let time = NOW
       const peer = await ReferenceNode.start({
         clusterId: CLUSTER,
@@ -28,6 +29,8 @@ describe('a gateway to the reference node', () => {
         now: () => Number(time / 1_000_000n)
       })
       resources.add(() => peer.stop())
+      const heartbeat = () =>
+        once(peer.libp2p.services.pubsub as unknown as EventTarget, 'gossipsub:heartbeat')
       const options = {
         privateKey: await generateKeyPair('Ed25519'),
         now: () => time,
@@ -41,18 +44,24 @@ describe('a gateway to the reference node', () => {
       if (event === 'restart') {
         await gateway.close()
         gateway = await resources.node(options)
-      } else {
+      } else if (event === 'lost connection') {
         await peer.libp2p.getConnections()[0]?.close()
       }
-      await waitFor(
-        'the disconnect',
-        () => peer.libp2p.getConnections().length + gateway.relayPeerCount(TOPIC) === 0
-      )
-      await gateway.connect(peer.address)
+      if (isReset) {
+        await heartbeat() // The peer starts to watch its stream there.
+        time += 600_000_000_000n
+        await waitFor('the reset', () => gateway.relayPeerCount(TOPIC) === 0)
+      } else {
+        await waitFor(
+          'the disconnect',
+          () => peer.libp2p.getConnections().length + gateway.relayPeerCount(TOPIC) === 0
+        )
+        await gateway.connect(peer.address)
+      }
       await waitFor('the relay peer', () => gateway.relayPeerCount(TOPIC) === 1)
       // The gateway would ask at its own heartbeat, which lies between two of the peer.
       for (let beats = 0; beats < 2; beats++) {
-        await once(peer.libp2p.services.pubsub as unknown as EventTarget, 'gossipsub:heartbeat')
+        await heartbeat()
       }
       await push(
         await resources.client(),

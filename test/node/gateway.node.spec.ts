@@ -9,7 +9,19 @@ import { LightPushClient, type PushOptions } from 'waku-light/light-push'
 import { LOGOS_TEST } from 'waku-light/networks'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
+import {
+  decodeStoreQueryResponse,
+  encodeWakuMessage,
+  STORE_QUERY_3_PROTOCOL
+} from 'waku-light/wire'
+import { createServiceNode } from 'waku-light-service-node'
+import { parseCommand, type RunCommand } from '../../service-node/src/cli/cli-options.ts'
 import { CLI } from '../../service-node/test/helpers/cli.ts'
+import { startFaultyLink } from '../../service-node/test/helpers/faulty-link.ts'
+import { makeMessage } from '../../service-node/test/helpers/messages.ts'
+import { push } from '../../service-node/test/helpers/push.ts'
+import { Resources } from '../../service-node/test/helpers/resources.ts'
+import { SimulatedTime } from '../../service-node/test/helpers/simulated-time.ts'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 
@@ -98,5 +110,135 @@ describe('the gateway of docs/which-node.md, at a fleet that has only TCP', () =
     await page.say('later', { proof: () => Uint8Array.of(1) })
     await waitFor('a later message', () => bot.heard.includes('later'))
     expect(bot.heard).not.to.include('without a proof')
+  })
+})
+
+describe('the gateway of docs/which-node.md, in simulated time [slow]', () => {
+  const resources = new Resources()
+  afterEach(() => resources.release())
+
+  const portOf = ({ address }: ReferenceNode) => Number(address.split('/')[4])
+  const ofMyApp = (node: ReferenceNode) =>
+    node.archive.rows.filter(({ message }) => message.contentTopic === contentTopic)
+
+  /** Starts two nodes of a fleet, and the guide's gateway. It reaches them over links that can die. */
+  async function start() {
+    const time = new SimulatedTime()
+    resources.add(() => time.close())
+    const options = { clusterId: 2, shards: [], shardsInNetwork: 8, hasOnlyTcp: true }
+    const fleet = [await ReferenceNode.start(options), await ReferenceNode.start(options)]
+    resources.add(() => Promise.all(fleet.map((node) => node.stop())))
+    await fleet[0]!.connect(fleet[1]!.address)
+    const links = await Promise.all(
+      fleet.map((node) => startFaultyLink(portOf(node), { kind: 'dies', ms: 0 }))
+    )
+    resources.add(() => Promise.all(links.map((link) => link.close())))
+    const ports = links.map(({ url }) => Number(new URL(url).port))
+    const directory = resources.directory()
+    const args = readArguments(ports.map((port) => `/ip4/127.0.0.1/tcp/${port}`)).map((word) =>
+      /\.(sqlite|key)$/.test(word) ? join(directory, word) : word
+    )
+    const gateway = await createServiceNode((parseCommand(args) as RunCommand).options)
+    resources.add(() => gateway.close())
+    const pubsubTopic = fleet[0]!.toPubsubTopic(contentTopic)
+    const page = await resources.client({ clusterId: 2 })
+    await page.dial(gateway.multiaddrs[0])
+    await time.holdUntil(() => gateway.relayPeerCount(pubsubTopic) === 2)
+    await time.pass(5_000)
+    return {
+      time,
+      fleet,
+      links,
+      gateway,
+      pubsubTopic,
+      bytes: () => ports.reduce((sum, port) => sum + time.bytesAt(port), 0),
+      async say() {
+        const message = encodeWakuMessage(makeMessage({ contentTopic }))
+        const { statusCode } = await push(page, gateway.multiaddrs[0], message, pubsubTopic)
+        expect(statusCode).to.equal(200)
+      }
+    }
+  }
+
+  it('has level traffic for an hour beside a hundred times as many messages of other apps, and loses none of its own', async () => {
+    const { time, fleet, gateway, pubsubTopic, bytes, say } = await start()
+    let downloads = 0
+    for (const node of fleet) {
+      node.answer(STORE_QUERY_3_PROTOCOL, (answer) => {
+        const { messages } = decodeStoreQueryResponse(answer, 100)
+        downloads += messages.filter(({ length }) => length > 300).length
+        return answer
+      })
+    }
+    // The gateway of a real fleet missed 18 % of the messages, and so does this one.
+    let [count, missed] = [0, 0]
+    async function publish(topic: string, payload: Uint8Array<ArrayBuffer>): Promise<boolean> {
+      const message = makeMessage({ contentTopic: topic, payload })
+      const shard = fleet[0]!.toPubsubTopic(topic)
+      const isMissed = (count++ * 18) % 100 < 18
+      if (isMissed) {
+        fleet.forEach((node) => node.archive.add(message, shard))
+      } else {
+        await fleet[count % 2]!.publish(message, shard)
+      }
+      return isMissed
+    }
+
+    const minutes: number[] = []
+    for (let minute = 0; minute < 60; minute++) {
+      const before = bytes()
+      // The app is quiet for twenty minutes at a time, so only other messages show that time passes.
+      for (let pair = 0; minute % 20 === 5 && pair < 10; pair++) {
+        await say()
+        await publish(contentTopic, Uint8Array.of(pair))
+      }
+      for (let index = 0; index < 100; index++) {
+        const topic = `/app${index % 10}/1/feed/json`
+        missed += Number(await publish(topic, new Uint8Array(300).fill(index)))
+        await time.pass(index % 5 === 4 ? 3_000 : 0)
+      }
+      minutes.push(bytes() - before)
+    }
+    await time.pass(120_000)
+
+    const usual = minutes.slice(2, 5).reduce((sum, each) => sum + each) / 3
+    expect(Math.max(...minutes.slice(2)) / usual, minutes.join(' ')).to.be.below(1.5)
+    expect(downloads).to.equal(missed)
+    expect([gateway.messageCount(), ...fleet.map((node) => ofMyApp(node).length)]).to.deep.equal([
+      60, 60, 60
+    ])
+    expect(gateway.relayPeerCount(pubsubTopic)).to.equal(2)
+  })
+
+  it('notices dead links within ten seconds, and gets what it has published meanwhile into the stores', async () => {
+    const { time, fleet, links, gateway, pubsubTopic, say } = await start()
+    links.forEach((link) => link.start())
+    await say()
+    await time.pass(10_000)
+    expect(gateway.relayPeerCount(pubsubTopic)).to.equal(0)
+    expect(fleet.flatMap(ofMyApp)).to.deep.equal([])
+    await time.holdUntil(() => links.every((link) => link.connections() > 1))
+    await time.pass(9_000)
+    expect(fleet.map((node) => ofMyApp(node).length)).to.deep.equal([1, 1])
+  })
+
+  it('is never penalised by a quiet fleet, or by a node that needs a minute to come back', async () => {
+    const { time, fleet, gateway, pubsubTopic, say } = await start()
+    await time.pass(12 * 60_000)
+    for (const { counts } of fleet) {
+      expect(counts).to.include({ resets: 1, penalties: 0 })
+    }
+    const restarted = fleet[0]!.crash()
+    await time.pass(59_000)
+    expect(gateway.relayPeerCount(pubsubTopic)).to.equal(1)
+    await time.pass(5_000)
+    fleet[0] = await restarted
+    await time.holdUntil(() => gateway.relayPeerCount(pubsubTopic) === 2)
+    await say()
+    await time.pass(70_000)
+    expect(fleet.map((node) => [ofMyApp(node).length, node.counts.penalties])).to.deep.equal([
+      [1, 0],
+      [1, 0]
+    ])
   })
 })

@@ -27,6 +27,10 @@ export const DEFAULT_LIMITS = {
   maxDriftMs: 20_000,
   /** The store returns no older messages. */
   retentionMs: 2 * 86_400_000,
+  /** A relay stream on which the node has sent nothing for this long is reset. The connection stays. */
+  quietRelayMs: 600_000,
+  /** After a crash, the node may need this long before it can listen on its port again. */
+  listenAgainMs: 60_000,
   /** Sync skips older messages. */
   syncRangeMs: 3_600_000
 }

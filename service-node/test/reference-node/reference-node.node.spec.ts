@@ -230,8 +230,8 @@ describe('the scripted reference node [slow]', () => {
     expect(near.archive.rows).to.have.length(0)
   })
 
-  it('relays all shards with automatic sharding, and only then derives a missing pubsub topic', async () => {
-    const [automatic, manual] = [await start({ shardsInNetwork: 8 }), await start()]
+  it('derives a missing pubsub topic only with automatic sharding', async () => {
+    const [automatic, manual] = [await start({ shards: [], shardsInNetwork: 8 }), await start()]
     const client = await resources.client()
     const request = encodeLightPushRequest({ requestId: 'id', message: encodeMessage() })
     const pushTo = async ({ address }: ReferenceNode) =>
@@ -239,6 +239,15 @@ describe('the scripted reference node [slow]', () => {
     expect(await pushTo(manual)).to.include({ statusCode: 420 })
     expect(await pushTo(automatic)).to.include({ statusCode: 200 })
     expect(automatic.archive.rows[0]).to.include({ pubsubTopic: `/waku/2/rs/${CLUSTER}/3` })
+  })
+
+  it('relays only the given shards with automatic sharding from 0.40 on', async () => {
+    const [older, newer] = [
+      await start({ shardsInNetwork: 8, release: '0.39' }),
+      await start({ shardsInNetwork: 8, release: '0.40' })
+    ]
+    expect(older.pubsubTopics).to.have.length(8)
+    expect(newer.pubsubTopics).to.deep.equal([TOPIC])
   })
 
   it('stamps a pushed message whose timestamp is 0 or missing', async () => {

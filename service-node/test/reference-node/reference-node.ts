@@ -35,7 +35,7 @@ import { type Habits, habitsOf, type Release } from './releases.ts'
 export interface ReferenceNodeOptions {
   readonly clusterId: number
   readonly shards: readonly number[]
-  /** Turns on automatic sharding with this many shards. The node then relays all of them, whatever `shards` says. @default static sharding */
+  /** Turns on automatic sharding with this many shards. The node relays all of them if `shards` is empty, and before 0.40 in any case. @default static sharding */
   readonly shardsInNetwork?: number | undefined
   /** @default the newest */
   readonly release?: Release | undefined
@@ -114,7 +114,7 @@ export class ReferenceNode {
   readonly limits: Limits
   readonly maxMessageBytes: number
   readonly filter: ReferenceFilter
-  readonly counts = { connections: 0, evictions: 0, penalties: 0 }
+  readonly counts = { connections: 0, evictions: 0, penalties: 0, resets: 0 }
   /** The rate limiter of each service, with its counts of answers and refusals. */
   readonly limiters: Readonly<Record<'lightPush' | 'store' | 'filter', Limiter>>
   /** The valid proofs that the node has seen, in hex. */
@@ -151,8 +151,11 @@ export class ReferenceNode {
 
   static async start(options: ReferenceNodeOptions): Promise<ReferenceNode> {
     const { clusterId, shardsInNetwork, host = '127.0.0.1', isSlow = false } = options
+    const isLimited = habitsOf(options.release).limitsAutomaticShards && options.shards.length > 0
     const shards =
-      shardsInNetwork === undefined ? options.shards : [...Array(shardsInNetwork).keys()]
+      shardsInNetwork === undefined || isLimited
+        ? options.shards
+        : [...Array(shardsInNetwork).keys()]
     const privateKey = options.privateKey ?? (await generateKeyPair('Ed25519'))
     const pubsubTopics = shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
     const libp2p = await createReferenceLibp2p({
@@ -199,6 +202,19 @@ export class ReferenceNode {
     return BigInt(Math.floor(Math.max(0, this.now() - ageMs))) * 1_000_000n
   }
 
+  /** The pubsub topic that automatic sharding gives a content topic, whether or not the node relays it. */
+  toPubsubTopic(contentTopic: string): string {
+    const { clusterId, shardsInNetwork } = this.options
+    return toPubsubTopic(contentTopic, { clusterId, shards: [...Array(shardsInNetwork).keys()] })
+  }
+
+  /** Stores and relays a message, as if it had come from the rest of the network. */
+  async publish(message: WakuMessage, pubsubTopic: string): Promise<void> {
+    const encoded = encodeWakuMessage(message)
+    this.#accept(pubsubTopic, message, encoded)
+    await this.#relay.publish(pubsubTopic, encoded)
+  }
+
   /** Changes the answers of a protocol from now on. */
   answer(protocol: string, change: ChangeAnswer): void {
     this.#changes.set(protocol, change)
@@ -218,6 +234,14 @@ export class ReferenceNode {
     await this.stop()
     const port = Number(this.address.split('/')[4])
     return await ReferenceNode.start({ ...this.options, port, archive: this.archive })
+  }
+
+  /** Like {@link restart}, but the node resets its connections, and is back only after `listenAgainMs`. */
+  async crash(): Promise<ReferenceNode> {
+    this.libp2p.getConnections().forEach((connection) => connection.abort(new Error('crash')))
+    await this.stop()
+    await new Promise((resolve) => setTimeout(resolve, this.limits.listenAgainMs))
+    return await this.restart()
   }
 
   async #addServices(): Promise<void> {
@@ -297,7 +321,7 @@ export class ReferenceNode {
       const statusDesc = 'Pubsub topic must be specified when static sharding is enabled'
       return encodeLightPushResponse({ requestId, statusCode: 420, statusDesc })
     }
-    const pubsubTopic = given.pubsubTopic ?? toPubsubTopic(message.contentTopic, this.options)
+    const pubsubTopic = given.pubsubTopic ?? this.toPubsubTopic(message.contentTopic)
     if (encoded.length > this.maxMessageBytes) {
       const statusDesc = `Message size exceeded maximum of ${this.maxMessageBytes} bytes`
       return encodeLightPushResponse({ requestId, statusCode: 420, statusDesc })

@@ -10,6 +10,8 @@ export interface Habits {
   readonly requiresMetadata: boolean
   /** Whether sync refuses transfers that are too large, or that no session asked for. */
   readonly checksTransfers: boolean
+  /** Whether `--shard` limits the shards that the node relays with automatic sharding. */
+  readonly limitsAutomaticShards: boolean
   /** The field that sync payloads start with. */
   readonly syncLayout: 'topics' | 'shards'
 }
@@ -22,10 +24,17 @@ const CHANGES = {
     omitsDefaults: false,
     acceptsLongRanges: true,
     requiresMetadata: true,
+    limitsAutomaticShards: false,
     syncLayout: 'topics'
   },
   '0.39': { acceptsLongRanges: false },
-  '0.40': { checksQueries: true, checksTransfers: true, omitsDefaults: true, syncLayout: 'shards' },
+  '0.40': {
+    checksQueries: true,
+    checksTransfers: true,
+    omitsDefaults: true,
+    limitsAutomaticShards: true,
+    syncLayout: 'shards'
+  },
   '0.41': { requiresMetadata: false }
 } satisfies Record<string, Partial<Habits>> & { readonly '0.38': Habits }
 
