@@ -65,7 +65,9 @@ export class Link {
 
   /** Pings the other side, unless a ping is still waiting for its turn. */
   ping(): void {
-    void (this.#nextPing ?? this.#ping())
+    if (this.#nextPing === undefined) {
+      this.#ping().catch(() => {})
+    }
   }
 
   /** Pings the client, and resolves with whether it answered in time. */

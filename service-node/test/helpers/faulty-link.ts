@@ -47,7 +47,7 @@ export async function startFaultyLink(port: number, { kind, ms, chunk }: Fault) 
     url: `ws://127.0.0.1:${(server.address() as AddressInfo).port}`,
     connections: () => sockets.length / 2,
     /** Starts the fault at once. */
-    start: () => void start(),
+    start: () => void start().catch(() => {}),
     async over() {
       await waitFor('the dial', () => sockets.length > 0)
       await sleep(2000)
