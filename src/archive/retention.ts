@@ -46,7 +46,7 @@ export async function runRetention(
   let due = new AbortController()
   // What may arrive until the next run.
   let room = { count: 0, bytes: 0 }
-  let overLimitMs = OVER_LIMIT_MS / 2
+  let overLimitMs = OVER_LIMIT_MS
   const changeRoom = (count: number, bytes: number): void => {
     room = { count: room.count + count, bytes: room.bytes + bytes }
     if (room.count < 0 || room.bytes < 0) {
@@ -63,8 +63,12 @@ export async function runRetention(
       due = new AbortController()
       changeRoom(toRoom(count, maxMessages), toRoom(bytes, maxBytes))
       const isOver = count > maxMessages || bytes > maxBytes
-      overLimitMs = hasPruned || !isOver ? OVER_LIMIT_MS : Math.min(2 * overLimitMs, IDLE_MS)
+      overLimitMs = hasPruned || !isOver ? OVER_LIMIT_MS : overLimitMs
       await sleep(isWaiting ? RETRY_MS : isOver ? overLimitMs : IDLE_MS, due.signal)
+      // A burst of arrivals causes many runs, in which nobody has had the time to free anything.
+      if (isOver && !isWaiting && !due.signal.aborted) {
+        overLimitMs = Math.min(2 * overLimitMs, IDLE_MS)
+      }
     } catch {
       await sleep(RETRY_MS) // Whoever writes messages meets the same failure, and reports it.
     }
