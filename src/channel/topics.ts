@@ -17,6 +17,8 @@ export interface Topic {
 export interface Need extends Topic {
   /** This many of the newest. */
   readonly newest?: number
+  /** All that arrived after the one with this number, because they are being counted. */
+  readonly afterArrival?: number
   /** The name of a consumer that is running. */
   readonly consumer?: string
 }

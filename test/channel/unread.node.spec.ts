@@ -138,6 +138,18 @@ inBothRoles('unread messages in a small storage', (test) => {
     expect([chat.status.unread, await world.browser.archive.count()]).to.eql([120, 10])
   })
 
+  test('are all counted again after a change of options, although new ones fill the storage meanwhile', async (world, open) => {
+    const options = { maxMessages: 120, pageSize: 1 }
+    await open(options)
+    await publishMany(world)
+    await world.pass(SECOND)
+    world.crash()
+    const chat = await open({ ...options, about, codec: slow(500) })
+    await publishMany(world)
+    await world.pass(10 * MINUTE)
+    expect([chat.status.unread, await world.browser.archive.count()]).to.eql([240, 120])
+  })
+
   test('are all counted in a tab that was frozen until they were pruned [slow]', async (world, open) => {
     await open(small)
     const tab = world.browser.openTab()

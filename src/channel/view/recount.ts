@@ -61,7 +61,12 @@ export class Recount<T> {
   }
 
   async #run(): Promise<Error | undefined> {
+    const { topics, topic, signal } = this.#context
+    const counting = new AbortController()
     try {
+      // Retention would otherwise remove unread messages before their turn.
+      const afterArrival = this.#feed.unread.tally.until
+      topics.add({ ...topic, afterArrival }, AbortSignal.any([signal, counting.signal]))
       while (this.backlog > 0) {
         await this.#countBatch()
       }
@@ -70,6 +75,7 @@ export class Recount<T> {
       this.#context.stores.report(error) // The next update starts again.
       return toError(error)
     } finally {
+      counting.abort()
       this.running = undefined
     }
   }
