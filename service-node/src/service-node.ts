@@ -3,6 +3,7 @@ import { ClusterMismatchError } from 'waku-light/errors'
 import { STORE_DEFAULTS, STORE_QUERY_3, StoreClient } from 'waku-light/store'
 import type { Sync } from 'waku-light/sync'
 import { Access } from './access/access.ts'
+import { isOfApplications } from './access/applications.ts'
 import { AdminServer, type Health } from './admin/admin-server.ts'
 import { FaultLog } from './admin/fault-log.ts'
 import { Metrics } from './admin/metrics.ts'
@@ -157,7 +158,7 @@ class RunningNode implements ServiceNode {
     this.#faults = faults
     this.#storageWatch = new StorageWatch(archive, faults, options.now)
     this.#relay = new Relay(node.services.pubsub, options.pubsubTopics, options.maxMessageBytes)
-    this.#resender = new Resender(node, options.pubsubTopics, options.now)
+    this.#resender = new Resender(node, options.now)
     this.#metrics = new Metrics({
       connectionCount: () => node.getConnections().length,
       closedConnections: () => limits.counts,
@@ -176,7 +177,7 @@ class RunningNode implements ServiceNode {
     this.#access = access
     relayWithNamedPeersOnly(node.services.pubsub, access)
     repairRelay(node, options.pubsubTopics, access.namedPeers)
-    watchRelayPeers(node, options.pubsubTopics, access.namedPeers, faults)
+    watchRelayPeers(node, access.namedPeers, faults)
     this.#subscriptions = new FilterSubscriptions({
       limits: options.filter,
       idleTimeoutMs: options.idleTimeoutMs,
@@ -310,9 +311,12 @@ class RunningNode implements ServiceNode {
     await this.#startSync()
     await this.#fleet.start()
     await this.#node.start()
-    this.#relay.start((pubsubTopic, message, encoded) => {
+    this.#relay.start((pubsubTopic, message, encoded, source) => {
       this.#metrics.relayed.inc()
-      this.#resender.add(pubsubTopic, encoded)
+      // Those of other applications would hold up this node's own messages.
+      if (isOfApplications(message.contentTopic, this.#options.applications)) {
+        this.#resender.add(pubsubTopic, encoded, source)
+      }
       publisher.receive(pubsubTopic, message, encoded).catch((error: unknown) => {
         faults.error({ reason: errorMessage(error) }, 'cannot archive a relayed message')
       })

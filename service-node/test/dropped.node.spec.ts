@@ -87,6 +87,25 @@ describe('a message that the node does not keep', () => {
     })
   }
 
+  it('leaves room in the index of sync for those that a small archive keeps [slow]', async () => {
+    const peer = await ReferenceNode.start({
+      clusterId: CLUSTER,
+      shards: [0],
+      limits: NO_LIMITS,
+      now: () => Number(NOW / 1_000_000n)
+    })
+    resources.add(() => peer.stop())
+    await serveSync(peer)
+    const options = { ...SYNC, ...OF_MY_APP, retention: { maxCount: 10 }, now: () => NOW }
+    const node = await resources.node({ ...options, peers: [peer.address] })
+    for (let count = 1; count <= 3; count++) {
+      for (const fields of [...Array(20).fill(OTHER_APP), {}]) {
+        peer.archive.add(makeMessage({ timestamp: NOW - 1_000_000_000n, ...fields }), TOPIC)
+      }
+      await waitFor(`message ${count}`, () => node.messageCount() === count)
+    }
+  })
+
   it('is forgotten once there are too many, oldest first', () => {
     const init = { pubsubTopics: [TOPIC], maxMessageBytes: SIZE }
     const dropped = new Dropped(init, 100)

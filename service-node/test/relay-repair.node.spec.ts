@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RPC } from '@libp2p/gossipsub/message'
+import { mplex } from '@libp2p/mplex'
 import { lpStream } from '@libp2p/utils'
+import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
 import { RELAY_PROTOCOL } from 'waku-light-service-node'
 import { findPort } from '../../scripts/lib/ports.ts'
@@ -8,9 +10,10 @@ import { sideBySide } from '../../test/helpers/side-by-side.ts'
 import { SlowLink } from '../../test/helpers/slow-link.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { startFaultyLink } from './helpers/faulty-link.ts'
-import { encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
+import { CLUSTER, encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
+import type { Resources } from './helpers/resources.ts'
 
 /** Longer than identify and gossipsub wait for an answer. */
 const FAULT_MS = 7000
@@ -87,31 +90,86 @@ describe('relay between two nodes [slow]', () => {
     })
   }
 
-  for (const sender of ['dialer', 'listener']) {
+  /** Returns node options that collect the warnings. Their clock stands still. */
+  function withWarnings() {
+    const warnings: string[] = []
+    const ignore = () => {}
+    const warn = (_: object, text: string) => void warnings.push(text)
+    const logger = { debug: ignore, info: ignore, warn, error: warn }
+    return { warnings, options: { now: () => NOW, logger, admin: { port: 0 } } }
+  }
+
+  function startLink(resources: Resources): SlowLink {
+    const link = new SlowLink({ kbitPerSecond: 1e6 })
+    resources.add(() => link.close())
+    return link
+  }
+
+  const large = (mark: number) =>
+    encodeMessage({ timestamp: NOW, payload: new Uint8Array(140_000).fill(mark) })
+
+  for (const [from, sender] of ['listener', 'dialer'].entries()) {
     it(`keeps a slow link on which a message of the ${sender} takes over ten seconds`, async (resources) => {
-      const warnings: string[] = []
-      const ignore = () => {}
-      const warn = (_: object, text: string) => void warnings.push(text)
-      const options = { now: () => NOW, logger: { debug: ignore, info: ignore, warn, error: warn } }
+      const { warnings, options } = withWarnings()
       const listener = await resources.node(options)
-      const link = new SlowLink({ kbitPerSecond: 1e6 })
-      resources.add(() => link.close())
-      const dialer = await resources.node({
-        ...options,
-        peers: [await link.relay(listener.multiaddrs[1]!)]
-      })
+      const link = startLink(resources)
+      const peers = [await link.relay(listener.multiaddrs[1]!)]
+      const nodes = [listener, await resources.node({ ...options, peers })]
+      await waitFor('the relay', () => nodes.every((node) => node.relayPeerCount(TOPIC) === 1))
+      link.kbitPerSecond = 80
+      await push(await resources.client(), nodes[from]!.multiaddrs[0], large(0))
       await waitFor(
-        'the relay',
-        () => dialer.relayPeerCount(TOPIC) + listener.relayPeerCount(TOPIC) === 2
+        'the message',
+        () => warnings.length > 0 || nodes.every((node) => node.messageCount() === 1)
       )
-      link.kbitPerSecond = 50
-      const [from, to] = sender === 'dialer' ? [dialer, listener] : [listener, dialer]
-      const message = encodeMessage({ timestamp: NOW, payload: new Uint8Array(120_000) })
-      await push(await resources.client(), from.multiaddrs[0], message)
-      await waitFor('the message', () => to.messageCount() === 1 || warnings.length > 0)
       expect(warnings).to.deep.equal([])
     })
   }
+
+  it('keeps a peer with mplex, which is silent while it reads', async (resources) => {
+    const { warnings, options } = withWarnings()
+    const node = await resources.node(options)
+    const link = startLink(resources)
+    const peer = await resources.client({ clusterId: CLUSTER, muxers: [mplex()] })
+    let received = 0
+    await peer.libp2p.handle(RELAY_PROTOCOL, async (stream) => {
+      for (const frames = lpStream(stream); ; ) {
+        const { messages } = RPC.decode(await frames.read())
+        received += messages.length
+      }
+    })
+    const hello = RPC.encode({ subscriptions: [{ topic: TOPIC, subscribe: true }], messages: [] })
+    await lpStream(await peer.open(await link.relay(node.multiaddrs[1]!), RELAY_PROTOCOL)).write(
+      hello
+    )
+    await waitFor('the relay', () => node.relayPeerCount(TOPIC) === 1)
+    const client = await resources.client()
+    await client.dial(node.multiaddrs[0])
+    link.kbitPerSecond = 400
+    await Promise.all(
+      [...Array(8).keys()].map((mark) => push(client, node.multiaddrs[0], large(mark)))
+    )
+    await waitFor('the messages', () => warnings.length > 0 || received === 8)
+    expect(warnings).to.deep.equal([])
+  })
+
+  it('ends both connections of a peer that has gone silent', async (resources) => {
+    const { warnings, options } = withWarnings()
+    const node = await resources.node(options)
+    const link = startLink(resources)
+    const peer = await resources.client()
+    const address = multiaddr(await link.relay(node.multiaddrs[1]!))
+    await peer.libp2p.handle(RELAY_PROTOCOL, () => {})
+    const hello = RPC.encode({ subscriptions: [{ topic: TOPIC, subscribe: true }], messages: [] })
+    for (const _ of [1, 2]) {
+      const connection = await peer.libp2p.dial(address, { force: true })
+      await lpStream(await connection.newStream(RELAY_PROTOCOL)).write(hello)
+    }
+    await sleep(3000)
+    await link.die()
+    await waitFor('the warning', () => warnings.some((text) => text.includes('gone silent')))
+    await waitFor('their end', async () => (await metric(node, 'waku_connections')) === 0)
+  })
 
   it('does not break again when a half-open connection times out', async (resources) => {
     const port = await findPort()

@@ -1,9 +1,11 @@
 import { spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { openChannel, text } from 'waku-light/channel'
 import { FilterClient } from 'waku-light/filter'
 import { LightPushClient, type PushOptions } from 'waku-light/light-push'
 import { LOGOS_TEST } from 'waku-light/networks'
@@ -218,8 +220,54 @@ describe('the gateway of docs/which-node.md, in simulated time [slow]', () => {
     expect(gateway.relayPeerCount(pubsubTopic)).to.equal(0)
     expect(fleet.flatMap(ofMyApp)).to.deep.equal([])
     await time.holdUntil(() => links.every((link) => link.connections() > 1))
-    await time.pass(9_000)
+    await time.pass(3_000)
     expect(fleet.map((node) => ofMyApp(node).length)).to.deep.equal([1, 1])
+  })
+
+  it('repeats neither what has arrived, nor the messages of other apps or of the peer itself', async () => {
+    const { time, fleet, links, pubsubTopic, bytes } = await start()
+    const publish = (from: number, topic: string) =>
+      fleet[from]!.publish(
+        makeMessage({ contentTopic: topic, payload: randomBytes(50_000) }),
+        pubsubTopic
+      )
+    await publish(1, contentTopic)
+    await time.pass(7_000)
+    await publish(0, contentTopic)
+    await publish(1, '/other/1/feed/json')
+    await time.pass(0)
+    const before = bytes()
+    fleet[0]!.libp2p
+      .getConnections()
+      .filter(({ direction }) => direction === 'inbound')
+      .forEach((connection) => connection.abort(new Error('cut')))
+    await time.holdUntil(() => links[0]!.connections() > 1)
+    await time.pass(5_000)
+    expect(bytes() - before).to.be.within(1_000, 50_000)
+  })
+
+  it('ends a message of a channel as stored with a reason if the fleet is gone for over 20 s, and never relays it', async () => {
+    const { time, fleet, gateway, pubsubTopic } = await start()
+    const restarted = Promise.all(fleet.map((node) => node.crash()))
+    await time.holdUntil(() => gateway.relayPeerCount(pubsubTopic) === 0)
+    const chat = await openChannel(contentTopic, {
+      codec: text(),
+      connect: () => createLightNode({ serviceNodes: [gateway.multiaddrs[0]!] })
+    })
+    resources.add(() => Promise.all([chat.close(), time.pass(10_000)]))
+    while (chat.status.connection !== 'live') {
+      await time.pass(100)
+    }
+    await chat.send('anybody there?')
+    await time.pass(65_000)
+    fleet.splice(0, 2, ...(await restarted))
+    await time.holdUntil(() => gateway.relayPeerCount(pubsubTopic) === 2)
+    await time.pass(120_000)
+    expect(chat.messages[0])
+      .to.include({ status: 'stored' })
+      .and.to.have.property('reason')
+      .that.is.a('string')
+    expect(fleet.flatMap(ofMyApp)).to.deep.equal([])
   })
 
   it('is never penalised by a quiet fleet, or by a node that needs a minute to come back', async () => {

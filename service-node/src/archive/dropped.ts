@@ -6,7 +6,7 @@ import type { ResolvedOptions } from '../options.ts'
 import type { MessageKey } from './key-reader.ts'
 
 /** Resume compares a message for the last time after 95 minutes at most, so this is enough for 40 messages a second. */
-const MAX_DROPPED = 250_000
+export const MAX_DROPPED = 250_000
 
 type DroppedInit = Pick<ResolvedOptions, 'applications' | 'maxMessageBytes' | 'pubsubTopics'>
 

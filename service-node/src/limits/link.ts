@@ -12,7 +12,7 @@ const YAMUX_SILENT_BYTES = 256 * 1024
 /** A client with mplex may read the largest page without sending anything. */
 const MPLEX_SILENT_BYTES = 4 * 1024 * 1024
 
-const PING_PROTOCOL = '/ipfs/ping/1.0.0'
+export const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 const PING_BYTES = 32
 
 /** A time limit. */
@@ -61,6 +61,15 @@ export class Link {
   /** All that has arrived on the connection so far. */
   get readBytes(): number {
     return this.#countBytes().read
+  }
+
+  /** How much the other side may still have to read before it sends anything. */
+  get silentBytes(): number {
+    return Math.min(this.#countBytes().written - this.#confirmed.bytes, this.#maxSilentBytes)
+  }
+
+  get #maxSilentBytes(): number {
+    return this.#connection.muxer.ping ? YAMUX_SILENT_BYTES : MPLEX_SILENT_BYTES
   }
 
   /** Pings the other side, unless a ping is still waiting for its turn. */
@@ -138,7 +147,6 @@ export class Link {
 
   /** Waits for the limit, and then for as long as the unconfirmed and the new bytes take at the minimum rate. */
   async #isAnswered(ping: Promise<void>, { ms, isFixed }: TimeLimit): Promise<boolean> {
-    const silentBytes = this.#connection.muxer.ping ? YAMUX_SILENT_BYTES : MPLEX_SILENT_BYTES
     let counted = { ...this.#countBytes(), written: this.#confirmed.bytes }
     let owedBytes = 0
     for (let waitMs = ms, isFirst = true; !(await settlesWithin(ping, waitMs)); isFirst = false) {
@@ -148,7 +156,7 @@ export class Link {
       }
       owedBytes += read - counted.read + written - counted.written
       counted = { read, written }
-      const bytes = Math.min(owedBytes, silentBytes)
+      const bytes = Math.min(owedBytes, this.#maxSilentBytes)
       owedBytes -= bytes
       waitMs = bytes / MIN_BYTES_PER_MS
     }

@@ -1,6 +1,8 @@
+import { RPC } from '@libp2p/gossipsub/message'
 import type { Connection, Stream } from '@libp2p/interface'
+import { toFrame } from '../streams.ts'
 import type { RelayNode } from './relay-node.ts'
-import { canSend, findRelayPeers, relayStreamsOf, toGreeting, trySend } from './relay-streams.ts'
+import { canSend, findRelayPeers, relayStreamsOf, trySend } from './relay-streams.ts'
 
 /** The mean time between two checks. A relay is set up anew once two checks in a row have found it broken. */
 const CHECK_MS = 5_000
@@ -18,7 +20,8 @@ export function repairRelay(
   namedPeers: ReadonlySet<string>
 ): void {
   const { pubsub, identify } = node.services
-  const greeting = toGreeting(pubsubTopics)
+  const subscriptions = pubsubTopics.map((topic) => ({ topic, subscribe: true }))
+  const greeting = toFrame(RPC.encode({ subscriptions, messages: [] }))
   const greeted = new WeakSet<Stream>()
   /** For the newest connection of a peer, how many checks in a row it has failed. */
   const failures = new WeakMap<Connection, number>()

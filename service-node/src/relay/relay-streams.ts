@@ -1,6 +1,4 @@
-import { RPC } from '@libp2p/gossipsub/message'
 import type { Connection, Stream } from '@libp2p/interface'
-import { toFrame } from '../streams.ts'
 import { RELAY_PROTOCOL } from './relay.ts'
 import type { RelayNode } from './relay-node.ts'
 
@@ -27,12 +25,6 @@ export function relayStreamsOf({ streams }: Connection): Stream[] {
 
 export function canSend({ direction, writeStatus }: Stream): boolean {
   return direction === 'outbound' && writeStatus === 'writable'
-}
-
-/** The frame that tells a peer this node's topics. Repeating it does no harm. */
-export function toGreeting(pubsubTopics: readonly string[]): Uint8Array {
-  const subscriptions = pubsubTopics.map((topic) => ({ topic, subscribe: true }))
-  return toFrame(RPC.encode({ subscriptions, messages: [] }))
 }
 
 /** Writes a frame between those of gossipsub. */

@@ -7,6 +7,7 @@ import {
   type TopicValidatorFn,
   TopicValidatorResult
 } from '@libp2p/gossipsub'
+import type { PeerId } from '@libp2p/interface'
 import { messageSizeBytes, type WakuMessage } from 'waku-light/message'
 import { decodeWakuMessage } from 'waku-light/wire'
 
@@ -62,7 +63,12 @@ export type RelayResult =
   | { readonly status: 'no-peers' }
 
 /** Called for each message received by relay. */
-export type RelayListener = (pubsubTopic: string, message: WakuMessage, encoded: Uint8Array) => void
+export type RelayListener = (
+  pubsubTopic: string,
+  message: WakuMessage,
+  encoded: Uint8Array,
+  source: PeerId
+) => void
 
 /** Waku relay on top of gossipsub, for a fixed set of pubsub topics. */
 export class Relay {
@@ -87,7 +93,7 @@ export class Relay {
       'gossipsub:message',
       ({ detail }: CustomEvent<GossipsubMessage>) => {
         const { topic, data } = detail.msg
-        listener(topic, decodeWakuMessage(data), data)
+        listener(topic, decodeWakuMessage(data), data, detail.propagationSource)
       }
     )
   }

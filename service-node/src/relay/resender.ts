@@ -1,7 +1,9 @@
+import type { SubscriptionChangeData } from '@libp2p/gossipsub'
 import { RPC } from '@libp2p/gossipsub/message'
 import type { PeerId, Stream } from '@libp2p/interface'
 import type { Clock } from '../clock.ts'
 import { CHUNK_BYTES } from '../limits/chunks.ts'
+import { type Link, linkOf } from '../limits/link.ts'
 import { toFrame } from '../streams.ts'
 import type { RelayNode } from './relay-node.ts'
 import { canSend, relayStreamsOf, trySend } from './relay-streams.ts'
@@ -9,40 +11,59 @@ import { canSend, relayStreamsOf, trySend } from './relay-streams.ts'
 /** Stores refuse older messages. In nanoseconds. */
 const MAX_AGE = 20_000_000_000n
 
-/** A peer gets all of them at once, so this stays well below what its stream holds. */
+/** A peer may get all of them at once, so this stays well below what its stream holds. */
 const MAX_BYTES = 4 * 1024 * 1024
 
 interface Relayed {
+  /** Counts the messages, from 1. */
+  readonly number: number
   readonly pubsubTopic: string
   readonly frame: Uint8Array
+  /** The peer that it came from. */
+  readonly source: PeerId | undefined
   readonly at: bigint
 }
 
+/** A peer that relays, or did so a moment ago. */
+interface Receiver {
+  readonly peer: PeerId
+  /** Kept from earlier streams, because a peer that still holds the dead connection does not name its topics on the new one. */
+  readonly pubsubTopics: Set<string>
+  /** Our last stream to it, and when that was last seen to be open. */
+  stream?: Stream
+  seenAt: bigint
+  /** It has got the messages up to this number. */
+  confirmed: number
+  /** The messages up to this number had left the stream at this time, so the answer to a later ping confirms them. */
+  written?: { readonly number: number; readonly atMs: number } | undefined
+}
+
 /**
- * Sends the latest messages again to a peer whose stream has been replaced. Relay has no acknowledgements, so whatever went into the
- * old stream may be lost, although it was called published. The peer ignores the messages that it has already.
+ * Sends messages again to a peer whose stream has been replaced. Relay has no acknowledgements, so whatever went into the old stream
+ * after the last answered ping may be lost, although it was called published. The peer ignores the messages that it has already.
  */
 export class Resender {
   readonly #node: RelayNode
-  readonly #pubsubTopics: readonly string[]
   readonly #now: Clock
+  readonly #receivers = new Map<string, Receiver>()
   /** Oldest first. */
   #messages: Relayed[] = []
   #bytes = 0
-  /** For each peer, our last stream to it, and when that was last seen to be open. */
-  readonly #streams = new Map<string, { readonly stream: Stream; readonly at: bigint }>()
+  #lastNumber = 0
 
-  constructor(node: RelayNode, pubsubTopics: readonly string[], now: Clock) {
+  constructor(node: RelayNode, now: Clock) {
     this.#node = node
-    this.#pubsubTopics = pubsubTopics
     this.#now = now
+    node.services.pubsub.addEventListener('subscription-change', ({ detail }) =>
+      this.#noteTopics(detail)
+    )
   }
 
-  /** Keeps a message that this node has published or passed on. */
-  add(pubsubTopic: string, encoded: Uint8Array): void {
+  /** Keeps a message that this node has published, or has passed on from a `source`. */
+  add(pubsubTopic: string, encoded: Uint8Array, source?: PeerId): void {
     const messages = [{ topic: pubsubTopic, data: encoded }]
     const frame = toFrame(RPC.encode({ subscriptions: [], messages }))
-    const message = { pubsubTopic, frame, at: this.#now() }
+    const message = { number: ++this.#lastNumber, pubsubTopic, frame, source, at: this.#now() }
     this.#messages.push(message)
     this.#bytes += weigh(message)
     if (this.#bytes > 2 * MAX_BYTES) {
@@ -53,25 +74,61 @@ export class Resender {
   /** Looks for streams that have been replaced. Call it about once a second. */
   resend(): void {
     this.#prune()
-    const now = this.#now()
-    for (const [peerId, { peer, pubsubTopics }] of this.#findSubscribers()) {
-      const stream = this.#node.getConnections(peer).flatMap(relayStreamsOf).findLast(canSend)
-      if (stream === undefined) {
-        continue
+    for (const [peerId, receiver] of this.#receivers) {
+      const found = this.#findStream(receiver.peer)
+      if (found !== undefined) {
+        this.#update(receiver, found.stream, found.link)
+      } else if (this.#now() - receiver.seenAt > MAX_AGE) {
+        this.#receivers.delete(peerId)
       }
-      const isReplaced = (this.#streams.get(peerId)?.stream ?? stream) !== stream
-      this.#streams.set(peerId, { stream, at: now })
-      for (const { pubsubTopic, frame } of isReplaced ? this.#messages : []) {
-        if (pubsubTopics.has(pubsubTopic)) {
+    }
+  }
+
+  #noteTopics({ peerId: peer, subscriptions }: SubscriptionChangeData): void {
+    const receiver = this.#receivers.get(peer.toString()) ?? {
+      peer,
+      pubsubTopics: new Set<string>(),
+      seenAt: this.#now(),
+      confirmed: this.#lastNumber
+    }
+    this.#receivers.set(peer.toString(), receiver)
+    for (const { topic, subscribe } of subscriptions) {
+      if (subscribe) {
+        receiver.pubsubTopics.add(topic)
+      } else {
+        receiver.pubsubTopics.delete(topic)
+      }
+    }
+  }
+
+  #update(receiver: Receiver, stream: Stream, link: Link): void {
+    const { peer, pubsubTopics, confirmed, written } = receiver
+    if (receiver.stream !== undefined && receiver.stream !== stream) {
+      receiver.written = undefined
+      for (const { number, pubsubTopic, source, frame } of this.#messages) {
+        if (number > confirmed && pubsubTopics.has(pubsubTopic) && !source?.equals(peer)) {
           trySend(stream, frame)
         }
       }
+    } else if (written !== undefined && link.unconfirmedMs < performance.now() - written.atMs) {
+      receiver.confirmed = written.number
+      receiver.written = undefined
     }
-    for (const [peerId, { at }] of this.#streams) {
-      if (now - at > MAX_AGE) {
-        this.#streams.delete(peerId)
+    if (stream.writeBufferLength === 0) {
+      receiver.written ??= { number: this.#lastNumber, atMs: performance.now() }
+    }
+    receiver.stream = stream
+    receiver.seenAt = this.#now()
+  }
+
+  #findStream(peer: PeerId): { stream: Stream; link: Link } | undefined {
+    for (const connection of this.#node.getConnections(peer).toReversed()) {
+      const stream = relayStreamsOf(connection).findLast(canSend)
+      if (stream !== undefined) {
+        return { stream, link: linkOf(connection) }
       }
     }
+    return undefined
   }
 
   /** Drops the oldest messages. It copies the list, so `add` calls it rarely. */
@@ -86,18 +143,6 @@ export class Resender {
       count++
     }
     this.#messages = this.#messages.slice(count)
-  }
-
-  #findSubscribers(): Map<string, { peer: PeerId; pubsubTopics: Set<string> }> {
-    const subscribers = new Map<string, { peer: PeerId; pubsubTopics: Set<string> }>()
-    for (const pubsubTopic of this.#pubsubTopics) {
-      for (const peer of this.#node.services.pubsub.getSubscribers(pubsubTopic)) {
-        const entry = subscribers.get(peer.toString()) ?? { peer, pubsubTopics: new Set() }
-        entry.pubsubTopics.add(pubsubTopic)
-        subscribers.set(peer.toString(), entry)
-      }
-    }
-    return subscribers
   }
 }
 

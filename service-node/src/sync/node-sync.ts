@@ -6,7 +6,7 @@ import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
 import type { Access } from '../access/access.ts'
 import type { Metrics } from '../admin/metrics.ts'
 import type { Archive } from '../archive/archive.ts'
-import type { Dropped } from '../archive/dropped.ts'
+import { type Dropped, MAX_DROPPED } from '../archive/dropped.ts'
 import { errorMessage } from '../errors.ts'
 import { afterLeavingTime } from '../leaving.ts'
 import { DEFAULT_OPTIONS, type ResolvedOptions } from '../options.ts'
@@ -51,7 +51,8 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
           : undefined,
       serve: true,
       serveLookups: false,
-      maxEntries: Math.min(retention.maxCount, MAX_ENTRIES),
+      maxEntries:
+        Math.min(retention.maxCount, MAX_ENTRIES) + (options.applications ? MAX_DROPPED : 0),
       platform: { locks: undefined, now: () => Number(now() / 1_000_000n) }
     }
   )

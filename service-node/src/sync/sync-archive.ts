@@ -11,14 +11,20 @@ const MAX_TIME = 2n ** 63n - 1n
 
 /**
  * Adapts the node's archive to sync. It accepts messages of any age: only pushed and relayed messages are checked against the node's
- * clock. The messages that the node has dropped count as present, although it cannot deliver them.
+ * clock. A node with `applications` lists the messages that it has dropped, although it cannot deliver them, because its peers would
+ * otherwise send them again.
  */
 export function toSyncArchive(
   archive: Archive,
   dropped: Dropped,
-  { now, pubsubTopics }: Pick<ResolvedOptions, 'now' | 'pubsubTopics'>
+  {
+    now,
+    pubsubTopics,
+    applications
+  }: Pick<ResolvedOptions, 'now' | 'pubsubTopics' | 'applications'>
 ): SyncArchive {
-  const isServed = ({ pubsubTopic }: MessageKey): boolean => pubsubTopics.includes(pubsubTopic)
+  const isListed = ({ pubsubTopic }: MessageKey): boolean =>
+    applications !== undefined && pubsubTopics.includes(pubsubTopic)
   return {
     async putMany(messages) {
       const fitting = dropped.sift(messages)
@@ -49,12 +55,12 @@ export function toSyncArchive(
       for await (const key of archive.keys.walk(timeStart, timeEnd, signal)) {
         yield toSyncKey(key)
       }
-      yield* dropped.between(timeStart, timeEnd).filter(isServed).map(toSyncKey)
+      yield* dropped.between(timeStart, timeEnd).filter(isListed).map(toSyncKey)
     },
     onAdd(listener) {
       const removals = [
         archive.subscribe((added) => listener(added.map(toSyncKey))),
-        dropped.subscribe((key) => listener([key].filter(isServed).map(toSyncKey)))
+        dropped.subscribe((key) => listener([key].filter(isListed).map(toSyncKey)))
       ]
       return () => removals.forEach((remove) => remove())
     }
