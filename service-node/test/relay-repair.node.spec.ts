@@ -60,7 +60,7 @@ describe('relay between two nodes [slow]', () => {
         ...options,
         listen: [`/ip4/127.0.0.1/tcp/${port}/ws`]
       })
-      const link = await startFaultyLink(port, { kind, ms: 60_000 })
+      const link = await startFaultyLink(port, { kind, ms: 32_000 })
       resources.add(link.close)
       const dialer = await resources.node({ ...options, peers: [link.url] })
       const behind = await resources.node({ ...options, peers: [dialer.multiaddrs[0]!] })
