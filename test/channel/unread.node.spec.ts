@@ -150,6 +150,21 @@ inBothRoles('unread messages in a small storage', (test) => {
     expect([chat.status.unread, await world.browser.archive.count()]).to.eql([240, 120])
   })
 
+  test('are all counted again although reading them fails for a while', async (world, open) => {
+    await open({ maxMessages: 120, pageSize: 1 })
+    await publishMany(world)
+    await world.pass(SECOND)
+    world.crash()
+    const chat = await open({ ...small, codec: slow(50) })
+    const { archive } = world.browser
+    const { get } = archive
+    archive.get = () => Promise.reject(new StorageError('failed', 'the disk has failed'))
+    await world.pass(3 * MINUTE)
+    archive.get = get
+    await world.finish(chat.synced())
+    expect(chat.status.unread).to.equal(120)
+  })
+
   test('are all counted in a tab that was frozen until they were pruned [slow]', async (world, open) => {
     await open(small)
     const tab = world.browser.openTab()

@@ -20,6 +20,8 @@ export class Recount<T> {
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
   readonly #feed: { readonly arrival: number; readonly unread: Unread }
+  /** Set until everything is counted, also between failed runs. */
+  #sparing: AbortController | undefined
 
   constructor(
     context: ChannelContext<T>,
@@ -38,6 +40,7 @@ export class Recount<T> {
   }
 
   start(): void {
+    this.#releaseIfDone()
     if (this.backlog > 0) {
       this.running ??= this.#run()
     }
@@ -61,12 +64,8 @@ export class Recount<T> {
   }
 
   async #run(): Promise<Error | undefined> {
-    const { topics, topic, signal } = this.#context
-    const counting = new AbortController()
     try {
-      // Retention would otherwise remove unread messages before their turn.
-      const afterArrival = this.#feed.unread.tally.until
-      topics.add({ ...topic, afterArrival }, AbortSignal.any([signal, counting.signal]))
+      this.#sparing ??= this.#spare()
       while (this.backlog > 0) {
         await this.#countBatch()
       }
@@ -75,8 +74,24 @@ export class Recount<T> {
       this.#context.stores.report(error) // The next update starts again.
       return toError(error)
     } finally {
-      counting.abort()
       this.running = undefined
+      this.#releaseIfDone()
+    }
+  }
+
+  /** Retention would otherwise remove unread messages before their turn. */
+  #spare(): AbortController {
+    const { topics, topic, signal } = this.#context
+    const sparing = new AbortController()
+    const afterArrival = this.#feed.unread.tally.read
+    topics.add({ ...topic, afterArrival }, AbortSignal.any([signal, sparing.signal]))
+    return sparing
+  }
+
+  #releaseIfDone(): void {
+    if (this.backlog <= 0) {
+      this.#sparing?.abort()
+      this.#sparing = undefined
     }
   }
 
