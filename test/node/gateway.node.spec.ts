@@ -224,6 +224,21 @@ describe('the gateway of docs/which-node.md, in simulated time [slow]', () => {
     expect(fleet.map((node) => ofMyApp(node).length)).to.deep.equal([1, 1])
   })
 
+  it('loses nothing at a peer that still holds the dead connection, while its other peer works', async () => {
+    const { time, fleet, links, gateway, pubsubTopic, say } = await start()
+    await fleet[0]!.libp2p.hangUp(fleet[1]!.libp2p.peerId)
+    links[0]!.start()
+    for (let second = 0; second < 30; second++) {
+      await say()
+      await time.pass(1_000)
+      await time.holdUntil(
+        () => gateway.relayPeerCount(pubsubTopic) === 2 || links[0]!.connections() > 1
+      )
+    }
+    await time.pass(5_000)
+    expect(fleet.map((node) => ofMyApp(node).length)).to.deep.equal([30, 30])
+  })
+
   it('repeats neither what has arrived, nor the messages of other apps or of the peer itself', async () => {
     const { time, fleet, links, pubsubTopic, bytes } = await start()
     const publish = (from: number, topic: string) =>

@@ -11,6 +11,9 @@ import { canSend, relayStreamsOf, trySend } from './relay-streams.ts'
 /** Stores refuse older messages. In nanoseconds. */
 const MAX_AGE = 20_000_000_000n
 
+/** A peer that has not relayed for this long is forgotten. It allows for a reconnect and a repair of the relay. */
+const MAX_ABSENCE = 3n * MAX_AGE
+
 /** A peer may get all of them at once, so this stays well below what its stream holds. */
 const MAX_BYTES = 4 * 1024 * 1024
 
@@ -29,9 +32,12 @@ interface Receiver {
   readonly peer: PeerId
   /** Kept from earlier streams, because a peer that still holds the dead connection does not name its topics on the new one. */
   readonly pubsubTopics: Set<string>
-  /** Our last stream to it, and when that was last seen to be open. */
+  /** Our last stream to it. */
   stream?: Stream
-  seenAt: bigint
+  /** When gossipsub last listed it as a subscriber. */
+  listedAt: bigint
+  /** Set while gossipsub sends it nothing: the messages after this number are not in the stream yet. */
+  sent?: number | undefined
   /** It has got the messages up to this number. */
   confirmed: number
   /** The messages up to this number had left the stream at this time, so the answer to a later ping confirms them. */
@@ -71,14 +77,22 @@ export class Resender {
     }
   }
 
-  /** Looks for streams that have been replaced. Call it about once a second. */
+  /** Sends each peer what it may have missed. Call it about once a second. */
   resend(): void {
     this.#prune()
+    const { pubsub } = this.#node.services
+    const listed = new Set(
+      pubsub.getTopics().flatMap((topic) => pubsub.getSubscribers(topic).map(String))
+    )
     for (const [peerId, receiver] of this.#receivers) {
       const found = this.#findStream(receiver.peer)
       if (found !== undefined) {
         this.#update(receiver, found.stream, found.link)
-      } else if (this.#now() - receiver.seenAt > MAX_AGE) {
+        receiver.sent = listed.has(peerId) ? undefined : this.#lastNumber
+      }
+      if (listed.has(peerId)) {
+        receiver.listedAt = this.#now()
+      } else if (this.#now() - receiver.listedAt > MAX_ABSENCE) {
         this.#receivers.delete(peerId)
       }
     }
@@ -88,7 +102,7 @@ export class Resender {
     const receiver = this.#receivers.get(peer.toString()) ?? {
       peer,
       pubsubTopics: new Set<string>(),
-      seenAt: this.#now(),
+      listedAt: this.#now(),
       confirmed: this.#lastNumber
     }
     this.#receivers.set(peer.toString(), receiver)
@@ -102,23 +116,29 @@ export class Resender {
   }
 
   #update(receiver: Receiver, stream: Stream, link: Link): void {
-    const { peer, pubsubTopics, confirmed, written } = receiver
+    const { written } = receiver
     if (receiver.stream !== undefined && receiver.stream !== stream) {
+      receiver.sent = receiver.confirmed
       receiver.written = undefined
-      for (const { number, pubsubTopic, source, frame } of this.#messages) {
-        if (number > confirmed && pubsubTopics.has(pubsubTopic) && !source?.equals(peer)) {
-          trySend(stream, frame)
-        }
-      }
     } else if (written !== undefined && link.unconfirmedMs < performance.now() - written.atMs) {
       receiver.confirmed = written.number
       receiver.written = undefined
     }
+    receiver.stream = stream
+    if (receiver.sent !== undefined) {
+      this.#sendAfter(receiver.sent, receiver, stream)
+    }
     if (stream.writeBufferLength === 0) {
       receiver.written ??= { number: this.#lastNumber, atMs: performance.now() }
     }
-    receiver.stream = stream
-    receiver.seenAt = this.#now()
+  }
+
+  #sendAfter(last: number, { peer, pubsubTopics }: Receiver, stream: Stream): void {
+    for (const { number, pubsubTopic, source, frame } of this.#messages) {
+      if (number > last && pubsubTopics.has(pubsubTopic) && !source?.equals(peer)) {
+        trySend(stream, frame)
+      }
+    }
   }
 
   #findStream(peer: PeerId): { stream: Stream; link: Link } | undefined {
