@@ -105,6 +105,9 @@ describe('an encrypted conversation with edits and deletions', () => {
     ])
     for (const target of ids) {
       await author.send({ type: 'edit', text: 'edited', target })
+    }
+    await author.flush() // A deletion would hold back an edit that has not left.
+    for (const target of ids) {
       await author.send({ type: 'delete', target })
     }
     await author.flush()
