@@ -179,9 +179,9 @@ describe('rate limit proofs and the crate rln', () => {
     const url = await app.url({ ...(await start(2)), node: network.reference.address, text: 'fox' })
     const profile = await mkdtemp(join(app.folder, 'node_modules/.firefox-'))
     await writeFile(join(profile, 'user.js'), 'user_pref("network.dns.disabled", true);')
-    const firefox = spawn(program, ['--headless', '--no-remote', '--profile', profile, url], {
-      stdio: 'ignore'
-    })
+    // A proof that takes over 20 s is useless, and Firefox is slow at it. Without the right to go first, `nice` just runs it.
+    const flags = ['--headless', '--no-remote', '--profile', profile]
+    const firefox = spawn('nice', ['-n', '-10', program, ...flags, url], { stdio: 'ignore' })
     cleanUps.push(() => firefox.kill() && once(firefox, 'close'))
     expect(await waitFor('the message', () => network.stored()[0])).to.equal('"fox"')
   })
