@@ -1,5 +1,5 @@
 // `npm run bench`: runs bench/*.bench.ts one after another, each in a separate process. `npm run
-// bench -- wire` runs those with "wire" in their name.
+// bench -- core` runs those with "core" in their name.
 import { spawnSync } from 'node:child_process'
 import { existsSync, globSync } from 'node:fs'
 import { basename } from 'node:path'

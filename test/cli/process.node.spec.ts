@@ -28,7 +28,7 @@ describe('waku-light with a long history, and as a process [slow]', () => {
     const database = join(folder, 'node.sqlite')
     const fill = [
       '--import=./scripts/use-sources.js',
-      'bench/lib/fill-archive.ts',
+      'test/cli/fill-archive.ts',
       database,
       `${COUNT}`,
       TOPIC
