@@ -19,6 +19,9 @@ export interface Flag {
   readonly of?: readonly CommandName[]
 }
 
+/** A topic starts with a slash. A mistyped one that lacks the first slash still has three more. */
+const FLAG_OR_TOPIC = /^--|^-[a-z]|^\/|(?:\/[^/]*){3}/i
+
 const READERS = ['sub', 'history'] as const
 const KEYED = ['pub', ...READERS] as const
 
@@ -29,7 +32,7 @@ export const FLAGS = {
     short: 'n',
     help: 'wss:// URL or multiaddr; can be repeated (or WAKU_LIGHT_NODE)'
   },
-  since: { value: 'TIME', of: ['history'], help: 'from this time on: 2h, 7d, 2026-05-01T12:00Z' },
+  since: { value: 'TIME', of: ['history'], help: 'from this time on: 2h, 7d, 2026-05-01 14:30' },
   until: { value: 'TIME', of: ['history'], help: 'before this time' },
   limit: { value: 'N', of: ['history'], help: 'only the oldest N messages' },
   last: { value: 'N', of: ['history'], help: 'only the newest N messages' },
@@ -101,7 +104,7 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   )
   // The errors of strict parsing take several lines.
   const { tokens, positionals } = parseArgs({
-    args: [...args],
+    args: joinTimeWords(args),
     options,
     strict: false,
     tokens: true
@@ -139,6 +142,27 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
     throw new UsageError(`--${foreign} is not a flag of ${command}; see ${command} --help`)
   }
   return { command, operands, flags, nodes }
+}
+
+/**
+ * A shell splits `--since 2026-05-01 14:30` into three arguments. This joins the words of a time
+ * again, up to the next command, flag or topic.
+ */
+function joinTimeWords(args: readonly string[]): string[] {
+  const joined: string[] = []
+  let isInTime = false
+  for (const word of args) {
+    const previous = joined.at(-1) ?? ''
+    const isOther = word === 'help' || Object.hasOwn(COMMANDS, word) || FLAG_OR_TOPIC.test(word)
+    if (isInTime && !isOther) {
+      joined[joined.length - 1] = `${previous} ${word}`
+    } else {
+      const isTime = /^--(since|until)$/.test(previous) || /^--(since|until)=/.test(word)
+      isInTime = isTime && !joined.includes('--')
+      joined.push(word)
+    }
+  }
+  return joined
 }
 
 /** Editors turn `--` into one long dash. Such a flag would be published as the payload. */

@@ -41,7 +41,8 @@ const NOTES: Readonly<Record<CommandName, readonly string[]>> = {
     ...READER_NOTES
   ],
   history: [
-    'A TIME can also be Unix time. Without a zone, as in 2026-05-01, it is local time.',
+    'A TIME is a duration, Unix time, or a date that starts with the year. A date is in local time,',
+    'unless it ends with a zone such as Z, UTC or +02:00.',
     "history reads all nodes that you name, but only one from a public network's list.",
     'It fails if it cannot read to the end, or can decrypt none of the messages.',
     ...READER_NOTES

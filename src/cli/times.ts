@@ -1,3 +1,4 @@
+import { parseCalendarTime } from './calendar-time.ts'
 import { UsageError } from './failures.ts'
 
 const NS_PER_MS = 1_000_000n
@@ -10,8 +11,8 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   w: 604_800_000
 }
 const DURATION_PART = /(\d{1,15}(?:\.\d{1,9})?)(ms|[smhdw])/g
-const ISO_TIME =
-  /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)? ?(Z|[+-]\d\d(?::?\d\d)?)?)?$/i
+/** Seconds, milliseconds, microseconds or nanoseconds. `date` takes them after an `@`, and may print a fraction. */
+const UNIX_TIME = /^@?(\d{10}(?:\d{3}){0,3})(?:[.,](\d+))?$/
 const MAX_TIMESTAMP = 2n ** 63n - 1n
 
 /** Parses a duration such as `90s` or `1h30m` to milliseconds. Returns undefined for anything else. */
@@ -26,38 +27,48 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /**
- * Parses a time to nanoseconds: a duration before now, a time in ISO 8601 (local, unless it has a zone), or Unix time in seconds,
- * milliseconds, microseconds or nanoseconds. Times that no message can have become the first or last possible one.
+ * Parses a time to nanoseconds: a duration before now, Unix time, or a year, month and day with an optional time of day and zone.
+ * Times that no message can have become the first or last possible one.
  *
  * @throws {@link UsageError} that names the flag
  */
-export function parseTime(flag: string, text: string, nowMs: number): bigint {
+export function parseTime(flag: string, given: string, nowMs: number): bigint {
+  const text = cleanUp(given)
   const agoMs = text === 'now' ? 0 : parseDuration(text.replace(/^-/, ''))
-  const time =
-    agoMs !== undefined
-      ? BigInt(nowMs - agoMs) * NS_PER_MS
-      : /^\d{10}(\d{3}){0,3}$/.test(text)
-        ? BigInt(text.padEnd(19, '0'))
-        : parseIsoTime(text)
-  if (time === undefined) {
+  if (agoMs !== undefined) {
+    return clamp(BigInt(nowMs - agoMs) * NS_PER_MS)
+  }
+  const [, digits, fraction = ''] = UNIX_TIME.exec(text) ?? []
+  if (digits !== undefined) {
+    return clamp(BigInt((digits + fraction).padEnd(19, '0').slice(0, 19)))
+  }
+  const parsed = parseCalendarTime(text.toLowerCase())
+  if (parsed === undefined) {
     throw new UsageError(
-      `${flag} must be a duration such as 2h, or a time such as 2026-05-01 or 2026-05-01T12:00Z, not "${text}"`
+      `${flag} must be a duration such as 2h, or a time that starts with the year, such as 2026-05-01 or 2026-05-01T12:00Z, not "${given}"`
     )
   }
-  return time < 0n ? 0n : time > MAX_TIMESTAMP ? MAX_TIMESTAMP : time
+  if ('unknownZone' in parsed) {
+    throw new UsageError(
+      `${flag} must be in UTC or in this computer's time zone; for "${parsed.unknownZone.toUpperCase()}", write its offset, such as +02:00`
+    )
+  }
+  return clamp(parsed.time)
 }
 
-function parseIsoTime(text: string): bigint | undefined {
-  const [, day, minute = '00:00', second = '00', fraction = '', zone = ''] =
-    ISO_TIME.exec(text) ?? []
-  const offset = zone
-    .toUpperCase()
-    .replace(/^([+-]\d\d):?(\d\d)?$/, (_, hours, minutes = '00') => `${hours}:${minutes}`)
-  const ms = Date.parse(`${day}T${minute}:${second}${offset}`)
-  // `Date` turns 30 February into a day of March.
-  return day === undefined || Number.isNaN(ms) || !new Date(day).toISOString().startsWith(day)
-    ? undefined
-    : BigInt(ms) * NS_PER_MS + BigInt(fraction.padEnd(9, '0'))
+/** Undoes what editors do to a time, and removes what files, shells and logs put around it. */
+function cleanUp(text: string): string {
+  return text
+    .normalize('NFKC') // wide digits and special spaces
+    .replace(/\p{Cf}/gu, '') // byte order marks and other invisible characters
+    .replace(/\p{Dash}/gu, '-')
+    .replace(/\s+/g, ' ')
+    .replace(/^[\p{Quotation_Mark} ]+|[\p{Quotation_Mark} ,;]+$/gu, '')
+    .replace(/^\[ ?(.*?) ?\]$/, '$1')
+}
+
+function clamp(time: bigint): bigint {
+  return time < 0n ? 0n : time > MAX_TIMESTAMP ? MAX_TIMESTAMP : time
 }
 
 /** Formats nanoseconds as a time in UTC, to the millisecond. */

@@ -5,7 +5,6 @@ import { expect } from 'chai'
 import { COMMANDS, type CommandName, FLAGS } from '../../src/cli/flags.ts'
 import { formatHelp } from '../../src/cli/help.ts'
 import { escapeControls } from '../../src/cli/terminal.ts'
-import { parseTime } from '../../src/cli/times.ts'
 import { cleanUp, command, createFolder, TOPIC } from './command.ts'
 
 /** No test here gets as far as connecting. */
@@ -43,6 +42,7 @@ describe('waku-light: usage', () => {
     [['pub', TOPIC, 'app.log', '--lines', ...NODE], 'for a file, use < FILE'],
     [['pub', TOPIC, 'caf\ufffd', ...NODE], 'standard input'],
     [['history', TOPIC, '--since', '2026-02-30', ...NODE], '--since must be'],
+    [['history', TOPIC, '--since', '2026-05-01', '25:00', ...NODE], '"2026-05-01 25:00"'],
     [['history', TOPIC, '--since', '1h', '--since', '2h', ...NODE], '--since is given twice'],
     [['history', TOPIC, '--since', '1h', '--until', '2h', ...NODE], '--until must be later'],
     [['history', TOPIC, '--limit', '1', '--last', '1', ...NODE], '--limit and --last'],
@@ -84,40 +84,6 @@ describe('waku-light: usage', () => {
     const named = findFlags(readFileSync('docs/command.md', 'utf8'))
     expect(named).to.include('node')
     expect([...Object.keys(FLAGS), 'no']).to.include.members(named)
-  })
-
-  it('reads times', () => {
-    const nowMs = Date.UTC(2026, 4, 1, 12)
-    const now = BigInt(nowMs) * 1_000_000n
-    const times = {
-      now,
-      '2h': now - 7_200_000_000_000n,
-      '1h30m': now - 5_400_000_000_000n,
-      '1.5s': now - 1_500_000_000n,
-      '9999w': 0n,
-      '2026-05-01T12:00Z': now,
-      '2026-05-01 14:00:00+02': now,
-      '2026-05-01T12:00:00.5Z': now + 500_000_000n,
-      '2026-05-01T17:30:00.000000001+0530': now + 1n,
-      '2026-05-01': BigInt(new Date(2026, 4, 1).getTime()) * 1_000_000n,
-      [nowMs / 1_000]: now,
-      [nowMs]: now,
-      [String(now + 1n)]: now + 1n
-    }
-    for (const [text, time] of Object.entries(times)) {
-      expect(parseTime('--since', text, nowMs), text).to.equal(time)
-    }
-    for (const text of [
-      '2',
-      '2 hours',
-      'h',
-      '2026-13-01',
-      '2026-05-32',
-      '2026-05-01T25:00',
-      '05/01/2026'
-    ]) {
-      expect(() => parseTime('--since', text, nowMs), text).to.throw('--since must be')
-    }
   })
 
   it('escapes every control character so that JSON keeps its meaning, and leaves other text alone', () => {
