@@ -28,7 +28,7 @@ const postgres = await startPostgres(installPostgres())
 const nodes = await startFleet(NODES, postgres, NO_LIMITS)
 const addresses = nodes.map(({ address }) => address)
 const crowd = await measureCrowd()
-const { message: rates } = await runScript<Row>('rates-client.js', ['0', ...addresses])
+const { message: rates } = await runScript<Row>('rates-client.js', addresses)
 const rows = [{ nodes: NODES, ...crowd, ...rates }]
 await Promise.all(nodes.map((node) => node.kill()))
 printTable(rows)

@@ -1,15 +1,15 @@
-// Pushes and reads as fast as one process can, for some SECONDS each: `rates-client.js LEGACY ADDRESS...`. With LEGACY=1, it uses the older protocols, which
-// go-waku serves as well. Sends the rates to its parent process.
-import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
+// Pushes and reads as fast as one process can, for some SECONDS each: `rates-client.js ADDRESS...`.
+// Sends the rates to its parent process.
+import { LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
-import { STORE_BETA4, STORE_QUERY_3, StoreClient } from 'waku-light/store'
+import { STORE_QUERY_3, StoreClient } from 'waku-light/store'
 
 const SECONDS = Number(process.env.SECONDS ?? 4)
 const AT_A_TIME = 32
 const PAGE_LIMIT = 100
 const CONTENT_TOPIC = '/bench/1/rates/bytes'
 
-const [legacy, ...serviceNodes] = process.argv.slice(2)
+const serviceNodes = process.argv.slice(2)
 const callers = await Promise.all(
   serviceNodes.map(async (address) => {
     const node = await createLightNode({
@@ -17,11 +17,8 @@ const callers = await Promise.all(
       network: { clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] },
       allowPrivateAddresses: true
     })
-    const isLegacy = legacy === '1'
-    const lightPush = new LightPushClient(node, {
-      protocols: [isLegacy ? LIGHT_PUSH_2 : LIGHT_PUSH_3]
-    })
-    const store = new StoreClient(node, { protocols: [isLegacy ? STORE_BETA4 : STORE_QUERY_3] })
+    const lightPush = new LightPushClient(node, { protocols: [LIGHT_PUSH_3] })
+    const store = new StoreClient(node, { protocols: [STORE_QUERY_3] })
     return { lightPush, store }
   })
 )
