@@ -11,6 +11,13 @@ import { TSC, TSC_6 } from './lib/package.js'
 /** For one sample of an earlier release, which tests our API but does not fit React's types. */
 const LOOSE_JSX = '/** @jsxRuntime classic */ /** @jsx looseJsx */'
 
+/** The errors that pass on a node's answer or another error. Whether a retry helps depends on that. */
+const RETRY_DEPENDS_ON = {
+  ERR_REMOTE_STATUS: '[depends on `statusCode`](#when-a-node-refuses)',
+  ERR_NO_USABLE_PEER: 'depends on `failures`',
+  ERR_INCOMPLETE_HISTORY: 'depends on `cause`'
+}
+
 const documents = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...globSync('docs/*.md')]
 const problems = [
   ...updateTables(),
@@ -87,7 +94,7 @@ function errorsTable() {
   const rows = Object.entries(ERROR_CODES).map(([code, { cause, retryHelps, whatToDo }]) => [
     `\`${code}\``,
     cause,
-    retryHelps ? 'yes' : 'no',
+    RETRY_DEPENDS_ON[code] ?? (retryHelps ? 'yes' : 'no'),
     whatToDo
   ])
   return markdownTable([['code', 'cause', 'retry helps', 'what to do'], ...rows])

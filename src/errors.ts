@@ -9,7 +9,10 @@
 
 const BRAND = Symbol.for('waku-light.error')
 
-/** All error codes: the cause, whether to try again, and what to do. */
+/**
+ * All error codes: the cause, whether it can help to try again, and what to do. For a single error, that also depends on the
+ * `statusCode` of `ERR_REMOTE_STATUS`, the `failures` of `ERR_NO_USABLE_PEER` and the `cause` of `ERR_INCOMPLETE_HISTORY`.
+ */
 export const ERROR_CODES = {
   ERR_INVALID_ARGUMENT: {
     cause: 'an argument is missing, of the wrong type, or out of range',
@@ -34,7 +37,8 @@ export const ERROR_CODES = {
   ERR_REMOTE_STATUS: {
     cause: 'a service node refused a request',
     retryHelps: true,
-    whatToDo: 'read `statusCode` and `statusDesc`; 429 means that there were too many requests'
+    whatToDo:
+      'after a `statusCode` of 429 or 5xx, try again later; after 403, log in; after another 4xx, read `statusDesc`'
   },
   ERR_NO_USABLE_PEER: {
     cause: 'none of the configured service nodes could be used',
