@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { ERROR_CODES } from '../dist/errors.js'
 import { readBenchTables } from './lib/bench-tables.js'
 import { toHeadingId } from './lib/headings.js'
+import { readInlineCalls } from './lib/inline-calls.js'
 import { TSC, TSC_6 } from './lib/package.js'
 
 /** For one sample of an earlier release, which tests our API but does not fit React's types. */
@@ -161,6 +162,12 @@ function checkSamples() {
       const code = `export type { ${names.replaceAll(' ', ', ')} } from '${from}'`
       writeFileSync(`${folder}/${`${file}-${from}`.replace(/\W/g, '-')}.ts`, code)
     }
+  }
+  for (const document of documents) {
+    writeFileSync(
+      `${folder}/${document.replace(/[/\\]/g, '-')}-inline.ts`,
+      readInlineCalls(document)
+    )
   }
   const earlier = globSync('test/releases/*/samples.md')
   for (const document of [...documents, ...globSync('{site/*,*/README}.md'), ...earlier]) {
