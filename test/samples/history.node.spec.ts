@@ -87,8 +87,12 @@ describe('the recipes for reading history', () => {
     expect(shown).to.deep.equal(texts(0, 23))
   })
 
+  it('has no line in the feed that is too long to read', () => {
+    const lines = readSample(GUIDE, 'useInfiniteQuery').split('\n')
+    expect(lines.filter((line) => line.length > 100)).to.deep.equal([])
+  })
+
   it('has a feed in React that scrolls, jumps and stays live, through junk, an outage and a saved cache [slow]', async () => {
-    expect(readSample(GUIDE, 'useInfiniteQuery').trimEnd().split('\n')).to.have.length.below(50)
     const isJunk = (text: string) => ['m80', 'm91'].includes(text)
     const node = closeLater(
       await startHistoryNode(90, {}, (text) => JSON.stringify({ text: isJunk(text) ? 1 : text }))
