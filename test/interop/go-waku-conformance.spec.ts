@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { GoWaku } from './lib/go-waku.ts'
-import { CLUSTER_ID, SHARD_COUNT, SHARDS } from './lib/network.ts'
+import { CLUSTER_ID, SHARDS } from './lib/network.ts'
 import { Resources } from './lib/resources.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -39,7 +39,7 @@ describe('go-waku: service node', () => {
         ...process.env,
         WAKU_SERVICE_NODES: serviceNodes.join(','),
         WAKU_CLUSTER_ID: String(CLUSTER_ID),
-        WAKU_SHARD_COUNT: String(SHARD_COUNT)
+        WAKU_SHARDS: SHARDS.join()
       }
     })
     resources.add({ close: async () => child.kill() })

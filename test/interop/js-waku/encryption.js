@@ -1,4 +1,4 @@
-// @waku/message-encryption, for the peer and for the benchmark.
+// @waku/message-encryption, for the peer.
 import * as ecies from '@waku/message-encryption/ecies'
 import * as symmetric from '@waku/message-encryption/symmetric'
 
