@@ -1,28 +1,32 @@
-// The reference as Markdown, one page for each public subpath; every warning is an error.
+// The reference as Markdown, with an overview of each public subpath and a page for each name; every warning is an error.
 import { subpaths } from './scripts/lib/package.js'
 
 const [root, ...others] = subpaths
 
 export default {
-  // A name is documented on the first page that exports it, so a client is on its own page and the root links to it.
+  // A name is documented under the first subpath that exports it, so a client is under its own and the root links to it.
   entryPoints: [...others, root].map(({ source }) => source),
-  groupOrder: ['Functions', 'Classes', 'Variables', 'Interfaces', 'Type Aliases', '*'],
+  groupOrder: [
+    ...['Functions', 'Classes', 'Variables', 'Interfaces', 'Type Aliases'],
+    ...['Constructors', 'Properties', 'Accessors', 'Methods'],
+    '*'
+  ],
+  groupReferencesByType: true,
   tsconfig: 'tsconfig.build.json',
   plugin: ['typedoc-plugin-markdown', './scripts/lib/typedoc-plugin.js'],
   out: '.cache/reference',
-  outputFileStrategy: 'modules',
+  router: 'site',
+  theme: 'site',
   entryFileName: 'modules',
   hidePageHeader: true,
-  useHTMLAnchors: true,
+  useCustomAnchors: true,
   hideBreadcrumbs: true,
   parametersFormat: 'table',
   interfacePropertiesFormat: 'table',
   classPropertiesFormat: 'table',
+  typeAliasPropertiesFormat: 'table',
   typeDeclarationFormat: 'table',
   tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true },
-  pageTitleTemplates: {
-    module: ({ name }) => (name === 'index' ? 'waku-light' : `waku-light/${name}`)
-  },
   readme: 'none',
   excludeInternal: true,
   excludePrivate: true,

@@ -1,5 +1,5 @@
 // `npm run site`: builds a website of the guides, the reference by typedoc, and the example page, and checks its links
-// and the order of the reference.
+// and the structure of the reference. With `--check`, it also tries the website in Chromium.
 import { execSync } from 'node:child_process'
 import {
   cpSync,
@@ -13,7 +13,8 @@ import {
 } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { buildExamplePage } from './lib/example-page.ts'
-import { checkOrder, MAIN_NAMES } from './lib/reference-order.js'
+import { checkReference } from './lib/reference-checks.js'
+import { checkInBrowser } from './lib/site-browser-checks.js'
 
 const PAGES = '.cache/pages'
 /** `npm run check` builds into a folder of its own, because a running preview breaks if its files are replaced. */
@@ -28,7 +29,8 @@ for (const file of globSync('{*,docs/*,service-node/*,bench/*}.md'))
   writePage(file, linkToCode(file))
 for (const file of globSync('site/*.md')) cpSync(file, join(PAGES, basename(file)))
 run(`vitepress build site --outDir ${SITE}`)
-const problems = [...findBrokenLinks(), ...checkReference()]
+const problems = [...findBrokenLinks(), ...checkReference(`${PAGES}/api`)]
+if (IS_CHECK) problems.push(...(await checkInBrowser(SITE)))
 if (problems.length > 0) console.log(problems.join('\n'))
 else if (!IS_CHECK) console.log(`built ${SITE}. To look at it: npx vitepress preview site`)
 process.exitCode = problems.length === 0 ? 0 : 1
@@ -59,12 +61,6 @@ function showCode(path) {
 function writePage(file, text) {
   mkdirSync(dirname(join(PAGES, file)), { recursive: true })
   writeFileSync(join(PAGES, file), text)
-}
-
-function checkReference() {
-  return Object.keys(MAIN_NAMES).flatMap((page) =>
-    checkOrder(page, readFileSync(`${PAGES}/api/${page}.md`, 'utf8'))
-  )
 }
 
 /** Checks that the page and the heading of every link exist. */

@@ -1,14 +1,30 @@
-import { ReflectionGroup, ReflectionKind } from 'typedoc'
+// Prepares typedoc's model of the API for the website. typedoc-theme.js turns that model into pages.
+import { CommentTag, ReflectionGroup, ReflectionKind } from 'typedoc'
 import { MAIN_NAMES } from './reference-order.js'
+import { SiteRouter, SiteTheme, toOriginal } from './typedoc-theme.js'
+
+/** @import { Application, ContainerReflection, ProjectReflection, Reflection } from 'typedoc' */
 
 /** Typedoc makes its groups at priority -100. */
 const AFTER_GROUPING = -1000
 
-/** A typedoc plugin: see its three functions. */
+/** @param {Application} app */
 export function load(app) {
+  app.renderer.defineRouter('site', SiteRouter)
+  app.renderer.defineTheme('site', SiteTheme)
   app.converter.addUnknownSymbolResolver(findPublicName)
-  app.converter.on('resolveBegin', ({ project }) => nameParameters(project))
-  app.converter.on('resolveEnd', ({ project }) => orderNames(project), AFTER_GROUPING)
+  app.converter.on('resolveBegin', ({ project }) => {
+    nameParameters(project)
+    removeStringTags(project)
+  })
+  app.converter.on(
+    'resolveEnd',
+    ({ project }) => {
+      joinThrows(project)
+      orderNames(project)
+    },
+    AFTER_GROUPING
+  )
 }
 
 /**
@@ -36,28 +52,62 @@ function nameParameters(project) {
   }
 }
 
-/** Puts the main names of a page first and its deprecated names last, and deprecated members after the other members. */
-function orderNames(project) {
-  for (const { groups = [] } of Object.values(project.reflections)) {
-    for (const { children } of groups) children.sort((a, b) => isDeprecated(a) - isDeprecated(b))
-  }
-  for (const page of project.children) {
-    const main = MAIN_NAMES[page.name]?.map((name) => page.getChildByName([name]))
-    if (main === undefined || main.includes(undefined)) {
-      throw new Error(`list the main exports of ${page.name} in scripts/lib/reference-order.js`)
-    }
-    const deprecated = page.children.filter(isDeprecated)
-    const isOther = (child) => !main.includes(child) && !deprecated.includes(child)
-    page.groups = [
-      ['Start here', main],
-      ...page.groups.map(({ title, children }) => [title, children.filter(isOther)]),
-      ['Deprecated', deprecated]
-    ]
-      .filter(([, children]) => children.length > 0)
-      .map(([title, children]) => Object.assign(new ReflectionGroup(title, page), { children }))
+/**
+ * Removes `Symbol.toStringTag`, which the clients only have for Vue's sake.
+ * @param {ProjectReflection} project
+ */
+function removeStringTags(project) {
+  for (const accessor of project.getReflectionsByKind(ReflectionKind.Accessor)) {
+    if (accessor.name === '[toStringTag]') project.removeReflection(accessor)
   }
 }
 
-function isDeprecated(reflection) {
-  return (reflection.tryGetTargetReflectionDeep?.() ?? reflection).isDeprecated()
+/**
+ * Makes one list of the `@throws` tags of a comment. Otherwise each of them gets its own label.
+ * @param {ProjectReflection} project
+ */
+function joinThrows(project) {
+  for (const { comment } of Object.values(project.reflections)) {
+    const tags = comment?.getTags('@throws') ?? []
+    if (tags.length < 2) continue
+    const list = tags.flatMap(({ content }) => [{ kind: 'text', text: '\n- ' }, ...content])
+    const index = comment.blockTags.indexOf(tags[0])
+    comment.removeTags('@throws')
+    comment.blockTags.splice(index, 0, new CommentTag('@throws', list))
+  }
+}
+
+/**
+ * Puts the main names of an overview first, and deprecated names and members last, each in a group of their own.
+ * @param {ProjectReflection} project
+ */
+function orderNames(project) {
+  for (const overview of project.children) {
+    const main = MAIN_NAMES[overview.name]?.map((name) => overview.getChildByName([name]))
+    if (main === undefined || main.includes(undefined)) {
+      throw new Error(`list the main exports of ${overview.name} in scripts/lib/reference-order.js`)
+    }
+    overview.groups.unshift(takeGroup(overview, 'Start here', main))
+  }
+  for (const owner of Object.values(project.reflections)) {
+    // All members of a deprecated name count as deprecated, so there is nothing to set apart.
+    if (owner.groups === undefined || owner.isDeprecated()) continue
+    const deprecated = owner.children.filter((child) => toOriginal(child).isDeprecated())
+    const last = takeGroup(owner, 'Deprecated', deprecated)
+    owner.groups = [...owner.groups, last].filter(({ children }) => children.length > 0)
+  }
+}
+
+/**
+ * Takes names out of their groups, and returns a new group with them.
+ * @param {ContainerReflection} owner
+ * @param {string} title
+ * @param {Reflection[]} children
+ * @returns {ReflectionGroup}
+ */
+function takeGroup(owner, title, children) {
+  for (const group of owner.groups) {
+    group.children = group.children.filter((child) => !children.includes(child))
+  }
+  return Object.assign(new ReflectionGroup(title, owner), { children })
 }

@@ -1,4 +1,5 @@
 import DefaultTheme from 'vitepress/theme'
 import './style.css'
+import './reference.css'
 
 export default DefaultTheme
