@@ -15,8 +15,6 @@ export default {
   tsconfig: 'tsconfig.build.json',
   plugin: ['typedoc-plugin-markdown', './scripts/lib/typedoc-plugin.js'],
   out: '.cache/reference',
-  router: 'site',
-  theme: 'site',
   entryFileName: 'modules',
   hidePageHeader: true,
   useCustomAnchors: true,

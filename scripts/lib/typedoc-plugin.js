@@ -12,6 +12,10 @@ const AFTER_GROUPING = -1000
 export function load(app) {
   app.renderer.defineRouter('site', SiteRouter)
   app.renderer.defineTheme('site', SiteTheme)
+  app.on('bootstrapEnd', () => {
+    app.options.setValue('router', 'site')
+    app.options.setValue('theme', 'site')
+  })
   app.converter.addUnknownSymbolResolver(findPublicName)
   app.converter.on('resolveBegin', ({ project }) => {
     nameParameters(project)
