@@ -2,40 +2,45 @@
 
 const NS_PER_SECOND = 1_000_000_000n
 const HOUR_MS = 3_600_000
-const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec']
+const MONTHS =
+  'january february march april may june july august september october november december'.split(' ')
 const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? /
 
 const DATES = [
   // 2026-05-01, 2026/5/1, 2026. 5. 1., 2026-may-01
-  /^(?<year>\d{4})([-/._ ]|\. )(?<month>\d\d?|[a-z]{3})\2(?<day>\d\d?)(?!\d)\.?/,
+  /^(?<year>\d{4})([-/._: ]|\. )(?<month>\d\d?|[a-z]{3,9})\2(?<day>\d\d?)(?!\d)\.?/,
+  /^(?<year>\d{4})年(?<month>\d\d?)月(?<day>\d\d?)日/,
   // 20260501, or the start of 202605011430
   /^(?<year>(?:19|20)\d\d)(?<month>\d\d)(?<day>\d\d)(?=\D|\d{4}|$)/
 ]
 
-const BEFORE_CLOCK = /^(?: - |,? |[t_-])(?=\d)/
+const BEFORE_CLOCK = /^(?: - | at |,? |[t_-])(?=\d)/
 const CLOCKS = [
   // 14:30:00:123, 14_30_00_123
   /^(?<hour>\d\d)([:_-])(?<minute>\d\d)\2(?<second>\d\d)\2(?<fraction>\d{3})(?!\d)/,
   // 14:30:00, 14-30-00, 14:30:00,5
-  /^(?<hour>\d\d?)([:._-])(?<minute>\d\d?)\2(?<second>\d\d?)(?:[.,](?<fraction>\d+))?/,
-  // 14:30, 9:5
-  /^(?<hour>\d\d?):(?<minute>\d\d?)/,
+  /^(?<hour>\d\d?)([:._-])(?<minute>\d\d?)\2(?<second>\d\d?)(?!\d)(?:[.,](?<fraction>\d+))?/,
+  // 14:30, 9:5, 14h30
+  /^(?<hour>\d\d?)[:h](?<minute>\d\d?)/,
   // 14.30, 14-30, but not the offset in 14-05:00
   /^(?<hour>\d\d?)[._-](?<minute>\d\d)(?![\d:])/,
-  // 1430, 143000, 143000.5
-  /^(?<hour>\d\d)(?<minute>\d\d)(?:(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?/,
+  // 1430, 143000, 143000.5, 143000123
+  /^(?<hour>\d\d)(?<minute>\d\d)(?:(?<second>\d\d)(?:(?:[.,]|(?=\d{3}))(?<fraction>\d+))?)?/,
   /^(?<hour>\d\d?)/
 ]
 const HALF_OF_DAY = /^ ?(?<half>[ap])\.?m\b\.?/
 
 /** After a date, these could be a time of day as well as an offset from UTC: `-05:00`, `+05:00`, `t12-05`. */
 const AMBIGUOUS = /^(?:-\d\d:\d\d|\+.*|t\d\d-\d\d)$/
+/** The counter of a rotated log, as in `2026-05-01.1` or `14-30-00-1`, is neither an hour nor an offset. */
+const COUNTER = /^(?:[-_]?\d|-\d{3})$/
 
 /** Some programs add the zone's name to an offset: `+0200 cest`, `+0300 +03`, `+0200 (cest)`, `+02:00[europe/berlin]`. */
-const NAME_AFTER_OFFSET = /(?<=[\dz])(?: [a-z]{3,5}| [+-]\d+| \(.+\)|\[.+\])$/
+const NAME_AFTER_OFFSET = /(?<=[+-]\d\d:?\d\d|^z)(?: [a-z]{3,5}| [+-]\d+| \(.+\)|\[.+\])$/
 /** Go ends a time with the seconds since the program has started. */
 const GO_UPTIME = / m=[+-][\d.]+$/
 const OFFSET = /^(?:utc|gmt)? ?(?<sign>[+-])(?<hours>\d\d?)(?::?(?<minutes>\d\d))?$/
+const UTC = /^(?:z|utc|gmt|\(utc\)|etc\/utc)$/
 const ZONE_NAME = /^(?:[a-z]{3,5}|[a-z]+\/\S+)$/
 
 /** `Intl` knows the abbreviation of a zone only in the locales of its region. */
@@ -58,7 +63,7 @@ export function parseCalendarTime(text: string): CalendarTime | undefined {
     return undefined
   }
   const clock = takeClock(date.rest)
-  if (clock === undefined) {
+  if (clock === undefined || COUNTER.test(date.rest) || COUNTER.test(clock.rest)) {
     return undefined
   }
   const { hour = '0', minute = '0', second = '0', fraction = '' } = clock
@@ -84,7 +89,7 @@ function take(patterns: readonly RegExp[], text: string): Parts | undefined {
 
 /** Returns undefined if there is no such day. */
 function toIsoDay({ year, month = '', day = '' }: Parts): string | undefined {
-  const number = MONTHS.includes(month) ? MONTHS.indexOf(month) + 1 : month
+  const number = Number(month) || MONTHS.findIndex((name) => name.startsWith(month)) + 1
   const iso = `${year}-${pad(number)}-${pad(day)}`
   // `Date` turns 30 February into a day of March.
   return new Date(iso).toJSON()?.startsWith(iso) ? iso : undefined
@@ -104,7 +109,7 @@ function takeClock(text: string): Parts | undefined {
 
 /** Returns NaN if the zone is not understood. */
 function toUnixMs(wallTime: string, zone: string): number {
-  if (['z', 'utc', 'gmt'].includes(zone)) {
+  if (UTC.test(zone)) {
     return Date.parse(`${wallTime}Z`)
   }
   const offset = take([OFFSET], zone)
@@ -116,7 +121,7 @@ function toUnixMs(wallTime: string, zone: string): number {
   if (zone === '') {
     return local.getTime()
   }
-  // An abbreviation such as CST stands for several zones, so only that of this computer is accepted.
+  // An abbreviation such as CST stands for several zones, so only that of this computer can be accepted.
   // When summer time ends, it tells apart the two hours in which clocks show the same time.
   const hourLater = new Date(local.getTime() + HOUR_MS)
   const candidates = hourLater.getHours() === local.getHours() ? [local, hourLater] : [local]

@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util'
 import { UsageError } from './failures.ts'
+import { countTimeWords } from './times.ts'
 
 /** The commands, with their arguments and what they do. */
 export const COMMANDS = {
@@ -18,9 +19,6 @@ export interface Flag {
   readonly short?: string
   readonly of?: readonly CommandName[]
 }
-
-/** A topic starts with a slash. A mistyped one that lacks the first slash still has three more. */
-const FLAG_OR_TOPIC = /^--|^-[a-z]|^\/|(?:\/[^/]*){3}/i
 
 const READERS = ['sub', 'history'] as const
 const KEYED = ['pub', ...READERS] as const
@@ -144,22 +142,16 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   return { command, operands, flags, nodes }
 }
 
-/**
- * A shell splits `--since 2026-05-01 14:30` into three arguments. This joins the words of a time
- * again, up to the next command, flag or topic.
- */
+/** Joins the words of each time that was given without quotes, as in `--since 2026-05-01 14:30`. */
 function joinTimeWords(args: readonly string[]): string[] {
-  const joined: string[] = []
-  let isInTime = false
-  for (const word of args) {
-    const previous = joined.at(-1) ?? ''
-    const isOther = word === 'help' || Object.hasOwn(COMMANDS, word) || FLAG_OR_TOPIC.test(word)
-    if (isInTime && !isOther) {
-      joined[joined.length - 1] = `${previous} ${word}`
-    } else {
-      const isTime = /^--(since|until)$/.test(previous) || /^--(since|until)=/.test(word)
-      isInTime = isTime && !joined.includes('--')
-      joined.push(word)
+  const joined = [...args]
+  for (let index = 0; index < joined.length && joined[index] !== '--'; index++) {
+    const [flag, inline] = /^--(?:since|until)(?:=(.*))?$/.exec(joined[index] ?? '') ?? []
+    const start = inline === undefined ? index + 1 : index
+    const first = inline ?? joined[start]
+    if (flag !== undefined && first !== undefined) {
+      const count = countTimeWords([first, ...joined.slice(start + 1)])
+      joined.splice(start, count, joined.slice(start, start + count).join(' '))
     }
   }
   return joined

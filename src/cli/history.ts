@@ -22,6 +22,11 @@ const MAX_KEPT_BYTES = 8_000_000
 const PAGE_LIMIT = 100
 const MAX_WARNINGS = 10
 
+interface Range {
+  readonly timeStart: bigint | undefined
+  readonly timeEnd: bigint | undefined
+}
+
 type Pages = AsyncGenerator<readonly StoredMessage[]>
 
 /** `waku-light history`. */
@@ -70,11 +75,11 @@ export async function history(context: Context): Promise<number> {
         `the history is incomplete after ${count} message${count === 1 ? '' : 's'}: ${describeError(error)}${advice}`
       )
     }
-    return summarize(context, reader, printer, [...pubsubTopics])
+    return summarize(context, reader, printer, describeSearch([...pubsubTopics], range))
   })
 }
 
-function readRange({ flags: { since, until } }: CommandLine): StoreCriteria {
+function readRange({ flags: { since, until } }: CommandLine): Range {
   const nowMs = wallNow()
   const timeStart = since === undefined ? undefined : parseTime('--since', since, nowMs)
   const timeEnd = until === undefined ? undefined : parseTime('--until', until, nowMs)
@@ -82,6 +87,15 @@ function readRange({ flags: { since, until } }: CommandLine): StoreCriteria {
     throw new UsageError(`--until must be later than ${since === undefined ? '1970' : '--since'}`)
   }
   return { timeStart, timeEnd }
+}
+
+/** Says where the command has looked, so that a user can see a wrong shard or a time that was misunderstood. */
+function describeSearch(pubsubTopics: readonly string[], { timeStart, timeEnd }: Range): string {
+  return [
+    pubsubTopics.length > 0 ? ` on ${pubsubTopics.join(', ')}` : '',
+    timeStart === undefined ? '' : ` from ${formatTime(timeStart)}`,
+    timeEnd === undefined ? '' : ` until ${formatTime(timeEnd)}`
+  ].join('')
 }
 
 /** Reads pages, and keeps count of what was wrong with them. */
@@ -181,7 +195,7 @@ function summarize(
   { terminal }: Context,
   { damagedCount, isUnverifiable, dropped }: Reader,
   { readCount, undecryptedCount }: Printer,
-  pubsubTopics: readonly string[]
+  search: string
 ): number {
   const count = readCount + undecryptedCount
   if (undecryptedCount > 0) {
@@ -197,7 +211,7 @@ function summarize(
       `the node sent no ${count === 0 ? 'messages' : 'more'}, but its old store protocol answers in the same way if it fails`
     )
   } else if (count === 0) {
-    terminal.note(`no messages${pubsubTopics.length > 0 ? ` on ${pubsubTopics.join(', ')}` : ''}`)
+    terminal.note(`no messages${search}`)
   }
   if (damagedCount > 0 || (undecryptedCount > 0 && readCount === 0)) {
     return EXIT.failed

@@ -34,6 +34,7 @@ describe('the times of the command', () => {
       '2026 05 01',
       '20260501',
       '2026-May-01',
+      '2026年5月1日',
       '2026–05–01',
       '２０２６－０５－０１',
       '2026-05-01 12:00 AM',
@@ -76,6 +77,13 @@ describe('the times of the command', () => {
       '2026-05-01-14-00-00',
       '2026-05-01T07-00-00-0500',
       '2026-05-01T11:59:60Z',
+      '2026-05-01_09-00-0300',
+      '2026-05-01 at 14.00.00', // screenshots
+      '2026:05:01 14:00:00', // photos
+      '2026-05-01 14h00',
+      '2026-05-01 14:00 +2',
+      '2026-05-01 12:00 (UTC)',
+      '2026-05-01 12:00 Etc/UTC',
       '@1777636800'
     ],
     '2026-05-01T12:00:00.123Z': [
@@ -84,8 +92,10 @@ describe('the times of the command', () => {
       '2026-05-01T12_00_00_123Z', // the log files of npm
       '2026-05-01T12:00:00.123000000999Z',
       '1777636800.123', // date +%s.%N
+      '20260501140000123',
       '1777636800123.0'
     ],
+    '2026-05-31T22:00Z': ['2026 June 1'],
     // Clocks show 02:30 twice in this night.
     '2026-10-25T00:30Z': ['2026-10-25 02:30', '2026-10-25 02:30 CEST'],
     '2026-10-25T01:30Z': ['2026-10-25 02:30 CET']
@@ -112,6 +122,7 @@ describe('the times of the command', () => {
       '0050-05-01': 0n,
       [NOW_MS / 1_000]: now,
       [NOW_MS]: now,
+      '1777636800 +0200': now, // git --date=raw
       [String(now + 1n)]: now + 1n
     }
     for (const [text, time] of Object.entries(times)) expect(read(text), text).to.equal(time)
@@ -128,7 +139,21 @@ describe('the times of the command', () => {
   })
 
   it('ignores what files, shells and logs put around a time', () => {
-    const around = [' # ', '#\r', '#\r\n', '\ufeff#', '\u200e#', '"#"', "'#'", '“#”', '[#]', '"#",']
+    const around = [
+      ' # ',
+      '#\r',
+      '#\r\n',
+      '\ufeff#',
+      '\u200e#',
+      '"#"',
+      "'#'",
+      '“#”',
+      '[#]',
+      '(#)',
+      '`#`',
+      '#:',
+      '"#",'
+    ]
     for (const text of [...Object.values(SPELLINGS).flat(), '2h', 'now']) {
       for (const pattern of around) {
         const passed = pattern.replace('#', text)
@@ -176,10 +201,14 @@ describe('the times of the command', () => {
       ...['2026-13-01', '2026-05-32', '2026-02-30', '2026-Foo-01', '2026-05-011', '17776368000'],
       ...['2026-05-01T25:00', '2026-05-01 24:01', '2026-05-01 12:60', '2026-05-01 12:00:61'],
       ...['2026-05-01 13pm', '2026-05-01 12:00+25:00', '2026-05-01 12:00+02:60'],
+      ...['2026-05-01 14:30 -5 min', '2026-05-01 -1 day', '2026-05-01 14:30 +2 hours'],
+      // Rotated logs end with a counter.
+      ...['2026-05-01.1', '2026-05-01_1', '2026-05-01_14-30-00-1', '2026-05-01 14:30:00-123'],
+      `1${','.repeat(100_000)}x`,
       // Each of these could be a time of day, or an offset from UTC.
       ...['2026-05-01-05:00', '2026-05-01+05:00', '2026-05-01T12-05', '2026-05-01T12:00 02:00']
     ],
-    'write its offset': [
+    'write an offset': [
       '2026-05-01 12:00 CST',
       '2026-05-01 12:00 CET', // In May, Berlin has summer time.
       '2026-05-01 12:00 Asia/Tokyo'
@@ -193,7 +222,9 @@ describe('the times of the command', () => {
   }
 
   it('joins the words of a time that a shell has split', () => {
-    for (const text of Object.values(SPELLINGS).flat()) {
+    // A number alone may be a topic.
+    const texts = Object.values(SPELLINGS).flat()
+    for (const text of texts.filter((one) => one !== '2026-05-01 12')) {
       const [first, ...others] = text.split(/[ \t]+/)
       const lines = [
         ['history', '--since', first!, ...others, '/a/1/b/c', '-q'],
@@ -205,6 +236,20 @@ describe('the times of the command', () => {
         expect(read(flags.since!), text).to.equal(read(text))
       }
     }
+  })
+
+  it('does not take a topic for a part of the time, even if it has no slash', () => {
+    for (const time of ['2h', '1777636800', '2026-05-01', '2026-05-01T14:00']) {
+      for (const topic of ['lobby', 'mytopic', '5', 'a/b']) {
+        const { operands, flags } = parseCommandLine(['history', '--since', time, topic])
+        expect([flags.since, operands]).to.deep.equal([time, [topic]])
+      }
+    }
+  })
+
+  it('joins a zone that it does not know, so that the time is refused', () => {
+    const { flags } = parseCommandLine(['history', '--since', '2026-05-01', '14:00', 'CST'])
+    expect(flags.since).to.equal('2026-05-01 14:00 CST')
   })
 
   it('leaves a payload alone that looks like such a flag', () => {

@@ -42,7 +42,7 @@ describe('waku-light: usage', () => {
     [['pub', TOPIC, 'app.log', '--lines', ...NODE], 'for a file, use < FILE'],
     [['pub', TOPIC, 'caf\ufffd', ...NODE], 'standard input'],
     [['history', TOPIC, '--since', '2026-02-30', ...NODE], '--since must be'],
-    [['history', TOPIC, '--since', '2026-05-01', '25:00', ...NODE], '"2026-05-01 25:00"'],
+    [['history', TOPIC, '--since', '2026-05-01', '12:00', 'CST', ...NODE], 'the zone CST'],
     [['history', TOPIC, '--since', '1h', '--since', '2h', ...NODE], '--since is given twice'],
     [['history', TOPIC, '--since', '1h', '--until', '2h', ...NODE], '--until must be later'],
     [['history', TOPIC, '--limit', '1', '--last', '1', ...NODE], '--limit and --last'],
