@@ -89,6 +89,15 @@ describe('deleting from an SQLite file', () => {
     expect(chat.messages.map(({ data }) => data)).to.deep.equal(['kept'])
   })
 
+  it('counts nothing as unread once the messages are deleted', async () => {
+    const reader = await open()
+    await write(await open(TOPIC, { storage: undefined }), 'hello')
+    await waitFor('the message', () => reader.status.unread === 1)
+    await forgetTopic(sqliteStorage(path), TOPIC)
+    await waitFor('the end', () => reader.messages.length === 0)
+    expect(reader.status.unread).to.equal(0)
+  })
+
   it('leaves no byte of a message that its author has deleted, or of its edit', async () => {
     const chat = await open(TOPIC, { codec: signed, about, deletion })
     const [, id] = await write(chat, 'ann-kept', `ann-${'secret'.repeat(900)}`)

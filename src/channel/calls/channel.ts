@@ -176,7 +176,7 @@ class OpenChannel<T> implements Channel<T> {
     const { ended, released, tabs, topic, settings } = this.#context
     ended.throwIfAborted()
     const lose = (error: Error): void => {
-      this.#end([], error)
+      this.#end([], { ...this.#status, unread: 0, error })
       this.#releasing.abort(error)
       this.close().catch(() => {})
     }
@@ -309,7 +309,7 @@ class OpenChannel<T> implements Channel<T> {
     if (error !== undefined) {
       warnOnce(error.message)
     }
-    this.#end(this.#view.list.messages, error)
+    this.#end(this.#view.list.messages, { ...this.#status, error })
     // Other tabs have to hear of a message that is being saved.
     await withDeadline('close', {}, SAVING_MS, async (ended) => {
       await this.#sender.queued(ended)
@@ -319,11 +319,11 @@ class OpenChannel<T> implements Channel<T> {
     await this.#session.leave()
   }
 
-  #end(messages: readonly ChannelMessage<T>[], error: Error | undefined): void {
-    if (error === undefined) {
+  #end(messages: readonly ChannelMessage<T>[], status: ChannelStatus): void {
+    if (status.error === undefined) {
       this.#listeners.clear() // The app has closed the channel, and may show another one by now.
     }
-    this.#show(messages, { ...this.#status, connection: 'offline', error })
+    this.#show(messages, { ...status, connection: 'offline' })
     this.#closing.abort(new ClosedError('the channel'))
   }
 
