@@ -73,7 +73,8 @@ export const ERROR_CODES = {
     whatToDo: 'use another service node, or the alternative that the message names'
   },
   ERR_LIMIT_EXCEEDED: {
-    cause: 'a limit was exceeded: the size of a frame, a count, or the length of a queue',
+    cause:
+      'an answer was too large, there were too many of something, a queue was full, or an upload was too slow',
     retryHelps: false,
     whatToDo:
       'request less at once, or raise the limit if there is an option for it; `limit` is its value'
@@ -113,7 +114,7 @@ export const ERROR_CODES = {
     cause: 'the local database cannot be opened, read or written',
     retryHelps: false,
     whatToDo:
-      'read `reason`: if it is `lost`, open the database again; if `blocked`, close other tabs'
+      'read `reason`: `lost` means that it was deleted or closed, as at a logout; if it is `blocked`, close other tabs and try again'
   },
   ERR_STORAGE_FULL: {
     cause: 'the disk or the quota is full; nothing that was stored before is lost',

@@ -38,7 +38,7 @@ const TABLES = {
       ours: 'waku-light (µs)',
       sdk: '@waku/sdk (µs)',
       ratio: 'ratio',
-      range: 'its range'
+      range: 'range of the ratio'
     }
   },
   throughput: {
@@ -88,7 +88,7 @@ const TABLES = {
     columns: {
       prover: '',
       warmUpCpuMs: 'CPU time to load the key and warm up (ms)',
-      proofCpuMs: 'CPU time for a warm proof (ms)',
+      proofCpuMs: 'CPU time for each further proof (ms)',
       addedMB: 'added memory (MB)'
     }
   }

@@ -1,5 +1,5 @@
 /**
- * `waku-light/channel`: a conversation on a content topic, complete and in order.
+ * `waku-light/channel`: sending, history and live messages of one conversation, behind one call.
  *
  * @packageDocumentation
  */

@@ -29,7 +29,7 @@ export interface MessagePage {
   readonly rejected: readonly RejectedEntry[]
   /**
    * Continues after this page, even after the last one: pass it as `position` with the same criteria and direction.
-   * It is a string that you can store. A forward walk that continues from it first delivers messages that have reached the node late.
+   * It is a string that you can store. A forward query that continues from it first delivers messages that have reached the node late.
    */
   readonly position: string
   /** `more` on every page except the last. */

@@ -63,7 +63,7 @@ export interface StoreProtocol {
   readonly protocol: string
   /** True if nodes can look up messages by hash, and list hashes without content. */
   readonly looksUpHashes: boolean
-  /** True if nodes filter by time. A walk can then continue at another node, from the time of the last message. */
+  /** True if nodes filter by time. A query can then continue at another node, from the time of the last message. */
   readonly filtersByTime: boolean
   /** True if the order of messages depends on nothing but their content, so that it can be checked. */
   readonly strictOrder: boolean

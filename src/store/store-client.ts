@@ -62,7 +62,7 @@ type CodecOption = Pick<DecoderOptions, 'codec'>
  * Reads history from service nodes. Each match is delivered once and in order, and its hash is verified; or the call
  * throws with the position to continue from.
  *
- * A walk ends when the node says so. A node that withholds messages cannot be detected: read several nodes with
+ * A query ends when the node says so. A node that withholds messages cannot be detected: read several nodes with
  * {@link sources} if that matters.
  *
  * @see 13/WAKU2-STORE

@@ -24,7 +24,7 @@ export interface WalkInit extends FailuresInit {
 }
 
 /**
- * A way to walk through history, for the option `strategy` of {@link StoreClient}'s calls. Every strategy delivers
+ * A way to read the pages of a query, for the option `strategy` of {@link StoreClient}'s calls. Every strategy delivers
  * each match once and in order, or throws an error with the position to continue from. A strategy that you do not
  * import is not in your bundle.
  */

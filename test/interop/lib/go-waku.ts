@@ -43,7 +43,7 @@ interface Ready {
 }
 
 /** Built by `npm run test:interop`. */
-export const PROGRAM = join(import.meta.dirname, '../go-waku/build/go-waku-peer')
+const PROGRAM = join(import.meta.dirname, '../go-waku/build/go-waku-peer')
 
 /** A go-waku node in a separate process. See ../go-waku/README.md for its commands. */
 export class GoWaku {

@@ -5,7 +5,7 @@ export const CLUSTER_ID = 42
 export const OTHER_CLUSTER_ID = 43
 
 /** The public networks also have eight shards. */
-export const SHARD_COUNT = 8
+const SHARD_COUNT = 8
 
 /** All of them. */
 export const SHARDS = Array.from({ length: SHARD_COUNT }, (_, shard) => shard)
