@@ -1,6 +1,7 @@
 // Runs the recipes of docs/history.md as they stand there.
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
+import { LightPushClient, text as textCodec } from 'waku-light'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient, type StoredMessage } from 'waku-light/store'
 import { chromiumOptions } from '../helpers/browsers.ts'
@@ -87,6 +88,34 @@ describe('the recipes for reading history', () => {
     expect(shown).to.deep.equal(texts(0, 23))
   })
 
+  it('has a plain feed that publishes, follows and loads older posts', async () => {
+    const node = closeLater(await startHistoryNode(25))
+    const list = { textContent: '' }
+    const button = { hidden: true, onclick: async () => {} }
+    const recipe = readRecipe(GUIDE, 'addPosts').replace('/team-chat/1/feed/plain', TOPIC)
+    const lightNode = closeLater(await createLightNode({ serviceNodes: [node.address] }))
+    const ending = codeOf(
+      run(recipe, {
+        LightPushClient,
+        StoreClient,
+        text: textCodec,
+        createLightNode: () => lightNode,
+        document: {
+          createElement: (tag: string) => (tag === 'pre' ? list : button),
+          body: { appendChild: (element: object) => element }
+        }
+      })
+    )
+    const shown = () => list.textContent.split('\n').reverse()
+    await waitFor('the own post', () => shown().includes('hello'))
+    expect([shown(), button.hidden]).to.deep.equal([[...texts(5, 25), 'hello'], false])
+
+    await Promise.all([button.onclick(), button.onclick()])
+    expect([shown(), button.hidden]).to.deep.equal([[...texts(0, 25), 'hello'], true])
+    await lightNode.close()
+    expect(await ending).to.match(/^ERR_/)
+  })
+
   it('has no line in the feed that is too long to read', () => {
     const lines = readSample(GUIDE, 'useInfiniteQuery').split('\n')
     expect(lines.filter((line) => line.length > 100)).to.deep.equal([])
@@ -105,7 +134,7 @@ describe('the recipes for reading history', () => {
     tab.setDefaultTimeout(150_000)
     const recipe = readRecipe(GUIDE, 'useInfiniteQuery', 'tsx')
       .replace('/ip4/127.0.0.1/tcp/8100/ws', node.address)
-      .replace('/team-chat/1/lobby/json', TOPIC)
+      .replace('/team-chat/1/feed/json', TOPIC)
       .replace('export ', '')
     const open = async (cache?: string) => {
       await tab.goto(url)
