@@ -14,7 +14,7 @@ const DATES = [
   /^(?<year>(?:19|20)\d\d)(?<month>\d\d)(?<day>\d\d)(?=\D|\d{4}|$)/
 ]
 
-const BEFORE_CLOCK = /^(?: - | at |,? |[t_-])(?=\d)/
+const BEFORE_CLOCK = /^(?: - | at |,? |[t_:,-])(?=\d)/
 const CLOCKS = [
   // 14:30:00:123, 14_30_00_123
   /^(?<hour>\d\d)([:_-])(?<minute>\d\d)\2(?<second>\d\d)\2(?<fraction>\d{3})(?!\d)/,
@@ -32,15 +32,14 @@ const HALF_OF_DAY = /^ ?(?<half>[ap])\.?m\b\.?/
 
 /** After a date, these could be a time of day as well as an offset from UTC: `-05:00`, `+05:00`, `t12-05`. */
 const AMBIGUOUS = /^(?:-\d\d:\d\d|\+.*|t\d\d-\d\d)$/
-/** The counter of a rotated log, as in `2026-05-01.1` or `14-30-00-1`, is neither an hour nor an offset. */
-const COUNTER = /^(?:[-_]?\d|-\d{3})$/
-
-/** Some programs add the zone's name to an offset: `+0200 cest`, `+0300 +03`, `+0200 (cest)`, `+02:00[europe/berlin]`. */
-const NAME_AFTER_OFFSET = /(?<=[+-]\d\d:?\d\d|^z)(?: [a-z]{3,5}| [+-]\d+| \(.+\)|\[.+\])$/
+/** Some programs add the zone's name to an offset: `+0200 CEST`, `+0300 +03`, `+0200 (CEST)`, `+02:00[Europe/Berlin]`. */
+const NAME_AFTER_OFFSET = /(?<=[+-]\d\d:?\d\d|Z)(?: [A-Z]{3,5}| [+-]\d+| \(.+\)|\[.+\])$/
 /** Go ends a time with the seconds since the program has started. */
 const GO_UPTIME = / m=[+-][\d.]+$/
 const OFFSET = /^(?:utc|gmt)? ?(?<sign>[+-])(?<hours>\d\d?)(?::?(?<minutes>\d\d))?$/
-const UTC = /^(?:z|utc|gmt|\(utc\)|etc\/utc)$/
+const UTC = ['z', 'utc', 'gmt', 'etc/utc']
+/** No zone is further behind UTC. So `9:00-17:00` is a range, and not a time with an offset. */
+const MAX_MINUTES_BEHIND = 720
 const ZONE_NAME = /^(?:[a-z]{3,5}|[a-z]+\/\S+)$/
 
 /** `Intl` knows the abbreviation of a zone only in the locales of its region. */
@@ -53,22 +52,23 @@ type Parts = Readonly<Record<string, string | undefined>> & { readonly rest: str
 export type CalendarTime = { readonly time: bigint } | { readonly unknownZone: string }
 
 /**
- * Parses a text in lower case with single spaces. Without a zone, it is local time. Returns undefined if the text is no such time,
+ * Parses a text with single spaces. Without a zone, it is local time. Returns undefined if the text is no such time,
  * or could mean two different ones.
  */
 export function parseCalendarTime(text: string): CalendarTime | undefined {
-  const date = take(DATES, text.replace(WEEKDAY, '').replace(GO_UPTIME, ''))
+  const plain = text.replace(GO_UPTIME, '').replace(NAME_AFTER_OFFSET, '').toLowerCase()
+  const date = take(DATES, plain.replace(WEEKDAY, ''))
   const day = date && toIsoDay(date)
   if (date === undefined || day === undefined || AMBIGUOUS.test(date.rest)) {
     return undefined
   }
   const clock = takeClock(date.rest)
-  if (clock === undefined || COUNTER.test(date.rest) || COUNTER.test(clock.rest)) {
+  if (clock === undefined || endsWithCounter(date.rest, clock.rest)) {
     return undefined
   }
   const { hour = '0', minute = '0', second = '0', fraction = '' } = clock
   const wallTime = `${day}T${pad(hour)}:${pad(minute)}`
-  const zone = clock.rest.trim().replace(NAME_AFTER_OFFSET, '')
+  const zone = clock.rest.trim().replace(/^[[(](.+)[\])]$/, '$1')
   if (Number.isNaN(Date.parse(wallTime)) || Number(second) > 60) {
     return undefined
   }
@@ -107,18 +107,26 @@ function takeClock(text: string): Parts | undefined {
   return hour > 12 ? undefined : { ...clock, hour: String(ofDay), rest: suffix.rest }
 }
 
+/** True for the name of a rotated log, such as `2026-05-01.1` or `2026-05-01_14-30-00-01`. Its counter is neither an hour nor an offset. */
+function endsWithCounter(afterDate: string, afterClock: string): boolean {
+  const mayBeIso = /[t:]/.test(afterDate) // where `-01` is an offset
+  const counter = mayBeIso ? /^-(?:\d|\d{3})$/ : /^-\d{1,3}$/
+  return /^[-_]?\d$/.test(afterDate) || counter.test(afterClock)
+}
+
 /** Returns NaN if the zone is not understood. */
 function toUnixMs(wallTime: string, zone: string): number {
-  if (UTC.test(zone)) {
+  if (UTC.includes(zone)) {
     return Date.parse(`${wallTime}Z`)
   }
   const offset = take([OFFSET], zone)
   if (offset !== undefined) {
     const { sign, hours = '', minutes = '00' } = offset
-    return Date.parse(`${wallTime}${sign}${pad(hours)}:${minutes}`)
+    const isTooFar = sign === '-' && Number(hours) * 60 + Number(minutes) > MAX_MINUTES_BEHIND
+    return isTooFar ? Number.NaN : Date.parse(`${wallTime}${sign}${pad(hours)}:${minutes}`)
   }
   const local = new Date(wallTime)
-  if (zone === '') {
+  if (zone === '' || zone === new Intl.DateTimeFormat().resolvedOptions().timeZone?.toLowerCase()) {
     return local.getTime()
   }
   // An abbreviation such as CST stands for several zones, so only that of this computer can be accepted.

@@ -1,6 +1,5 @@
 import { parseArgs } from 'node:util'
 import { UsageError } from './failures.ts'
-import { countTimeWords } from './times.ts'
 
 /** The commands, with their arguments and what they do. */
 export const COMMANDS = {
@@ -19,6 +18,9 @@ export interface Flag {
   readonly short?: string
   readonly of?: readonly CommandName[]
 }
+
+/** A topic starts with a slash. A mistyped one may lack it but has three more, and an unset variable leaves an empty word. */
+const FLAG_OR_TOPIC = /^--|^-[a-z]|^\/|(?:\/[^/]*){3}|^$/i
 
 const READERS = ['sub', 'history'] as const
 const KEYED = ['pub', ...READERS] as const
@@ -142,16 +144,25 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   return { command, operands, flags, nodes }
 }
 
-/** Joins the words of each time that was given without quotes, as in `--since 2026-05-01 14:30`. */
+/**
+ * Joins the words of each time that was given without quotes, as in `--since 2026-05-01 14:30`. A time goes on up to the next
+ * command, flag or topic. If a shard is given, a topic can be any word, so nothing is joined.
+ */
 function joinTimeWords(args: readonly string[]): string[] {
-  const joined = [...args]
-  for (let index = 0; index < joined.length && joined[index] !== '--'; index++) {
-    const [flag, inline] = /^--(?:since|until)(?:=(.*))?$/.exec(joined[index] ?? '') ?? []
-    const start = inline === undefined ? index + 1 : index
-    const first = inline ?? joined[start]
-    if (flag !== undefined && first !== undefined) {
-      const count = countTimeWords([first, ...joined.slice(start + 1)])
-      joined.splice(start, count, joined.slice(start, start + count).join(' '))
+  if (args.some((word) => /^--(shard|pubsub-topic)(=|$)/.test(word))) {
+    return [...args]
+  }
+  const joined: string[] = []
+  let isInTime = false
+  for (const word of args) {
+    const previous = joined.at(-1) ?? ''
+    const isCommand = word === 'help' || Object.hasOwn(COMMANDS, word)
+    if (isInTime && !isCommand && !FLAG_OR_TOPIC.test(word)) {
+      joined[joined.length - 1] = `${previous} ${word}`
+    } else {
+      const isTime = /^--(since|until)$/.test(previous) || /^--(since|until)=/.test(word)
+      isInTime = isTime && !joined.includes('--')
+      joined.push(word)
     }
   }
   return joined

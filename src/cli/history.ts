@@ -38,6 +38,10 @@ export async function history(context: Context): Promise<number> {
   const last = readInteger(line, 'last', 1)
   const range = readRange(line)
   const target = await readTarget(context, contentTopics)
+  const timeOfDay = contentTopics.find((topic) => /^\d\d?:\d\d/.test(topic))
+  if (timeOfDay !== undefined && (range.timeStart ?? range.timeEnd) !== undefined) {
+    terminal.warn(`${timeOfDay} is taken as a topic; if it is part of a time, put that in quotes`)
+  }
   const printer = new Printer(context, await readCipher(context, contentTopics), MAX_WARNINGS)
   return await withConnection(context, target, async ({ node, network }) => {
     const pubsubTopics = new Set(

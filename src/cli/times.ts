@@ -15,7 +15,6 @@ const DURATION_PART = /(\d{1,15}(?:\.\d{1,9})?)(ms|[smhdw])/g
 const UNIX_TIME = /^@?(\d{10}(?:\d{3}){0,3})(?:[.,](\d+))?(?: [+-]\d{4})?$/
 /** No time is this long, and some patterns are slow on a long text. */
 const MAX_LENGTH = 200
-const MAX_WORDS = 8
 const MAX_TIMESTAMP = 2n ** 63n - 1n
 
 /** Parses a duration such as `90s` or `1h30m` to milliseconds. Returns undefined for anything else. */
@@ -45,7 +44,7 @@ export function parseTime(flag: string, given: string, nowMs: number): bigint {
   if (digits !== undefined) {
     return clamp(BigInt((digits + fraction).padEnd(19, '0').slice(0, 19)))
   }
-  const parsed = parseCalendarTime(text.toLowerCase())
+  const parsed = parseCalendarTime(text)
   if (parsed === undefined) {
     throw new UsageError(
       `${flag} must be a duration such as 2h, or a time that starts with the year, such as 2026-05-01 or 2026-05-01T12:00Z, not "${given}"`
@@ -53,29 +52,10 @@ export function parseTime(flag: string, given: string, nowMs: number): bigint {
   }
   if ('unknownZone' in parsed) {
     throw new UsageError(
-      `${flag} has the zone ${parsed.unknownZone.toUpperCase()}, which is not understood here; leave it out for local time, or write an offset such as +02:00`
+      `${flag} has the zone ${parsed.unknownZone.toUpperCase()}, which is not known as this computer's zone on that day; leave it out for local time, or write an offset such as +02:00`
     )
   }
   return clamp(parsed.time)
-}
-
-/**
- * A shell splits `2026-05-01 14:30 UTC` into three arguments. Returns how many of the words, from the first on, make up a time.
- *
- * With `--shard`, any word can be a topic. So one more number is not taken for an hour, and an unknown zone counts only in capitals.
- */
-export function countTimeWords(words: readonly string[]): number {
-  for (let count = Math.min(words.length, MAX_WORDS); count > 1; count--) {
-    const last = words[count - 1] ?? ''
-    const parsed = parseCalendarTime(cleanUp(words.slice(0, count).join(' ')).toLowerCase())
-    const mayBeTopic =
-      (count === 2 && /^\d+$/.test(last)) ||
-      (parsed !== undefined && 'unknownZone' in parsed && !/^[A-Z]/.test(last))
-    if (parsed !== undefined && !mayBeTopic) {
-      return count
-    }
-  }
-  return 1
 }
 
 /** Undoes what editors do to a time, and removes what files, shells and logs put around it. */

@@ -131,6 +131,10 @@ describe('waku-light pub, sub and history', () => {
     const none = await command(['history', TOPIC, '-n', url, '--until', '1h'])
     expect(none).to.include({ code: 0, stdout: '' })
     expect(none.stderr).to.include('no messages on /waku/2/rs/66/')
+    const unquoted = ['--shard', '0', '--since', '2020-05-01', '14:00']
+    expect((await command(['history', ...unquoted, '-n', url])).stderr).to.include(
+      '14:00 is taken as a topic'
+    )
     const range = ['--since', '2020-05-01', '14:00', '+02:00', '--until', '2020/5/2 UTC']
     expect((await command(['history', ...range, TOPIC, '-n', url])).stderr).to.include(
       'from 2020-05-01T12:00:00.000Z until 2020-05-02T00:00:00.000Z'

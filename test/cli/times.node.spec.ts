@@ -81,6 +81,12 @@ describe('the times of the command', () => {
       '2026-05-01 at 14.00.00', // screenshots
       '2026:05:01 14:00:00', // photos
       '2026-05-01 14h00',
+      '2026-05-01,14:00:00',
+      '2026-05-01:14:00:00',
+      '2026-05-01 14:00 (CEST)',
+      '2026-05-01 14:00 (UTC+2)',
+      '2026-05-01 14:00 Europe/Berlin',
+      '2026-05-01T14:00[Europe/Berlin]',
       '2026-05-01 14:00 +2',
       '2026-05-01 12:00 (UTC)',
       '2026-05-01 12:00 Etc/UTC',
@@ -202,6 +208,8 @@ describe('the times of the command', () => {
       ...['2026-05-01T25:00', '2026-05-01 24:01', '2026-05-01 12:60', '2026-05-01 12:00:61'],
       ...['2026-05-01 13pm', '2026-05-01 12:00+25:00', '2026-05-01 12:00+02:60'],
       ...['2026-05-01 14:30 -5 min', '2026-05-01 -1 day', '2026-05-01 14:30 +2 hours'],
+      ...['2026-05-01T12:00Z chat', '2026-05-01 12:00 +0200 lobby', '2026-05-01 9:00-17:00'],
+      ...['2026-05-01_14-30-00-01', '20260501-143000-1234'],
       // Rotated logs end with a counter.
       ...['2026-05-01.1', '2026-05-01_1', '2026-05-01_14-30-00-1', '2026-05-01 14:30:00-123'],
       `1${','.repeat(100_000)}x`,
@@ -222,9 +230,7 @@ describe('the times of the command', () => {
   }
 
   it('joins the words of a time that a shell has split', () => {
-    // A number alone may be a topic.
-    const texts = Object.values(SPELLINGS).flat()
-    for (const text of texts.filter((one) => one !== '2026-05-01 12')) {
+    for (const text of Object.values(SPELLINGS).flat()) {
       const [first, ...others] = text.split(/[ \t]+/)
       const lines = [
         ['history', '--since', first!, ...others, '/a/1/b/c', '-q'],
@@ -238,12 +244,33 @@ describe('the times of the command', () => {
     }
   })
 
-  it('does not take a topic for a part of the time, even if it has no slash', () => {
-    for (const time of ['2h', '1777636800', '2026-05-01', '2026-05-01T14:00']) {
-      for (const topic of ['lobby', 'mytopic', '5', 'a/b']) {
-        const { operands, flags } = parseCommandLine(['history', '--since', time, topic])
-        expect([flags.since, operands]).to.deep.equal([time, [topic]])
+  it('joins nothing if a shard is given, since any word can then be a topic', () => {
+    for (const time of [
+      '2h',
+      '1777636800',
+      '2026-05-01',
+      '2026-05-01T14:00',
+      '2026-05-01T12:00Z'
+    ]) {
+      for (const topic of ['chat', 'NEWS', 'pm', 'utc', '5', '14:30', 'a/b', '']) {
+        for (const shard of [['--shard', '0'], ['--pubsub-topic=/waku/2/rs/1/0']]) {
+          const { operands, flags } = parseCommandLine([
+            'history',
+            '--since',
+            time,
+            topic,
+            ...shard
+          ])
+          expect([flags.since, operands]).to.deep.equal([time, [topic]])
+        }
       }
+    }
+  })
+
+  it('does not swallow a mistyped or an empty topic', () => {
+    for (const topic of ['app/1/lobby/json', '/lobby', '']) {
+      const { operands } = parseCommandLine(['history', '--since', '2026-05-01', topic])
+      expect(operands).to.deep.equal([topic])
     }
   })
 
