@@ -98,7 +98,7 @@ export const ERROR_CODES = {
     cause: 'messages of a channel, or parts of a file, are not known to have reached a store node',
     retryHelps: true,
     whatToDo:
-      'call `flush` again, or `retry` for each of `ids` that was given up; for a file, check the clock'
+      '`ids` lists the messages: call `retry` for those that have failed, and `flush` again; for a file, check the clock'
   },
   ERR_FILE_EXPIRED: {
     cause: 'every store node has answered, and none has all parts of the file',
@@ -119,7 +119,8 @@ export const ERROR_CODES = {
   ERR_STORAGE_FULL: {
     cause: 'the disk or the quota is full; nothing that was stored before is lost',
     retryHelps: false,
-    whatToDo: 'prune the archive or request persistent storage, then try again'
+    whatToDo:
+      'free some space or request persistent storage; for a channel set `maxBytes`, for an archive call `prune`'
   }
 } as const
 

@@ -111,8 +111,8 @@ export function wholeHistory(site: ChatSite): Promise<Figures> {
       await room.rest()
     })
     return {
-      "`history: 'all'` of 10,000: CPU of the page (ms)": pageMs,
-      "`history: 'all'` of 10,000: CPU of the browser (ms)": browserMs
+      'loading all of 10,000 messages: CPU of the page (ms)': pageMs,
+      'loading all of 10,000 messages: CPU of the browser (ms)': browserMs
     }
   })
 }
@@ -124,7 +124,7 @@ export async function bot(count: number): Promise<Figures> {
       runScript<number>('bot-client.ts', [join(folder, 'bot.db'), `${count}`, ...serviceNodes])
     )
     return {
-      [`a bot on SQLite consumes ${count.toLocaleString('en')}: passed to write calls (MB)`]:
+      [`a bot handles ${count.toLocaleString('en')} messages: data written to SQLite (MB)`]:
         bytes / 1e6
     }
   } finally {
