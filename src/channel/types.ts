@@ -5,7 +5,7 @@ export interface ChannelStatus {
   /**
    * - `live`: messages arrive as they are published.
    * - `polling`: no node pushes messages, so they are fetched every few seconds.
-   * - `offline`: there is no connection, or not yet.
+   * - `offline`: no messages arrive, because there is no connection, or because the nodes refuse the topic. See `error`.
    */
   readonly connection: 'live' | 'polling' | 'offline'
   /**

@@ -56,8 +56,8 @@ export type CalendarTime = { readonly time: bigint } | { readonly unknownZone: s
  * or could mean two different ones.
  */
 export function parseCalendarTime(text: string): CalendarTime | undefined {
-  const plain = text.replace(GO_UPTIME, '').replace(NAME_AFTER_OFFSET, '').toLowerCase()
-  const date = take(DATES, plain.replace(WEEKDAY, ''))
+  const plain = text.replace(GO_UPTIME, '')
+  const date = take(DATES, plain.toLowerCase().replace(WEEKDAY, ''))
   const day = date && toIsoDay(date)
   if (date === undefined || day === undefined || AMBIGUOUS.test(date.rest)) {
     return undefined
@@ -68,7 +68,7 @@ export function parseCalendarTime(text: string): CalendarTime | undefined {
   }
   const { hour = '0', minute = '0', second = '0', fraction = '' } = clock
   const wallTime = `${day}T${pad(hour)}:${pad(minute)}`
-  const zone = clock.rest.trim().replace(/^[[(](.+)[\])]$/, '$1')
+  const zone = toZone(plain.slice(plain.length - clock.rest.length))
   if (Number.isNaN(Date.parse(wallTime)) || Number(second) > 60) {
     return undefined
   }
@@ -112,6 +112,12 @@ function endsWithCounter(afterDate: string, afterClock: string): boolean {
   const mayBeIso = /[t:]/.test(afterDate) // where `-01` is an offset
   const counter = mayBeIso ? /^-(?:\d|\d{3})$/ : /^-\d{1,3}$/
   return /^[-_]?\d$/.test(afterDate) || counter.test(afterClock)
+}
+
+/** Returns the zone in lower case, from the text after the time of day. Only a name in capitals is dropped after an offset. */
+function toZone(text: string): string {
+  const zone = text.trim().replace(NAME_AFTER_OFFSET, '')
+  return zone.replace(/^[[(](.+)[\])]$/, '$1').toLowerCase()
 }
 
 /** Returns NaN if the zone is not understood. */
