@@ -74,7 +74,7 @@ export const ERROR_CODES = {
   },
   ERR_LIMIT_EXCEEDED: {
     cause:
-      'an answer was too large, there were too many of something, a queue was full, or an upload was too slow',
+      'an answer was too large, a count was too high, a queue was full, or an upload was too slow',
     retryHelps: false,
     whatToDo:
       'request less at once, or raise the limit if there is an option for it; `limit` is its value'

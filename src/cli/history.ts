@@ -22,7 +22,7 @@ const MAX_KEPT_BYTES = 8_000_000
 const PAGE_LIMIT = 100
 const MAX_WARNINGS = 10
 
-interface Range {
+interface TimeBounds {
   readonly timeStart: bigint | undefined
   readonly timeEnd: bigint | undefined
 }
@@ -83,7 +83,7 @@ export async function history(context: Context): Promise<number> {
   })
 }
 
-function readRange({ flags: { since, until } }: CommandLine): Range {
+function readRange({ flags: { since, until } }: CommandLine): TimeBounds {
   const nowMs = wallNow()
   const timeStart = since === undefined ? undefined : parseTime('--since', since, nowMs)
   const timeEnd = until === undefined ? undefined : parseTime('--until', until, nowMs)
@@ -94,7 +94,10 @@ function readRange({ flags: { since, until } }: CommandLine): Range {
 }
 
 /** Says where the command has looked, so that a user can see a wrong shard or a time that was misunderstood. */
-function describeSearch(pubsubTopics: readonly string[], { timeStart, timeEnd }: Range): string {
+function describeSearch(
+  pubsubTopics: readonly string[],
+  { timeStart, timeEnd }: TimeBounds
+): string {
   return [
     pubsubTopics.length > 0 ? ` on ${pubsubTopics.join(', ')}` : '',
     timeStart === undefined ? '' : ` from ${formatTime(timeStart)}`,
