@@ -11,7 +11,7 @@ import { waitFor } from '../helpers/wait-for.ts'
 import { restoreDatabases } from './indexed-db-dump.ts'
 
 export { finishInbox } from './inbox.ts'
-export { continueRoom } from './room.ts'
+export { continueRoom, flushRoom } from './room.ts'
 
 let node: LightNode
 

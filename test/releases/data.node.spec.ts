@@ -6,7 +6,7 @@ import { expect } from 'chai'
 import { build } from 'esbuild'
 import { Client } from 'pg'
 import { type Browser, chromium, type Page } from 'playwright-core'
-import { text } from 'waku-light/channel'
+import { deleteForEveryone, json, text } from 'waku-light/channel'
 import { encrypted, formatKey } from 'waku-light/encryption'
 import { describeFile, downloadFile } from 'waku-light/files'
 import { loadKeyFile } from 'waku-light/key-file'
@@ -23,13 +23,22 @@ import { waitFor } from '../helpers/wait-for.ts'
 import { readQuotas } from './counters.ts'
 import type * as dataPage from './data-page.ts'
 import { finishInbox } from './inbox.ts'
-import { continueRoom, type SavedRoom } from './room.ts'
-import { toBytes } from './room-options.ts'
+import { continueRoom, flushRoom, type SavedRoom } from './room.ts'
+import { toBytes, toRoomOptions } from './room-options.ts'
 
 declare const page: typeof dataPage
 
 /** One release for each variant of a format. 182939a added fields to the records of 3108709, without a new version. */
-const RELEASES = ['9615d23', 'e4b5b28', '3108709', '182939a', 'abe9f3f', '7602a70', '1f4034c']
+const RELEASES = [
+  '9615d23',
+  'e4b5b28',
+  '3108709',
+  '182939a',
+  'abe9f3f',
+  '7602a70',
+  '1f4034c',
+  '65bfeb9'
+]
 const HISTORY = '/release/1/history/plain'
 const THREE_DAYS_MS = 3 * 24 * 3_600_000
 /** More than a page. */
@@ -266,6 +275,46 @@ describe('data that was stored', () => {
             countTo(12),
             []
           ])
+        })
+      }
+
+      if (facts.messageAnchor !== undefined) {
+        it('has the message of an anchor, which both sides leave out', async () => {
+          const pages = [{ before: facts.messageAnchor }, { after: facts.messageAnchor }].map(
+            async (options) => {
+              const { messages } = await new StoreClient(node).page(
+                { contentTopics: [HISTORY] },
+                { ...options, codec: text() }
+              )
+              return messages.map(({ data }) => data)
+            }
+          )
+          expect(await Promise.all(pages)).to.deep.equal([countTo(7), countTo(12).slice(8)])
+        })
+      }
+
+      for (const room of (facts.withdrawals ?? []) as Omit<SavedRoom, 'messages'>[]) {
+        const tag = room.storage === 'SQLite' ? '' : ' [slow]'
+        it(`has unsent posts in ${room.storage}, and holds back the deleted one${tag}`, async () => {
+          const args = [room, serviceNode.multiaddrs] as const
+          const inPage = async () =>
+            await (await visit()).evaluate((args) => page.flushRoom(...args), [
+              ...args,
+              { storage: 'inbox' }
+            ] as const)
+          await (room.storage === 'SQLite' ? flushRoom(...args, inFile()) : inPage())
+          const { codec } = toRoomOptions({ json, encrypted, deleteForEveryone }, room)
+          const { messages } = await new StoreClient(node).page(
+            { contentTopics: [room.topic] },
+            { codec }
+          )
+          expect(messages.map(({ data }) => data.text)).to.have.members([
+            'kept',
+            'edits kept',
+            'likes kept',
+            'deletes withdrawn'
+          ])
+          expect(await read(room.topic)).to.have.length(4)
         })
       }
 

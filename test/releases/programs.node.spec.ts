@@ -7,6 +7,7 @@ const READS = { shows: /earlier/ }
 const FOLLOWS = { shows: /later/, isEndless: true }
 const CONFIRMS = { append: 'show(status, stored)', shows: /"published",true/ }
 const PUBLISHES = { append: 'show(status)', shows: /published/ }
+const SHOWS_PAGE = { append: 'show(page.messages)', ...READS }
 const SYNCS = /in-sync|reconciled/
 const SDK_CHAT = {
   prepend: "const show = console.log, onSend = (send) => send('hello')",
@@ -111,6 +112,175 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
     'docs/live-messages.md:5': FOLLOWS,
     'docs/publishing.md:5': PUBLISHES,
     'docs/related.md:5': { shows: /Helo[^]*Hello[^]*was deleted/ }
+  },
+  '65bfeb9': {
+    'README.md:29': { shows: /published[^]*earlier[^]*hello/ },
+    'README.md:119': { shows: /Grace: earlier[^]*Ada: hello/ },
+    'docs/access.md:41': {
+      append: 'console.log(serviceNode.multiaddrs); await stop()',
+      shows: /\/ws\/p2p\//
+    },
+    'docs/access.md:75': {
+      prepend: 'const fetch = async (url, { body }) => (show(url, body), new Response())',
+      append: 'await chat.synced(); show(chat.status.connection)',
+      shows: /"\/api\/waku","\w{40,}"[^]*"live"/
+    },
+    'docs/access.md:129': { append: 'show(chat.messages)', ...READS },
+    'docs/bots.md:6': { shows: /You said: earlier/, isEndless: true },
+    'docs/bots.md:121': {
+      append: "show(await store.last({ contentTopics: ['/my-app/1/alerts/plain'] }, 1))",
+      shows: /The backup has finished/
+    },
+    'docs/channel.md:9': { shows: /earlier[^]*"stored"/ },
+    'docs/channel.md:107': {
+      append: `const id = await chat.send({ nick: 'Ada', text: 'hello' })
+        await chat.flush()
+        show('hidden', createRetryButton(await chat.get(id)).hidden)`,
+      shows: /"hidden",true/
+    },
+    'docs/channel.md:165': {
+      prepend: `const login = Promise.withResolvers()
+        const chat = await openChannel(contentTopic, { codec: json(), connect: () => login.promise })`,
+      append: "login.reject(new Error('not logged in'))",
+      shows: /not logged in/
+    },
+    'docs/channel.md:188': {
+      prepend: "document.body.id = 'messages'",
+      append: "await chat.synced(); list.dispatchEvent(new Event('scroll'))",
+      shows: /no older messages/
+    },
+    'docs/channel.md:221': {
+      append: `const other = await openChannel('/team-chat/1/lobby/json', { codec: json(), connect })
+        other.onEphemeral(({ isOwn }) => isOwn || other.send({ nick: 'Grace' }, { ephemeral: true }))
+        setInterval(reportTyping, 500)`,
+      shows: /Grace is typing/
+    },
+    'docs/channel.md:240': {
+      append: `await chat.synced()
+        chat.onChange(() => show(document.title))
+        const payload = new TextEncoder().encode('{"nick":"Grace","text":"unread"}')
+        await lightPush.push({ contentTopic: '/team-chat/1/lobby/json', payload })`,
+      shows: /\(1\) Lobby[^]*"Lobby"/
+    },
+    'docs/channel.md:264': {
+      append: 'show(await store.last(criteria, 100, { codec }))',
+      shows: /"text":"earlier"/
+    },
+    'docs/connections.md:6': {
+      append: 'retryButton.onclick(); await node.close()',
+      shows: /closed/
+    },
+    'docs/connections.md:64': SHOWS_PAGE,
+    'docs/encryption.md:9': { shows: /[\w-]{6}: hello/ },
+    'docs/encryption.md:56': {
+      append: `await conversation.send({ text: 'hello' })
+        await conversation.flush()
+        show(conversation.messages.map(({ data, status }) => [data.text, status]))`,
+      shows: /"hello","stored"/
+    },
+    'docs/encryption.md:126': { shows: /\["hello",/ },
+    'docs/files.md:49': {
+      prepend: "document.body.innerHTML = '<progress></progress><img>'",
+      append: `import { uploadFile } from 'waku-light/files'
+        const file = new File(['a picture'], 'picture.png')
+        const options = { contentTopic: '/team-chat/1/files/plain' }
+        await showPicture(store, await uploadFile({ lightPush, store }, file, options))
+        const saved = await fetch(document.querySelector('img').src)
+        show(document.querySelector('progress').position, await saved.text())`,
+      shows: /\[1,"a picture"\]/
+    },
+    'docs/history.md:8': READS,
+    'docs/history.md:92': { shows: /earlier[^]*later/, isEndless: true },
+    'docs/history.md:133': { append: 'await loadOlder()', shows: /earlier[^]*no older messages/ },
+    'docs/history.md:158': { shows: /hello/, isEndless: true },
+    'docs/history.md:332': {
+      append: "show(JSON.parse(localStorage.getItem('lobby')))",
+      shows: /earlier[^]*"position":"/
+    },
+    'docs/history.md:397': SHOWS_PAGE,
+    'docs/live-messages.md:7': FOLLOWS,
+    'docs/outbox.md:8': { shows: /stored/ },
+    'docs/outbox.md:60': {
+      prepend: `const outbox = await createOutbox({ lightPush, storage })
+        outbox.onChange(({ entry }) => show(entry.state))`,
+      append: `await outbox.enqueue({ contentTopic, payload }, { key: 'receipt-for-order-17' })
+        show('entries', outbox.list().length)`,
+      shows: /^(?=[^]*"entries",1\])[^]*"published"/
+    },
+    'docs/porting.md:9': PUBLISHES,
+    'docs/publishing.md:6': PUBLISHES,
+    'docs/publishing.md:43': { append: 'show(stored)', shows: /true/ },
+    'docs/publishing.md:67': PUBLISHES,
+    'docs/related.md:21': {
+      shows: /Helo[^]*Hello 👋[^]*> Ada: Hello[^]*Anybody here[^]*was deleted/
+    },
+    'docs/related.md:82': {
+      append: `const codec = encrypted(json(), { key, signingKey: privateKey })
+        const about = ({ target }) => target
+        const room = await openChannel('/team-chat/1/likes/json', { codec, about, connect })
+        const target = await room.send({ type: 'post' })
+        for (const text of ['👋', '👋', '👍']) await room.send({ type: 'reaction', text, target })
+        show('people', countReactions(await room.get(target), '👋'))`,
+      shows: /"people",1\]/
+    },
+    'docs/resume.md:9': { shows: /earlier[^]*later/, isEndless: true },
+    'docs/resume.md:51': {
+      prepend: `const options = { contentTopics: ['/team-chat/1/lobby/plain'], name: 'chat' }
+        await createResume({ archive, store, node }, options).run()`,
+      ...READS
+    },
+    'docs/resume.md:92': {
+      prepend: `const resume = createResume({ archive, store, node }, { contentTopics, name: 'chat' })
+        await resume.run()`,
+      append: "show('close', Math.abs(getCorrectedTime() - Date.now()) < 11_000)",
+      shows: /"close",true/
+    },
+    'docs/security.md:68': {
+      append: `const room = await openRoom(key)
+        await room.send({ text: 'hello' })
+        await room.flush()
+        show(room.messages.map(({ data, status }) => [data.text, status]))`,
+      shows: /"hello","stored"/
+    },
+    'docs/shared-state.md:9': { shows: /1 for pizza/ },
+    'docs/shared-state.md:43': {
+      append: `const other = new Y.Doc()
+        other.getText().insert(0, 'the plan')
+        doc.on('update', () => show(doc.getText().toString()))
+        await lightPush.push({ contentTopic: '/notes/1/plan/yjs', payload: Y.encodeStateAsUpdate(other) })`,
+      shows: /the plan/
+    },
+    'docs/storage.md:6': READS,
+    'docs/storage.md:45': {
+      prepend: `const confirm = (question) => (show(question), true)
+        const location = { reload: async () => show(await listTopics('team-chat')) }`,
+      append: `const options = { codec: text(), storage: 'team-chat', connect: () => new Promise(() => {}) }
+        await (await openChannel(contentTopic, options)).send('unsent')
+        await logOut()`,
+      shows: /Log out anyway[^]*\[\[\]\]/
+    },
+    'docs/storage.md:63': {
+      prepend:
+        "const chat = await openChannel(contentTopic, { codec: json(), storage: 'team-chat', connect })",
+      append: "await deleteStorage('team-chat')",
+      shows: /You are logged out/
+    },
+    'docs/sync.md:13': { append: 'show(outcome)', shows: SYNCS },
+    'docs/sync.md:40': {
+      append: `const contentTopics = ['/team-chat/1/lobby/plain']
+        for await (const one of archive.walk({ contentTopics })) show(one)`,
+      ...READS
+    },
+    'docs/troubleshooting.md:10': { shows: /recentDurationMs/ },
+    'docs/troubleshooting.md:142': {
+      prepend: `const startSpan = (name) => ({ setStatus() {}, end: () => show(name) })
+        trace.setGlobalTracerProvider({ getTracer: () => ({ startSpan }) })`,
+      append: 'await new StoreClient(node).page(criteria)',
+      shows: /waku store/
+    },
+    'docs/which-node.md:98': CONNECTS,
+    'docs/your-data.md:6': { shows: /earlier[^]*hello/ },
+    'docs/your-data.md:66': { shows: /ERR_DECRYPTION/ }
   }
 }
 
@@ -153,6 +323,18 @@ NOT_RUN.push(
   ...['channel.md:128', 'history.md:66', 'operating.md:116', 'which-node.md:63'].map(
     (name) => `docs/${name} of 7602a70`
   )
+)
+// These need a framework, a command line, the crate or a preset that pages lack, are set-up files, or have placeholders.
+NOT_RUN.push(
+  'rln/README.md:15 of 65bfeb9',
+  ...[
+    'channel.md:380',
+    'operating.md:155',
+    'platforms.md:42',
+    'platforms.md:105',
+    'which-node.md:225',
+    'which-node.md:248'
+  ].map((name) => `docs/${name} of 65bfeb9`)
 )
 
 /** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */

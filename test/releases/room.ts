@@ -1,4 +1,4 @@
-// Continues a channel that `writeRoom` of write-data.js has left, in a page or in Node.
+// Continues a channel that `writeRoom` or `writeWithdrawal` of write-data.js has left, in a page or in Node.
 import { type ChannelOptions, deleteForEveryone, json, openChannel } from 'waku-light/channel'
 import { encrypted } from 'waku-light/encryption'
 import { LightPushClient } from 'waku-light/light-push'
@@ -45,6 +45,24 @@ export async function continueRoom(
         .map((one) => one?.data.text)
         .join(', ')
     )
+  } finally {
+    await chat.close()
+  }
+}
+
+/** Sends what is waiting in a room. */
+export async function flushRoom(
+  room: Room,
+  serviceNodes: readonly string[],
+  options: Pick<ChannelOptions<unknown>, 'storage' | 'clock'>
+): Promise<void> {
+  const chat = await openChannel(room.topic, {
+    ...toRoomOptions({ json, encrypted, deleteForEveryone }, room),
+    ...options,
+    connect: () => createLightNode({ serviceNodes })
+  })
+  try {
+    await chat.flush({ timeoutMs: Infinity })
   } finally {
     await chat.close()
   }

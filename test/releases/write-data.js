@@ -31,6 +31,10 @@ const importAll = async (...names) =>
   )
 /** It has related messages, deletion, anchors, and the lifetime in the padding. */
 const hasRooms = hasInbox && 'deleteForEveryone' in (await importAll('./channel'))
+/** It has codecs for history, whose messages have anchors. */
+const hasCodecs = hasRooms && 'text' in (await importAll('.'))
+/** It holds back a message that is deleted before it is sent. */
+const hasWithdrawals = hasCodecs && release !== '1f4034c'
 rmSync(data, { recursive: true, force: true })
 mkdirSync(data, { recursive: true })
 
@@ -78,10 +82,12 @@ const facts = {
   peerId: node.peerId,
   inboxIds,
   rooms,
+  withdrawals: hasWithdrawals ? await writeWithdrawals() : undefined,
   lifetimes: hasRooms ? await writeLifetimes() : undefined,
   counters: hasCounters ? await writeCounters() : undefined,
   ...('./files' in exports && (await writeFiles())),
   ...(await tab.evaluate(writeArchive, node.multiaddrs)),
+  messageAnchor: hasCodecs ? await tab.evaluate(readAnchor, node.multiaddrs) : undefined,
   ...(!isFirst && (await tab.evaluate(writeChannel, node.multiaddrs))),
   ...(await tab.evaluate(writeOutbox, [node.multiaddrs, isFirst])),
   messageCount: node.messageCount(),
@@ -120,6 +126,15 @@ async function writeArchive(serviceNodes) {
   await archive.close()
   await node.close()
   return { position: value.position, anchors: last && { start: last.start, end: last.end } }
+}
+
+/** Returns the anchor of the message "7". */
+async function readAnchor(serviceNodes) {
+  const node = await page.createLightNode({ serviceNodes })
+  const criteria = { contentTopics: ['/release/1/history/plain'] }
+  const { messages } = await new page.StoreClient(node).page(criteria, { codec: page.text() })
+  await node.close()
+  return messages.find(({ data }) => data === '7').anchor
 }
 
 /** Leaves an encrypted channel with somebody else's message, an own one, and one that was written offline. */
@@ -248,6 +263,33 @@ async function writeRoom([room, serviceNodes, storage]) {
   await new Promise((done) => setTimeout(done, 2_500)) // for the mark that says what has been obeyed
   await chat.close()
   return messages
+}
+
+/** Adds a room that has never been online to each storage of the inboxes. */
+async function writeWithdrawals() {
+  const [inPage, inFile] = ['IndexedDB', 'SQLite'].map((storage) => ({
+    topic: `/release/1/withdrawn-${storage}/json`,
+    storage
+  }))
+  await tab.evaluate(writeWithdrawal, [inPage, 'inbox'])
+  await writeWithdrawal([inFile, page.sqliteStorage(`${data}/channel.db`)])
+  return [inPage, inFile]
+}
+
+/** Leaves two unsent posts, each with an edit and a reaction, and the unsent deletion of the first. */
+async function writeWithdrawal([room, storage]) {
+  const connect = () => new Promise(() => {})
+  const options = { ...page.toRoomOptions(page, room), storage, connect }
+  const chat = await page.openChannel(room.topic, options)
+  const ids = []
+  for (const text of ['withdrawn', 'kept']) {
+    const target = await chat.send({ type: 'post', text })
+    await chat.send({ type: 'edit', text: `edits ${text}`, target })
+    await chat.send({ type: 'reaction', text: `likes ${text}`, target })
+    ids.push(target)
+  }
+  await chat.send({ type: 'delete', text: 'deletes withdrawn', target: ids[0] })
+  await chat.close()
 }
 
 /** Encrypts a lasting and an ephemeral message, whose texts are the words in their padding. */
