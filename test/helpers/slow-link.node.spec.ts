@@ -58,6 +58,23 @@ describe('a slow link', () => {
     expect(await link.relay('/dns4/node.invalid/tcp/1').catch(String)).to.include('expected an')
   })
 
+  for (const how of ['silence', 'reset', 'end'] as const) {
+    it(`leaves the node's half open after a switch of networks that the client sees as ${how}`, async () => {
+      const link = open({ kbitPerSecond: Infinity })
+      const { client, node } = await connect(link)
+      link.switchNetwork(how)
+      await write(node, 10)
+      await waitFor('the client to notice', () => client.socket.destroyed || how === 'silence')
+      client.socket.destroy()
+      const next = await connect(link)
+      await write(next.client, 10)
+      await waitFor('a new connection to work', () => next.node.received().length === 10)
+      expect([node.socket.readyState, client.received().length]).to.deep.equal(['open', 0])
+      link.endAbandoned()
+      await waitFor('the node to notice', () => node.socket.destroyed)
+    })
+  }
+
   it('delivers all bytes in order and then the end, no sooner than bandwidth and delay allow', async () => {
     const link = open({ kbitPerSecond: 400, roundTripMs: 1_000 })
     const { client, node } = await connect(link)

@@ -31,6 +31,9 @@ export class SlowLink {
   readonly #down: Direction
   readonly #servers: Server[] = []
   readonly #sockets = new Set<Socket>()
+  readonly #connections = new Set<{ client: Socket; node: Socket; flows: readonly Flow[] }>()
+  /** The nodes' halves of the connections that were abandoned. */
+  readonly #abandoned: Socket[] = []
   #kbitPerSecond = 0
 
   constructor({ kbitPerSecond, roundTripMs = 0 }: SlowLinkOptions) {
@@ -84,6 +87,34 @@ export class SlowLink {
     await nextTurn()
   }
 
+  /**
+   * Abandons the open connections, as when a device changes its network. The nodes learn nothing, and keep their halves. New connections
+   * work.
+   *
+   * @param client - what the clients' sockets see: nothing, a reset, or an orderly end
+   */
+  switchNetwork(client: 'silence' | 'reset' | 'end' = 'silence'): void {
+    for (const { client: socket, node, flows } of this.#connections) {
+      this.#abandoned.push(node)
+      for (const flow of flows) {
+        flow.abandon()
+      }
+      if (client === 'reset') {
+        socket.resetAndDestroy()
+      } else if (client === 'end') {
+        socket.end()
+      }
+    }
+    this.#connections.clear()
+  }
+
+  /** Lets the nodes notice the switches at last. */
+  endAbandoned(): void {
+    for (const socket of this.#abandoned.splice(0)) {
+      socket.destroy()
+    }
+  }
+
   /** Cuts all connections and stops listening. */
   async close(): Promise<void> {
     this.#up.stop()
@@ -97,6 +128,9 @@ export class SlowLink {
   #join(client: Socket, node: Socket): void {
     const up = new Flow(node)
     const down = new Flow(client)
+    const connection = { client, node, flows: [up, down] }
+    this.#connections.add(connection)
+    node.on('close', () => client.destroyed && this.#connections.delete(connection))
     for (const [from, direction, flow] of [
       [client, this.#up, up],
       [node, this.#down, down]
@@ -122,6 +156,7 @@ type Segment = Buffer | 'end' | 'cut'
 class Flow {
   readonly #to: Socket
   #waiting: Segment[] = []
+  #isAbandoned = false
 
   constructor(to: Socket) {
     this.#to = to
@@ -132,13 +167,19 @@ class Flow {
   }
 
   add(data: Segment): void {
-    if (!this.#to.destroyed) {
+    if (!this.#to.destroyed && !this.#isAbandoned) {
       this.#waiting.push(data)
     }
   }
 
   discard(): void {
     this.#waiting = []
+  }
+
+  /** Loses all that is on its way, and all that follows. */
+  abandon(): void {
+    this.#isAbandoned = true
+    this.discard()
   }
 
   /** Removes the next segment. Joins small writes and splits large ones, as TCP does. */
@@ -162,6 +203,9 @@ class Flow {
 
   /** Hands a segment to the receiver, and returns the number of bytes delivered. */
   deliver(segment: Segment): number {
+    if (this.#isAbandoned) {
+      return 0
+    }
     if (segment === 'cut') {
       this.#to.destroy()
     } else if (segment === 'end') {

@@ -24,11 +24,15 @@ import { makeMessage } from '../../service-node/test/helpers/messages.ts'
 import { push } from '../../service-node/test/helpers/push.ts'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
 import { SimulatedTime } from '../../service-node/test/helpers/simulated-time.ts'
+import type { Limits } from '../../service-node/test/reference-node/limits.ts'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 
 const contentTopic = '/my-app/1/lobby/plain'
 const criteria = { contentTopics: [contentTopic] }
+
+/** Unlike logos-delivery, such a peer lets the gateway back in while it still holds the dead connection. */
+const TAKES_SECOND_CONNECTION = { connectionsPerPeer: Infinity }
 
 /** Returns the arguments of the guide's command, with local peers, and a websocket on loopback that needs no certificate. */
 function readArguments(peers: readonly string[]): string[] {
@@ -124,10 +128,10 @@ describe('the gateway of docs/which-node.md, in simulated time [slow]', () => {
     node.archive.rows.filter(({ message }) => message.contentTopic === contentTopic)
 
   /** Starts two nodes of a fleet, and the guide's gateway. It reaches them over links that can die. */
-  async function start() {
+  async function start(limits: Partial<Limits> = {}) {
     const time = new SimulatedTime()
     resources.add(() => time.close())
-    const options = { clusterId: 2, shards: [], shardsInNetwork: 8, hasOnlyTcp: true }
+    const options = { clusterId: 2, shards: [], shardsInNetwork: 8, hasOnlyTcp: true, limits }
     const fleet = [await ReferenceNode.start(options), await ReferenceNode.start(options)]
     resources.add(() => Promise.all(fleet.map((node) => node.stop())))
     await fleet[0]!.connect(fleet[1]!.address)
@@ -213,7 +217,7 @@ describe('the gateway of docs/which-node.md, in simulated time [slow]', () => {
   })
 
   it('notices dead links within ten seconds, and gets what it has published meanwhile into the stores', async () => {
-    const { time, fleet, links, gateway, pubsubTopic, say } = await start()
+    const { time, fleet, links, gateway, pubsubTopic, say } = await start(TAKES_SECOND_CONNECTION)
     links.forEach((link) => link.start())
     await say()
     await time.pass(10_000)
@@ -225,7 +229,7 @@ describe('the gateway of docs/which-node.md, in simulated time [slow]', () => {
   })
 
   it('loses nothing at a peer that still holds the dead connection, while its other peer works', async () => {
-    const { time, fleet, links, gateway, pubsubTopic, say } = await start()
+    const { time, fleet, links, gateway, pubsubTopic, say } = await start(TAKES_SECOND_CONNECTION)
     await fleet[0]!.libp2p.hangUp(fleet[1]!.libp2p.peerId)
     links[0]!.start()
     for (let second = 0; second < 30; second++) {

@@ -1,4 +1,4 @@
-import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
+import type { Connection, PeerId } from '@libp2p/interface'
 import {
   decodeFilterSubscribeRequest,
   encodeFilterSubscribeResponse,
@@ -19,17 +19,29 @@ interface Subscriber {
 export class ReferenceFilter {
   /** The peers that get no pushes, although their requests succeed. */
   readonly deafPeers = new Set<string>()
-  readonly #libp2p: Libp2p
+  readonly #connectionTo: (peer: PeerId) => Connection | undefined
   readonly #limits: Limits
   readonly #now: () => number
   readonly #subscribers = new Map<string, Subscriber>()
   readonly #pushers = new WeakMap<Connection, ReferencePusher>()
 
   /** @param now - a clock in milliseconds */
-  constructor(libp2p: Libp2p, limits: Limits, now: () => number) {
-    this.#libp2p = libp2p
+  constructor(
+    connectionTo: (peer: PeerId) => Connection | undefined,
+    limits: Limits,
+    now: () => number
+  ) {
+    this.#connectionTo = connectionTo
     this.#limits = limits
     this.#now = now
+  }
+
+  /** The peers that hold a subscription. */
+  get subscribers(): string[] {
+    this.#forgetExpired()
+    return [...this.#subscribers].flatMap(([peerId, { criteria }]) =>
+      criteria.size > 0 ? peerId : []
+    )
   }
 
   answer(bytes: Uint8Array, peer: PeerId): Uint8Array {
@@ -42,7 +54,7 @@ export class ReferenceFilter {
     const frame = encodeMessagePush({ pubsubTopic, message: Uint8Array.from(message) })
     this.#forgetExpired()
     for (const [peerId, { peer, criteria }] of this.#subscribers) {
-      const connection = this.#libp2p.getConnections(peer).at(-1)
+      const connection = this.#connectionTo(peer)
       if (
         connection !== undefined &&
         criteria.has(`${pubsubTopic} ${contentTopic}`) &&

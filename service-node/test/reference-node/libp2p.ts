@@ -4,6 +4,7 @@ import { yamux } from '@chainsafe/libp2p-yamux'
 import type { GossipSub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import type {
+  Connection,
   ConnectionEncrypter,
   Libp2p,
   Listener,
@@ -28,6 +29,12 @@ const WINDOW_BYTES = 256_000
 
 /** How long a slow node delays a window update. */
 const SLOW_MS = 50
+
+/** How long the node reads from a connection that it turns away. */
+const READ_AHEAD_MS = 30
+
+/** How long a node that stops waits for its clients. */
+const STOP_MS = 1_000
 
 export type ReferenceLibp2p = Libp2p<{ pubsub: GossipSub }>
 
@@ -74,6 +81,21 @@ export async function createReferenceLibp2p({
   })
 }
 
+/**
+ * Closes a connection right after its handshake, without a word. Over a websocket, the node still executes the requests that were sent
+ * ahead on it.
+ */
+export function turnAway(connection: Connection): void {
+  const { muxer } = connection as unknown as { muxer: { send(): boolean } }
+  muxer.send = () => true
+  const close = (): void => connection.abort(new Error('too many connections of this peer'))
+  if (connection.remoteAddr.toString().includes('/ws')) {
+    setTimeout(() => setImmediate(close), READ_AHEAD_MS) // After a stall, timers run before sockets are read.
+  } else {
+    close()
+  }
+}
+
 /** Keeps the subscriptions of peers to any topic, so that the node can publish to shards that it does not relay. */
 function trackAllTopics(
   create: ReturnType<typeof wakuGossipsub>
@@ -92,7 +114,15 @@ const webSocketsWithNagle: ReturnType<typeof webSockets> = (components) => {
   const createListener = transport.createListener.bind(transport)
   transport.createListener = (options) => {
     const listener = createListener(options) as WebSocketListener
+    const sockets = new Set<Socket>()
+    const closeListener = listener.close.bind(listener)
+    listener.close = async () => {
+      // The listener would wait for ever for a client that has died before its first byte.
+      const timer = setTimeout(() => sockets.forEach((socket) => socket.destroy()), STOP_MS)
+      await closeListener().finally(() => clearTimeout(timer))
+    }
     listener.server.on('connection', (socket: Socket) => {
+      sockets.add(socket.on('close', () => sockets.delete(socket)))
       socket.setNoDelay(false)
       socket.setNoDelay = () => socket
     })

@@ -23,6 +23,8 @@ export const DEFAULT_LIMITS = {
   /** One more peer at the same IP address evicts the oldest. Relay peers count too. */
   peersPerAddress: 5,
   connections: 150,
+  /** One more connection of a peer id is closed after the handshake. A dead connection counts too: the node keeps it for 10 to 16 minutes. */
+  connectionsPerPeer: 1,
   /** A message whose timestamp is further from the node's clock is relayed, but not stored. */
   maxDriftMs: 20_000,
   /** The store returns no older messages. */

@@ -25,7 +25,12 @@ import { findPort } from '../../../scripts/lib/ports.ts'
 import { Archive } from '../../../test/helpers/archive.ts'
 import { Relay } from '../../src/relay/relay.ts'
 import { ReferenceFilter } from './filter.ts'
-import { createReferenceLibp2p, MAX_MESSAGE_BYTES, type ReferenceLibp2p } from './libp2p.ts'
+import {
+  createReferenceLibp2p,
+  MAX_MESSAGE_BYTES,
+  type ReferenceLibp2p,
+  turnAway
+} from './libp2p.ts'
 import { ReferenceLimiter, ReferencePeerLimiter } from './limiter.ts'
 import { DEFAULT_LIMITS, type Limits } from './limits.ts'
 import { penaliseRejoining } from './mesh-penalty.ts'
@@ -114,7 +119,7 @@ export class ReferenceNode {
   readonly limits: Limits
   readonly maxMessageBytes: number
   readonly filter: ReferenceFilter
-  readonly counts = { connections: 0, evictions: 0, penalties: 0, resets: 0 }
+  readonly counts = { connections: 0, evictions: 0, penalties: 0, resets: 0, turnedAway: 0 }
   /** The rate limiter of each service, with its counts of answers and refusals. */
   readonly limiters: Readonly<Record<'lightPush' | 'store' | 'filter', Limiter>>
   /** The valid proofs that the node has seen, in hex. */
@@ -122,6 +127,7 @@ export class ReferenceNode {
   /** How long the node takes for each answer, as with a slow database. */
   answerAfterMs = 0
   #address = ''
+  readonly #turnedAway = new WeakSet<Connection>()
   readonly #relay: Relay
   readonly #changes = new Map<string, ChangeAnswer>()
 
@@ -138,7 +144,7 @@ export class ReferenceNode {
     this.limits = { ...DEFAULT_LIMITS, ...options.limits }
     this.maxMessageBytes = options.maxMessageBytes ?? MAX_MESSAGE_BYTES
     const { startsFull, now = () => performance.now() } = options
-    this.filter = new ReferenceFilter(libp2p, this.limits, now)
+    this.filter = new ReferenceFilter((peer) => this.#connectionsOf(peer).at(-1), this.limits, now)
     const perSecond = (count: number): ReferenceLimiter =>
       new ReferenceLimiter({ count, periodMs: 1000, startsFull }, now)
     this.limiters = {
@@ -170,6 +176,12 @@ export class ReferenceNode {
     await node.#addServices()
     penaliseRejoining(node)
     libp2p.addEventListener('connection:open', ({ detail }) => {
+      if (node.#connectionsOf(detail.remotePeer).length > node.limits.connectionsPerPeer) {
+        node.counts.turnedAway++
+        node.#turnedAway.add(detail)
+        turnAway(detail)
+        return
+      }
       node.#limitConnections(detail)
       node.#checkCluster(detail).catch(() => detail.close())
     })
@@ -411,6 +423,13 @@ export class ReferenceNode {
     return retained
   }
 
+  /** The open connections that the node has admitted, to one peer or to all. */
+  #connectionsOf(peer?: PeerId): Connection[] {
+    return this.libp2p
+      .getConnections(peer)
+      .filter((connection) => connection.status === 'open' && !this.#turnedAway.has(connection))
+  }
+
   /**
    * Evicts the oldest peers at the address of a new one, whichever side has dialed. An evicted peer with an open store stream keeps its
    * connection, but gets no more filter pushes.
@@ -419,7 +438,7 @@ export class ReferenceNode {
     const { deafPeers } = this.filter
     this.counts.connections++
     deafPeers.delete(added.remotePeer.toString())
-    const open = this.libp2p.getConnections().filter(({ status }) => status === 'open')
+    const open = this.#connectionsOf()
     if (open.length > this.limits.connections) {
       added.abort(new Error('too many connections'))
       return
