@@ -324,8 +324,10 @@ export class TimeoutError extends WakuLightError {
   /** The timeout in milliseconds. */
   readonly timeoutMs: number
 
-  constructor(operation: string, timeoutMs: number) {
-    super(`${operation} did not finish within ${timeoutMs} ms`)
+  /** @param cause - what has held the operation up, such as a node that cannot be reached */
+  constructor(operation: string, timeoutMs: number, cause?: Error) {
+    const reason = cause === undefined ? '' : `: ${cause.message}`
+    super(`${operation} did not finish within ${timeoutMs} ms${reason}`, cause && { cause })
     this.operation = operation
     this.timeoutMs = timeoutMs
   }

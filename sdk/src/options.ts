@@ -16,6 +16,7 @@ import { NAME_NODES, OWN_LIBP2P, warn, warnAboutOthers, warnUnsupported } from '
 type Modules =
   | 'peerDiscovery'
   | 'privateKey'
+  | 'isKeyGenerated'
   | 'transports'
   | 'streamMuxers'
   | 'connectionEncrypters'
@@ -67,8 +68,9 @@ export function toSettings(options: SdkOptions): Settings {
   const filterCount = toCount(options.filter?.numPeersToUse) ?? count
   shared.isPublicInUse ||= isPublic
   const log = (text: string, data?: Readonly<Record<string, unknown>>): void => {
-    // The app has not asked for a log, so it only hears of faults in its set-up, and not of outages.
-    if (data?.['outcome'] === undefined) {
+    // The app has not asked for a log, so it only hears of faults in its set-up, and not of outages. Its own key can be such a fault.
+    const isOutage = data?.['durationMs'] !== undefined
+    if (!isOutage || String(data?.['reason']).includes('privateKey')) {
       warn(`${text}: ${String(data?.['reason'])}`)
     }
   }

@@ -49,7 +49,8 @@ export async function createLightNode(options?: CreateNodeOptions): Promise<Ligh
   const settings = toSettings(options ?? {})
   const autoStart = options?.autoStart
   const privateKey = settings.node.privateKey ?? (await generateKeyPair('Ed25519'))
-  const node = new WakuNode({ ...settings, node: { ...settings.node, privateKey } })
+  const isKeyGenerated = privateKey !== settings.node.privateKey
+  const node = new WakuNode({ ...settings, node: { ...settings.node, privateKey, isKeyGenerated } })
   if (autoStart !== false) {
     await node.start()
   }

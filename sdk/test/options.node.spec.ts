@@ -32,6 +32,17 @@ describe('the options of waku-light-sdk', () => {
     expect(warnings.join()).to.include('address skipped').and.not.include('node fails')
   })
 
+  it("prints that the app's key is locked out, but not that a node is silent", () => {
+    const { logger } = toSettings({}).node
+    logger?.warn('service node is silent', { durationMs: 15_000, reason: 'nothing has arrived' })
+    logger?.warn('service node fails', {
+      durationMs: 9,
+      outcome: 'failed',
+      reason: 'leave out privateKey'
+    })
+    expect(warnings.join()).to.include('leave out privateKey').and.not.include('silent')
+  })
+
   // Only the settings, because a node would contact the network.
   it('takes defaultBootstrap for The Waku Network, and warns if that is changed too late', () => {
     const proof = () => bytes('proof')

@@ -1,5 +1,5 @@
 import type { Connection, Stream } from '@libp2p/interface'
-import { hooksOf } from '../peers/connection-hooks.ts'
+import { hooksOf, OUR_NODE } from '../peers/connection-hooks.ts'
 import { hasSlowLink } from '../peers/link.ts'
 import { setWindow, type WindowMode } from '../peers/receive-window.ts'
 
@@ -31,7 +31,7 @@ export class PushWindows {
 
   /** Call this after each message. `isReused` is true from the stream's second message on. */
   update(stream: Stream, isReused: boolean): void {
-    const isOurNode = hooksOf(this.#connection).agentVersion === 'waku-light-service-node'
+    const isOurNode = hooksOf(this.#connection).agentVersion === OUR_NODE
     const mode = isOurNode || hasSlowLink(this.#connection) ? 'growing' : 'wide'
     const current = this.#large.get(stream)
     const hasRoom = this.#large.size < (isReused ? MAX_LARGE_WINDOWS : MAX_LARGE_NEW_WINDOWS)

@@ -37,6 +37,8 @@ type OwnedSignal = AbortSignal & { [OWNER]?: Deadline }
 export class Deadline implements Work {
   aborted = false
   reason: unknown
+  /** Tells what holds up this work and its steps. If a call that waits for them runs out of time, that is the cause of its error. */
+  explain: (() => Error | undefined) | undefined
   readonly #startedAtMs = monotonicNow()
   readonly #callers: (Deadline | AbortSignal)[]
   readonly #steps = new Set<Deadline>()
@@ -210,6 +212,17 @@ export class Deadline implements Work {
     return Math.max(this.#startedAtMs, movedAtMs) + this.#timeoutMs
   }
 
+  #findObstacle(): Error | undefined {
+    let obstacle = this.explain?.()
+    for (const caller of this.#callers) {
+      obstacle ??= (caller as Partial<Deadline>).explain?.()
+    }
+    for (const step of this.#steps) {
+      obstacle ??= step.#findObstacle()
+    }
+    return obstacle
+  }
+
   /** Work sets no timer. The deadline looks at it only when the time seems to be up. */
   #expireAt(atMs: number, inMs: number, operation: string): void {
     this.#cancel = after(inMs, () => {
@@ -219,7 +232,7 @@ export class Deadline implements Work {
       if (nextMs > 0) {
         this.#expireAt(nowMs + nextMs, nextMs, operation)
       } else {
-        this.abort(new TimeoutError(operation, this.#timeoutMs))
+        this.abort(new TimeoutError(operation, this.#timeoutMs, this.#findObstacle()))
       }
     })
   }

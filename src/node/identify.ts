@@ -10,6 +10,7 @@ import type {
   Stream,
   TypedEventTarget
 } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { concat } from 'uint8arrays/concat'
 import { encodeText } from '../lib/bytes.ts'
 import { timeoutSignal } from '../lib/clock.ts'
@@ -61,9 +62,13 @@ const MAX_PROTOCOLS = 1_000
  * Exchanges protocols and versions with each new peer, for libp2p's `services`. @libp2p/identify also exchanges addresses, which a
  * light node does not need. Verifying their signature takes a seventh of the CPU time of a cold start.
  *
+ * @param spareKeyAt - returns the key that the handshake at an address has proved, unless that is our own
  * @see https://github.com/libp2p/specs/blob/master/identify/README.md
  */
-export function identify(components: IdentifyComponents): Startable {
+export function identify(
+  components: IdentifyComponents,
+  spareKeyAt?: (address: Multiaddr) => Promise<PrivateKey> | undefined
+): Startable {
   const { events, nodeInfo, peerStore, privateKey, registrar } = components
 
   /** Waits as long as the connection lasts. Nobody asks again, and without the answer the node never gets ready. */
@@ -100,6 +105,7 @@ export function identify(components: IdentifyComponents): Startable {
     { protocols, agentVersion }: Identity
   ): Promise<void> => {
     const peerId = connection.remotePeer
+    hooksOf(connection).agentVersion = agentVersion
     if (protocols.length > 0) {
       await peerStore.patch(peerId, { protocols })
       events.safeDispatchEvent('peer:identify', {
@@ -107,14 +113,15 @@ export function identify(components: IdentifyComponents): Startable {
       })
     }
     if (agentVersion !== undefined) {
-      hooksOf(connection).agentVersion = agentVersion
       await peerStore.merge(peerId, { metadata: { AgentVersion: encodeText(agentVersion) } })
     }
   }
 
-  const answer = async (stream: Stream): Promise<void> => {
+  const answer = async (stream: Stream, connection: Connection): Promise<void> => {
+    hooksOf(connection).onAsked?.()
+    const { publicKey } = (await spareKeyAt?.(connection.remoteAddr)) ?? privateKey
     const identity = {
-      publicKey: publicKeyToProtobuf(privateKey.publicKey),
+      publicKey: publicKeyToProtobuf(publicKey),
       protocols: registrar.getProtocols(),
       protocolVersion: 'ipfs/0.1.0',
       agentVersion: nodeInfo.userAgent

@@ -27,10 +27,13 @@ export const NODE_DEFAULTS = {
 export interface LightNodeOptions extends ServicePeersOptions {
   /**
    * The node's private key, from `@libp2p/crypto/keys`. Service nodes can recognise a user by the peer id that belongs to it.
+   * With this option, the light node uses no other key, so logos-delivery can lock it out for minutes after a change of network.
    *
    * @default a new key for each light node
    */
   readonly privateKey?: PrivateKey | undefined
+  /** True if `waku-light-sdk` has generated `privateKey`, and the app knows nothing of it. @internal */
+  readonly isKeyGenerated?: boolean | undefined
   /** Ping a connection after this long without receiving anything, in milliseconds; `Infinity` for never. @default 15000 */
   readonly pingIntervalMs?: number | undefined
   /** Close a connection if nothing is received in this time after a ping, in milliseconds. @default 5000 */
@@ -83,7 +86,7 @@ export type { ConnectionChange }
 
 /** A light node. Pass it to the clients, such as `new LightPushClient(node)`. */
 export interface LightNode extends ClientComponents {
-  /** The peer id of this node. */
+  /** The peer id of this node. It never changes. A service node that has locked it out may also see a spare one. */
   readonly peerId: string
   /** Handles protocols in which the service node opens the stream. */
   readonly streamHost: StreamHost

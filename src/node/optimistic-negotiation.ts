@@ -63,6 +63,8 @@ export class OptimisticNegotiation {
   readonly #attempts = new WeakMap<object, Attempt>()
   /** Addresses whose handshake must wait for replies. */
   readonly #excluded = new Set<string>()
+  /** Addresses where it has worked without. If it fails there, the link has broken. */
+  readonly #proven = new Set<string>()
   readonly #protocols = new Map<string, PeerProtocols>()
   #peerStore: Components['peerStore'] | undefined
 
@@ -121,14 +123,18 @@ export class OptimisticNegotiation {
     const upgrade = (connection: MultiaddrConnection, init: UpgradeOptions): Promise<Connection> =>
       this.#upgrade(attempt, connection, init)
     try {
-      return await dial(address, withUpgrade(options, upgrade))
+      const connection = await dial(address, withUpgrade(options, upgrade))
+      this.#proven.add(key)
+      return connection
     } catch (error) {
       if (!attempt.isWorthRepeating || options.signal.aborted) {
         throw error
       }
     }
     const connection = await dial(address, options)
-    this.#excluded.add(key)
+    if (!this.#proven.has(key)) {
+      this.#excluded.add(key)
+    }
     return connection
   }
 

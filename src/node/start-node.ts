@@ -47,6 +47,7 @@ import {
 import { OptimisticNegotiation } from './optimistic-negotiation.ts'
 import { keepPeersInMemory } from './peer-store.ts'
 import { Reconnector } from './reconnect.ts'
+import { spareKeysFor } from './spare-keys.ts'
 import { tcpSupport } from './tcp.ts'
 import { type ClosingWebSockets, closingWebSockets } from './websockets.ts'
 
@@ -60,7 +61,12 @@ export async function startNode(
   assertPlatform()
   assertNativeBytes?.()
   const given = definedOnly(upgradeNodeOptions(options ?? {}))
-  const peerSettings = toPeerSettings(given, [...TIMINGS, 'privateKey', 'optimisticNegotiation'])
+  const peerSettings = toPeerSettings(given, [
+    ...TIMINGS,
+    'privateKey',
+    'isKeyGenerated',
+    'optimisticNegotiation'
+  ])
   const settings = { ...NODE_DEFAULTS, ...given, ...peerSettings }
   for (const name of TIMINGS) {
     assertTimeoutMs(settings[name], name)
@@ -73,7 +79,9 @@ export async function startNode(
   verifyWithoutWebCrypto?.()
   const onlyWebSockets = closingWebSockets(webSockets())
   const sockets = tcpSupport?.addTo(onlyWebSockets) ?? onlyWebSockets
-  const encrypter = batchWrites(noise({ crypto: noiseCrypto }))
+  const keys = spareKeysFor(settings)
+  const withOwnKey = noise({ crypto: noiseCrypto })
+  const encrypter = batchWrites(keys?.encrypter(withOwnKey) ?? withOwnKey)
   const optimistic =
     settings.optimisticNegotiation === false
       ? undefined
@@ -91,11 +99,11 @@ export async function startNode(
         })
       )
     ],
-    services: { identify }
+    services: { identify: (components) => identify(components, (address) => keys?.keyAt(address)) }
   }
   const host = await createHost(init, dialTimeoutMs)
   keepPeersInMemory(host)
-  const servicePeers = await openServicePeers(host, peerSettings, tcpSupport)
+  const servicePeers = await openServicePeers(host, peerSettings, tcpSupport, keys)
   await host.handle(PING_PROTOCOL, answerPing, { maxInboundStreams: 2 })
   const { pushHost } = servicePeers
   await pushHost.open() // before the first dial
@@ -245,8 +253,12 @@ class StartedNode implements LightNode {
         throw error
       }
       const peers = this.servicePeers.candidates()
+      const causeAt = (peerId: string): Error | undefined =>
+        this.peers.find((peer) => peer.peerId === peerId && !peer.isConnected)?.error
       throw new NoUsablePeerError(
-        peers.map(({ peerId }) => failures.get(peerId) ?? { peerId, error })
+        peers.map(
+          ({ peerId }) => failures.get(peerId) ?? { peerId, error: causeAt(peerId) ?? error }
+        )
       )
     }
   }

@@ -16,6 +16,7 @@ import {
   METADATA_PROTOCOL,
   type Metadata
 } from '../wire/metadata.ts'
+import { hooksOf } from './connection-hooks.ts'
 import type { Monitor } from './events/monitor.ts'
 import { linkOf } from './link.ts'
 import type { Peer } from './peer.ts'
@@ -93,6 +94,14 @@ export class Cluster {
     }
   }
 
+  /** Requests a node's metadata, as {@link Cluster.check} does. Returns false if the stream breaks. */
+  async responds(connection: Connection, peer: Peer): Promise<boolean> {
+    return await this.#request(connection, peer).then(
+      () => true,
+      (error: unknown) => !hasErrorCode(error, 'ERR_CONNECTION')
+    )
+  }
+
   /**
    * Takes the network from a node's metadata if it is not known yet.
    *
@@ -116,6 +125,7 @@ export class Cluster {
    * the answer repeats the cluster of the node. Never rejects.
    */
   async answer(stream: Stream, connection: Connection, peer: Peer | undefined): Promise<void> {
+    hooksOf(connection).onAsked?.()
     let remote: Metadata = { shards: [] }
     const respond = (request: Uint8Array): Uint8Array => {
       remote = decodeMetadata(request)
@@ -187,7 +197,7 @@ export class Cluster {
       }
       return metadata
     } catch (error) {
-      trace?.fail(error, false)
+      trace?.fail(error, hooksOf(connection).isInDoubt === true) // The dial's event says why.
       if (this.#network === undefined) {
         this.#metadata.delete(connection)
       }

@@ -7,6 +7,9 @@ import { linkOf } from './link.ts'
  */
 export const MAX_SILENCE_MS = 60_000
 
+/** The name of our own service node's software. */
+export const OUR_NODE = 'waku-light-service-node'
+
 /**
  * State of a protocol negotiation that was sent without waiting for the answer. `invalid`: the peer answered something other than
  * the protocol or a refusal.
@@ -32,12 +35,16 @@ export interface OptimisticStreams {
   disable(): void
 }
 
-/** What the light node attaches to its connections. With an app's own libp2p, there is only `isReplaced`. */
+/** What is attached to a connection. With an app's own libp2p, there are only the first three. */
 interface Hooks {
-  /** The name of the node's software, once it has identified itself. */
-  agentVersion?: string
   /** True if we have closed it in order to connect again. */
   isReplaced?: boolean
+  /** True until the node has admitted a connection that it may turn away, see `admissions.ts`. */
+  isInDoubt?: boolean
+  /** Called when the node asks for our identity or cluster. */
+  onAsked?: () => void
+  /** The name of the node's software, once it has identified itself. */
+  agentVersion?: string
   optimisticStreams?: OptimisticStreams
   /** Called after a request was sent. `isPreceded`: the node sends something else before the response, such as the negotiation. */
   onRequest?: (isPreceded?: boolean) => void
@@ -49,6 +56,11 @@ export function hooksOf(connection: Connection): Hooks {
   const hooks = HOOKS.get(connection) ?? {}
   HOOKS.set(connection, hooks)
   return hooks
+}
+
+/** True if requests may be sent on a connection. */
+export function isUsable(connection: Connection): boolean {
+  return connection.status === 'open' && HOOKS.get(connection)?.isInDoubt !== true
 }
 
 /** Returns the connection's optimistic streams, or undefined if requests must wait for the negotiation. */

@@ -10,15 +10,12 @@ import { type Dialer, firstOf } from './dialer.ts'
 import type { Discovery } from './discovery.ts'
 import type { DialingLibp2p } from './options.ts'
 import { type Peer, type Service, servicesOf } from './peer.ts'
-import type { PeerList } from './peer-list.ts'
+import { MAX_FAILURES, type PeerList } from './peer-list.ts'
 import type { ReadyConnection } from './request.ts'
 import type { ServicePeer } from './service-peers.ts'
 
 /** How long the known nodes are tried before a search for further ones starts as well, in milliseconds. */
 const SEARCH_HEAD_START_MS = 1_000
-
-/** Limits the reasons in one error, because a network may list hundreds of nodes. */
-const MAX_FAILURES = 20
 
 /** Dependencies of a {@link Connector}. */
 export interface ConnectorComponents {

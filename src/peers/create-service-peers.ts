@@ -1,5 +1,6 @@
 import { assertMethod } from '../lib/checks.ts'
 import { assertPlatform } from '../lib/platform.ts'
+import type { KeyChanger } from './admissions.ts'
 import { addEarlierNames } from './deprecated.ts'
 import { Libp2pServicePeers } from './libp2p-service-peers.ts'
 import { assertLibp2pVersion } from './libp2p-version.ts'
@@ -46,9 +47,10 @@ export async function createServicePeers(
 export async function openServicePeers(
   libp2p: DialingLibp2p,
   settings: PeerSettings,
-  others: OtherTransports | undefined
+  others: OtherTransports | undefined,
+  keys?: KeyChanger
 ): Promise<Libp2pServicePeers> {
-  const peers = new Libp2pServicePeers(libp2p, settings, others)
+  const peers = new Libp2pServicePeers(libp2p, settings, others, keys)
   addEarlierNames(peers)
   await peers.open()
   return peers

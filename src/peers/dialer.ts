@@ -11,6 +11,7 @@ import { monotonicNow } from '../lib/clock.ts'
 import { race, SharedTask } from '../lib/concurrency.ts'
 import { delay, withDeadline } from '../lib/deadline.ts'
 import { isOffline } from '../lib/listeners.ts'
+import type { Admissions } from './admissions.ts'
 import type { Monitor } from './events/monitor.ts'
 import type { Peer } from './peer.ts'
 
@@ -32,6 +33,7 @@ export class Dialer {
   readonly #dialTimeoutMs: number
   readonly #dialAny: typeof dialFirst
   readonly #monitor: Monitor | undefined
+  readonly #admissions: Admissions | undefined
   readonly #dials = new WeakMap<Peer, SharedTask<Connection>>()
   readonly #pauses = new WeakMap<Peer, Pause>()
 
@@ -39,8 +41,10 @@ export class Dialer {
     libp2p: Pick<Libp2p, 'dial'>,
     dialTimeoutMs: number,
     dialAny = dialFirst,
-    monitor?: Monitor
+    monitor?: Monitor,
+    admissions?: Admissions
   ) {
+    this.#admissions = admissions
     this.#monitor = monitor
     this.#dialAny = dialAny
     this.#libp2p = serializeDials(libp2p)
@@ -74,8 +78,10 @@ export class Dialer {
       await delay(pauseMs, signal)
     }
     try {
-      const dial = (): Promise<Connection> =>
+      const dialOnce = (): Promise<Connection> =>
         this.#dialAny(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal)
+      const dial = (): Promise<Connection> =>
+        this.#admissions?.dial(peer, dialOnce, signal) ?? dialOnce()
       const connection = await (this.#monitor?.watchDial(peer, signal, dial) ?? dial())
       if (peer.refusal !== undefined) {
         connection.abort(peer.refusal) // it was removed meanwhile

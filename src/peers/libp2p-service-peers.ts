@@ -10,6 +10,7 @@ import {
   type ServiceAddress,
   splitAddresses
 } from './addresses.ts'
+import { Admissions, type KeyChanger } from './admissions.ts'
 import { Cluster, copyNetwork } from './cluster.ts'
 import { Connector } from './connector.ts'
 import { withShardCount } from './deprecated.ts'
@@ -45,6 +46,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
   readonly #settings: PeerSettings
   readonly #policy: AddressPolicy
   readonly #monitor: Monitor
+  readonly #admissions: Admissions
   readonly #dialer: Dialer
   readonly #cluster: Cluster
   readonly #discovery: Discovery | undefined
@@ -52,7 +54,12 @@ export class Libp2pServicePeers implements ManagedServicePeers {
   readonly #closing = new Deadline()
   readonly closing = this.#closing.signal
 
-  constructor(libp2p: DialingLibp2p, settings: PeerSettings, others?: OtherTransports) {
+  constructor(
+    libp2p: DialingLibp2p,
+    settings: PeerSettings,
+    others?: OtherTransports,
+    keys?: KeyChanger
+  ) {
     const { network } = settings
     const { signal } = this.#closing
     const logger = toLogger(settings.logger)
@@ -69,11 +76,11 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     this.#settings = settings
     this.#policy = policy
     this.#peers = new PeerList(libp2p, peers)
+    this.#closing.explain = () => this.#peers.explainOutage()
     this.pushHost = new PushHost(libp2p, (connection) => this.#peers.ownerOf(connection))
     const log = settings.logger ? new EventLog(logger, signal) : undefined
     const monitor = new Monitor({ libp2p, log, onEvent: settings.onEvent || undefined, signal })
     this.#monitor = monitor
-    this.#dialer = new Dialer(libp2p, settings.dialTimeoutMs, others?.dialFirst, monitor)
     this.#cluster = new Cluster({
       network: network && copyNetwork(network),
       logger,
@@ -82,6 +89,18 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       signal,
       onChange: () => this.#peers.emitChange()
     })
+    const onAdmitted = (): void => {
+      this.#peers.emitChange()
+      this.pushHost.reportAdmission()
+    }
+    this.#admissions = new Admissions({ cluster: this.#cluster, keys, onAdmitted, signal })
+    this.#dialer = new Dialer(
+      libp2p,
+      settings.dialTimeoutMs,
+      others?.dialFirst,
+      monitor,
+      this.#admissions
+    )
     this.#peers.onChange(() => {
       const error = this.networkError
       if (error !== undefined) {
@@ -109,15 +128,16 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       await this.#cluster.answer(stream, connection, this.#peers.ownerOf(connection))
     })
     const { signal } = this.#closing
-    this.#peers.listen(signal)
     const watch = (connection: Connection): void => {
       const peer = this.#peers.ownerOf(connection)
       if (peer !== undefined) {
+        this.#admissions.watch(peer, connection)
         this.#monitor.watchConnection(peer, connection)
       }
     }
     this.#libp2p.getConnections().forEach(watch)
     this.#libp2p.addEventListener('connection:open', ({ detail }) => watch(detail), { signal })
+    this.#peers.listen(signal) // Its listeners must not take a connection for usable that is in doubt.
     if (this.#peers.usable.length === 0) {
       await this.#discovery?.readCache() // so that the first dial starts as early as with a configured node
     }
@@ -222,6 +242,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     const protocols = [...given.protocols]
     return await new Deadline([this.#closing, signal]).run(async (deadline) => {
       const peer = this.#find(peerId)
+      deadline.explain = () => this.#peers.explainOutage([peer])
       const connect = (): Promise<ReadyConnection> =>
         this.#connector.connectTo(peer, deadline.signal)
       const trace = this.#monitor.trace(peer, protocols[0] ?? '', given.contentTopics)

@@ -42,6 +42,9 @@ const SLOW_CHECKS = 8
 /** How long the link then counts as slow, in milliseconds. */
 const SLOW_MS = 300_000
 
+/** A silence of this length is reported. The link may only be slow, with a frame of 100 kB or more. In milliseconds. */
+const SILENCE_MS = 15_000
+
 /** What a transfer waits for. */
 export interface Expectation {
   /** True if the node may send a large frame. */
@@ -51,6 +54,7 @@ export interface Expectation {
 }
 
 interface Pinging {
+  readonly status?: string
   ping?(): Promise<unknown>
 }
 
@@ -81,6 +85,10 @@ interface Ping {
 export class Link {
   /** When data last arrived, or 0 if the connection is not watched. */
   heardAtMs = 0
+  /** True if the node has said that it ends the connection, as opposed to a socket that just breaks. */
+  hasHeardGoodbye = false
+  /** Called once when the node has been silent for a long time while a transfer waits. */
+  onSilence: ((ms: number) => void) | undefined
   /** False if transfers must not cause pings. */
   mayPing = true
   /** Called when a ping is sent or answered, or with the error that it has failed with. */
@@ -98,6 +106,8 @@ export class Link {
   /** When the node last gave a sign of life, and how many there have been. */
   #aliveAtMs = 0
   #signs = 0
+  /** The number of signs at the last silence that was reported. */
+  #signsAtSilence = -1
   /** The largest transfer that was given up since the last ping was answered. Its answer may still come. */
   #abandoned: Transfer | undefined
   #ping: Ping | undefined
@@ -152,6 +162,7 @@ export class Link {
   /** Records data that has arrived on the wire. */
   hear(bytes: number): void {
     this.heardAtMs = monotonicNow()
+    this.hasHeardGoodbye = this.#muxer?.status === 'closed' // The muxer has read the data already.
     if (this.#ping !== undefined) {
       this.#ping.downloadedAtMs = allowFor(bytes, this.#ping.downloadedAtMs)
     }
@@ -263,6 +274,11 @@ export class Link {
     if (nowMs - this.pingedAtMs >= PING_PAUSE_MS) {
       this.ping()
     }
+    const silentMs = nowMs - Math.max(this.#aliveAtMs, transfer.movedAtMs)
+    if (silentMs >= SILENCE_MS && this.#signsAtSilence !== this.#signs) {
+      this.#signsAtSilence = this.#signs
+      this.onSilence?.(silentMs)
+    }
   }
 }
 
@@ -283,9 +299,10 @@ export class Transfer {
   isSlow = false
   /** How long the response has been arriving, in milliseconds. */
   receivingMs = 0
+  /** When it last sent bytes, or received more than a trickle. */
+  movedAtMs = monotonicNow()
   readonly #link: Link
   readonly #deadline: Deadline
-  #movedAtMs = monotonicNow()
   #receivedAtMs: number | undefined
   /** Until when the received bytes are ahead of the lowest rate. */
   #downloadedAtMs: number | undefined
@@ -299,8 +316,8 @@ export class Transfer {
 
   /** Call this before bytes are written. */
   send(bytes: number): void {
-    this.#movedAtMs = monotonicNow()
-    this.sentAtMs = this.#movedAtMs
+    this.movedAtMs = monotonicNow()
+    this.sentAtMs = this.movedAtMs
     this.sentBytes += bytes
     this.#link.send(this, bytes)
     if (this.sentBytes >= LARGE_BYTES) {
@@ -316,7 +333,7 @@ export class Transfer {
     this.receivedBytes += bytes
     this.receivingMs = nowMs - this.#receivedAtMs
     if (this.#downloadedAtMs > nowMs + PING_PAUSE_MS) {
-      this.#movedAtMs = nowMs
+      this.movedAtMs = nowMs
       this.#link.markAlive()
       this.isSlow ||= this.receivingMs > PING_PAUSE_MS
       this.#deadline.renew()
@@ -325,7 +342,7 @@ export class Transfer {
 
   /** Holds off the deadline, because the link is busy. */
   excuse(): void {
-    const waitedMs = monotonicNow() - this.#movedAtMs
+    const waitedMs = monotonicNow() - this.movedAtMs
     if (waitedMs < MAX_BACKLOG_MS) {
       this.isSlow ||= waitedMs > PING_PAUSE_MS
       this.#deadline.allow()

@@ -1,8 +1,9 @@
 import type { Connection } from '@libp2p/interface'
-import { ConnectionError, type PeerFailure } from '../errors.ts'
+import { ConnectionError, NoUsablePeerError, type PeerFailure } from '../errors.ts'
 import { until, withDeadline } from '../lib/deadline.ts'
 import { Listeners } from '../lib/listeners.ts'
 import type { ServiceAddress } from './addresses.ts'
+import { hooksOf } from './connection-hooks.ts'
 import { linkOf } from './link.ts'
 import type { DialingLibp2p } from './options.ts'
 import { Peer, type RequestLimits, type Service, servicesOf } from './peer.ts'
@@ -13,6 +14,9 @@ const IDENTIFY_TIMEOUT_MS = 5_000
 
 /** Once the list has this many nodes, a new node replaces an unusable one. */
 const MAX_PEERS = 200
+
+/** Limits the reasons in one error, because a network may list hundreds of nodes. */
+export const MAX_FAILURES = 20
 
 /** The service nodes: which are connected, which protocols they speak, and in which order to try them. */
 export class PeerList {
@@ -56,7 +60,9 @@ export class PeerList {
         const peer = this.ownerOf(detail)
         if (peer !== undefined && !this.#isConnected(peer)) {
           peer.protocols = undefined // it may come back with another version
-          peer.drops.add(linkOf(detail).ageMs)
+          if (hooksOf(detail).isInDoubt !== true) {
+            peer.drops.add(linkOf(detail).ageMs)
+          }
         }
         this.emitChange()
       },
@@ -109,7 +115,11 @@ export class PeerList {
       this.#peers.splice(this.#peers.indexOf(peer), 1)
       this.#removed.add(peer.peerId)
       peer.refusal = new ConnectionError('the node was removed')
-      peer.connectionIn(this.#libp2p)?.abort(peer.refusal)
+      for (const connection of this.#libp2p.getConnections()) {
+        if (peer.matches(connection)) {
+          connection.abort(peer.refusal)
+        }
+      }
       this.emitChange()
     }
     return peers.length > 0
@@ -150,6 +160,17 @@ export class PeerList {
         ...(health && { health })
       }
     })
+  }
+
+  /** Tells why none of some nodes is connected. Undefined if one is, or if none has failed yet. */
+  explainOutage(peers = this.usable): Error | undefined {
+    const failures = peers.flatMap(({ peerId, dialError, drops }) => {
+      const error = dialError ?? drops.error
+      return error === undefined ? [] : [{ peerId, error }]
+    })
+    return failures.length === 0 || peers.some((peer) => this.#isConnected(peer))
+      ? undefined
+      : new NoUsablePeerError(failures.slice(0, MAX_FAILURES))
   }
 
   /** Finds a node by its peer id or address. */

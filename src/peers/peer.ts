@@ -8,6 +8,7 @@ import {
 } from '../errors.ts'
 import { monotonicNowWithSleep } from '../lib/clock.ts'
 import { type AddressPolicy, parseServiceAddress } from './addresses.ts'
+import { isUsable } from './connection-hooks.ts'
 import { Drops } from './drops.ts'
 import type { ServiceHealth } from './events/node-event.ts'
 import { Pace } from './pace.ts'
@@ -236,11 +237,11 @@ export class Peer {
     return isMatch
   }
 
-  /** Returns the open connection to this node, if there is one. */
+  /** Returns the usable connection to this node, if there is one. */
   connectionIn(libp2p: Pick<Libp2p, 'getConnections'>): Connection | undefined {
     return libp2p
       .getConnections()
-      .find((connection) => connection.status === 'open' && this.matches(connection))
+      .find((connection) => isUsable(connection) && this.matches(connection))
   }
 }
 
@@ -285,6 +286,6 @@ export function toPeers(
   return { peers: [...peers.values()], skipped }
 }
 
-function withoutPeerId(address: Multiaddr | string): string {
+export function withoutPeerId(address: Multiaddr | string): string {
   return address.toString().replace(/\/p2p\/\w+$/, '')
 }

@@ -1,8 +1,9 @@
 import type { Connection, Libp2p, Stream, StreamHandler } from '@libp2p/interface'
 import { ClosedError } from '../errors.ts'
 import { delay } from '../lib/deadline.ts'
+import { Listeners } from '../lib/listeners.ts'
 import { FILTER_PUSH_PROTOCOL } from '../wire/filter.ts'
-import { hooksOf } from './connection-hooks.ts'
+import { hooksOf, isUsable } from './connection-hooks.ts'
 import type { Peer } from './peer.ts'
 
 /** Streams that a service node may open at a time. Some open one for each message. Each buffers about one frame. */
@@ -40,6 +41,7 @@ export class PushHost {
   readonly filterHost: FilterHost = {}
   readonly #libp2p: Host
   readonly #ownerOf: (connection: Connection) => Peer | undefined
+  readonly #admissions = new Listeners<void>()
   #opened: Promise<boolean> | undefined
 
   constructor(libp2p: Host, ownerOf: (connection: Connection) => Peer | undefined) {
@@ -48,7 +50,7 @@ export class PushHost {
   }
 
   get connectedPeers(): readonly string[] {
-    const open = this.#libp2p.getConnections().filter(({ status }) => status === 'open')
+    const open = this.#libp2p.getConnections().filter(isUsable)
     return [...new Set(open.map(({ remotePeer }) => remotePeer.toString()))]
   }
 
@@ -68,7 +70,16 @@ export class PushHost {
     }
     const types = ['connection:open', 'connection:close'] as const
     types.forEach((type) => this.#libp2p.addEventListener(type, compare))
-    return () => types.forEach((type) => this.#libp2p.removeEventListener(type, compare))
+    const remove = this.#admissions.add(compare)
+    return () => {
+      types.forEach((type) => this.#libp2p.removeEventListener(type, compare))
+      remove()
+    }
+  }
+
+  /** Reports a connection that has become usable some time after it opened. */
+  reportAdmission(): void {
+    this.#admissions.emit()
   }
 
   /**

@@ -158,8 +158,11 @@ async function exchangeOnStream(
   const startedAtMs = monotonicNow()
   const link = linkOf(connection)
   const isLarge = request.isResponseLarge === true
-  // Only a sign of life earns the long wait for a large response. On other streams, the negotiation gives it.
-  const isAlive = state === 'negotiated' || (isLarge && link.isFlowing)
+  // Only a sign of life earns the long wait for a large response. The negotiation gives one, and a spare stream needs a ping. At a node
+  // with Nagle's algorithm, that delays the answer by 12 ms, so within a query the page that has just arrived has to do.
+  const { onRequest } = hooksOf(connection)
+  const skipsPing = request.isContinued === true && link.isFlowing && onRequest !== undefined
+  const isAlive = state === 'negotiated' || skipsPing
   if (state === 'negotiated') {
     link.markAlive()
   }
@@ -183,7 +186,7 @@ async function exchangeOnStream(
       .write(body, deadline.signal, transfer)
       .then(() => stream.close())
       .catch(() => undefined)
-    hooksOf(connection).onRequest?.(state === 'new' || needsPing)
+    onRequest?.(state === 'new' || needsPing)
     const bytes = await readFrame(frames, deadline.signal)
     turn?.measure(body.length + bytes.length, monotonicNow() - startedAtMs, transfer.isSlow)
     return bytes

@@ -60,6 +60,8 @@ export interface PeerRequest extends DeprecatedPeerRequest {
   readonly trace?: RequestTrace | undefined
   /** True if the response may take long on a slow link. @internal */
   readonly isResponseLarge?: boolean | undefined
+  /** True if the request asks for the page after the one before. @internal */
+  readonly isContinued?: boolean | undefined
   /** Called for each part of the response, with the time since the first. `totalBytes` is 0 until it is known. Throw to end the request. @internal */
   readonly onReceive?: ((bytes: number, totalBytes: number, ms: number) => void) | undefined
 }

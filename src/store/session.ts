@@ -164,6 +164,7 @@ export class StoreSession {
       isIdempotent: true,
       turn,
       isResponseLarge: query.includeData,
+      isContinued: query.includeData && query.cursor !== undefined,
       onReceive: (bytes, totalBytes, ms) => {
         if (bytes >= LARGE_BYTES) {
           this.onLargePage?.()

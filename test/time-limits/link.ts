@@ -131,6 +131,14 @@ export class Socket extends EventTarget {
     this.afterAnswers(() => this.dispatchEvent(new MessageEvent('message', { data })), bytes.length)
   }
 
+  /** Closes the socket from the node's side. */
+  end(): void {
+    this.afterAnswers(() => {
+      this.record.closedAtMs = performance.now()
+      this.#confirmClose()
+    })
+  }
+
   /** Calls back when everything that the node has sent so far, and `extraBytes`, has reached the client. */
   afterAnswers(deliver: () => void, extraBytes = 0): void {
     this.#link.down.send(this, { restBytes: extraBytes, deliver })

@@ -19,7 +19,14 @@ import {
 import { Archive } from '../helpers/archive.ts'
 import { Link, type Socket } from './link.ts'
 import { type Answer, CLUSTER_ID, NodeConnection, type Request } from './node-connection.ts'
-import { type Exchange, LARGE_BYTES, type Refusal, type Service } from './records.ts'
+import {
+  type Exchange,
+  LARGE_BYTES,
+  type Refusal,
+  type Service,
+  type SocketRecord
+} from './records.ts'
+import type { Scenario } from './scenario.ts'
 
 export const NETWORK = { clusterId: CLUSTER_ID, shardCount: 1, shards: [0] }
 const PUBSUB_TOPIC = `/waku/2/rs/${CLUSTER_ID}/0`
@@ -29,6 +36,9 @@ export const TAG_BYTES = 12
 
 /** Stores drop a message whose timestamp is further off than this. */
 const MAX_SKEW_MS = 20_000
+
+/** How long a node keeps a dead connection. */
+const KEEP_MS = 960_000
 
 const KEYS = await Promise.all(
   [1, 2, 3].map((value) => generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(value)))
@@ -44,6 +54,8 @@ export interface Restriction {
   readonly untilMs: number
 }
 
+type NetworkInit = Pick<Scenario, 'maxFrameBytes' | 'keepsDeadConnections'>
+
 type Verdict = Pick<Exchange, 'status' | 'refusedBy'>
 
 /** Up to three service nodes that relay to each other at once, and so have the same history. */
@@ -57,18 +69,19 @@ export class Network {
   )
   readonly #connections: NodeConnection[] = []
   readonly #now: () => number
-  readonly #maxFrameBytes: number
+  readonly #init: NetworkInit
 
   /** @param now - the true time, which the device's clock may not show */
-  constructor(now: () => number, maxFrameBytes: number) {
+  constructor(now: () => number, init: NetworkInit) {
     this.#now = now
-    this.#maxFrameBytes = maxFrameBytes
+    this.#init = init
   }
 
   readonly accept = (socket: Socket): NodeConnection => {
     const connection = new NodeConnection(socket, {
       privateKey: KEYS[socket.record.node]!,
-      maxFrameBytes: this.#maxFrameBytes,
+      maxFrameBytes: this.#init.maxFrameBytes,
+      admits: this.#init.keepsDeadConnections ? (record) => this.#admits(record) : undefined,
       serve: (request) => this.#serve(request)
     })
     this.#connections.push(connection)
@@ -83,6 +96,20 @@ export class Network {
       this.#relay(message)
     }
     return Buffer.from(hash, 'hex')
+  }
+
+  #admits(added: SocketRecord): boolean {
+    const others = this.#connections
+      .map(({ socket }) => socket.record)
+      .filter((one) => one !== added && one.node === added.node && !one.isTurnedAway)
+    const isKept = ({ establishedAtMs, diedAtMs, closedAtMs }: SocketRecord): boolean =>
+      establishedAtMs !== undefined &&
+      (diedAtMs === undefined ? closedAtMs === undefined : performance.now() < diedAtMs + KEEP_MS)
+    // The guide makes no promise before the node has named its software.
+    return (
+      !others.some(({ isIdentified }) => isIdentified) ||
+      !others.some((one) => one.peerId === added.peerId && isKept(one))
+    )
   }
 
   #serve(request: Request): Answer {

@@ -19,7 +19,7 @@ import {
 import { createSilentLogger } from '../../src/node/mini/silent-logger.ts'
 import { encodeLength } from '../../src/peers/frames.ts'
 import type { NodeEnd, Socket } from './link.ts'
-import type { Exchange } from './records.ts'
+import type { Exchange, SocketRecord } from './records.ts'
 
 export const CLUSTER_ID = 66
 
@@ -34,8 +34,11 @@ const PROTOCOLS = [
   TRANSFER_PROTOCOL
 ]
 
-/** An identify message that lists the protocols, in field 3. */
-const IDENTITY = Uint8Array.from(PROTOCOLS.flatMap((id) => [26, id.length, ...Buffer.from(id)]))
+/** An identify message that lists the protocols, in field 3, and names the software, in field 6. */
+const IDENTITY = Uint8Array.from([
+  ...PROTOCOLS.flatMap((id) => [26, id.length, ...Buffer.from(id)]),
+  ...[50, 5, ...Buffer.from('model')]
+])
 
 const METADATA: Answer = { bytes: encodeMetadata({ clusterId: CLUSTER_ID, shards: [0] }) }
 
@@ -60,6 +63,8 @@ export interface NodeConnectionInit {
   readonly privateKey: PrivateKey
   /** The largest websocket message that the node sends. */
   readonly maxFrameBytes: number
+  /** Decides after the handshake whether the connection stays. Without it, all stay, and the node never asks who the client is. */
+  readonly admits: ((socket: SocketRecord) => boolean) | undefined
   readonly serve: (request: Request) => Answer
 }
 
@@ -99,20 +104,23 @@ export class NodeConnection extends AbstractMultiaddrConnection implements NodeE
 
   sendData(data: Uint8ArrayList): SendResult {
     const bytes = data.subarray()
+    if (this.socket.record.isTurnedAway) {
+      return { sentBytes: bytes.length, canSendMore: true }
+    }
     for (let start = 0; start < bytes.length; start += this.#init.maxFrameBytes) {
       this.socket.answer(bytes.subarray(start, start + this.#init.maxFrameBytes))
     }
     return { sentBytes: bytes.length, canSendMore: true }
   }
 
-  // The node never closes or pauses a connection by itself.
+  // The node closes only the sockets that it turns away, and pauses none.
   sendReset(): void {}
   sendPause(): void {}
   sendResume(): void {}
   async sendClose(): Promise<void> {}
 
   async #upgrade(): Promise<void> {
-    const { privateKey } = this.#init
+    const { privateKey, admits } = this.#init
     const muxers = yamux({ enableKeepAlive: false })()
     const encrypter = noise()({
       privateKey,
@@ -123,7 +131,7 @@ export class NodeConnection extends AbstractMultiaddrConnection implements NodeE
       } as unknown as Upgrader
     })
     await handle(this, encrypter.protocol)
-    const { connection, streamMuxer } = await encrypter.secureInbound(this)
+    const { connection, streamMuxer, remotePeer } = await encrypter.secureInbound(this)
     if (streamMuxer === undefined) {
       await handle(connection, muxers.protocol)
     }
@@ -131,15 +139,29 @@ export class NodeConnection extends AbstractMultiaddrConnection implements NodeE
     this.#muxer.addEventListener('stream', ({ detail: stream }) => {
       this.#serve(stream).catch((error: Error) => stream.abort(error))
     })
-    if (this.socket.isAlive) {
-      this.socket.record.establishedAtMs = performance.now()
+    const { record, isAlive } = this.socket
+    if (!isAlive) {
+      return
+    }
+    record.establishedAtMs = performance.now()
+    record.peerId = remotePeer.toString()
+    if (admits?.(record) === false) {
+      record.isTurnedAway = true // It still executes the requests that were sent ahead.
+      this.socket.end()
+    } else if (admits !== undefined) {
+      const ask = async (stream: Stream): Promise<void> => {
+        await select(stream, IDENTIFY_PROTOCOL)
+        await stream.close()
+      }
+      ask(await this.#muxer.createStream()).catch(() => undefined)
     }
   }
 
   async #serve(stream: Stream): Promise<void> {
     const protocol = await handle(stream, PROTOCOLS)
     if (protocol === IDENTIFY_PROTOCOL) {
-      return await this.#send(stream, { bytes: IDENTITY })
+      await this.#send(stream, { bytes: IDENTITY })
+      return this.socket.afterAnswers(() => (this.socket.record.isIdentified = true))
     }
     const frames = lpStream(stream)
     let serve: Answer['next'] = protocol === METADATA_PROTOCOL ? () => METADATA : this.#init.serve

@@ -18,8 +18,13 @@ export interface SocketRecord {
   diedAtMs?: number
   /** The speed of the link when the socket died. */
   kbitAtDeath?: number
-  /** When the client closed it. */
+  /** When the client closed it, or learnt that the node had turned it away. */
   closedAtMs?: number
+  /** The client's peer id, once the handshake is over. */
+  peerId?: string
+  isTurnedAway?: boolean
+  /** True once the client has got the name of the node's software. */
+  isIdentified?: boolean
 
   /** When bytes last moved. */
   movedAtMs: number

@@ -37,6 +37,8 @@ export interface Scenario {
   readonly kbit: number
   readonly latencyMs: number
   readonly maxFrameBytes: number
+  /** True if the nodes are like logos-delivery: they keep a dead connection, and turn another one of its peer id away. */
+  readonly keepsDeadConnections: boolean
   readonly actions: readonly (Action & { atMs: number })[]
   readonly faults: readonly (Fault & { atMs: number })[]
 }
@@ -107,6 +109,7 @@ export function drawScenario(random: Random): Scenario {
     kbit,
     latencyMs: random.pick([5, 25, 60, 150]),
     maxFrameBytes: random.pick([65_536, 262_144]),
+    keepsDeadConnections: random.chance(0.5),
     actions,
     faults
   }

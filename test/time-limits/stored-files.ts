@@ -17,7 +17,14 @@ export interface StoredFiles {
 export async function storeFiles(): Promise<StoredFiles> {
   const random = new Random(0)
   const world = new World(
-    { host: 'mini', nodeCount: 1, kbit: 100_000, latencyMs: 1, maxFrameBytes: 65_536 },
+    {
+      host: 'mini',
+      keepsDeadConnections: false,
+      nodeCount: 1,
+      kbit: 100_000,
+      latencyMs: 1,
+      maxFrameBytes: 65_536
+    },
     random
   )
   try {

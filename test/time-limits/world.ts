@@ -1,5 +1,5 @@
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
-import { createLightNode, type LightNode } from 'waku-light/node'
+import { createLightNode, type LightNode, type LightNodeOptions } from 'waku-light/node'
 import { createLightNode as createMiniNode } from 'waku-light/node/mini'
 import { FakeClock } from '../helpers/fake-clock.ts'
 import { replaceGlobals } from './globals.ts'
@@ -29,7 +29,7 @@ export class World {
 
   constructor(init: WorldInit, random: Random) {
     this.#init = init
-    this.network = new Network(() => this.clock.nowMs - this.#errorMs, init.maxFrameBytes)
+    this.network = new Network(() => this.clock.nowMs - this.#errorMs, init)
     this.link = new Link({ ...init, accept: this.network.accept })
     this.#restoreGlobals = replaceGlobals(random, this.link.WebSocket)
     this.clock.install()
@@ -40,11 +40,12 @@ export class World {
     this.#restoreGlobals()
   }
 
-  async createNode(): Promise<LightNode> {
-    const { host, nodeCount } = this.#init
+  async createNode(options: Partial<LightNodeOptions> = {}): Promise<LightNode> {
+    const { host, nodeCount, keepsDeadConnections } = this.#init
     const serviceNodes = this.network.addresses.slice(0, nodeCount)
     const create = host === 'mini' ? createMiniNode : createLightNode
-    return await this.waitFor(create({ serviceNodes, network: NETWORK, privateKey }), 1_000)
+    const key = keepsDeadConnections ? {} : { privateKey }
+    return await this.waitFor(create({ serviceNodes, network: NETWORK, ...key, ...options }), 1_000)
   }
 
   /** Lets time pass until a condition holds, but for no longer than `maxMs`. */

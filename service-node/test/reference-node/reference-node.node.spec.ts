@@ -1,3 +1,4 @@
+import { generateKeyPair } from '@libp2p/crypto/keys'
 import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
@@ -205,6 +206,21 @@ describe('the scripted reference node [slow]', () => {
     await waitFor('the pushes', () => received.messages.length === 2)
     expect(await askFilter(second, address, { type: 'ping' })).to.include({ statusCode: 200 })
     expect(missed.messages).to.have.length(0)
+  })
+
+  it('closes a second connection of a peer id without an answer, but executes a push that was sent ahead', async () => {
+    const node = await start()
+    const privateKey = await generateKeyPair('Ed25519')
+    const publish = async (byte: number): Promise<string> => {
+      const network = { clusterId: CLUSTER, shards: [0] }
+      const client = await createLightNode({ serviceNodes: [node.address], network, privateKey })
+      resources.add(() => client.close())
+      const message = { contentTopic: CONTENT_TOPIC, payload: Uint8Array.of(byte) }
+      return (await new LightPushClient(client).push(message, { maxAttempts: 1 })).status
+    }
+    expect([await publish(1), await publish(2)]).to.deep.equal(['published', 'unknown'])
+    expect(node.archive.rows).to.have.length(2)
+    expect(node.counts.connections).to.equal(1)
   })
 
   it('counts relay peers among the peers of an address, whichever side has dialed', async () => {

@@ -1,4 +1,10 @@
-import { ClosedError, hasErrorCode, InvalidArgumentError, StorageError } from '../../errors.ts'
+import {
+  ClosedError,
+  hasErrorCode,
+  InvalidArgumentError,
+  StorageError,
+  TimeoutError
+} from '../../errors.ts'
 import { assertInteger, assertKnownKeys, assertMethod, assertText } from '../../lib/checks.ts'
 import { withDeadline, withSignals } from '../../lib/deadline.ts'
 import { warnOnce } from '../../lib/input.ts'
@@ -248,8 +254,7 @@ class OpenChannel<T> implements Channel<T> {
       const cause = this.#status.error
       const isOverdue = hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'synced'
       if (isOverdue && cause !== undefined && error !== options.signal?.reason) {
-        error.message += `: ${cause.message}`
-        error.cause = cause
+        throw new TimeoutError(error.operation, error.timeoutMs, cause)
       }
       throw error
     }

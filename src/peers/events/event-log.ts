@@ -2,7 +2,7 @@ import { type Cancel, every, monotonicNow } from '../../lib/clock.ts'
 import type { Logger } from '../../options.ts'
 import { METADATA_PROTOCOL } from '../../wire/metadata.ts'
 import type { Peer } from '../peer.ts'
-import type { NodeEvent } from './node-event.ts'
+import type { BaseNodeEvent, NodeEvent, NodeResult } from './node-event.ts'
 
 /** A request is slow after this long, plus the time for its bytes. A dial has more round trips. In milliseconds. */
 const SLOW_REQUEST_MS = 2_000
@@ -87,6 +87,14 @@ export class EventLog {
       }
     } else if (outcome === 'ok') {
       this.#succeed(event, context, part)
+    }
+  }
+
+  /** Warns while requests are still waiting, since a dead connection can look like a slow one for a minute. */
+  readSilence(peer: Peer, silence: Omit<BaseNodeEvent, keyof NodeResult>): void {
+    if (!this.#closing.aborted && this.#fail(peer, CONNECTION, 'silent')) {
+      const reason = `nothing has arrived for ${silence.durationMs} ms; the link is very slow, or the connection is dead`
+      this.#logger.warn('service node is silent', { ...silence, reason })
     }
   }
 

@@ -4,6 +4,7 @@ import { monotonicNow, wallNow } from '../../lib/clock.ts'
 import { OVERTAKEN } from '../../lib/hedge.ts'
 import { reportAsync } from '../../lib/listeners.ts'
 import { hooksOf } from '../connection-hooks.ts'
+import { linkOf } from '../link.ts'
 import { type Peer, serviceOf } from '../peer.ts'
 import type { EventLog } from './event-log.ts'
 import type { BaseNodeEvent, NodeEvent, NodeResult, ServiceHealth } from './node-event.ts'
@@ -49,15 +50,20 @@ export class Monitor {
     }
   }
 
-  /** Reports the end of a connection. */
+  /** Reports the long silences of a connection, and its end. One that ends in doubt shows in its dial's event. */
   watchConnection(peer: Peer, connection: Connection): void {
     const sinceMs = monotonicNow()
-    const onClose = ({ error }: StreamCloseEvent): void =>
-      this.#emit(peer, () => ({
-        type: 'disconnect',
-        ...describe(peer, sinceMs),
-        ...this.#explainClose(peer, connection, error)
-      }))
+    const onClose = ({ error }: StreamCloseEvent): void => {
+      if (hooksOf(connection).isInDoubt !== true) {
+        this.#emit(peer, () => ({
+          type: 'disconnect',
+          ...describe(peer, sinceMs),
+          ...this.#explainClose(peer, connection, error)
+        }))
+      }
+    }
+    linkOf(connection).onSilence = (ms) =>
+      this.#init.log?.readSilence(peer, describe(peer, monotonicNow() - ms))
     connection.addEventListener('close', onClose, { once: true })
   }
 
