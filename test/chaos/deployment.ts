@@ -1,10 +1,14 @@
 // Channels on a network as it is really deployed: one to three models of the reference node, with different services, holes in their
-// stores and rate limits. Two people write while nodes restart, and a reader joins last. Each of them has a link with its own bandwidth.
+// stores and rate limits. Two people write while nodes restart and their devices switch networks, and a reader joins last. Each of them has
+// a link with its own bandwidth.
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Channel, openChannel, text } from 'waku-light/channel'
+import { LightPushClient } from 'waku-light/light-push'
 import { fromMilliseconds } from 'waku-light/message'
+import type { LightNode } from 'waku-light/node'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { RELEASES } from '../../service-node/test/reference-node/releases.ts'
+import { hooksOf } from '../../src/peers/connection-hooks.ts'
 import { Random } from '../fuzz/random.ts'
 import { HOSTS, hostFor } from '../helpers/hosts.ts'
 import { SlowLink } from '../helpers/slow-link.ts'
@@ -19,6 +23,10 @@ const TOPIC = '/deployment/1/chat/text'
 const SERVICES = ['light-push', 'store', 'filter'] as const
 /** Messages of each writer. Together they exceed the rate limit of a node. */
 const WRITTEN = 8
+/** The topic of the plain pushes around a switch of networks. */
+const PUSH_TOPIC = '/deployment/1/switch/text'
+/** The most switches of each writer. */
+const SWITCHES = 2
 
 /** Runs one seed, and returns what was lost, doubled or misreported. */
 export async function runDeployment(seed: number): Promise<string[]> {
@@ -27,6 +35,7 @@ export async function runDeployment(seed: number): Promise<string[]> {
   const nodes = await startNodes(random, capacity)
   const links: SlowLink[] = []
   const channels: Channel<string>[] = []
+  const lightNodes = new Map<SlowLink, LightNode>()
   const violations: string[] = []
   const open = async (isWriter: boolean): Promise<Channel<string>> => {
     const link = new SlowLink({
@@ -40,8 +49,16 @@ export async function runDeployment(seed: number): Promise<string[]> {
     )
     const channel = await openChannel(TOPIC, {
       codec: text(),
-      connect: () =>
-        createLightNode({ network: NETWORK, serviceNodes, minRedialMs: 100, maxRedialMs: 2_000 }),
+      connect: async () => {
+        const node = await createLightNode({
+          network: NETWORK,
+          serviceNodes,
+          minRedialMs: 100,
+          maxRedialMs: 2_000
+        })
+        lightNodes.set(link, node)
+        return node
+      },
       // The reader keeps the default intervals, so that no later comparison makes up for its first one.
       platform: {
         sessions: new Map(),
@@ -58,13 +75,19 @@ export async function runDeployment(seed: number): Promise<string[]> {
     const fork = (): Random => new Random(random.int(2 ** 32))
     await Promise.all([
       restartOne(fork(), nodes),
-      ...writers.map((writer, index) => write(fork(), writer, index))
+      ...writers.map((writer, index) => write(fork(), writer, index)),
+      ...links.map(async (link, index) => {
+        const own = fork()
+        const node = await waitFor('a light node', () => lightNodes.get(link))
+        await switchNetworks(own, link, node, index)
+      })
     ])
     await waitFor('all messages to be stored', () =>
       writers.every(
         ({ messages }) => messages.filter(({ status }) => status === 'stored').length === WRITTEN
       )
     )
+    violations.push(...findDoubledPushes(nodes))
     const stored = textsOf(nodes)
     for (const { data, status } of writers.flatMap(({ messages }) => messages)) {
       if (status === 'stored' && !stored.has(data)) {
@@ -111,7 +134,8 @@ async function startNodes(random: Random, capacity: Random): Promise<ReferenceNo
         needsRelayPeer: count > 1,
         limits: {
           pushesPerSecond: capacity.pick([3, 5, 5]),
-          queriesPerSecond: capacity.pick([10, 20, Infinity])
+          queriesPerSecond: capacity.pick([10, 20, Infinity]),
+          peersPerAddress: 5 + 2 * SWITCHES // A real device has a new address after each switch.
         },
         startsFull: capacity.chance(0.5),
         services: SERVICES.filter((service) => random.chance(0.6) || certainAt[service] === index)
@@ -168,6 +192,46 @@ async function write(random: Random, channel: Channel<string>, writer: number): 
   }
 }
 
+/** Switches a device's network just before or after a push. The nodes keep their halves of its connections. */
+async function switchNetworks(
+  random: Random,
+  link: SlowLink,
+  node: LightNode,
+  writer: number
+): Promise<void> {
+  const lightPush = new LightPushClient(node)
+  for (let rest = random.int(SWITCHES + 1); rest > 0; rest--) {
+    await delay(random.int(1_500))
+    const payload = new TextEncoder().encode(`switch ${writer}.${rest}`)
+    const pushing = delay(random.int(60)).then(() =>
+      lightPush.push({ contentTopic: PUSH_TOPIC, payload })
+    )
+    await delay(30)
+    const client = random.pick(['silence', 'reset', 'end'] as const)
+    await waitFor('the switch', () => {
+      // The guide makes no promise for a connection that dies within its first round trip.
+      const isSettled = node.streamHost
+        .getConnections()
+        .every((one) => hooksOf(one).agentVersion !== undefined)
+      if (isSettled) {
+        link.switchNetwork(client)
+        node.reconnect() // as a browser's `online` event does
+      }
+      return isSettled
+    })
+    await pushing
+  }
+}
+
+function findDoubledPushes(nodes: readonly ReferenceNode[]): string[] {
+  const rows = nodes
+    .flatMap(({ archive }) => archive.rows)
+    .filter(({ message }) => message.contentTopic === PUSH_TOPIC)
+  return [...Map.groupBy(rows, ({ message }) => new TextDecoder().decode(message.payload))]
+    .filter(([, copies]) => new Set(copies.map(({ hash }) => hash)).size > 1)
+    .map(([data]) => `${data} is stored twice`)
+}
+
 /** Scrolls back until the channel says `end`, and returns what is wrong with its list at that moment. */
 async function readAll(channel: Channel<string>, expected: ReadonlySet<string>): Promise<string[]> {
   await waitFor('the end of the history', async () => (await channel.loadOlder()) === 'end')
@@ -187,7 +251,10 @@ function isStore({ options }: ReferenceNode): boolean {
 }
 
 function textsOf(nodes: readonly ReferenceNode[]): Set<string> {
-  const rows = nodes.filter(isStore).flatMap(({ archive }) => archive.rows)
+  const rows = nodes
+    .filter(isStore)
+    .flatMap(({ archive }) => archive.rows)
+    .filter(({ message }) => message.contentTopic === TOPIC)
   return new Set(rows.map(({ message }) => new TextDecoder().decode(message.payload)))
 }
 

@@ -45,13 +45,13 @@ export async function injectNodeFaults(
   random: Random,
   isOver: () => boolean
 ): Promise<void> {
-  const { proxy, file } = member
+  const { proxy, link, file } = member
   const isFaultless = random.chance(0.3)
   while (!isOver()) {
     await delay(80 + random.int(400))
     const event = isFaultless
       ? 'nothing'
-      : random.pick(['nothing', 'cut', 'freeze', 'refuse', 'restart'] as const)
+      : random.pick(['nothing', 'cut', 'freeze', 'refuse', 'restart', 'switch'] as const)
     const forMs = random.int(300)
     if (isOver() || event === 'nothing') {
       continue
@@ -60,6 +60,9 @@ export async function injectNodeFaults(
       proxy.cutAll()
     } else if (event === 'freeze') {
       proxy.freezeAll()
+    } else if (event === 'switch') {
+      link.switchNetwork('reset') // A silent one would outlast the run. `freeze` is that kind, and ends with the faults.
+      world.results.counts.add('faults: network switches')
     } else if (event === 'refuse') {
       proxy.refuseAll(true)
       await delay(forMs)

@@ -136,6 +136,9 @@ async function runClients(
   }
   await Promise.all([follower?.finish(), subscriber?.finish(fork()), outbox?.finish()])
   await Promise.all(clients.map((client) => close(world, client)))
+  for (const { link } of fleet.members) {
+    link.endAbandoned()
+  }
   const open = (): number => fleet.members.reduce((sum, { proxy }) => sum + proxy.openCount, 0)
   await waitFor('all sockets to close', () => open() === 0).catch(() =>
     monitor.addViolation(`${open()} sockets are open after all light nodes were closed`)

@@ -1,4 +1,4 @@
-// The rules about when the client gives a connection up.
+// The rules about when the client gives a connection up, and how it gets a new one.
 import {
   type Exchange,
   endOf,
@@ -74,7 +74,7 @@ function findRow(socket: SocketRecord, diedAtMs: number, exchanges: Exchange[]):
 export function* findNeedlessCloses({ sockets, exchanges }: Records): Generator<Violation> {
   for (const socket of sockets) {
     const { diedAtMs, closedAtMs: toMs, sharedAtMs = -Infinity } = socket
-    if (toMs === undefined || diedAtMs !== undefined) {
+    if (toMs === undefined || diedAtMs !== undefined || socket.isTurnedAway) {
       continue
     }
     const running = exchanges.filter(
@@ -88,6 +88,29 @@ export function* findNeedlessCloses({ sockets, exchanges }: Records): Generator<
     if (requests.length > 0 && !isExcepted) {
       const text = `socket ${socket.id} was alive, and was closed with ${requests.length} requests running`
       yield { rule: '4 taken for dead', text, fromMs, toMs }
+    }
+  }
+}
+
+/** A node sees at most one further peer id for each connection that has died, and no push on a connection that it turns away. */
+export function* findWrongRedials({
+  sockets,
+  exchanges,
+  startMs: fromMs,
+  endMs: toMs
+}: Records): Generator<Violation> {
+  for (const [node, own] of Map.groupBy(sockets, (socket) => socket.node)) {
+    const peerIds = new Set(own.flatMap(({ peerId }) => peerId ?? [])).size
+    const deaths = own.filter(({ diedAtMs }) => diedAtMs !== undefined).length
+    if (peerIds > 1 + deaths) {
+      const text = `node ${node} saw ${peerIds} peer ids, and ${deaths} connections died`
+      yield { rule: '8 spare keys', text, fromMs, toMs }
+    }
+  }
+  for (const { socket, service, sentAtMs } of exchanges) {
+    if (socket.isTurnedAway && service === 'push') {
+      const text = `a push was sent on socket ${socket.id}, which the node turned away`
+      yield { rule: '8 turned away', text, fromMs: sentAtMs - 30_000, toMs: sentAtMs }
     }
   }
 }

@@ -1,5 +1,5 @@
 import { findEarlyTimeouts, findEndlessCalls, findNeedlessFailures } from './call-rules.ts'
-import { findNeedlessCloses, findUnnoticedDeaths } from './link-rules.ts'
+import { findNeedlessCloses, findUnnoticedDeaths, findWrongRedials } from './link-rules.ts'
 import { findHeldUpMessages, findWrongCounts, findWrongOrders } from './push-rules.ts'
 import type { Records, Violation } from './records.ts'
 
@@ -30,6 +30,7 @@ const RULES = [
   findEndlessCalls,
   findUnnoticedDeaths,
   findNeedlessCloses,
+  findWrongRedials,
   findLastingDamage,
   findWrongCounts,
   findWrongOrders,

@@ -50,9 +50,12 @@ function listEvents({ calls, sockets, exchanges, startMs }: Records, fromMs: num
         `${describe(call)} ends: ${call.outcome?.kind} ${call.outcome?.text ?? ''}`
       ] as const
     ]),
-    ...sockets.flatMap(({ id, node, establishedAtMs, closedAtMs }) => [
+    ...sockets.flatMap(({ id, node, establishedAtMs, closedAtMs, isTurnedAway }) => [
       [establishedAtMs, `socket ${id} to node ${node} is established`] as const,
-      [closedAtMs, `socket ${id} to node ${node} is closed by the client`] as const
+      [
+        closedAtMs,
+        `socket ${id} to node ${node} is closed by the ${isTurnedAway ? 'node' : 'client'}`
+      ] as const
     ])
   ].filter((event): event is Line & typeof event => (event[0] ?? -1) >= fromMs)
   const requests = exchanges
