@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { LightPushClient, StoreClient } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
+import { collect } from '../helpers/collect.ts'
 import { caught } from '../node/helpers/caught.ts'
 import { Random } from './random.ts'
 import { World, type WorldInit } from './world.ts'
@@ -100,7 +101,7 @@ describe('a link that dies, in a simulation', () => {
       await world.clock.sleep(100) // The next stream is negotiated.
       world.link.kill(0, 0)
       diedAtMs = performance.now()
-      const rest = await Array.fromAsync(pages)
+      const rest = await collect(pages)
       expect([first, ...rest].flatMap(({ messages }) => messages)).to.have.length(6)
     })
     expect(endedAtMs - diedAtMs).to.be.below(15_000)
