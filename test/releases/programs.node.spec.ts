@@ -267,6 +267,8 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
     },
     'docs/sync.md:13': { append: 'show(outcome)', shows: SYNCS },
     'docs/sync.md:40': {
+      // Sync leaves out the newest 20 seconds, and the node may have got "earlier" just now.
+      prepend: 'const realNow = Date.now; Date.now = () => realNow() + 21_000',
       append: `const contentTopics = ['/team-chat/1/lobby/plain']
         for await (const one of archive.walk({ contentTopics })) show(one)`,
       ...READS
