@@ -22,6 +22,7 @@ import { chromiumOptions, findFirefox } from '../helpers/browsers.ts'
 import { startFreezableChromium } from '../helpers/freezable-chromium.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { type App, installApp } from './rln/app.ts'
+import { letGoFirst } from './rln/browser-process.ts'
 import { Native } from './rln/native.ts'
 import { type Network, startNetwork } from './rln/network.ts'
 import { TwoTabs } from './rln/two-tabs.ts'
@@ -142,10 +143,17 @@ describe('rate limit proofs and the crate rln', () => {
       const browser = await chromium.launch(chromiumOptions())
       cleanUps.push(() => browser.close())
       const page = await browser.newPage()
+      await letGoFirst(page)
       const errors: string[] = []
       page.on('pageerror', ({ message }) => errors.push(message))
+      page.on('crash', () => errors.push('the page has crashed'))
       await page.goto(await app.url(settings, mode), { timeout: 0 })
-      await waitFor('the message', () => network.stored().length + errors.length)
+      await waitFor('the message', () => network.stored().length + errors.length).catch(
+        async () => {
+          const state = 'JSON.stringify([typeof proof, window.chat?.status, window.chat?.messages])'
+          expect.fail(`${network.validator.verdicts.join()} ${await page.evaluate<string>(state)}`)
+        }
+      )
       expect([...errors, ...network.stored()]).to.eql([`"${mode}"`])
     })
   }

@@ -1,6 +1,7 @@
 import { type BrowserContext, chromium, type Page } from 'playwright-core'
 import { chromiumOptions } from '../../helpers/browsers.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
+import { findProcessId, letGoFirst } from './browser-process.ts'
 
 /** Two tabs of the app, in a profile that outlives its browser. */
 export class TwoTabs {
@@ -18,6 +19,7 @@ export class TwoTabs {
     this.#context = await chromium.launchPersistentContext(this.#profile, chromiumOptions())
     this.#context.setDefaultTimeout(150_000)
     this.pages = [await this.#context.newPage(), await this.#context.newPage()]
+    await Promise.all(this.pages.map(letGoFirst))
     await this.#load((page) => page.goto(this.#url))
   }
 
@@ -28,11 +30,7 @@ export class TwoTabs {
   /** Ends the browser without a chance to save anything. */
   async kill(): Promise<void> {
     const browser = this.#context!.browser()!
-    const { processInfo } = await (await browser.newBrowserCDPSession()).send(
-      'SystemInfo.getProcessInfo'
-    )
-    // Playwright gives each browser a process group of its own.
-    process.kill(-processInfo.find(({ type }) => type === 'browser')!.id, 'SIGKILL')
+    process.kill(-(await findProcessId(browser)), 'SIGKILL')
     await waitFor('the end of the browser', () => !browser.isConnected())
     await this.close()
   }
