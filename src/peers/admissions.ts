@@ -1,8 +1,9 @@
 import type { Connection } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode } from '../errors.ts'
 import { Deadline, delay, withSignals } from '../lib/deadline.ts'
+import { Listeners } from '../lib/listeners.ts'
 import type { Cluster } from './cluster.ts'
-import { hooksOf, OUR_NODE } from './connection-hooks.ts'
+import { hooksOf, OUR_NODE, optimisticStreamsOf } from './connection-hooks.ts'
 import { linkOf } from './link.ts'
 import type { Peer } from './peer.ts'
 
@@ -44,6 +45,8 @@ interface History {
   agentVersion?: string | undefined
   /** The latest connection that was in doubt. */
   doubted?: Connection
+  /** True once every key has been turned away, until the node admits a connection. */
+  isOutOfKeys?: boolean
 }
 
 /** How a connection that was in doubt has turned out. `died`: it has ended, but the node has not refused it. */
@@ -58,12 +61,15 @@ type Outcome = 'admitted' | 'turned-away' | 'died'
  *
  * So a connection is in doubt until the node asks, and counts as still being dialed. There is no doubt about the first connection, about
  * one that follows the node's goodbye, or at our own node, which takes several connections of a peer id.
+ *
+ * Pushes wait only while another key may help. After that, sending ahead is the only way to get a message out.
  */
 export class Admissions {
   readonly #init: AdmissionsInit
   /** By address, because the app may remove a node and add it again while the node holds a connection. */
   readonly #histories = new Map<string, History>()
   readonly #outcomes = new WeakMap<Connection, Promise<Outcome>>()
+  readonly #dialed = new Listeners<void>()
 
   constructor(init: AdmissionsInit) {
     this.#init = init
@@ -71,8 +77,7 @@ export class Admissions {
 
   /** Follows a new connection to its end. Call it before anything else learns of the connection. */
   watch(peer: Peer, connection: Connection): void {
-    const history = this.#histories.get(peer.address) ?? {}
-    this.#histories.set(peer.address, history)
+    const history = this.#historyOf(peer)
     const hooks = hooksOf(connection)
     const asked = Promise.withResolvers<void>()
     const ended = Promise.withResolvers<Outcome>()
@@ -102,7 +107,7 @@ export class Admissions {
         await sentAhead
         return 'admitted'
       }
-      this.#outcomes.set(connection, this.#decide(connection, admit, ended.promise))
+      this.#outcomes.set(connection, this.#decide(peer, connection, admit, ended.promise))
     }
   }
 
@@ -118,10 +123,12 @@ export class Admissions {
     signal: AbortSignal
   ): Promise<Connection> {
     const { keys } = this.#init
+    const history = this.#historyOf(peer)
     do {
-      const { doubted, agentVersion } = this.#histories.get(peer.address) ?? {}
+      const { doubted, agentVersion } = history
       try {
         const connection = doubted?.status === 'open' ? doubted : await dial()
+        this.#dialed.emit()
         const outcome = await withSignals([signal], async () => this.#outcomes.get(connection))
         if (outcome === 'died') {
           throw new ConnectionError('the connection has ended')
@@ -136,11 +143,41 @@ export class Admissions {
       }
       peer.drops.reset() // The node has not evicted us, if it still holds our connection.
     } while (keys?.onTurnedAway(peer) === true)
+    history.isOutOfKeys = true
     throw new ConnectionError(keys === undefined ? LOCKED_OUT : FULL)
+  }
+
+  /**
+   * Returns a connection in doubt on which a push may be sent ahead, if one opens while `connecting` is pending.
+   *
+   * @throws what `connecting` rejects with
+   */
+  async findLastResort(peer: Peer, connecting: Promise<unknown>): Promise<Connection | undefined> {
+    const history = this.#historyOf(peer)
+    const found = Promise.withResolvers<Connection>()
+    const look = (): void => {
+      const { doubted, isOutOfKeys } = history
+      const mayHelp = this.#init.keys !== undefined && isOutOfKeys !== true
+      if (!mayHelp && doubted !== undefined && takesRequestsAhead(doubted)) {
+        found.resolve(doubted)
+      }
+    }
+    const stopLooking = this.#dialed.add(look)
+    look()
+    return await Promise.race([connecting.then(() => undefined), found.promise]).finally(
+      stopLooking
+    )
+  }
+
+  #historyOf(peer: Peer): History {
+    const history = this.#histories.get(peer.address) ?? {}
+    this.#histories.set(peer.address, history)
+    return history
   }
 
   /** Waits until a connection is admitted or has ended. Never rejects. */
   async #decide(
+    peer: Peer,
     connection: Connection,
     admit: (deadline: Deadline) => Promise<Outcome>,
     ended: Promise<Outcome>
@@ -152,6 +189,8 @@ export class Admissions {
     deadline.abort(null)
     if (outcome === 'admitted') {
       hooksOf(connection).isInDoubt = false
+      this.#historyOf(peer).isOutOfKeys = false
+      peer.dialError = undefined // The call that has dialed may be over.
       if (!this.#init.signal.aborted) {
         this.#init.onAdmitted()
       }
@@ -173,6 +212,12 @@ export class Admissions {
       await delay(ASK_MS, signal)
     }
   }
+}
+
+/** True if a connection is still in doubt, and a request can leave on it before the node has said anything. */
+function takesRequestsAhead(connection: Connection): boolean {
+  const isWaiting = connection.status === 'open' && hooksOf(connection).isInDoubt === true
+  return isWaiting && optimisticStreamsOf(connection) !== undefined
 }
 
 /** True if a dial has failed because the node closed the connection while the muxer was being agreed on, or just after that. */

@@ -4,6 +4,7 @@ import { race, SharedTask } from '../lib/concurrency.ts'
 import { type Deadline, until, withSignals } from '../lib/deadline.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
+import type { Admissions } from './admissions.ts'
 import type { Cluster } from './cluster.ts'
 import { optimisticStreamsOf } from './connection-hooks.ts'
 import { type Dialer, firstOf } from './dialer.ts'
@@ -22,6 +23,7 @@ export interface ConnectorComponents {
   readonly libp2p: DialingLibp2p
   readonly peers: PeerList
   readonly dialer: Dialer
+  readonly admissions: Admissions
   readonly cluster: Cluster
   readonly discovery: Discovery | undefined
 }
@@ -31,6 +33,7 @@ export class Connector {
   readonly #libp2p: DialingLibp2p
   readonly #peers: PeerList
   readonly #dialer: Dialer
+  readonly #admissions: Admissions
   readonly #cluster: Cluster
   readonly #discovery: Discovery | undefined
   readonly #learning = new SharedTask((signal) => this.#learnNetwork(signal))
@@ -38,10 +41,11 @@ export class Connector {
     this.#firstOf((peer, inner) => this.connectTo(peer, inner), signal)
   )
 
-  constructor({ libp2p, peers, dialer, cluster, discovery }: ConnectorComponents) {
+  constructor({ libp2p, peers, dialer, admissions, cluster, discovery }: ConnectorComponents) {
     this.#libp2p = libp2p
     this.#peers = peers
     this.#dialer = dialer
+    this.#admissions = admissions
     this.#cluster = cluster
     this.#discovery = discovery
   }
@@ -121,7 +125,19 @@ export class Connector {
    * but run at the same time.
    */
   async connectTo(peer: Peer, signal: AbortSignal): Promise<ReadyConnection> {
-    const connection = await this.#connectionTo(peer, signal)
+    return await this.#check(await this.#connectionTo(peer, signal), peer)
+  }
+
+  /** Like {@link Connector.connectTo}, but also settles for a connection that the node may turn away, see {@link Admissions}. */
+  async connectToPush(peer: Peer, signal: AbortSignal): Promise<ReadyConnection> {
+    const admitted = this.connectTo(peer, signal)
+    const lastResort = await this.#admissions.findLastResort(peer, admitted)
+    return lastResort === undefined
+      ? await admitted
+      : { ...(await this.#check(lastResort, peer)), admitted }
+  }
+
+  async #check(connection: Connection, peer: Peer): Promise<ReadyConnection> {
     const checked = this.#cluster.check(connection, peer)
     checked.catch(() => this.#peers.emitChange())
     if (optimisticStreamsOf(connection) === undefined) {

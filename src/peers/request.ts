@@ -21,6 +21,8 @@ export interface ReadyConnection {
   readonly connection: Connection
   /** Rejects if the node belongs to another cluster. */
   readonly checked: Promise<void>
+  /** Set if the node may yet turn the connection away. Rejects with the reason if it does. */
+  readonly admitted?: Promise<unknown>
 }
 
 /** Enough for the worst case: the stream breaks, the connection then opens no more streams, and a new connection works. */
@@ -43,7 +45,7 @@ export async function sendRequest(
 ): Promise<PeerResponse & ServicePeer> {
   let isRepeated = false
   for (let tries = 1; ; tries++) {
-    const { connection, checked } = await connect()
+    const { connection, checked, admitted } = await connect()
     let delivery = 'not-sent' as DeliveryState
     const onDelivery = (state: DeliveryState): void => {
       delivery = state
@@ -61,6 +63,9 @@ export async function sendRequest(
       return { ...response, peerId: connection.remotePeer.toString(), isRepeated }
     } catch (error) {
       const isBroken = hasErrorCode(error, 'ERR_CONNECTION') && !deadline.aborted
+      if (isBroken) {
+        await admitted // Its error says more than a broken stream.
+      }
       const mayRepeat: boolean = delivery === 'sent' && request.isIdempotent === true && !isRepeated
       if (!isBroken || tries === MAX_TRIES || !(mayRepeat || delivery === 'not-sent')) {
         throw error

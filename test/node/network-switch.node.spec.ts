@@ -345,7 +345,7 @@ describe('a device that switches networks [slow]', () => {
     resources.add(() => subscription.close())
     await switchNetwork(link, node)
     const { status, error } = await push(node, 'after', { maxAttempts: 2 })
-    expect([status, stored()]).to.deep.equal(['failed', ['before']])
+    expect([status, stored()]).to.deep.equal(['unknown', ['before', 'after']])
     expect(String(error)).to.match(LOCKED_OUT)
     expect(String(node.peers[0]?.error)).to.match(LOCKED_OUT)
     expect(warnings.join())
@@ -360,6 +360,39 @@ describe('a device that switches networks [slow]', () => {
     server.libp2p.getConnections()[0]?.abort(new Error('noticed'))
     await reloaded.node.close()
     expect(await push(node, 'later')).to.include({ status: 'published' })
+  })
+
+  for (const host of HOST_NAMES) {
+    it(`gets each push stored once while it is locked out, on ${host}`, async () => {
+      const options = { privateKey: await generateKeyPair('Ed25519') }
+      const { link, node, stored } = await setUp({ host, options })
+      await switchNetwork(link, node)
+      const changes: unknown[] = []
+      node.onConnectionChange((change) => changes.push(change))
+      const texts = ['a', 'b', 'c', 'd', 'e']
+      const results = await Promise.all(texts.map((data) => push(node, data)))
+      for (const { status, error } of results) {
+        expect(status).to.equal('unknown')
+        expect(String(error)).to.match(LOCKED_OUT)
+      }
+      expect(stored()).to.have.members(['before', ...texts])
+      expect(changes).to.deep.equal([])
+    })
+  }
+
+  it('gets a push stored when the node turns its spare key away too', async () => {
+    const { link, node, server, stored } = await setUp()
+    Object.assign(server.limits, { connectionsPerPeer: 0 })
+    await switchNetwork(link, node)
+    const { status, error } = await push(node, 'after')
+    expect([status, stored()]).to.deep.equal(['unknown', ['before', 'after']])
+    expect(String(error)).to.include('right after the handshake')
+
+    Object.assign(server.limits, { connectionsPerPeer: 1 })
+    await node.ready('light-push')
+    await switchNetwork(link, node)
+    const { attempts } = await push(node, 'with a new key')
+    expect(attempts.map((attempt) => attempt.status)).to.deep.equal(['published'])
   })
 
   it("says why an app's own libp2p is locked out", async () => {
