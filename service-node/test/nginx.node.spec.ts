@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
+import { Agent } from 'node:https'
 import { connect, getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
@@ -30,8 +31,8 @@ describe('the nginx sample of the guide', () => {
       origins: ['https://app.example']
     })
     const port = await startNginx(resources, Number(service.multiaddrs[0]?.split('/')[4]))
-    const upgrade = (localAddress: string, headers = {}) =>
-      requestUpgrade(resources, `https://127.0.0.1:${port}/waku`, { localAddress, headers })
+    const upgrade = (localAddress: string, headers = {}, agent: Agent | false = false) =>
+      requestUpgrade(resources, `https://127.0.0.1:${port}/waku`, { localAddress, headers, agent })
 
     const secure = connect({ host: '127.0.0.1', port })
     resources.add(() => secure.destroy())
@@ -56,8 +57,11 @@ describe('the nginx sample of the guide', () => {
 
     // A refused origin frees its connection at once, so only nginx can answer 429. It limits how fast an address can cause handshakes.
     const other = { origin: 'https://other.example' }
+    // With a TLS handshake for each request, a busy machine would stay below nginx's rate.
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 })
+    resources.add(() => agent.destroy())
     let count = 0
-    while (count < 1000 && (await upgrade('127.0.0.5', other)) === 403) {
+    while (count < 1000 && (await upgrade('127.0.0.5', other, agent)) === 403) {
       count++
     }
     expect(count).to.be.within(100, 999)

@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { RPC } from '@libp2p/gossipsub/message'
 import { mplex } from '@libp2p/mplex'
 import { lpStream } from '@libp2p/utils'
-import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
 import { RELAY_PROTOCOL } from 'waku-light-service-node'
 import { findPort } from '../../scripts/lib/ports.ts'
@@ -158,12 +157,13 @@ describe('relay between two nodes [slow]', () => {
     const node = await resources.node(options)
     const link = startLink(resources)
     const peer = await resources.client()
-    const address = multiaddr(await link.relay(node.multiaddrs[1]!))
+    const address = await link.relay(node.multiaddrs[1]!)
     await peer.libp2p.handle(RELAY_PROTOCOL, () => {})
     const hello = RPC.encode({ subscriptions: [{ topic: TOPIC, subscribe: true }], messages: [] })
     for (const _ of [1, 2]) {
-      const connection = await peer.libp2p.dial(address, { force: true })
-      await lpStream(await connection.newStream(RELAY_PROTOCOL)).write(hello)
+      const connection = await peer.dial(address, true)
+      const signal = AbortSignal.timeout(50_000) // libp2p's own limit is too short for a busy machine.
+      await lpStream(await connection.newStream(RELAY_PROTOCOL, { signal })).write(hello)
     }
     await sleep(3000)
     await link.die()

@@ -59,8 +59,10 @@ export class Client {
     return new Client(libp2p)
   }
 
-  dial(address: string | undefined): Promise<Connection> {
-    return this.libp2p.dial(multiaddr(address ?? ''), { signal: AbortSignal.timeout(TIMEOUT_MS) })
+  /** @param force - opens a further connection if there is one already */
+  dial(address: string | undefined, force = false): Promise<Connection> {
+    const signal = AbortSignal.timeout(TIMEOUT_MS)
+    return this.libp2p.dial(multiaddr(address ?? ''), { signal, force })
   }
 
   async open(address: string | undefined, protocol: string): Promise<Stream> {

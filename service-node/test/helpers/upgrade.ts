@@ -18,10 +18,10 @@ export function requestUpgrade(
   }
   const request = url.startsWith('https') ? getSecure : get
   return new Promise((resolve, reject) => {
-    request(url, { ...options, headers, agent: false, ca: readFixture('cert.pem') })
+    request(url, { agent: false, ...options, headers, ca: readFixture('cert.pem') })
       .on('socket', (socket) => resources.add(() => socket.destroy()))
       .on('upgrade', ({ statusCode }) => resolve(statusCode))
-      .on('response', ({ statusCode }) => resolve(statusCode))
+      .on('response', (response) => resolve(response.resume().statusCode))
       .on('error', reject)
   })
 }
