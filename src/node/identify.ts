@@ -106,6 +106,7 @@ export function identify(
   ): Promise<void> => {
     const peerId = connection.remotePeer
     hooksOf(connection).agentVersion = agentVersion
+    hooksOf(connection).onIdentified?.()
     if (protocols.length > 0) {
       await peerStore.patch(peerId, { protocols })
       events.safeDispatchEvent('peer:identify', {

@@ -60,16 +60,19 @@ interface Attempt {
  */
 export class OptimisticNegotiation {
   readonly #handshakeTimeoutMs: number
+  readonly #isNeededAt: ((address: Multiaddr) => boolean) | undefined
   readonly #attempts = new WeakMap<object, Attempt>()
   /** Addresses whose handshake must wait for replies. */
   readonly #excluded = new Set<string>()
-  /** Addresses where it has worked without. If it fails there, the link has broken. */
-  readonly #proven = new Set<string>()
   readonly #protocols = new Map<string, PeerProtocols>()
   #peerStore: Components['peerStore'] | undefined
 
-  /** Repeats a handshake with waiting if it takes longer than `handshakeTimeoutMs`. */
-  constructor(handshakeTimeoutMs: number) {
+  /**
+   * @param handshakeTimeoutMs - a handshake that takes longer is repeated with waiting
+   * @param isNeededAt - tells where to try it although it has failed before, which a broken link can cause too
+   */
+  constructor(handshakeTimeoutMs: number, isNeededAt?: (address: Multiaddr) => boolean) {
+    this.#isNeededAt = isNeededAt
     this.#handshakeTimeoutMs = handshakeTimeoutMs
   }
 
@@ -116,25 +119,21 @@ export class OptimisticNegotiation {
     options: DialOptions
   ): Promise<Connection> {
     const key = address.toString()
-    if (this.#excluded.has(key)) {
+    if (this.#excluded.has(key) && this.#isNeededAt?.(address) !== true) {
       return await dial(address, options)
     }
     const attempt: Attempt = { address, upgrader: options.upgrader, isWorthRepeating: false }
     const upgrade = (connection: MultiaddrConnection, init: UpgradeOptions): Promise<Connection> =>
       this.#upgrade(attempt, connection, init)
     try {
-      const connection = await dial(address, withUpgrade(options, upgrade))
-      this.#proven.add(key)
-      return connection
+      return await dial(address, withUpgrade(options, upgrade))
     } catch (error) {
       if (!attempt.isWorthRepeating || options.signal.aborted) {
         throw error
       }
     }
     const connection = await dial(address, options)
-    if (!this.#proven.has(key)) {
-      this.#excluded.add(key)
-    }
+    this.#excluded.add(key)
     return connection
   }
 

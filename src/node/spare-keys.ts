@@ -15,7 +15,8 @@ import { generatePrivateKey } from './crypto.ts'
 import type { HostComponents } from './host.ts'
 import type { LightNodeOptions } from './light-node.ts'
 
-const UNSUBSCRIBE_TIMEOUT_MS = 5_000
+/** How long requests wait for the answer to the unsubscribe, or for the node's name. In milliseconds. */
+const ANSWER_MS = 5_000
 const MAX_RESPONSE_BYTES = 4_096
 
 /** Our keys at one service node. */
@@ -40,7 +41,7 @@ interface Keys {
  * 2. If filter is in use, do so again, and send an unsubscribe ahead, which logos-delivery executes all the same. It would otherwise wait
  *    20 s for the dead subscriber with each message, and then find the message too old to store.
  * 3. Make a spare key for this node alone, and keep using it.
- * 4. Take turns with our own key and the spare. The node may be full, so only another dead connection leads to another key.
+ * 4. Fall back to our own key, for this dial. The node may be full, so only another dead connection leads to another key.
  */
 class SpareKeys implements KeyChanger {
   /** By the node's first address. */
@@ -55,13 +56,6 @@ class SpareKeys implements KeyChanger {
   /** Wraps an encrypter, so that it proves the key of each address. */
   encrypter(create: CreateEncrypter<HostComponents>): CreateEncrypter<HostComponents> {
     return (components) => {
-      components.events.addEventListener('peer:identify', ({ detail: { connection } }) => {
-        const keys = this.#keysAt(connection.remoteAddr)
-        if (keys?.usesSpare === true && hooksOf(connection).agentVersion === OUR_NODE) {
-          keys.usesSpare = false
-          connection.abort(new ConnectionError('another node has taken over the address'))
-        }
-      })
       const own = create(components)
       const secureWithOwn = own.secureOutbound.bind(own)
       own.secureOutbound = async (wire, options) => {
@@ -85,6 +79,11 @@ class SpareKeys implements KeyChanger {
     return keys?.usesSpare === true ? keys.spare : undefined
   }
 
+  /** True if the next connection to an address has to send the unsubscribe ahead. */
+  unsubscribesAt(address: Multiaddr): boolean {
+    return this.#keysAt(address)?.state === 'unsubscribing'
+  }
+
   #keysAt(address: Multiaddr): Keys | undefined {
     const wanted = withoutPeerId(address)
     return [...this.#nodes.values()].find(({ multiaddrs }) =>
@@ -92,10 +91,23 @@ class SpareKeys implements KeyChanger {
     )
   }
 
-  onOpen(peer: Peer, connection: Connection): Promise<void> | undefined {
-    return this.#nodes.get(peer.address)?.state === 'unsubscribing'
-      ? unsubscribe(connection).catch(() => undefined) // Usually the node closes the connection instead of answering.
-      : undefined
+  onDial(peer: Peer): void {
+    const keys = this.#nodes.get(peer.address)
+    if (keys?.state === 'settled') {
+      keys.usesSpare = keys.spare !== undefined
+    }
+  }
+
+  onOpen(peer: Peer, connection: Connection): Promise<unknown> | undefined {
+    const keys = this.#nodes.get(peer.address)
+    if (keys === undefined || (keys.state === 'settled' && !keys.usesSpare)) {
+      return undefined
+    }
+    // Usually the node closes the connection instead of answering the unsubscribe.
+    return Promise.allSettled([
+      keys.state === 'unsubscribing' && unsubscribe(connection),
+      keys.usesSpare && replaceAtOurNode(connection)
+    ])
   }
 
   onEnd(peer: Peer, isHeld: boolean, agentVersion: string | undefined): void {
@@ -115,8 +127,9 @@ class SpareKeys implements KeyChanger {
     }
     keys.multiaddrs = peer.multiaddrs
     if (keys.state === 'settled') {
-      keys.usesSpare = !keys.usesSpare
-      return false
+      const { usesSpare } = keys
+      keys.usesSpare = false
+      return usesSpare
     }
     if (keys.state === 'lost' && this.#sendsAhead && peer.services.has('filter')) {
       keys.state = 'unsubscribing'
@@ -159,9 +172,24 @@ async function unsubscribe(connection: Connection): Promise<void> {
       }),
     maxResponseBytes: MAX_RESPONSE_BYTES
   }
-  await withDeadline('unsubscribe', {}, UNSUBSCRIBE_TIMEOUT_MS, (deadline) =>
+  await withDeadline('unsubscribe', {}, ANSWER_MS, (deadline) =>
     exchange(connection, request, deadline)
   )
+}
+
+/** Ends a connection with a spare key if our own node has taken over the address. The dial then goes on with our own key. */
+async function replaceAtOurNode(connection: Connection): Promise<void> {
+  const hooks = hooksOf(connection)
+  const known = Promise.withResolvers<void>()
+  hooks.onIdentified = () => {
+    if (hooks.agentVersion === OUR_NODE) {
+      hooks.isReplaced = true
+      connection.abort(new ConnectionError('another node has taken over the address'))
+    }
+    known.resolve()
+  }
+  connection.addEventListener('close', () => known.resolve())
+  await withDeadline('identify', {}, ANSWER_MS, () => known.promise)
 }
 
 async function generateKey(): Promise<PrivateKey> {

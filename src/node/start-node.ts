@@ -85,7 +85,10 @@ export async function startNode(
   const optimistic =
     settings.optimisticNegotiation === false
       ? undefined
-      : new OptimisticNegotiation(dialTimeoutMs / 2)
+      : new OptimisticNegotiation(
+          dialTimeoutMs / 2,
+          (address) => keys?.unsubscribesAt(address) === true
+        )
   const init: HostInit = {
     privateKey: privateKey ?? (await generatePrivateKey?.()),
     nodeInfo: { name: 'waku-light', userAgent: 'waku-light' }, // the default reveals the browser's version

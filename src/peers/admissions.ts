@@ -1,9 +1,8 @@
 import type { Connection } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode } from '../errors.ts'
 import { Deadline, delay, withSignals } from '../lib/deadline.ts'
-import { Listeners } from '../lib/listeners.ts'
 import type { Cluster } from './cluster.ts'
-import { hooksOf, OUR_NODE, optimisticStreamsOf } from './connection-hooks.ts'
+import { hooksOf, OUR_NODE } from './connection-hooks.ts'
 import { linkOf } from './link.ts'
 import type { Peer } from './peer.ts'
 
@@ -18,11 +17,16 @@ const LOCKED_OUT =
 
 /** The other keys of a light node that the app has given no key. */
 export interface KeyChanger {
-  /** Called when a connection opens that is in doubt. Requests wait for the result, if the node admits the connection. */
-  onOpen(peer: Peer, connection: Connection): Promise<void> | undefined
+  /** Called before a node is dialed. */
+  onDial(peer: Peer): void
+  /**
+   * Called when a connection opens. Returns undefined if no other key is left to try after this one. Otherwise requests wait for the
+   * node's admission, and for the promise.
+   */
+  onOpen(peer: Peer, connection: Connection): Promise<unknown> | undefined
   /** Called when a connection ends, unless the node has turned it away. `isHeld`: the node may not have noticed the end. */
   onEnd(peer: Peer, isHeld: boolean, agentVersion: string | undefined): void
-  /** Called when a node has turned a connection away. Returns true if another dial may get further. */
+  /** Called when a node has turned a dial away. Returns true if another one may get further. */
   onTurnedAway(peer: Peer): boolean
 }
 
@@ -38,38 +42,33 @@ export interface AdmissionsInit {
 
 /** What earlier connections have shown about a node. */
 interface History {
-  /** True if the node may turn the next connection away. */
-  isInDoubt?: boolean
   /** True if the node has ever asked who we are. */
   asks?: boolean
+  /** True if the node has turned a connection away since it last asked. */
+  turnsAway?: boolean
   agentVersion?: string | undefined
   /** The latest connection that was in doubt. */
   doubted?: Connection
-  /** True once every key has been turned away, until the node admits a connection. */
-  isOutOfKeys?: boolean
 }
 
 /** How a connection that was in doubt has turned out. `died`: it has ended, but the node has not refused it. */
 type Outcome = 'admitted' | 'turned-away' | 'died'
 
 /**
- * Finds out whether a node admits a connection, before any request is sent on it.
+ * Finds out whether a node admits a connection or turns it away.
  *
  * logos-delivery allows one connection for each peer id, and keeps a dead one for 10 to 16 minutes. It closes a second one right after
  * the handshake. It still executes the requests that were sent ahead, but does not answer them. It asks for a client's identity and
  * cluster only once it has admitted the connection.
  *
- * So a connection is in doubt until the node asks, and counts as still being dialed. There is no doubt about the first connection, about
- * one that follows the node's goodbye, or at our own node, which takes several connections of a peer id.
- *
- * Pushes wait only while another key may help. After that, sending ahead is the only way to get a message out.
+ * While another key may help, a connection is in doubt until the node asks, and counts as still being dialed. Any other connection is
+ * used at once, since a push that is sent ahead is then the only one that gets out. If it is turned away, its errors say so.
  */
 export class Admissions {
   readonly #init: AdmissionsInit
   /** By address, because the app may remove a node and add it again while the node holds a connection. */
   readonly #histories = new Map<string, History>()
   readonly #outcomes = new WeakMap<Connection, Promise<Outcome>>()
-  readonly #dialed = new Listeners<void>()
 
   constructor(init: AdmissionsInit) {
     this.#init = init
@@ -77,34 +76,49 @@ export class Admissions {
 
   /** Follows a new connection to its end. Call it before anything else learns of the connection. */
   watch(peer: Peer, connection: Connection): void {
+    const { keys, signal } = this.#init
     const history = this.#historyOf(peer)
     const hooks = hooksOf(connection)
+    const link = linkOf(connection)
     const asked = Promise.withResolvers<void>()
     const ended = Promise.withResolvers<Outcome>()
     let hasAsked = false
     hooks.onAsked = () => {
+      if (history.turnsAway === true) {
+        peer.drops.reset() // The node has not evicted us, if it was holding our connection.
+      }
       hasAsked = true
       history.asks = true
+      history.turnsAway = false
       asked.resolve()
     }
+    const mayBeTurnedAway = (): boolean =>
+      !hasAsked &&
+      (hooks.agentVersion ?? history.agentVersion) !== OUR_NODE &&
+      (hooks.isInDoubt === true || (hooks.hasAnswered !== true && link.ageMs < ASK_MS))
+    hooks.findRefusal = () => {
+      const isEndedByNode = connection.status !== 'open' && !peer.refusal && !signal.aborted
+      return isEndedByNode && mayBeTurnedAway() ? this.#createRefusal() : undefined
+    }
     connection.addEventListener('close', ({ error }) => {
-      // Until the node has asked, only a timeout tells a dead link from a refusal.
-      const isTurnedAway = !hasAsked && !hasErrorCode(error, 'ERR_TIMEOUT')
-      const isHeld = !linkOf(connection).hasHeardGoodbye
       history.agentVersion = hooks.agentVersion ?? history.agentVersion
-      history.isInDoubt = history.agentVersion !== OUR_NODE && (isTurnedAway || isHeld)
-      if (!isTurnedAway) {
-        this.#init.keys?.onEnd(peer, isHeld, history.agentVersion)
+      // Until the node has asked, only a timeout tells a dead link from a refusal.
+      if (mayBeTurnedAway() && !hasErrorCode(error, 'ERR_TIMEOUT')) {
+        history.turnsAway = true
+        ended.resolve('turned-away')
+      } else {
+        keys?.onEnd(peer, !link.hasHeardGoodbye, history.agentVersion)
+        ended.resolve('died')
       }
-      ended.resolve(isTurnedAway ? 'turned-away' : 'died')
     })
-    if (history.isInDoubt === true) {
+    const prepared = keys?.onOpen(peer, connection)
+    if (prepared !== undefined) {
       hooks.isInDoubt = true
       history.doubted = connection
-      const sentAhead = this.#init.keys?.onOpen(peer, connection)
-      const admit = async ({ signal }: Deadline): Promise<Outcome> => {
-        await Promise.race([asked.promise, this.#outwait(peer, connection, history, signal)])
-        await sentAhead
+      const admit = async (deadline: Deadline): Promise<Outcome> => {
+        const outwaited = this.#outwait(peer, connection, history, deadline.signal)
+        await Promise.race([asked.promise, outwaited])
+        await prepared
         return 'admitted'
       }
       this.#outcomes.set(connection, this.#decide(peer, connection, admit, ended.promise))
@@ -124,12 +138,15 @@ export class Admissions {
   ): Promise<Connection> {
     const { keys } = this.#init
     const history = this.#historyOf(peer)
-    do {
+    keys?.onDial(peer)
+    for (;;) {
       const { doubted, agentVersion } = history
       try {
         const connection = doubted?.status === 'open' ? doubted : await dial()
-        this.#dialed.emit()
         const outcome = await withSignals([signal], async () => this.#outcomes.get(connection))
+        if (hooksOf(connection).isReplaced === true) {
+          continue
+        }
         if (outcome === 'died') {
           throw new ConnectionError('the connection has ended')
         }
@@ -141,38 +158,21 @@ export class Admissions {
           throw error
         }
       }
-      peer.drops.reset() // The node has not evicted us, if it still holds our connection.
-    } while (keys?.onTurnedAway(peer) === true)
-    history.isOutOfKeys = true
-    throw new ConnectionError(keys === undefined ? LOCKED_OUT : FULL)
-  }
-
-  /**
-   * Returns a connection in doubt on which a push may be sent ahead, if one opens while `connecting` is pending.
-   *
-   * @throws what `connecting` rejects with
-   */
-  async findLastResort(peer: Peer, connecting: Promise<unknown>): Promise<Connection | undefined> {
-    const history = this.#historyOf(peer)
-    const found = Promise.withResolvers<Connection>()
-    const look = (): void => {
-      const { doubted, isOutOfKeys } = history
-      const mayHelp = this.#init.keys !== undefined && isOutOfKeys !== true
-      if (!mayHelp && doubted !== undefined && takesRequestsAhead(doubted)) {
-        found.resolve(doubted)
+      history.turnsAway = true
+      if (keys?.onTurnedAway(peer) !== true) {
+        throw this.#createRefusal()
       }
     }
-    const stopLooking = this.#dialed.add(look)
-    look()
-    return await Promise.race([connecting.then(() => undefined), found.promise]).finally(
-      stopLooking
-    )
   }
 
   #historyOf(peer: Peer): History {
     const history = this.#histories.get(peer.address) ?? {}
     this.#histories.set(peer.address, history)
     return history
+  }
+
+  #createRefusal(): Error {
+    return new ConnectionError(this.#init.keys === undefined ? LOCKED_OUT : FULL)
   }
 
   /** Waits until a connection is admitted or has ended. Never rejects. */
@@ -185,11 +185,10 @@ export class Admissions {
     const deadline = new Deadline([this.#init.signal])
     const outcome = await deadline
       .run(() => Promise.race([ended, admit(deadline)]))
-      .catch(() => 'admitted' as const) // After `close()`, an app's own libp2p goes on using the connection.
+      .catch(() => 'died' as const) // The light node is closed.
     deadline.abort(null)
     if (outcome === 'admitted') {
       hooksOf(connection).isInDoubt = false
-      this.#historyOf(peer).isOutOfKeys = false
       peer.dialError = undefined // The call that has dialed may be over.
       if (!this.#init.signal.aborted) {
         this.#init.onAdmitted()
@@ -212,12 +211,6 @@ export class Admissions {
       await delay(ASK_MS, signal)
     }
   }
-}
-
-/** True if a connection is still in doubt, and a request can leave on it before the node has said anything. */
-function takesRequestsAhead(connection: Connection): boolean {
-  const isWaiting = connection.status === 'open' && hooksOf(connection).isInDoubt === true
-  return isWaiting && optimisticStreamsOf(connection) !== undefined
 }
 
 /** True if a dial has failed because the node closed the connection while the muxer was being agreed on, or just after that. */

@@ -35,7 +35,7 @@ export interface OptimisticStreams {
   disable(): void
 }
 
-/** What is attached to a connection. With an app's own libp2p, there are only the first three. */
+/** What is attached to a connection. With an app's own libp2p, there are only the first five. */
 interface Hooks {
   /** True if we have closed it in order to connect again. */
   isReplaced?: boolean
@@ -43,8 +43,14 @@ interface Hooks {
   isInDoubt?: boolean
   /** Called when the node asks for our identity or cluster. */
   onAsked?: () => void
+  /** True once the node has answered a request. */
+  hasAnswered?: boolean
+  /** Returns an error that says so, if the connection has ended because the node has turned it away. */
+  findRefusal?: () => Error | undefined
   /** The name of the node's software, once it has identified itself. */
   agentVersion?: string
+  /** Called when the node has identified itself. */
+  onIdentified?: () => void
   optimisticStreams?: OptimisticStreams
   /** Called after a request was sent. `isPreceded`: the node sends something else before the response, such as the negotiation. */
   onRequest?: (isPreceded?: boolean) => void

@@ -4,9 +4,8 @@ import { race, SharedTask } from '../lib/concurrency.ts'
 import { type Deadline, until, withSignals } from '../lib/deadline.ts'
 import { isOffline, onOnline } from '../lib/listeners.ts'
 import type { NetworkConfig } from '../message/topics.ts'
-import type { Admissions } from './admissions.ts'
 import type { Cluster } from './cluster.ts'
-import { optimisticStreamsOf } from './connection-hooks.ts'
+import { hooksOf, optimisticStreamsOf } from './connection-hooks.ts'
 import { type Dialer, firstOf } from './dialer.ts'
 import type { Discovery } from './discovery.ts'
 import type { DialingLibp2p } from './options.ts'
@@ -23,7 +22,6 @@ export interface ConnectorComponents {
   readonly libp2p: DialingLibp2p
   readonly peers: PeerList
   readonly dialer: Dialer
-  readonly admissions: Admissions
   readonly cluster: Cluster
   readonly discovery: Discovery | undefined
 }
@@ -33,7 +31,6 @@ export class Connector {
   readonly #libp2p: DialingLibp2p
   readonly #peers: PeerList
   readonly #dialer: Dialer
-  readonly #admissions: Admissions
   readonly #cluster: Cluster
   readonly #discovery: Discovery | undefined
   readonly #learning = new SharedTask((signal) => this.#learnNetwork(signal))
@@ -41,11 +38,10 @@ export class Connector {
     this.#firstOf((peer, inner) => this.connectTo(peer, inner), signal)
   )
 
-  constructor({ libp2p, peers, dialer, admissions, cluster, discovery }: ConnectorComponents) {
+  constructor({ libp2p, peers, dialer, cluster, discovery }: ConnectorComponents) {
     this.#libp2p = libp2p
     this.#peers = peers
     this.#dialer = dialer
-    this.#admissions = admissions
     this.#cluster = cluster
     this.#discovery = discovery
   }
@@ -125,19 +121,7 @@ export class Connector {
    * but run at the same time.
    */
   async connectTo(peer: Peer, signal: AbortSignal): Promise<ReadyConnection> {
-    return await this.#check(await this.#connectionTo(peer, signal), peer)
-  }
-
-  /** Like {@link Connector.connectTo}, but also settles for a connection that the node may turn away, see {@link Admissions}. */
-  async connectToPush(peer: Peer, signal: AbortSignal): Promise<ReadyConnection> {
-    const admitted = this.connectTo(peer, signal)
-    const lastResort = await this.#admissions.findLastResort(peer, admitted)
-    return lastResort === undefined
-      ? await admitted
-      : { ...(await this.#check(lastResort, peer)), admitted }
-  }
-
-  async #check(connection: Connection, peer: Peer): Promise<ReadyConnection> {
+    const connection = await this.#connectionTo(peer, signal)
     const checked = this.#cluster.check(connection, peer)
     checked.catch(() => this.#peers.emitChange())
     if (optimisticStreamsOf(connection) === undefined) {
@@ -168,7 +152,8 @@ export class Connector {
       await withSignals([inner], () => checked)
       const services = servicesOf(await this.#peers.waitForProtocols(peer, connection, inner))
       if (service === undefined ? services.length === 0 : !services.includes(service)) {
-        throw new UnsupportedError(`the node does not offer ${service ?? 'any service'}`)
+        const refusal = hooksOf(connection).findRefusal?.()
+        throw refusal ?? new UnsupportedError(`the node does not offer ${service ?? 'any service'}`)
       }
       return { peerId: peer.peerId }
     }

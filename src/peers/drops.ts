@@ -18,9 +18,11 @@ const PAUSE = { minBackoffMs: 500, maxBackoffMs: 4_000 }
 export class Drops {
   #count = 0
   #droppedAtMs = -Infinity
+  #cause: Error | undefined
 
-  /** Counts a connection that has ended. */
-  add(durationMs: number): void {
+  /** Counts a connection that has ended, with its cause if that is known. */
+  add(durationMs: number, cause?: Error): void {
+    this.#cause = cause
     this.#count = durationMs < STABLE_MS ? this.#count + 1 : 0
     this.#droppedAtMs = monotonicNow()
   }
@@ -28,6 +30,7 @@ export class Drops {
   /** Forgets the drops, because they had another cause, such as an outage. */
   reset(): void {
     this.#count = 0
+    this.#cause = undefined
   }
 
   /** True while the node keeps dropping us. */
@@ -43,6 +46,9 @@ export class Drops {
 
   /** The likely cause, while the node keeps dropping us. */
   get error(): Error | undefined {
+    if (this.#cause !== undefined && monotonicNow() - this.#droppedAtMs < STABLE_MS) {
+      return this.#cause
+    }
     return this.areFrequent
       ? new ConnectionError(
           'the connection keeps ending; the node may limit the clients of one IP address (--ip-colocation-limit)'

@@ -22,7 +22,7 @@ import type { RequestTrace } from './events/request-trace.ts'
 import { describeSkipped, toLogger } from './events/safe-logger.ts'
 import type { DialingLibp2p, PeerSettings } from './options.ts'
 import type { OtherTransports } from './other-transports.ts'
-import { type Peer, type Service, serviceOf, toPeers } from './peer.ts'
+import { type Peer, type Service, toPeers } from './peer.ts'
 import { PeerList } from './peer-list.ts'
 import { PushHost } from './push-host.ts'
 import type { ReadyConnection } from './request.ts'
@@ -118,7 +118,6 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       libp2p,
       peers: this.#peers,
       dialer: this.#dialer,
-      admissions: this.#admissions,
       cluster: this.#cluster,
       discovery: this.#discovery
     })
@@ -245,9 +244,7 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       const peer = this.#find(peerId)
       deadline.explain = () => this.#peers.explainOutage([peer])
       const connect = (): Promise<ReadyConnection> =>
-        serviceOf(protocols[0] ?? '') === 'light-push'
-          ? this.#connector.connectToPush(peer, deadline.signal)
-          : this.#connector.connectTo(peer, deadline.signal)
+        this.#connector.connectTo(peer, deadline.signal)
       const trace = this.#monitor.trace(peer, protocols[0] ?? '', given.contentTopics)
       const request = { ...given, protocols, trace }
       return await requestService(peer.forService(protocols), connect, request, deadline)

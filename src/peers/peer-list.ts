@@ -61,7 +61,7 @@ export class PeerList {
         if (peer !== undefined && !this.#isConnected(peer)) {
           peer.protocols = undefined // it may come back with another version
           if (hooksOf(detail).isInDoubt !== true) {
-            peer.drops.add(linkOf(detail).ageMs)
+            peer.drops.add(linkOf(detail).ageMs, hooksOf(detail).findRefusal?.())
           }
         }
         this.emitChange()

@@ -21,8 +21,6 @@ export interface ReadyConnection {
   readonly connection: Connection
   /** Rejects if the node belongs to another cluster. */
   readonly checked: Promise<void>
-  /** Set if the node may yet turn the connection away. Rejects with the reason if it does. */
-  readonly admitted?: Promise<unknown>
 }
 
 /** Enough for the worst case: the stream breaks, the connection then opens no more streams, and a new connection works. */
@@ -45,7 +43,7 @@ export async function sendRequest(
 ): Promise<PeerResponse & ServicePeer> {
   let isRepeated = false
   for (let tries = 1; ; tries++) {
-    const { connection, checked, admitted } = await connect()
+    const { connection, checked } = await connect()
     let delivery = 'not-sent' as DeliveryState
     const onDelivery = (state: DeliveryState): void => {
       delivery = state
@@ -63,9 +61,6 @@ export async function sendRequest(
       return { ...response, peerId: connection.remotePeer.toString(), isRepeated }
     } catch (error) {
       const isBroken = hasErrorCode(error, 'ERR_CONNECTION') && !deadline.aborted
-      if (isBroken) {
-        await admitted // Its error says more than a broken stream.
-      }
       const mayRepeat: boolean = delivery === 'sent' && request.isIdempotent === true && !isRepeated
       if (!isBroken || tries === MAX_TRIES || !(mayRepeat || delivery === 'not-sent')) {
         throw error
@@ -91,6 +86,22 @@ export async function exchange(
   deadline: Deadline
 ): Promise<PeerResponse> {
   request.trace?.start()
+  const hooks = hooksOf(connection)
+  try {
+    const response = await exchangeOnBestStream(connection, request, deadline)
+    hooks.hasAnswered = true
+    return response
+  } catch (error) {
+    const isBroken = hasErrorCode(error, 'ERR_CONNECTION') && !deadline.aborted
+    throw (isBroken ? hooks.findRefusal?.() : undefined) ?? error
+  }
+}
+
+async function exchangeOnBestStream(
+  connection: Connection,
+  request: PeerRequest,
+  deadline: Deadline
+): Promise<PeerResponse> {
   const spare = takeSpareStream(connection, request.protocols)
   if (spare !== undefined) {
     return await exchangeOnStream(connection, spare, 'spare', request, deadline)

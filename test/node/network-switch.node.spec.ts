@@ -219,7 +219,7 @@ describe('a device that switches networks [slow]', () => {
   })
 
   it('gives up its spare key if our own node takes over the address', async () => {
-    const link = openLink()
+    const link = openLink(100)
     const { server } = await startServer()
     const bare = server.address.replace(/\/p2p.*/, '')
     const { node } = await connect(await link.relay(bare))
@@ -227,9 +227,11 @@ describe('a device that switches networks [slow]', () => {
     await switchNetwork(link, node)
     await push(node, 'with the spare key')
     await server.stop()
+    await waitFor('the end of the connection', () => node.connectedPeers.length === 0)
     const authorize = ({ peerId }: { peerId: string }) => peerId === node.peerId
     await resources.node({ ...network, standalone: true, listen: [bare], authorize })
-    expect(await push(node, 'after')).to.include({ status: 'published' })
+    node.reconnect()
+    expect(await push(node, 'after', { maxAttempts: 1 })).to.include({ status: 'published' })
   })
 
   it('gets an app on waku-light-sdk back, also after it has stopped and started', async () => {
@@ -367,8 +369,6 @@ describe('a device that switches networks [slow]', () => {
       const options = { privateKey: await generateKeyPair('Ed25519') }
       const { link, node, stored } = await setUp({ host, options })
       await switchNetwork(link, node)
-      const changes: unknown[] = []
-      node.onConnectionChange((change) => changes.push(change))
       const texts = ['a', 'b', 'c', 'd', 'e']
       const results = await Promise.all(texts.map((data) => push(node, data)))
       for (const { status, error } of results) {
@@ -376,15 +376,37 @@ describe('a device that switches networks [slow]', () => {
         expect(String(error)).to.match(LOCKED_OUT)
       }
       expect(stored()).to.have.members(['before', ...texts])
-      expect(changes).to.deep.equal([])
     })
   }
+
+  it('repeats a push that has left on a connection which the node had already turned away', async () => {
+    const options = { privateKey: await generateKeyPair('Ed25519') }
+    const { link, node, server, stored } = await setUp({ options, roundTripMs: 300 })
+    await switchNetwork(link, node)
+    await waitFor('the refusal', () => server.counts.turnedAway > 0)
+    await sleep(30)
+    const { status, error } = await push(node, 'late', { maxAttempts: 1 })
+    expect([status, stored()]).to.deep.equal(['unknown', ['before', 'late']])
+    expect(String(error)).to.match(LOCKED_OUT)
+  })
+
+  it('names the lock-out in its state and in ready(), and forgets it afterwards', async () => {
+    const options = { privateKey: await generateKeyPair('Ed25519') }
+    const { link, node, server } = await setUp({ options })
+    await switchNetwork(link, node)
+    await waitFor('three refusals', () => server.counts.turnedAway >= 3)
+    expect(String(await caught(node.ready('store', { timeoutMs: 6_000 })))).to.match(LOCKED_OUT)
+    expect(String(node.state.lastError)).to.match(LOCKED_OUT)
+    link.endAbandoned()
+    await node.ready('store')
+    await waitFor('the end of the error', () => node.peers[0]?.error === undefined)
+  })
 
   it('gets a push stored when the node turns its spare key away too', async () => {
     const { link, node, server, stored } = await setUp()
     Object.assign(server.limits, { connectionsPerPeer: 0 })
     await switchNetwork(link, node)
-    const { status, error } = await push(node, 'after')
+    const { status, error } = await push(node, 'after', { maxAttempts: 1 })
     expect([status, stored()]).to.deep.equal(['unknown', ['before', 'after']])
     expect(String(error)).to.include('right after the handshake')
 
