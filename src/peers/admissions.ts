@@ -92,13 +92,18 @@ export class Admissions {
       history.turnsAway = false
       asked.resolve()
     }
-    const mayBeTurnedAway = (): boolean =>
-      !hasAsked &&
-      (hooks.agentVersion ?? history.agentVersion) !== OUR_NODE &&
-      (hooks.isInDoubt === true || (hooks.hasAnswered !== true && link.ageMs < ASK_MS))
-    hooks.findRefusal = () => {
-      const isEndedByNode = connection.status !== 'open' && !peer.refusal && !signal.aborted
-      return isEndedByNode && mayBeTurnedAway() ? this.#createRefusal() : undefined
+    const mayBeTurnedAway = (): boolean => {
+      // A node that usually asks may let an answer out just before it closes the connection.
+      const isAdmitted = hasAsked || (hooks.hasAnswered === true && history.asks !== true)
+      const isEarly = hooks.isInDoubt === true || link.ageMs < ASK_MS
+      return !isAdmitted && isEarly && (hooks.agentVersion ?? history.agentVersion) !== OUR_NODE
+    }
+    // The first connection to a node may just have broken, so it gets no blame.
+    if (history.asks === true || history.turnsAway === true) {
+      hooks.findRefusal = () => {
+        const isEndedByNode = connection.status !== 'open' && !peer.refusal && !signal.aborted
+        return isEndedByNode && mayBeTurnedAway() ? this.#createRefusal() : undefined
+      }
     }
     connection.addEventListener('close', ({ error }) => {
       history.agentVersion = hooks.agentVersion ?? history.agentVersion

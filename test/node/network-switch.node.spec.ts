@@ -309,6 +309,43 @@ describe('a device that switches networks [slow]', () => {
     })
   }
 
+  it('makes only one spare key at a node that lets answers out before it turns a connection away', async () => {
+    const { link, node, server, seen } = await setUp()
+    Object.assign(server.limits, { connectionsPerPeer: 0 })
+    const { identify } = server.libp2p.services as unknown as { identify: object }
+    Object.assign(identify, { identify: () => Promise.reject(new Error('it asks nothing')) })
+    server.libp2p.addEventListener('connection:open', ({ detail }) => {
+      // The model has muted the connection. Here it stays audible, except for the goodbye.
+      const { muxer } = detail as unknown as { muxer: object }
+      const muted = Object.getOwnPropertyDescriptor(muxer, 'send')!
+      const abort = detail.abort.bind(detail)
+      Reflect.deleteProperty(muxer, 'send')
+      detail.abort = (error) => {
+        Object.defineProperty(muxer, 'send', muted)
+        abort(error)
+      }
+    })
+    await switchNetwork(link, node)
+    await waitFor('eight dials', () => {
+      node.reconnect()
+      return sleep(500).then(() => seen.length > 8)
+    })
+    expect(new Set(seen).size).to.equal(2)
+  })
+
+  it('blames no lock-out if its first connection breaks right after the handshake', async () => {
+    const link = openLink(400)
+    const listen = ['/ip4/127.0.0.1/tcp/0/ws']
+    const server = await resources.node({ ...network, standalone: true, listen })
+    const { node, warnings } = await connect(await link.relay(String(server.multiaddrs[0])), {
+      privateKey: await generateKeyPair('Ed25519')
+    })
+    await waitFor('the connection', () => node.connectedPeers.length > 0)
+    link.switchNetwork('reset')
+    expect(await push(node, 'after')).to.include({ status: 'published' })
+    expect(warnings.join()).to.include('the connection has ended').and.not.match(LOCKED_OUT)
+  })
+
   it('keeps its peer id, and so its login, at our own node', async () => {
     const seen = new Set<string>()
     const server = await resources.node({
