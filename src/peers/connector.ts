@@ -191,13 +191,20 @@ export class Connector {
 
   /** Asks the nodes for their cluster and shards; the first answer decides. */
   async #learnNetwork(signal: AbortSignal): Promise<NetworkConfig> {
-    return await firstOf(
-      this.#peers.ranked(),
-      async (peer, inner) => {
-        const connection = await this.#connectionTo(peer, inner)
-        return await withSignals([inner], () => this.#cluster.learn(connection, peer))
-      },
-      signal
-    )
+    return await firstOf(this.#peers.ranked(), (peer, inner) => this.#learn(peer, inner), signal)
+  }
+
+  /** Asks once more if the connection ends, as other requests do. Only the second end tells a refusal from a broken link. */
+  async #learn(peer: Peer, signal: AbortSignal): Promise<NetworkConfig> {
+    for (let isRepeated = false; ; isRepeated = true) {
+      const connection = await this.#connectionTo(peer, signal)
+      try {
+        return await withSignals([signal], () => this.#cluster.learn(connection, peer))
+      } catch (error) {
+        if (isRepeated || connection.status === 'open' || !hasErrorCode(error, 'ERR_CONNECTION')) {
+          throw error
+        }
+      }
+    }
   }
 }

@@ -18,11 +18,11 @@ const PAUSE = { minBackoffMs: 500, maxBackoffMs: 4_000 }
 export class Drops {
   #count = 0
   #droppedAtMs = -Infinity
-  #cause: Error | undefined
+  #refusal: Error | undefined
 
-  /** Counts a connection that has ended, with its cause if that is known. */
-  add(durationMs: number, cause?: Error): void {
-    this.#cause = cause
+  /** Counts a connection that has ended, with the error if the node has turned it away. */
+  add(durationMs: number, refusal?: Error): void {
+    this.#refusal = refusal
     this.#count = durationMs < STABLE_MS ? this.#count + 1 : 0
     this.#droppedAtMs = monotonicNow()
   }
@@ -30,7 +30,7 @@ export class Drops {
   /** Forgets the drops, because they had another cause, such as an outage. */
   reset(): void {
     this.#count = 0
-    this.#cause = undefined
+    this.#refusal = undefined
   }
 
   /** True while the node keeps dropping us. */
@@ -44,15 +44,17 @@ export class Drops {
     return this.areFrequent ? this.#droppedAtMs + pauseMs : 0
   }
 
+  /** Set while the node turns our connections away. One that is open is then about to end too. */
+  get refusal(): Error | undefined {
+    return monotonicNow() - this.#droppedAtMs < STABLE_MS ? this.#refusal : undefined
+  }
+
   /** The likely cause, while the node keeps dropping us. */
   get error(): Error | undefined {
-    if (this.#cause !== undefined && monotonicNow() - this.#droppedAtMs < STABLE_MS) {
-      return this.#cause
-    }
-    return this.areFrequent
+    return this.areFrequent && this.refusal === undefined
       ? new ConnectionError(
           'the connection keeps ending; the node may limit the clients of one IP address (--ip-colocation-limit)'
         )
-      : undefined
+      : this.refusal
   }
 }

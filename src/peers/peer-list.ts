@@ -168,7 +168,8 @@ export class PeerList {
       const error = dialError ?? drops.error
       return error === undefined ? [] : [{ peerId, error }]
     })
-    return failures.length === 0 || peers.some((peer) => this.#isConnected(peer))
+    const works = (peer: Peer): boolean => this.#isConnected(peer) && !peer.drops.refusal
+    return failures.length === 0 || peers.some(works)
       ? undefined
       : new NoUsablePeerError(failures.slice(0, MAX_FAILURES))
   }

@@ -439,6 +439,28 @@ describe('a device that switches networks [slow]', () => {
     await waitFor('the end of the error', () => node.peers[0]?.error === undefined)
   })
 
+  it('names the lock-out at the first call after a reload, also if it has to learn the network', async () => {
+    const options = { privateKey: await generateKeyPair('Ed25519'), network: undefined }
+    const { address, node } = await setUp({ options })
+    const reloaded = await connect(address, options)
+    expect(String(await caught(new StoreClient(reloaded.node).page(criteria)))).to.match(LOCKED_OUT)
+    await node.close()
+  })
+
+  it('names the lock-out in a timeout that falls between a handshake and its refusal', async () => {
+    const options = { privateKey: await generateKeyPair('Ed25519') }
+    const { link, node } = await setUp({ options, roundTripMs: 400 })
+    await switchNetwork(link, node)
+    await waitFor('the cause', () => node.peers[0]?.error)
+    const reading = Promise.withResolvers<unknown>()
+    node.onConnectionChange(({ connected }) => {
+      if (connected) {
+        reading.resolve(caught(new StoreClient(node).page(criteria, { timeoutMs: 50 })))
+      }
+    })
+    expect(String(await reading.promise)).to.match(LOCKED_OUT)
+  })
+
   it('gets a push stored when the node turns its spare key away too', async () => {
     const { link, node, server, stored } = await setUp()
     Object.assign(server.limits, { connectionsPerPeer: 0 })
