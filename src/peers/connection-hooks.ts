@@ -35,18 +35,18 @@ export interface OptimisticStreams {
   disable(): void
 }
 
-/** What is attached to a connection. With an app's own libp2p, there are only the first five. */
+/** What is attached to a connection. With an app's own libp2p, there are only the first four. */
 interface Hooks {
   /** True if we have closed it in order to connect again. */
   isReplaced?: boolean
-  /** True until the node has admitted a connection that it may turn away, see `admissions.ts`. */
-  isInDoubt?: boolean
   /** Called when the node asks for our identity or cluster. */
   onAsked?: () => void
   /** True once the node has answered a request. */
   hasAnswered?: boolean
   /** Returns an error that says so, if the connection has ended because the node has turned it away. */
   findRefusal?: () => Error | undefined
+  /** True until the node has admitted a connection that it may turn away, see `admissions.ts`. */
+  isInDoubt?: boolean
   /** The name of the node's software, once it has identified itself. */
   agentVersion?: string
   /** Called when the node has identified itself. */

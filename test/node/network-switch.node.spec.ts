@@ -346,6 +346,23 @@ describe('a device that switches networks [slow]', () => {
     expect(warnings.join()).to.include('the connection has ended').and.not.match(LOCKED_OUT)
   })
 
+  it('forgets the error of a dial once it is admitted, although the call that dialed has left', async () => {
+    const options = { optimisticNegotiation: false, minBackoffMs: 600_000, maxBackoffMs: 600_000 }
+    const { link, node, server } = await setUp({ options, hasOnlyTcp: true, roundTripMs: 200 })
+    Object.assign(server.limits, { connectionsPerPeer: 0 })
+    await switchNetwork(link, node)
+    await caught(new StoreClient(node).page(criteria))
+    expect(String(node.peers[0]?.error)).to.include('may be full')
+    Object.assign(server.limits, { connectionsPerPeer: 1 })
+    const leaving = new AbortController()
+    const reading = new StoreClient(node).page(criteria, { signal: leaving.signal }).catch(() => {})
+    await waitFor('the next connection', () => node.streamHost.getConnections().length > 0)
+    leaving.abort()
+    await reading
+    await waitFor('its admission', () => node.peers[0]?.isConnected)
+    expect(node.peers[0]).to.not.have.property('error')
+  })
+
   it('keeps its peer id, and so its login, at our own node', async () => {
     const seen = new Set<string>()
     const server = await resources.node({
