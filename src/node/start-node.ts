@@ -60,13 +60,8 @@ export async function startNode(
 ): Promise<LightNode> {
   assertPlatform()
   assertNativeBytes?.()
-  const given = definedOnly(upgradeNodeOptions(options ?? {}))
-  const peerSettings = toPeerSettings(given, [
-    ...TIMINGS,
-    'privateKey',
-    'isKeyGenerated',
-    'optimisticNegotiation'
-  ])
+  const { isKeyGenerated, ...given } = definedOnly(upgradeNodeOptions(options ?? {}))
+  const peerSettings = toPeerSettings(given, [...TIMINGS, 'privateKey', 'optimisticNegotiation'])
   const settings = { ...NODE_DEFAULTS, ...given, ...peerSettings }
   for (const name of TIMINGS) {
     assertTimeoutMs(settings[name], name)
@@ -79,7 +74,7 @@ export async function startNode(
   verifyWithoutWebCrypto?.()
   const onlyWebSockets = closingWebSockets(webSockets())
   const sockets = tcpSupport?.addTo(onlyWebSockets) ?? onlyWebSockets
-  const keys = spareKeysFor(settings)
+  const keys = spareKeysFor({ ...settings, isKeyGenerated })
   const withOwnKey = noise({ crypto: noiseCrypto })
   const encrypter = batchWrites(keys?.encrypter(withOwnKey) ?? withOwnKey)
   const optimistic =
