@@ -53,6 +53,7 @@ export {
   type SealedMessage
 } from './light-push/index.ts'
 export {
+  byHistoryOrder,
   bytes,
   type Codec,
   type DecodedMessage,

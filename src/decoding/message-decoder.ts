@@ -28,26 +28,38 @@ export class MessageDecoder {
   readonly #codec: Codec<unknown>
   readonly #onProgress: ((event: DecodeProgress) => void) | undefined
   readonly #callers: readonly Caller[]
+  readonly #timeoutMs: number | undefined
   readonly #slices = new TimeSlices()
 
   /**
    * @param callers - end the wait for a slow codec
+   * @param timeoutMs - limits that wait for each message
    * @throws {@link InvalidArgumentError} if `codec` is not a codec
    */
-  constructor({ codec, onProgress }: DecoderOptions, callers: readonly Caller[]) {
+  constructor(
+    { codec, onProgress }: DecoderOptions,
+    callers: readonly Caller[],
+    timeoutMs?: number
+  ) {
     assertCodec(codec, 'decode')
     this.#codec = codec as Codec<unknown>
     this.#onProgress = onProgress as ((event: DecodeProgress) => void) | undefined
     this.#callers = callers
+    this.#timeoutMs = timeoutMs
   }
 
   /**
    * Returns undefined if the codec refuses the message.
    *
-   * @throws the reason of a caller that has ended
+   * @throws the reason of a caller that has ended, or {@link TimeoutError}
    */
   async decode(message: StoredMessage, isEphemeral = false): Promise<DecodedMessage | undefined> {
-    const deadline = new Deadline(this.#callers)
+    const deadline = Deadline.start(
+      'decoding',
+      { timeoutMs: this.#timeoutMs },
+      Infinity,
+      ...this.#callers
+    )
     try {
       return await deadline.run(() => this.#slices.run(() => this.#decode(message, isEphemeral)))
     } catch (error) {

@@ -25,3 +25,13 @@ export function toAnchor(
     .replaceAll('+', '-')
     .replaceAll('/', '_')
 }
+
+/** The timestamp and hash in an anchor, which is not checked. */
+export function readAnchor(anchor: string): SortKey {
+  const text = atob(anchor.replaceAll('-', '+').replaceAll('_', '/'))
+  const bytes = Uint8Array.from(text, (one) => one.charCodeAt(0))
+  return {
+    timestamp: new DataView(bytes.buffer).getBigInt64(1),
+    messageHash: bytes.subarray(9, 41)
+  }
+}

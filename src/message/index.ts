@@ -28,6 +28,7 @@ export type {
   Skipped,
   WithCodec
 } from './decoded-message.ts'
+export { byHistoryOrder } from './history-order.ts'
 export {
   assertMessage,
   DEFAULT_MAX_MESSAGE_BYTES,

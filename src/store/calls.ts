@@ -116,3 +116,24 @@ export async function* flatten(
     }
   }
 }
+
+/** Starts with small pages, which are usually enough. If that many messages are not, it goes on with full ones. */
+export async function* growPages(
+  read: (pageLimit: number, position?: string) => AsyncGenerator<MessagePage>,
+  firstLimit: number
+): AsyncGenerator<MessagePage> {
+  const { pageLimit } = STORE_DEFAULTS
+  let count = 0
+  let position: string | undefined
+  for await (const page of read(firstLimit)) {
+    yield page
+    count += page.messages.length
+    if (count >= firstLimit && firstLimit < pageLimit && page.completeness === 'more') {
+      position = page.position
+      break
+    }
+  }
+  if (position !== undefined) {
+    yield* read(pageLimit, position)
+  }
+}

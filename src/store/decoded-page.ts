@@ -9,18 +9,20 @@ import {
   type HistoryPage,
   type HistoryPageInit,
   ONE_REQUEST_SIZE,
-  readHistoryPage
+  readHistoryPage,
+  toBeginning
 } from './history-page.ts'
 import type { RejectedEntry } from './page.ts'
-import { placeAt, placeAtTime } from './place.ts'
-import { MAX_TIME } from './request.ts'
+import { placeAt } from './place.ts'
 
 /** A page stops filling in a direction when it has skipped this much there. Otherwise a wrong key would download all history. */
 const MAX_SKIPPED = 1_000
 const MAX_SKIPPED_BYTES = 5_000_000
 
 /** A page of {@link StoreClient.page} with a codec. If your data is JSON, the page equals its JSON copy. */
-export interface DecodedPage<T = unknown> extends Skipped, Pick<HistoryPage, 'completeness'> {
+export interface DecodedPage<T = unknown>
+  extends Skipped,
+    Pick<HistoryPage, 'completeness' | 'mayHaveExpired'> {
   /** Oldest first. Fewer than `size` if history ends, or after 1,000 messages or 5 MB that do not decode. */
   readonly messages: readonly DecodedMessage<T>[]
   /** Pass it as `before` for the page before this one. Left out if there is nothing older, not even junk. */
@@ -119,9 +121,8 @@ export async function readDecodedPage(
   await fill(target === undefined || target.name === 'before' ? older : newer, size)
 
   const hasOlder = older.hasMore || older.unread.length > 0
-  const oldest = hasOlder ? passed[0] : placeAtTime(init.criteria.timeStart ?? -MAX_TIME)
-  const newest = passed.at(-1)
-  const start = oldest ? toAnchor(oldest) : first.start
+  const [oldest, newest] = [passed[0], passed.at(-1)]
+  const start = hasOlder ? (oldest ? toAnchor(oldest) : first.start) : toBeginning(init.criteria)
   const end = newest ? toAnchor(placeAt(newest, 1)) : first.end
   return definedOnly({
     messages,
@@ -130,6 +131,7 @@ export async function readDecodedPage(
     start,
     end,
     completeness: (pages.find((page) => page.completeness !== 'complete') ?? first).completeness,
+    mayHaveExpired: first.mayHaveExpired,
     rejected: pages
       .flatMap((page) => page.rejected)
       .map((one) =>

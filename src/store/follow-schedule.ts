@@ -1,155 +1,143 @@
-import { backoffMs } from '../lib/backoff.ts'
-import { toHex } from '../lib/bytes.ts'
-import { monotonicNow } from '../lib/clock.ts'
-import { Deadline, delay } from '../lib/deadline.ts'
-import { earlier } from '../lib/ranges.ts'
-import type { StoredMessage } from '../message/message.ts'
-import { STORE_DEFAULTS } from './defaults.ts'
-import type { FollowWindow } from './follow-window.ts'
+// When `follow` asks for what. Its window reaches from one overlap before the newest message into the future.
+//
+// - `whole`: after each interval, it reads the whole window. Only then does the window move on, so no late message is passed over.
+// - `recent`: the window of a quiet topic never moves, and that of a device whose clock is behind is long. Messages that we have known for
+//   a whole overlap are therefore given a rest, in proportion to what it costs to read them. Meanwhile, the regular query starts at the
+//   last of them. A failure, a new node or a change of the subscription ends the rest.
+// - `news`: between the regular queries, it asks for what a filter has pushed, at most twice a second.
 
-/** The default pause between two queries of the whole window while a node pushes all topics. */
+import { monotonicNow, monotonicNowWithSleep } from '../lib/clock.ts'
+import { Deadline, delay } from '../lib/deadline.ts'
+import type { ManagedServicePeers } from '../peers/service-peers.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
+import type { FollowNews, NewsListener } from './follow-news.ts'
+import type { Settled } from './follow-window.ts'
+
+/** The default pause between two regular queries while a node pushes all topics. */
 const LIVE_INTERVAL_MS = 10_000
 /** The filter starts a query at most this often, so that the messages of a busy topic share their requests. */
 const MIN_GAP_MS = 500
 /** After "too many requests", the filter starts queries only as often as polling would, for this long. */
 const BUSY_MS = 60_000
-/** A short query may always start this far before the newest message, in nanoseconds. */
-const NEAR = 500_000_000n
-/** For a sender whose clock is behind, a query has to start further back. Each message that it downloads again delays the next such query by this much. */
-const REPEAT_MS = 10
-/** A store may get a message after it was pushed, or never. This many queries look for it. */
-const MAX_TRIES = 6
-const MAX_ANNOUNCED = 1_000
-const RESUBSCRIBING = { minBackoffMs: 1_000, maxBackoffMs: 60_000 }
+/** Each settled message lengthens the rest by this much, so that their hashes take half a megabyte an hour. */
+const REST_MS = 250
+/** Where payloads have to be downloaded, each byte lengthens it too. */
+const REST_MS_PER_BYTE = 0.05
 
-/** Tells {@link StoreClient.follow} of new messages. `FilterClient` implements this interface. */
-export interface FollowFilter {
-  /** See `FilterClient.subscribe`. */
-  subscribe(
-    criteria: {
-      readonly contentTopics: readonly string[]
-      readonly pubsubTopic?: string | undefined
-    },
-    onMessage: (message: StoredMessage) => void,
-    options: { readonly signal: AbortSignal }
-  ): Promise<{
-    readonly state: { readonly missingTopics: readonly string[] }
-    /** Calls the listener when `state` changes. */
-    onStateChange(listener: () => void): unknown
-    /** Ends the subscription. */
-    close(): Promise<void>
-  }>
-}
+export type QueryKind = 'whole' | 'recent' | 'news'
 
 export interface ScheduleInit {
-  readonly filter?: FollowFilter | undefined
-  readonly topics: Parameters<FollowFilter['subscribe']>[0]
   /** Only if the app has chosen one. */
   readonly intervalMs?: number | undefined
+  readonly servicePeers: Partial<Pick<ManagedServicePeers, 'onChange' | 'peers'>>
 }
 
-/**
- * Decides when `follow` asks the store, and from which time on. The whole window is read at intervals, and whenever the filter's
- * subscription changes. In between, pushed messages start short queries. They are never delivered themselves, because the store may not have kept them.
- */
-export class FollowSchedule {
-  /** True while nodes push all topics. */
-  isLive = false
-  readonly #init: ScheduleInit
-  readonly #window: FollowWindow
-  readonly #ended: Deadline
-  /** Pushed messages that no query has found yet, by hash. */
-  readonly #announced = new Map<string, { readonly timestamp: bigint; tries: number }>()
-  #pause: Deadline | undefined
-  /** The filter may have missed messages since the whole window was read. */
-  #hasChanged = false
-  /** When the whole window is read again. Undefined while it is being read. */
-  #checkAtMs: number | undefined
-  /** When the filter has last started a query. */
-  #queriedAtMs = -Infinity
-  #busyUntilMs = -Infinity
-  /** When a short query may next start far back. */
-  #farAtMs = -Infinity
-  /** Whether the latest short query started far back. */
-  #isFar = false
-  #subscribeAtMs = -Infinity
-  #refusals = 0
+/** How long the settled part of a window need not be read. A small part gets no rest, whatever the interval. */
+export function toRestMs({ count, bytes }: Settled, canList: boolean): number {
+  return count * REST_MS + (canList ? 0 : bytes * REST_MS_PER_BYTE) - STORE_DEFAULTS.intervalMs
+}
 
-  /** @param ended - ends the pauses and the subscription */
-  constructor(init: ScheduleInit, window: FollowWindow, ended: Deadline) {
+/** Waits for the next query of `follow`. */
+export class FollowSchedule implements NewsListener {
+  readonly #init: ScheduleInit
+  readonly #news: FollowNews
+  readonly #ended: Deadline
+  /** When each kind of query is next due. Undefined while it runs. For `news`, it is the earliest time. */
+  readonly #dueAtMs: { whole?: number | undefined; recent?: number | undefined; news: number } = {
+    news: -Infinity
+  }
+  #busyUntilMs = -Infinity
+  #pause: Deadline | undefined
+  #hasChanged = false
+
+  /** @param ended - ends the pauses */
+  constructor(init: ScheduleInit, news: FollowNews, ended: Deadline) {
     this.#init = init
-    this.#window = window
+    this.#news = news
     this.#ended = ended
   }
 
-  /** True if a short query should start now. */
-  get isNewsDue(): boolean {
-    return monotonicNow() >= this.#earliestMs && this.#hasNews()
+  onPush(): void {
+    this.#pause?.abort(null)
   }
 
-  /** Notes that a short query begins, and returns the time at which it starts. */
-  beginShort(): bigint {
-    this.#queriedAtMs = monotonicNow()
-    // Starting at the newest message keeps the order if the filter has missed one.
-    let from = this.#window.newest ?? this.#window.start
-    const near = from - NEAR
-    for (const one of this.#announced.values()) {
-      if (one.timestamp >= near || this.#queriedAtMs >= this.#farAtMs) {
-        from = earlier(from, one.timestamp)
-        one.tries++
-      }
-    }
-    this.#isFar = from < near
-    return from
-  }
-
-  /** Notes that a short query has downloaded a message again. */
-  noteRepeat(): void {
-    if (this.#isFar) {
-      this.#farAtMs = Math.max(this.#farAtMs, this.#queriedAtMs) + REPEAT_MS
-    }
+  /** Has the whole window read soon. */
+  onChange(): void {
+    this.#hasChanged = true
+    this.#pause?.abort(null)
   }
 
   /** Notes that the store has too many requests. */
   noteBusy(): void {
     this.#busyUntilMs = monotonicNow() + BUSY_MS
+    this.#dueAtMs.news = Math.max(this.#dueAtMs.news, monotonicNow() + STORE_DEFAULTS.intervalMs)
   }
 
-  /** Waits after a query has succeeded. Returns true if the whole window is due, and false if a short query is enough. */
-  async afterSuccess(): Promise<boolean> {
-    this.#subscribe().catch(() => {
-      this.#subscribeAtMs = monotonicNow() + backoffMs(RESUBSCRIBING, this.#refusals++)
-    })
-    const { intervalMs = this.isLive ? LIVE_INTERVAL_MS : STORE_DEFAULTS.intervalMs } = this.#init
-    this.#checkAtMs ??= monotonicNow() + intervalMs
-    return await this.#wait(this.#checkAtMs, () => this.#hasNews())
-  }
-
-  /** Waits after a query has failed. A new subscription ends that, since a node is back. Pushes do not, since the store may be busy. */
-  async afterFailure(pauseMs: number): Promise<void> {
-    await this.#wait(monotonicNow() + pauseMs, () => false)
-  }
-
-  get #earliestMs(): number {
-    return (
-      this.#queriedAtMs +
-      (monotonicNow() < this.#busyUntilMs ? STORE_DEFAULTS.intervalMs : MIN_GAP_MS)
-    )
-  }
-
-  /** Forgets the pushed messages that were found or given up, and says whether any are left. */
-  #hasNews(): boolean {
-    for (const [key, { timestamp, tries }] of this.#announced) {
-      if (tries >= MAX_TRIES || !this.#window.lacks(key, timestamp)) {
-        this.#announced.delete(key)
-      }
+  /** Returns true if a query for news may begin now, in the middle of another one. */
+  takeNews(): boolean {
+    const isDue = monotonicNow() >= this.#dueAtMs.news && this.#news.hasAny()
+    if (isDue) {
+      this.#keepGap()
     }
-    return this.#announced.size > 0
+    return isDue
   }
 
-  /** Returns true if the whole window is due, and false if only news has ended the pause. */
+  /**
+   * Waits after a query has succeeded.
+   *
+   * @param restMs - counts if that query has read the whole window
+   */
+  async afterSuccess(restMs: number): Promise<QueryKind> {
+    const due = this.#dueAtMs
+    const { intervalMs = this.#news.isLive ? LIVE_INTERVAL_MS : STORE_DEFAULTS.intervalMs } =
+      this.#init
+    due.whole ??= monotonicNowWithSleep() + restMs
+    due.recent ??= monotonicNow() + intervalMs
+    const isEarly = await this.#wait(due.recent, () => this.#news.hasAny())
+    if (this.#hasChanged || (!isEarly && monotonicNowWithSleep() >= due.whole)) {
+      return this.beginWhole()
+    }
+    if (isEarly) {
+      return 'news'
+    }
+    due.recent = undefined
+    return 'recent'
+  }
+
+  /** Waits after a query has failed. A node that connects or a new subscription ends that. Pushes do not, since the store may be busy. */
+  async afterFailure(pauseMs: number): Promise<void> {
+    const { servicePeers } = this.#init
+    const countConnected = (): number =>
+      servicePeers.peers?.filter(({ isConnected }) => isConnected).length ?? 0
+    let before = countConnected()
+    const stop = servicePeers.onChange?.(() => {
+      const count = countConnected()
+      if (count > before) {
+        this.onChange()
+      }
+      before = count
+    })
+    await this.#wait(monotonicNow() + pauseMs, () => false)
+    stop?.()
+    this.#hasChanged = false
+    this.#dueAtMs.whole = -Infinity
+  }
+
+  /** Notes that the whole window is being read. */
+  beginWhole(): QueryKind {
+    this.#hasChanged = false
+    this.#dueAtMs.whole = this.#dueAtMs.recent = undefined
+    return 'whole'
+  }
+
+  #keepGap(): void {
+    const isBusy = monotonicNow() < this.#busyUntilMs
+    this.#dueAtMs.news = monotonicNow() + (isBusy ? STORE_DEFAULTS.intervalMs : MIN_GAP_MS)
+  }
+
+  /** Returns true if news or a change has ended the pause early. */
   async #wait(endMs: number, hasNews: () => boolean): Promise<boolean> {
-    const earliestMs = this.#earliestMs
+    const earliestMs = this.#dueAtMs.news
     let isEarly: boolean
     do {
       isEarly = (this.#hasChanged || hasNews()) && Math.max(earliestMs, monotonicNow()) < endMs
@@ -159,43 +147,9 @@ export class FollowSchedule {
       await delay(leftMs, isEarly || leftMs === 0 ? this.#ended : this.#pause).catch(() => {})
       this.#pause.close()
     } while (this.#pause.aborted && !isEarly && !this.#ended.aborted && monotonicNow() < endMs)
-    if (isEarly && !this.#hasChanged) {
-      return false
-    }
     if (isEarly) {
-      this.#queriedAtMs = monotonicNow()
+      this.#keepGap()
     }
-    this.#hasChanged = false
-    this.#checkAtMs = undefined
-    return true
-  }
-
-  /** An open subscription mends itself, so only the first success is needed. */
-  async #subscribe(): Promise<void> {
-    const { filter, topics } = this.#init
-    if (filter === undefined || monotonicNow() < this.#subscribeAtMs) {
-      return
-    }
-    this.#subscribeAtMs = Infinity
-    const { signal } = this.#ended
-    const subscription = await filter.subscribe(topics, (one) => this.#announce(one), { signal })
-    const update = (): void => {
-      this.isLive = subscription.state.missingTopics.length === 0
-      this.#hasChanged = true
-      this.#pause?.abort(null)
-    }
-    subscription.onStateChange(update)
-    update()
-    await delay(Infinity, signal).finally(() => subscription.close())
-  }
-
-  #announce({ messageHash, timestamp = 0n, ephemeral }: StoredMessage): void {
-    const key = toHex(messageHash)
-    if (!ephemeral && this.#window.lacks(key, timestamp)) {
-      if (this.#announced.set(key, { timestamp, tries: 0 }).size > MAX_ANNOUNCED) {
-        this.#announced.delete(this.#announced.keys().next().value as string)
-      }
-      this.#pause?.abort(null)
-    }
+    return isEarly
   }
 }

@@ -1,72 +1,125 @@
 import { toHex } from '../lib/bytes.ts'
-import { earlier } from '../lib/ranges.ts'
+import { monotonicNow, monotonicNowWithSleep } from '../lib/clock.ts'
+import { earlier, later } from '../lib/ranges.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
 
-/** The time range that the next query of `follow` repeats, and the messages already delivered from it. */
+interface Known {
+  readonly timestamp: bigint
+  readonly seenAtMs: number
+  readonly bytes: number
+}
+
+/** The first messages of a window, if we have known each of them for longer than the overlap. */
+export interface Settled {
+  /** The time of the last of them, or the start of the window. */
+  readonly until: bigint
+  readonly count: number
+  /** The size of their payloads. */
+  readonly bytes: number
+}
+
+/** The time range in which `follow` still looks for late messages, and the messages that it knows from there. */
 export class FollowWindow {
   /** Never moves back, because the messages before it are forgotten. */
   start: bigint
-  /** Time of the newest delivered message. */
+  /** Time of the newest known message. */
   newest: bigint | undefined
   readonly #now: () => number
-  readonly #overlap: bigint
-  /** Timestamps by message hash. */
-  readonly #delivered = new Map<string, bigint>()
-  /** When the latest query of the whole window began. It may miss messages that reach the node after that. */
-  #checkedAt = 0n
+  readonly #overlapMs: number
+  /** By message hash. */
+  readonly #known = new Map<string, Known>()
+  /** Added to the monotonic clock, it gives a time that has come by the timestamps that we have seen. */
+  #offset: bigint | undefined
 
   constructor(start: bigint, overlapMs: number, now: () => number) {
     this.start = start
     this.#now = now
-    this.#overlap = fromMilliseconds(overlapMs)
+    this.#overlapMs = overlapMs
   }
 
-  /** Notes that a query of the whole window begins, and returns the time at which it starts. */
-  beginCheck(): bigint {
-    this.#checkedAt = fromMilliseconds(this.#now())
-    return this.start
+  /** Messages before this time have all reached the node by now. Our clock or a sender's may be ahead, so the earlier one counts. */
+  get horizon(): bigint {
+    const ours = fromMilliseconds(this.#now())
+    const theirs = this.#offset === undefined ? ours : monotonicTime() + this.#offset
+    return earlier(ours, theirs) - fromMilliseconds(this.#overlapMs)
+  }
+
+  has(key: string): boolean {
+    return this.#known.has(key)
   }
 
   /** True if a message would be delivered. */
   lacks(key: string, timestamp: bigint): boolean {
-    return timestamp >= this.start && !this.#delivered.has(key)
+    return timestamp >= this.start && !this.has(key)
+  }
+
+  /** The number of known messages from a time on. */
+  countFrom(from: bigint): number {
+    let count = 0
+    for (const { timestamp } of this.#known.values()) {
+      count += Number(timestamp >= from)
+    }
+    return count
+  }
+
+  /** Records a message. Returns false if it was known. */
+  add({ messageHash, timestamp, payload }: StoredMessage): boolean {
+    const key = toHex(messageHash)
+    if (this.has(key)) {
+      return false
+    }
+    this.#known.set(key, {
+      // Nodes find messages without a timestamp by the time of their arrival.
+      timestamp: timestamp || fromMilliseconds(this.#now()),
+      seenAtMs: monotonicNow(),
+      bytes: payload.length
+    })
+    if (timestamp) {
+      this.newest = later(timestamp, this.newest ?? timestamp)
+      const offset = timestamp - monotonicTime()
+      this.#offset = later(offset, this.#offset ?? offset)
+    }
+    return true
   }
 
   /**
-   * Records a message. Returns false if it was delivered before.
+   * Moves the start after the window has been read up to a time. It stays one overlap before that time, however quiet the topic is.
    *
-   * @param isCheck - whether the query has read the whole window up to this message. Only then may the window move on
+   * @param horizon - as it was before the first request of that reading
    */
-  add({ messageHash, timestamp }: StoredMessage, isCheck: boolean): boolean {
-    const key = toHex(messageHash)
-    const isNew = !this.#delivered.has(key)
-    if (isNew) {
-      // Nodes find messages without a timestamp by the time of their arrival.
-      this.#delivered.set(key, timestamp || fromMilliseconds(this.#now()))
-    }
-    if (timestamp && (this.newest === undefined || timestamp > this.newest)) {
-      this.newest = timestamp
-      if (isCheck) {
-        this.advance()
+  advance(reached: bigint | undefined, horizon: bigint): void {
+    const start = earlier((reached ?? 0n) - fromMilliseconds(this.#overlapMs), horizon)
+    if (start > this.start) {
+      this.start = start
+      for (const [key, { timestamp }] of this.#known) {
+        if (timestamp < start) {
+          this.#known.delete(key)
+        }
       }
     }
-    return isNew
   }
 
-  /** Moves the start to one overlap before the newest message, or before the beginning of the query if that is earlier. */
-  advance(): void {
-    const start = earlier(this.newest ?? 0n, this.#checkedAt) - this.#overlap
-    if (start <= this.start) {
-      return
-    }
-    this.start = start
-    for (const [key, time] of this.#delivered) {
-      if (time < start) {
-        this.#delivered.delete(key)
-      } else if (time <= this.#checkedAt) {
-        break // The map is nearly sorted. Late messages behind this one are forgotten in a later call.
+  /** Finds the part that had settled when a query began. This needs no wall clock. */
+  findSettled(askedAtMs: number): Settled {
+    let end = (this.newest ?? this.start) + 1n
+    for (const { timestamp, seenAtMs } of this.#known.values()) {
+      if (seenAtMs > askedAtMs - this.#overlapMs) {
+        end = earlier(end, timestamp)
       }
     }
+    const settled = { until: this.start, count: 0, bytes: 0 }
+    for (const { timestamp, bytes } of this.#known.values()) {
+      if (timestamp < end) {
+        settled.until = later(settled.until, timestamp)
+        settled.count++
+        settled.bytes += bytes
+      }
+    }
+    return settled
   }
+}
+
+function monotonicTime(): bigint {
+  return fromMilliseconds(Math.floor(monotonicNowWithSleep()))
 }

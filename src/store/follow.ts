@@ -2,7 +2,8 @@ import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
 import { toHex } from '../lib/bytes.ts'
 import { assertMethod } from '../lib/checks.ts'
-import { assertTimeoutMs, Deadline } from '../lib/deadline.ts'
+import { monotonicNow } from '../lib/clock.ts'
+import { assertTimeoutMs, type Caller, Deadline } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
 import { later } from '../lib/ranges.ts'
 import { fromMilliseconds } from '../lib/time.ts'
@@ -12,11 +13,19 @@ import { compareMessages } from '../message/order.ts'
 import type { ProgressEvent } from '../options.ts'
 import type { Criteria } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
-import { FollowSchedule, type ScheduleInit } from './follow-schedule.ts'
+import { toMessageTime } from './expiry.ts'
+import { type FollowFilter, FollowNews } from './follow-news.ts'
+import { type Delivery, FollowReader, type FollowStore, type ReaderInit } from './follow-reader.ts'
+import { FollowSchedule, type QueryKind, type ScheduleInit, toRestMs } from './follow-schedule.ts'
 import { FollowWindow } from './follow-window.ts'
-import type { MessagePage, StoreProgress } from './page.ts'
+import type { StoreProgress } from './page.ts'
 import { type DecodedTarget, toPlace } from './place.ts'
 import type { Completeness } from './protocol-version.ts'
+
+/** If reading the whole window takes this long, the link or the app can hardly keep up with the topic. */
+const SLOW_MS = 20_000
+/** Catching up in steps goes on while each step is this much shorter than the one before. */
+const MIN_GAIN_MS = 1_000
 
 /** Progress events of {@link StoreClient.follow}. */
 export type FollowProgress =
@@ -39,25 +48,27 @@ export type FollowProgress =
 /** Where {@link StoreClient.follow} starts: after a page of {@link StoreClient.page}, an anchor, a message or a time. */
 export type FollowStart =
   | DecodedTarget
-  | { readonly start: string; readonly messages: readonly DecodedTarget[] }
+  | {
+      readonly start: string
+      readonly end?: string | undefined
+      readonly messages: readonly DecodedTarget[]
+    }
 
-export interface FollowInit extends Omit<ScheduleInit, 'topics'> {
+export interface FollowInit extends ScheduleInit {
+  readonly store: FollowStore
   readonly criteria: Criteria
-  /** Reads all messages from a time on, oldest first, or continues from a position. */
-  readonly query: (
-    timeStart: bigint | undefined,
-    options?: { position: string | undefined; onProgress: (event: StoreProgress) => void }
-  ) => AsyncIterable<MessagePage>
   readonly after?: FollowStart | null | undefined
+  readonly filter?: FollowFilter | undefined
   readonly overlapMs?: number | undefined
   readonly now: () => number
-  readonly signal?: AbortSignal
+  /** End the call with their reason. */
+  readonly callers: readonly Caller[]
   /** See {@link ServicePeers.closing}. */
   readonly closing: AbortSignal | undefined
-  readonly onProgress?: (event: FollowProgress) => void
+  readonly onProgress?: ((event: FollowProgress) => void) | undefined
 }
 
-type IsWanted = (message: StoredMessage) => boolean
+type Start = { readonly timeStart: bigint } & Pick<ReaderInit, 'isWanted' | 'last'>
 
 /**
  * Checks the arguments of {@link StoreClient.follow}, and returns its messages.
@@ -85,55 +96,47 @@ export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
       throw new InvalidArgumentError('filter', 'needs criteria.contentTopics')
     }
   }
-  const { timeStart, isWanted } = findStart(init)
-  init.query(criteria.timeStart) // validates the other arguments
-  return poll(init, new FollowWindow(timeStart, overlapMs, init.now), isWanted)
+  const start = findStart(init)
+  init.store.download(criteria, {}) // validates the other arguments
+  return poll(init, new FollowWindow(start.timeStart, overlapMs, init.now), start)
 }
 
-function findStart({ after, criteria, now }: FollowInit): {
-  timeStart: bigint
-  isWanted: IsWanted
-} {
+function findStart({ after, criteria, now }: FollowInit): Start {
   if (after === undefined || after === null) {
-    return { timeStart: criteria.timeStart ?? fromMilliseconds(now()), isWanted: () => true }
+    const timeStart = criteria.timeStart ?? fromMilliseconds(now())
+    return { timeStart, isWanted: () => true, last: undefined }
   }
   const page = after as Exclude<FollowStart, DecodedTarget>
   const isPage: boolean = Array.isArray(page.messages)
   const place = toPlace(isPage ? page.start : (after as DecodedTarget), 1, 'after')
-  const known = new Set(
-    isPage ? page.messages.map((one) => toHex(toPlace(one, 0, 'after').messageHash)) : []
-  )
+  const places = isPage ? page.messages.map((one) => toPlace(one, 0, 'after')) : []
+  const known = new Set(places.map(({ messageHash }) => toHex(messageHash)))
+  const end = isPage && page.end !== undefined ? toPlace(page.end, 1, 'after') : place
   return {
     timeStart: later(place.timestamp, criteria.timeStart ?? 0n),
-    isWanted: (one) => compareMessages(one, place) >= 0 && !known.has(toHex(one.messageHash))
+    isWanted: (one) => compareMessages(one, place) >= 0 && !known.has(toHex(one.messageHash)),
+    last: toMessageTime([end, ...places].sort(compareMessages).at(-1) ?? end, criteria)
   }
 }
 
 /**
- * Polls for messages. Each regular query starts a little before the newest message, because messages reach a store late and
- * clocks differ. A query that fails continues from where it stopped.
+ * Asks whenever the schedule says so.
  *
- * @throws the signal's own reason, and errors that a retry cannot fix
+ * @throws the reason of a caller, and errors that a retry cannot fix
  */
-async function* poll(
-  init: FollowInit,
-  window: FollowWindow,
-  isWanted: IsWanted
-): AsyncGenerator<StoredMessage> {
-  const { criteria, signal, onProgress, intervalMs = STORE_DEFAULTS.intervalMs } = init
-  const topics = { contentTopics: criteria.contentTopics, pubsubTopic: criteria.pubsubTopic }
+async function* poll(init: FollowInit, window: FollowWindow, start: Start): Delivery {
+  const { criteria, filter, onProgress, intervalMs = STORE_DEFAULTS.intervalMs } = init
   const backoff = {
     minBackoffMs: intervalMs,
     maxBackoffMs: Math.max(intervalMs, STORE_DEFAULTS.maxBackoffMs)
   }
-  // It only ends the pauses. After `close()`, the next query throws.
-  const ended = new Deadline([signal, init.closing])
-  const schedule = new FollowSchedule({ ...init, topics }, window, ended)
-  let checkFrom = window.beginCheck()
-  /** Where the query of the whole window continues after a failure. */
-  let position: string | undefined
+  const call = new Deadline(init.callers)
+  // It only ends the pauses and the subscription. After `close()`, the next query throws.
+  const ended = new Deadline([call, init.closing])
+  const news = new FollowNews(window)
+  const schedule = new FollowSchedule(init, news, ended)
   let failures = 0
-  let isCheckDue = true
+  let wasSlow = false
 
   const watch = (event: StoreProgress): void => {
     if (event.type === 'store:pause') {
@@ -141,73 +144,89 @@ async function* poll(
     }
     onProgress?.(event)
   }
-
-  /** Reads the whole window, or only what the filter has announced. */
-  async function* query(isCheck: boolean): AsyncGenerator<MessagePage> {
-    const from = isCheck ? checkFrom : schedule.beginShort()
-    const options = { position, onProgress: watch }
-    position = undefined
-    try {
-      // The first page of a history starts before 1970, and older nodes ignore such a bound.
-      yield* init.query(from > 0n ? from : criteria.timeStart, options)
-    } catch (error) {
-      position =
-        isCheck && hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY') ? error.position : undefined
+  const recover = async (error: unknown): Promise<void> => {
+    call.throwIfAborted()
+    if (isFinal(error)) {
       throw error
+    }
+    const detail = { error: error as Error, retryInMs: backoffMs(backoff, failures++) }
+    report(onProgress, { type: 'store:follow-failed', detail })
+    await schedule.afterFailure(detail.retryInMs)
+  }
+  const reader = new FollowReader({
+    ...init,
+    ...start,
+    window,
+    news,
+    options: { signal: call.signal, onProgress: watch },
+    recover,
+    onNewNode: () => schedule.onChange()
+  })
+
+  const readNews = (): Delivery<Completeness> => reader.read({ from: news.beginQuery() })
+  async function* between(): Delivery {
+    if (schedule.takeNews()) {
+      yield* readNews()
     }
   }
 
-  async function* deliver(isCheck: boolean): AsyncGenerator<StoredMessage, Completeness> {
-    let completeness: Completeness = 'more'
-    for await (const page of query(isCheck)) {
-      const { newest } = window
-      completeness = page.completeness
-      for (const message of page.messages) {
-        signal?.throwIfAborted()
-        if (window.add(message, isCheck) && isWanted(message)) {
-          yield message
-        } else if (!isCheck) {
-          schedule.noteRepeat()
-        }
-      }
-      // Reading the window of a busy topic again takes seconds, and new messages need not wait for that.
-      if (isCheck && completeness === 'more' && window.newest === newest && schedule.isNewsDue) {
-        yield* deliver(false)
-      }
+  /** Reads on from the start of the window, or from the end of the last step, and moves the window. */
+  function check(from: bigint, until?: bigint): Delivery<Completeness> {
+    const { horizon } = window
+    const onReached = (time: bigint | undefined): void => window.advance(time, until ?? horizon)
+    return reader.read({ from, until, between, onReached })
+  }
+
+  /**
+   * What is read before the horizon has passed it must be read again. A link that can carry the topic once, but not twice, would fall
+   * further and further behind. So after a slow reading, we first catch up with the horizon in steps, and read all that only once.
+   */
+  async function* readWhole(): Delivery<Completeness> {
+    const beganAtMs = monotonicNow()
+    let from = window.start
+    for (let lastMs = Infinity, isGaining = wasSlow; isGaining && window.horizon > from; ) {
+      const [until, stepAtMs] = [window.horizon, monotonicNow()]
+      yield* check(from, until)
+      from = until
+      isGaining = monotonicNow() - stepAtMs < lastMs - MIN_GAIN_MS
+      lastMs = monotonicNow() - stepAtMs
     }
-    if (isCheck) {
-      window.advance()
-    }
+    const completeness = yield* check(from)
+    wasSlow = monotonicNow() - beganAtMs > SLOW_MS
     return completeness
   }
 
+  let settled = window.findSettled(-Infinity)
+  let subscription: Promise<void> | undefined
   try {
-    for (;;) {
+    for (let kind: QueryKind = 'whole'; ; ) {
+      call.throwIfAborted()
       try {
-        const completeness = yield* deliver(isCheckDue)
+        const askedAtMs = monotonicNow()
+        let completeness: Completeness
+        if (kind === 'news') {
+          completeness = yield* readNews()
+        } else {
+          const recent = { from: settled.until, between }
+          completeness = yield* kind === 'whole' ? readWhole() : reader.read(recent)
+          settled = window.findSettled(askedAtMs)
+        }
         failures = 0
-        const live = init.filter && { isLive: schedule.isLive }
+        const live = filter && { isLive: news.isLive }
         const detail = { newest: window.newest, completeness, ...live }
         report(onProgress, { type: 'store:caught-up', detail })
-        isCheckDue = await schedule.afterSuccess()
+        const topics = { contentTopics: criteria.contentTopics, pubsubTopic: criteria.pubsubTopic }
+        subscription ??= filter && news.listen(filter, topics, schedule, ended.signal)
+        kind = await schedule.afterSuccess(toRestMs(settled, reader.canList))
       } catch (error) {
-        signal?.throwIfAborted()
-        if (isFinal(error)) {
-          throw error
-        }
-        const detail = { error: error as Error, retryInMs: backoffMs(backoff, failures++) }
-        report(onProgress, { type: 'store:follow-failed', detail })
-        await schedule.afterFailure(detail.retryInMs)
-        isCheckDue = true
-      }
-      signal?.throwIfAborted()
-      if (isCheckDue && position === undefined) {
-        checkFrom = window.beginCheck()
+        await recover(error)
+        kind = schedule.beginWhole()
       }
     }
   } finally {
     ended.abort()
     ended.close()
+    call.close()
   }
 }
 

@@ -3,6 +3,7 @@ import { toAnchor } from '../message/anchor.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import type { Criteria } from './criteria.ts'
+import { toMessageTime } from './expiry.ts'
 import type { PageOptions } from './options.ts'
 import type { MessagePage, RejectedEntry } from './page.ts'
 import { type Place, placeAt, placeAtTime, toPlace } from './place.ts'
@@ -27,12 +28,17 @@ export interface HistoryPage {
   readonly older: string | undefined
   /** Pass it as `after` for the page after this one. Undefined if there are no newer messages. */
   readonly newer: string | undefined
-  /** The anchor before the first message, even if there are no older ones. */
+  /**
+   * The anchor before the first message. If there are no older ones, it is the beginning of the criteria, so that `follow` also delivers
+   * a late message that sorts before all others.
+   */
   readonly start: string
   /** The anchor after the last message, even if there are no newer ones. Pass it as `after` to ask what has come since. */
   readonly end: string
   /** `unverifiable`: the node may have more than this page says, since it would answer in the same way if it had failed or lacked a shard. */
   readonly completeness: 'complete' | 'unverifiable'
+  /** With `after`: the node has nothing as old as that message, so messages between it and this page may have expired. */
+  readonly mayHaveExpired?: true | undefined
   /** Entries that the node sent for this page or its surroundings, and that cannot be delivered. */
   readonly rejected: readonly RejectedEntry[]
 }
@@ -132,17 +138,26 @@ export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPag
   const messages = [...behind, ...ahead].sort(compareMessages)
   const edge = (message: StoredMessage | undefined, side: number): string =>
     toAnchor(message ? placeAt(message, side) : (place ?? placeAtTime(-MAX_TIME)))
-  const start = edge(messages[0], 0)
+  const hasOlder = forward ? hasMoreBehind : hasMoreAhead
+  const start = hasOlder ? edge(messages[0], 0) : toBeginning(criteria)
+  const lastTime = name === 'after' && place ? toMessageTime(place, criteria) : undefined
+  const mayHaveExpired = !hasOlder && lastTime !== undefined && lastTime !== messages[0]?.timestamp
   const end = edge(messages.at(-1), 1)
   return {
     messages,
-    older: (forward ? hasMoreBehind : hasMoreAhead) ? start : undefined,
+    older: hasOlder ? start : undefined,
     newer: (forward ? hasMoreAhead : hasMoreBehind) ? end : undefined,
     start,
     end,
     completeness,
+    ...(mayHaveExpired && { mayHaveExpired }),
     rejected
   }
+}
+
+/** The anchor before all messages that match. */
+export function toBeginning({ timeStart = -MAX_TIME }: Criteria): string {
+  return toAnchor(placeAtTime(timeStart))
 }
 
 /**

@@ -12,7 +12,7 @@ export type { DecodedPage } from './decoded-page.ts'
 export { STORE_DEFAULTS } from './defaults.ts'
 export type { OrderKey, StoreGeneration, Walker } from './deprecated.ts'
 export type { FollowProgress, FollowStart } from './follow.ts'
-export type { FollowFilter } from './follow-schedule.ts'
+export type { FollowFilter } from './follow-news.ts'
 export type { HistoryPage } from './history-page.ts'
 export {
   type CountOptions,

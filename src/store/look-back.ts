@@ -2,8 +2,9 @@ import { hasErrorCode, IncompleteHistoryError } from '../errors.ts'
 import { toBase64 } from '../lib/base64url.ts'
 import { fromMilliseconds, MAX_ARRIVAL } from '../lib/time.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { reportExpiry } from './expiry.ts'
 import type { MessagePage } from './page.ts'
-import { decodePosition, encodePosition, type WalkPosition } from './position.ts'
+import { decodePosition, encodePosition, SECOND, type WalkPosition } from './position.ts'
 import { findVersion } from './session.ts'
 import type { WalkInit, WalkStrategy } from './strategy.ts'
 
@@ -26,13 +27,30 @@ export function lookBack(
   now: () => number
 ): AsyncGenerator<MessagePage> {
   const { recent, ...start } = init.position
-  const pages = begin(init)
+  /** The time of the last message that earlier walks have delivered, until a node shows that it reaches back so far. */
+  let doubted = findLastTime(init.position)
+  const onMet = (time: bigint): void => {
+    doubted = doubted !== undefined && time > doubted ? doubted : undefined
+  }
+  const readBack = (timeEnd: bigint): AsyncGenerator<MessagePage> =>
+    begin({
+      ...init,
+      criteria: { ...init.criteria, timeStart: undefined, timeEnd },
+      forward: false,
+      pageLimit: 1,
+      position: { digest: start.digest }
+    })
+  const pages = begin(doubted === undefined ? init : { ...init, onMet })
   return (async function* () {
     const window = new LateWindow(init, start, new Map(recent), now)
     let rejected: MessagePage['rejected'] = []
     try {
       for await (const page of pages) {
         const messages = window.add(page)
+        if (doubted !== undefined && messages.length === page.messages.length) {
+          await reportExpiry(doubted, readBack, init)
+        }
+        doubted = undefined
         const isLast = page.completeness !== 'more'
         rejected = [...rejected, ...page.rejected]
         // In the window, only a new message moves the position. A reader of single pages would never get past a page without one.
@@ -57,6 +75,15 @@ export function lookBack(
         : error
     }
   })()
+}
+
+/** Undefined if nothing with a timestamp was delivered. It can be a second too early, since a token rounds the times of `recent` up. */
+function findLastTime({
+  last,
+  recent = new Map<string, bigint>()
+}: WalkPosition): bigint | undefined {
+  const time = Array.from(recent.values(), (one) => one - SECOND).reduce(max, last?.time ?? 0n)
+  return time > 0n ? time : undefined
 }
 
 class LateWindow {

@@ -2,7 +2,7 @@ import type { CallOptions } from '../options.ts'
 import type { StoreCriteria } from './criteria.ts'
 import type { DeprecatedStoreInit } from './deprecated.ts'
 import type { FollowProgress, FollowStart } from './follow.ts'
-import type { FollowFilter } from './follow-schedule.ts'
+import type { FollowFilter } from './follow-news.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
 import type { DecodedTarget, PageTarget } from './place.ts'
 import type { StoreProtocol } from './protocol-version.ts'
@@ -92,7 +92,7 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
   /** Pause between two regular queries, in milliseconds. @default 3000, or 10000 while `filter` works */
   readonly intervalMs?: number | undefined
   /**
-   * How far each query reaches back before the newest message, in milliseconds. Finds messages that arrive late.
+   * How far before the newest message to look for messages that arrive late, in milliseconds.
    * @default 30000
    */
   readonly overlapMs?: number | undefined

@@ -61,3 +61,8 @@ export type StoreProgress =
   /** All nodes that could continue refuse requests because of their rate limits. The call waits. */
   | ProgressEvent<'store:pause', { readonly pauseMs: number }>
   | ProgressEvent<'store:peer-failed', { readonly peerId: string; readonly error: Error }>
+  /**
+   * The call continues after a message, whose timestamp is `after`, and the node has nothing as old as that. So later messages may have
+   * expired too. It is also possible that none came, which a client cannot tell.
+   */
+  | ProgressEvent<'store:may-have-expired', { readonly after: bigint }>

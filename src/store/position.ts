@@ -112,7 +112,7 @@ export function wasDelivered(
 
 const VERSION = 2
 
-const SECOND = 1_000_000_000n
+export const SECOND = 1_000_000_000n
 
 /**
  * The JSON in a token. Undefined array elements become null. Version 1 has one `bound` for all requests, and ends before `limit` and

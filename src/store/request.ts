@@ -43,10 +43,17 @@ export async function* readRequest(
       (fetched: AsyncIterable<FetchedPage>) =>
         !query.includeData && isLongRange(query) ? endWithRange(fetched, session, query) : fetched,
       (fetched: AsyncIterable<FetchedPage>) =>
-        verifyPages(fetched, session, { ...walk.criteria, query, network }, known)
+        verifyPages(
+          fetched,
+          session,
+          { ...walk.criteria, query, network, onMet: walk.onMet },
+          known
+        )
     ) as AsyncGenerator<VerifiedPage>
     for await (const page of pages) {
-      pageCount++
+      if (pageCount++ === 0 && cursor !== undefined && session.version.strictOrder) {
+        walk.onMet?.(last?.time ?? 0n) // Such a cursor is a hash, which a node accepts only if it has the message.
+      }
       last = toLastDelivered(page.messages, session.version, last, walk.forward)
       yield { ...page, start: { ...page.start, bound }, end: { ...page.end, bound } }
       if (page.completeness !== 'more') {

@@ -1,8 +1,9 @@
 import { type DecoderOptions, MessageDecoder } from '../decoding/message-decoder.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { assertInteger, assertKnownKeys, assertNode, isBytes } from '../lib/checks.ts'
+import { assertInteger, assertKnownKeys, assertNode, definedOnly, isBytes } from '../lib/checks.ts'
 import { CLOSING_SIGNALS } from '../lib/closing.ts'
 import { assertTimeoutMs, type Deadline, withDeadline } from '../lib/deadline.ts'
+import { endOnReturn } from '../lib/end-on-return.ts'
 import { causeOf } from '../lib/verdict.ts'
 import type { IfCodec, MaybeCodec, OutputOf } from '../message/codec-types.ts'
 import type { DecodedMessage, WithCodec } from '../message/decoded-message.ts'
@@ -13,6 +14,7 @@ import {
   type ClientContext,
   createContext,
   flatten,
+  growPages,
   STORE_PROTOCOLS,
   toLookUpInit,
   toPresence,
@@ -24,6 +26,7 @@ import { type DecodedPage, readDecodedPage } from './decoded-page.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
+import type { FollowStore } from './follow-reader.ts'
 import {
   type HistoryPage,
   type HistoryPageInit,
@@ -46,6 +49,7 @@ import {
 } from './options.ts'
 import type { MessagePage } from './page.ts'
 import { decodePosition, encodePosition } from './position.ts'
+import { findVersion } from './session.ts'
 import { splitByShard } from './shards.ts'
 import { checkCall } from './slips.ts'
 import { walk } from './walk.ts'
@@ -317,12 +321,14 @@ export class StoreClient {
     checkCall(criteria, upgradeWalker(options), [...CALL_OPTIONS, 'pageLimit', 'strategy', 'codec'])
     const spare = options.codec ? SPARE_FOR_JUNK : 0
     const pageLimit = options.pageLimit ?? Math.min(count + spare, STORE_DEFAULTS.pageLimit)
-    const messages: StoredMessage[] = []
-    for await (const message of this.query(criteria, {
-      ...options,
-      pageLimit,
-      direction: 'backward'
-    })) {
+    const { codec, ...others } = options
+    const backward = { ...others, direction: 'backward' } as const
+    const read = (limit: number, position?: string): AsyncGenerator<MessagePage> =>
+      this.queryPages(criteria, { ...backward, pageLimit: limit, position })
+    const mayGrow = codec !== undefined && options.pageLimit === undefined
+    const pages = mayGrow ? growPages(read, pageLimit) : read(pageLimit)
+    const messages: (StoredMessage | DecodedMessage)[] = []
+    for await (const message of this.#decodeEach(flatten(pages, backward), codec, options)) {
       messages.push(message)
       if (messages.length === count) {
         break
@@ -365,31 +371,47 @@ export class StoreClient {
       ...['pageLimit', 'strategy', 'intervalMs', 'overlapMs', 'after', 'filter', 'codec']
     ])
     const { intervalMs, overlapMs, after, filter, codec, ...others } = options
-    const messages = follow({
-      ...others,
-      intervalMs,
-      overlapMs,
-      after,
-      filter,
-      criteria: checked,
-      query: (timeStart, own) =>
-        this.queryPages({ ...checked, timeStart }, { ...others, ...own, direction: 'forward' }),
-      now: this.#context.now,
-      closing: CLOSING_SIGNALS.get(this)
+    const { strategy, walker, pageLimit, ...call } = others
+    const { protocols, servicePeers, now } = this.#context
+    const store: FollowStore = {
+      download: (range, own) => this.queryPages(range, { ...others, ...own }),
+      list: (range, own) => this.#walk(range, { ...call, ...definedOnly(own) }, false),
+      lookUp: (hashes, own) => this.lookup(hashes, { ...call, ...definedOnly(own) }),
+      listsHashes: (protocol) => findVersion(protocols, protocol)?.looksUpHashes === true
+    }
+    return endOnReturn((left) => {
+      const messages = follow({
+        store,
+        criteria: checked,
+        intervalMs,
+        overlapMs,
+        after,
+        filter,
+        servicePeers,
+        now,
+        callers: [options.signal, left],
+        closing: CLOSING_SIGNALS.get(this),
+        onProgress: options.onProgress
+      })
+      return this.#decodeEach(messages, codec, others, left)
     })
-    return this.#decodeEach(messages, codec, others)
   }
 
-  #createDecoder(codec: MaybeCodec, { onProgress, signal }: WalkOptions): MessageDecoder {
-    return new MessageDecoder({ codec, onProgress }, [signal, CLOSING_SIGNALS.get(this)])
+  #createDecoder(codec: MaybeCodec, options: WalkOptions, left?: AbortSignal): MessageDecoder {
+    const { onProgress, signal, timeoutMs } = options
+    const callers = [signal, CLOSING_SIGNALS.get(this), left]
+    return new MessageDecoder({ codec, onProgress }, callers, timeoutMs)
   }
 
   #decodeEach(
     messages: AsyncGenerator<StoredMessage>,
     codec: MaybeCodec | undefined,
-    options: WalkOptions
+    options: WalkOptions,
+    left?: AbortSignal
   ): AsyncGenerator<StoredMessage | DecodedMessage> {
-    return codec === undefined ? messages : this.#createDecoder(codec, options).decodeEach(messages)
+    return codec === undefined
+      ? messages
+      : this.#createDecoder(codec, options, left).decodeEach(messages)
   }
 
   #walk(

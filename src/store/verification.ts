@@ -35,6 +35,8 @@ export interface Expectation {
   readonly timeEnd?: bigint
   /** Derives pubsub topics that the protocol does not send. */
   readonly network?: NetworkConfig
+  /** See {@link WalkInit.onMet}. */
+  readonly onMet?: ((timestamp: bigint) => void) | undefined
 }
 
 /** The messages delivered before a request starts. They are skipped if the node sends them again. */
@@ -136,6 +138,7 @@ class PageVerifier {
         continue
       }
       this.#assertOrder(message)
+      this.#expected.onMet?.(message.timestamp ?? 0n)
       const place = this.#locate(message)
       if (place === 'beyond') {
         completeness = 'complete'

@@ -246,24 +246,20 @@ describe('StoreClient.follow', () => {
   })
 })
 
-/** Passes `run` a function that counts the message hashes held as keys in maps. */
+/** Passes `run` a function that returns the most message hashes that one map has held as keys. */
 async function heldKeys(run: (count: () => number) => Promise<void>): Promise<void> {
-  const { set, delete: remove } = Map.prototype
+  const { set } = Map.prototype
   let count = 0
   const isKey = (key: unknown): boolean => typeof key === 'string' && /^[0-9a-f]{64}$/.test(key)
   Map.prototype.set = function (this: Map<unknown, unknown>, key, value) {
-    count += isKey(key) && !this.has(key) ? 1 : 0
-    return set.call(this, key, value)
-  }
-  Map.prototype.delete = function (this: Map<unknown, unknown>, key) {
-    const isThere = remove.call(this, key)
-    count -= isKey(key) && isThere ? 1 : 0
-    return isThere
+    set.call(this, key, value)
+    count = isKey(key) ? Math.max(count, this.size) : count
+    return this
   }
   try {
     await run(() => count)
   } finally {
-    Object.assign(Map.prototype, { set, delete: remove })
+    Object.assign(Map.prototype, { set })
   }
 }
 

@@ -1,0 +1,29 @@
+/**
+ * Makes a generator that `return()` and `throw()` end at once. A plain one queues them behind a waiting `next()`, which may never end.
+ *
+ * @param create - the generator must throw the reason of this signal when it is aborted
+ */
+export function endOnReturn<T>(
+  create: (left: AbortSignal) => AsyncGenerator<T>
+): AsyncGenerator<T> {
+  const controller = new AbortController()
+  const { signal } = controller
+  const inner = create(signal)
+  const outer = (async function* () {
+    try {
+      yield* inner
+    } catch (error) {
+      if (!signal.aborted || error !== signal.reason) {
+        throw error
+      }
+    }
+  })()
+  for (const name of ['return', 'throw'] as const) {
+    const end = outer[name].bind(outer)
+    outer[name] = (value: undefined) => {
+      controller.abort()
+      return end(value)
+    }
+  }
+  return outer
+}
