@@ -143,6 +143,12 @@ export class Archive {
     return stored
   }
 
+  /** Removes all but the newest messages, as retention does. */
+  keep(count: number): void {
+    this.rows.sort(inHashOrder).splice(0, Math.max(0, this.rows.length - count))
+    this.#sorted = []
+  }
+
   answer(protocol: string, bytes: Uint8Array): Uint8Array {
     switch (protocol) {
       case STORE_QUERY_3_PROTOCOL:

@@ -1,11 +1,14 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
+import { toDate } from 'waku-light/message'
 import {
   type DecodedPageOptions,
+  readAhead,
   STORE_BETA4,
   STORE_QUERY_3,
   StoreClient,
-  type StoredMessage
+  type StoredMessage,
+  sources
 } from 'waku-light/store'
 import { compareMessages } from '../../src/message/order.ts'
 import { Archive } from '../helpers/archive.ts'
@@ -14,10 +17,13 @@ import { useFakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
 import { runs, seed } from '../helpers/property.ts'
 import { archivePeer } from '../helpers/store-peers.ts'
-import { CRITERIA, codec, dataOf, FakeFilter, put } from './feed.ts'
+import { CRITERIA, codec, dataOf, FakeFilter, Link, put } from './feed.ts'
 import { FAULTS, faultyPeer } from './random-walks.ts'
 
 const NOW = 1_700_000_000_000
+const HOUR = 3_600_000
+/** The payload of a message, and the most that an answer adds to it. */
+const [PAYLOAD_BYTES, FRAME_BYTES] = [2_000, 200]
 
 const history = fc.array(fc.record({ second: fc.nat(12), isJunk: fc.boolean() }), {
   maxLength: 40,
@@ -29,7 +35,7 @@ const maxPage = fc.constantFrom(3, 100)
 const fill = (archive: Archive, rows: { second: number; isJunk: boolean }[]) =>
   rows
     .map(({ second, isJunk }, index) =>
-      put(archive, NOW - second * 1_000, isJunk ? `x${index}` : index)
+      put(archive, NOW - second * 1_000, isJunk ? `x${index}` : index, PAYLOAD_BYTES)
     )
     .sort(compareMessages)
 const numbersOf = (messages: StoredMessage[]) =>
@@ -88,13 +94,30 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
     after: fc.constantFrom('page', 'older page', 'anchor'),
     followsAfterMs: fc.constantFrom(0, 0, 5_000, 86_400_000),
     roundTripMs: fc.constantFrom(0, 700),
+    kbit: fc.constantFrom(Infinity, Infinity, 50, 8),
+    /** How far the reader's clock is ahead. */
+    skewMs: fc.constantFrom(0, 0, 0, 15_000, HOUR, -25_000, -24 * HOUR),
+    versions: fc.constantFrom(
+      [STORE_QUERY_3, STORE_QUERY_3],
+      [STORE_QUERY_3, STORE_QUERY_3],
+      [STORE_QUERY_3, STORE_BETA4],
+      [STORE_BETA4, STORE_QUERY_3]
+    ),
+    strategy: fc.constantFrom('none', 'none', 'readAhead', 'sources'),
+    /** The first node is gone for good after this many arrivals. */
+    failoverAt: fc.nat(40),
+    /** After the arrivals and this long a silence, one more message turns up among the last ones. */
+    quietMs: fc.constantFrom(0, 60_000, 600_000, 2 * HOUR),
     hasFilter: fc.boolean(),
     /** How long the app takes for each message. */
     handlingMs: fc.constantFrom(0, 0, 45_000),
-    faults: fc.array(fc.option(fc.constantFrom(...FAULTS), { nil: undefined, freq: 3 }), {
-      maxLength: 40,
-      size: 'max'
-    }),
+    faults: fc.oneof(
+      fc.constant([]),
+      fc.array(fc.option(fc.constantFrom(...FAULTS), { nil: undefined, freq: 3 }), {
+        maxLength: 40,
+        size: 'max'
+      })
+    ),
     arrivals: fc.array(
       fc.record({
         afterMs: fc.constantFrom(0, 0, 1_000, 4_000, 40_000),
@@ -106,7 +129,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
     )
   })
 
-  it("delivers each valid message from the page's start on once, however late it comes and whichever node fails", () =>
+  it("delivers each valid message from the page's start on once, however late it comes and whichever node fails, and downloads little else", () =>
     fc.assert(
       fc.asyncProperty(story, async (given) => {
         clock.reset()
@@ -126,35 +149,83 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         const seen = dataOf(single ? [single] : page.messages)
 
         const faults = [...given.faults]
-        const peers = [STORE_QUERY_3, STORE_BETA4].map(({ protocol }) => ({
-          ...faultyPeer(protocol, archive, [protocol], () => faults.shift()),
-          dial: () => clock.sleep(given.roundTripMs)
-        }))
+        const link = Object.assign(new Link(clock), {
+          roundTripMs: given.roundTripMs,
+          kbit: given.kbit
+        })
+        const isCurrent = given.versions.every((one) => one === STORE_QUERY_3)
+        const { strategy, copies } = {
+          none: { strategy: undefined, copies: 1 },
+          readAhead: { strategy: readAhead(1), copies: 1 },
+          sources: { strategy: isCurrent ? sources(2) : undefined, copies: 2 }
+        }[given.strategy]
+        let isFirstGone = false
+        const peers = given.versions.map(({ protocol }, index) =>
+          link.to(
+            faultyPeer(`node ${index}`, archive, [protocol], () =>
+              index === 0 && isFirstGone ? 'left' : faults.shift()
+            )
+          )
+        )
         const filter = given.hasFilter ? new FakeFilter() : undefined
+        const events = new Set<string>()
         const leaving = new AbortController()
         const { signal } = leaving
         const following = failure(async () => {
           await clock.sleep(given.followsAfterMs)
           const after = JSON.parse(JSON.stringify(single?.anchor ?? page))
-          const store = new StoreClient(new FakePeers(peers))
-          for await (const { data } of store.follow(CRITERIA, { codec, after, filter, signal })) {
+          const platform = { now: () => clock.nowMs + given.skewMs }
+          const store = new StoreClient(new FakePeers(peers), { platform })
+          const onProgress = ({ type }: { type: string }) => events.add(type)
+          const options = { codec, after, filter, strategy, signal, onProgress }
+          for await (const { data } of store.follow(CRITERIA, options)) {
             seen.push(data)
             await clock.sleep(given.handlingMs, signal)
           }
         })
-        for (const { afterMs, lateMs, isJunk, isPushed } of given.arrivals) {
+        const arrive = (timeMs: number, isJunk = false) =>
+          all.push(put(archive, timeMs, isJunk ? `x${all.length}` : all.length, PAYLOAD_BYTES))
+        const listWanted = () =>
+          numbersOf(all.filter((one) => !first || compareMessages(one, first) >= 0))
+        const waitFor = async (isDone: () => boolean) => {
+          for (let minutes = 0; !isDone() && minutes < 90; minutes++) await clock.pass(60_000)
+        }
+        // A clock that is ahead is found out by the first messages, and cannot tell that a sender's is ahead too.
+        const isAhead = given.skewMs > 0
+        if (isAhead) {
+          arrive(NOW)
+          await clock.runUntil(NOW + given.followsAfterMs)
+          await waitFor(() => events.has('store:caught-up'))
+        }
+        for (const [index, { afterMs, lateMs, isJunk, isPushed }] of given.arrivals.entries()) {
           await clock.pass(afterMs)
-          all.push(put(archive, clock.nowMs - lateMs, isJunk ? `x${all.length}` : all.length))
+          isFirstGone ||= index === given.failoverAt
+          arrive(clock.nowMs - (isAhead ? Math.abs(lateMs) : lateMs), isJunk)
           if (isPushed) filter?.push?.(all.at(-1)!)
         }
-        const wanted = numbersOf(all.filter((one) => !first || compareMessages(one, first) >= 0))
         await clock.runUntil(NOW + given.followsAfterMs)
-        for (let minutes = 0; seen.length < wanted.length && minutes < 90; minutes++)
-          await clock.pass(60_000)
+        await waitFor(() => seen.length >= listWanted().length)
+        await clock.pass(120_000)
+
+        const busyBytes = link.bytes
+        await clock.pass(given.quietMs)
+        const quietBytes = link.bytes - busyBytes
+        const newest = all.toSorted(compareMessages).at(-1)
+        arrive(newest ? toDate(newest.timestamp!).getTime() - 9_000 : clock.nowMs)
+        await waitFor(() => seen.length >= listWanted().length)
         await clock.pass(60_000) // for duplicates
         leaving.abort('enough')
         expect(await following).to.equal('enough')
-        expect(sorted(seen)).to.deep.equal(sorted(wanted))
+        expect(sorted(seen)).to.deep.equal(sorted(listWanted()))
+
+        if (given.faults.length === 0) {
+          expect(events).not.to.include('store:may-have-expired')
+        }
+        if (isCurrent && given.faults.length === 0 && given.handlingMs === 0 && given.kbit > 8) {
+          expect(quietBytes / copies).to.be.at.most(2_000 + given.quietMs * (1e6 / HOUR))
+          const once = copies * all.length * (PAYLOAD_BYTES + FRAME_BYTES)
+          expect(link.contentBytes).to.be.at.most(once + 30 * link.requests)
+        }
       }),
       { seed, numRuns: runs(150) }
     ))

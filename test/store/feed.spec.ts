@@ -1,15 +1,24 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
-import { type Codec, type Skipped, toHex } from 'waku-light/message'
+import { byHistoryOrder, type Codec, type Skipped, toHex } from 'waku-light/message'
 import { type FollowOptions, STORE_BETA4, StoreClient } from 'waku-light/store'
+import { decodeStoreQueryRequest } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failure, failureOf, messageAt } from '../helpers/collect.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
-import { archivePeer, beta4Peer, entryOf, query3Peer } from '../helpers/store-peers.ts'
+import {
+  archivePeer,
+  beta4Peer,
+  entryOf,
+  PUBSUB_TOPIC,
+  query3Peer
+} from '../helpers/store-peers.ts'
 import { CRITERIA, codec, dataOf, FakeFilter, put } from './feed.ts'
 
 const NOW = 1_700_000_000_000
+/** What one of these messages takes in an answer. */
+const ENTRY_BYTES = 100
 
 function setUp(values: (number | string)[] = []) {
   const archive = new Archive()
@@ -45,6 +54,40 @@ describe('StoreClient with a codec', () => {
         undefined
       ])
       expect(dataOf(await store.last(CRITERIA, 2, { codec }))).to.deep.equal([1, 2])
+    })
+  }
+
+  it('reads through junk for the last message in pages of a query, after a small first one', async () => {
+    const { store, peers } = setUp([1, ...Array(1_000).fill('x')])
+    expect(dataOf(await store.last(CRITERIA, 1, { codec }))).to.deep.equal([1])
+    const limits = peers.requests.map(
+      ({ bytes }) => decodeStoreQueryRequest(bytes, 1).paginationLimit
+    )
+    expect(limits).to.deep.equal([21n, ...Array(10).fill(100n)])
+  })
+
+  it('sorts messages of one millisecond as history does, with and without a codec', async () => {
+    const { archive, store } = setUp()
+    for (let index = 0; index < 200; index++) {
+      archive.add(
+        messageAt(BigInt(NOW) * 1_000_000n + BigInt(index >> 2) * 999n, `${index}`),
+        PUBSUB_TOPIC
+      )
+    }
+    const decoded = JSON.parse(JSON.stringify(await collect(store.query(CRITERIA, { codec }))))
+    const plain = await collect(store.query(CRITERIA))
+    expect(decoded.toReversed().sort(byHistoryOrder)).to.deep.equal(decoded)
+    expect(plain.toReversed().sort(byHistoryOrder)).to.deep.equal(plain)
+    expect(byHistoryOrder(decoded[7], plain[7]!)).to.equal(0)
+  })
+
+  for (const options of [{ codec }, { codec: undefined }]) {
+    it(`follows the first page to a late message before all others, ${options.codec ? 'with' : 'without'} a codec`, async () => {
+      const { archive, store } = setUp([1])
+      const after = await store.page(CRITERIA, options)
+      put(archive, NOW - 10_000, 2)
+      put(archive, NOW, 3)
+      expect((await store.follow(CRITERIA, { codec, after }).next()).value.data).to.equal(2)
     })
   }
 
@@ -129,7 +172,11 @@ describe('StoreClient with a codec', () => {
     await failureOf('ERR_INVALID_ARGUMENT', () => store.follow(CRITERIA, { codec: {} }))
     expect(peers.requests).to.have.length(0)
     const stuck: Codec<number> = { ...codec, decode: () => new Promise(() => {}) }
-    await failureOf('ERR_TIMEOUT', () => store.page(CRITERIA, { codec: stuck, timeoutMs: 100 }))
+    const limited = { codec: stuck, timeoutMs: 100 }
+    await failureOf('ERR_TIMEOUT', () => store.page(CRITERIA, limited))
+    await failureOf('ERR_TIMEOUT', () => store.last(CRITERIA, 1, limited))
+    await failureOf('ERR_TIMEOUT', () => store.query(CRITERIA, limited).next())
+    await failureOf('ERR_TIMEOUT', () => store.follow(CRITERIA, { ...limited, after: 0n }).next())
     const leaving = new AbortController()
     setTimeout(() => leaving.abort('enough'), 100)
     expect(
@@ -159,7 +206,7 @@ describe('StoreClient.follow with a filter', () => {
         codec,
         signal: leaving.signal,
         onProgress({ type, detail }) {
-          if (type === 'store:page') seen.downloaded += detail.count
+          if (type === 'store:page') seen.downloaded += detail.bytes
           if (type === 'store:caught-up') seen.isLive = detail.isLive === true
         }
       }
@@ -207,7 +254,7 @@ describe('StoreClient.follow with a filter', () => {
 
   it('stays cheap if the clock of a sender is behind, and delays only the messages of that sender', async () => {
     const { downloaded, delays, rightClockDelays } = await runBusyMinute({}, 19_000)
-    expect(downloaded).to.be.below(150 * 60)
+    expect(downloaded).to.be.below(75 * 60 * ENTRY_BYTES)
     expect(Math.max(...rightClockDelays)).to.be.at.most(500)
     expect(Math.max(...delays)).to.be.below(3_000)
   })

@@ -1,0 +1,140 @@
+import { expect } from 'chai'
+import {
+  readAhead,
+  STORE_BETA4,
+  STORE_QUERY_3,
+  StoreClient,
+  sources,
+  type WalkStrategy
+} from 'waku-light/store'
+import { Archive } from '../helpers/archive.ts'
+import { collect, failure } from '../helpers/collect.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
+import { FakePeers } from '../helpers/fake-peers.ts'
+import { archivePeer } from '../helpers/store-peers.ts'
+import { CRITERIA, codec, put } from './feed.ts'
+
+const NOW = 1_700_000_000_000
+const SIGN = 'store:may-have-expired'
+
+const SETUPS: [name: string, protocol: string, strategy?: WalkStrategy][] = [
+  ['store-query 3', STORE_QUERY_3.protocol],
+  ['beta4', STORE_BETA4.protocol],
+  ['strategies', STORE_QUERY_3.protocol, readAhead(1, sources(2))]
+]
+
+for (const [name, protocol, strategy] of SETUPS) {
+  describe(`history that has expired, with ${name}`, () => {
+    const clock = useFakeClock({ startMs: NOW, mode: 'auto' })
+    const connect = (archive: Archive) => {
+      const peers = new FakePeers([archivePeer(archive, 'peer', [protocol])])
+      return { peers, store: new StoreClient(peers) }
+    }
+    const fill = (times: number[], archive = new Archive()) => {
+      times.forEach((ms) => put(archive, ms, ms))
+      return archive
+    }
+
+    /** An app reads `before`, and continues in every way at a node that has `after`. Returns the ways that give a sign. */
+    async function findSigns(before: number[], after: number[], criteria = CRITERIA) {
+      const first = connect(fill(before)).store
+      const page = JSON.parse(JSON.stringify(await first.page(criteria, { codec })))
+      const position = (await collect(first.queryPages(criteria))).at(-1)!.position
+      const { store } = connect(fill(after))
+      const signs: string[] = []
+      const leaving = new AbortController()
+      const note = (way: string) => (event: { type: string }) => {
+        if (event.type === SIGN) signs.push(way)
+        if (event.type === 'store:caught-up') void clock.sleep(100_000).then(() => leaving.abort())
+      }
+      const following = {
+        after: page,
+        strategy,
+        onProgress: note('follow'),
+        signal: leaving.signal
+      }
+      await failure(() => collect(store.follow(criteria, following)))
+      for (const [way, options] of [
+        ['page', { codec }],
+        ['plain page', { codec: undefined }]
+      ] as const) {
+        const next = await store.page(criteria, { ...options, strategy, after: page.end })
+        if (next.mayHaveExpired) signs.push(way)
+      }
+      await collect(store.query(criteria, { position, strategy, onProgress: note('position') }))
+      return signs
+    }
+    const ALL = ['follow', 'page', 'plain page', 'position']
+
+    for (const ageMs of [1_000, 86_400_000]) {
+      const [a, b, c, d] = [0, 1, 2, 3].map((ms) => NOW - ageMs + ms) as [
+        number,
+        number,
+        number,
+        number
+      ]
+
+      it(`is named once by each way to continue, after ${ageMs} ms`, async () => {
+        expect(await findSigns([a, b], [d])).to.deep.equal(ALL)
+        expect(await findSigns([a, b], [])).to.deep.equal(ALL)
+      })
+
+      it(`is not named while the last message or an older one is there, after ${ageMs} ms`, async () => {
+        expect(await findSigns([a, b], [a, b, c, d])).to.deep.equal([])
+        expect(await findSigns([a, b], [b, c, d])).to.deep.equal([])
+        expect(await findSigns([b], [a - 60_000, c, d])).to.deep.equal([])
+        expect(await findSigns([], [c, d])).to.deep.equal([])
+      })
+    }
+
+    it('is not named after a time', async () => {
+      const { store } = connect(fill([NOW]))
+      const types: string[] = []
+      const options = { after: new Date(NOW - 60_000), strategy }
+      await store
+        .follow(CRITERIA, { ...options, onProgress: ({ type }) => types.push(type) })
+        .next()
+      expect(types).not.to.include(SIGN)
+      expect(await store.page(CRITERIA, options)).not.to.have.property('mayHaveExpired')
+    })
+
+    it('is named by a loop whose device has slept, but not by one that was listening', async () => {
+      const archive = fill([NOW])
+      const leaving = new AbortController()
+      const signs: bigint[] = []
+      const ended = failure(() =>
+        collect(
+          connect(archive).store.follow(CRITERIA, {
+            strategy,
+            signal: leaving.signal,
+            onProgress: ({ type, detail }) => type === SIGN && signs.push(detail.after)
+          })
+        )
+      )
+      await clock.sleep(10_000)
+      archive.keep(0)
+      await clock.sleep(100_000)
+      expect(signs).to.deep.equal([])
+      fill([clock.nowMs + 1_000, clock.nowMs + 2_000], archive).keep(1)
+      clock.nowMs += 86_400_000
+      await clock.sleep(100_000)
+      leaving.abort()
+      await ended
+      expect(signs).to.deep.equal([BigInt(NOW) * 1_000_000n])
+    })
+  })
+}
+
+describe('a query from a position whose message is still there', () => {
+  it('needs no request to learn that', async () => {
+    const archive = new Archive()
+    for (let index = 0; index < 9; index++) put(archive, NOW + index, index)
+    const peers = new FakePeers([archivePeer(archive)])
+    const store = new StoreClient(peers)
+    for (const { position } of await collect(store.queryPages(CRITERIA, { pageLimit: 3 }))) {
+      const before = peers.requests.length
+      await store.queryPages(CRITERIA, { position, pageLimit: 3 }).next()
+      expect(peers.requests).to.have.length(before + 1)
+    }
+  })
+})

@@ -1,0 +1,300 @@
+import { expect } from 'chai'
+import { ConnectionError } from 'waku-light/errors'
+import type { Codec } from 'waku-light/message'
+import {
+  type FollowOptions,
+  parallel,
+  STORE_BETA4,
+  STORE_QUERY_3,
+  StoreClient,
+  sources
+} from 'waku-light/store'
+import {
+  decodeStoreQueryRequest,
+  encodeStoreQueryResponse,
+  type StoreQueryRequest
+} from 'waku-light/wire'
+import { Archive } from '../helpers/archive.ts'
+import { collect, failure } from '../helpers/collect.ts'
+import { useFakeClock } from '../helpers/fake-clock.ts'
+import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
+import { archivePeer } from '../helpers/store-peers.ts'
+import { CRITERIA, codec, FakeFilter, Link, put } from './feed.ts'
+
+const NOW = 1_700_000_000_000
+const MINUTE = 60_000
+const HOUR = 60 * MINUTE
+
+describe('StoreClient.follow, its costs and delays', () => {
+  const clock = useFakeClock({ startMs: NOW })
+
+  interface Init {
+    readonly options?: FollowOptions
+    readonly skewMs?: number
+    readonly peers?: (archive: Archive) => FakePeer[]
+  }
+
+  /** Follows a topic whose messages are numbered. */
+  async function start({ options, skewMs = 0, peers = (one) => [archivePeer(one)] }: Init = {}) {
+    const [archive, link, leaving] = [new Archive(), new Link(clock), new AbortController()]
+    const servicePeers = new FakePeers(peers(archive).map((peer) => link.to(peer)))
+    const store = new StoreClient(servicePeers, { platform: { now: () => clock.nowMs + skewMs } })
+    const sentAtMs: number[] = []
+    const delays = new Map<number, number>()
+    const types: string[] = []
+    const ended = failure(async () => {
+      const all = { ...options, codec, after: new Date(NOW - HOUR), signal: leaving.signal }
+      for await (const { data } of store.follow(CRITERIA, {
+        ...all,
+        onProgress: ({ type }) => types.push(type)
+      })) {
+        expect(delays.has(data), 'twice').to.equal(false)
+        delays.set(data, clock.nowMs - sentAtMs[data]!)
+      }
+    })
+    const send = (bytes: number, timeMs = clock.nowMs, to = archive) => {
+      const message = put(to, timeMs, sentAtMs.push(clock.nowMs) - 1, bytes)
+      ;(options?.filter as FakeFilter | undefined)?.push?.(message)
+    }
+    /** Sends for a while. Every other message is late by `lateMs`. */
+    const run = async (forMs: number, everyMs: number, bytes: number, lateMs = 0) => {
+      for (let ms = 0; ms < forMs; ms += everyMs) {
+        send(bytes, clock.nowMs - (sentAtMs.length % 2) * lateMs)
+        await clock.pass(everyMs)
+      }
+    }
+    /** Ends the loop, which must have delivered everything. Returns the delays in the order of sending. */
+    const stop = async (waitMs = 3_000) => {
+      await clock.pass(waitMs)
+      leaving.abort('enough')
+      expect(await ended).to.equal('enough')
+      expect(delays.size).to.equal(sentAtMs.length)
+      return sentAtMs.map((_, index) => delays.get(index)!)
+    }
+    const measure = async (work: () => Promise<void>) => {
+      const { bytes, requests } = link
+      await work()
+      return { bytes: link.bytes - bytes, requests: link.requests - requests }
+    }
+    await clock.pass(0)
+    return { archive, link, servicePeers, store, types, send, run, stop, measure }
+  }
+
+  const old = (archive: Archive) => [archivePeer(archive, 'old', [STORE_BETA4.protocol])]
+  const two = (archive: Archive) => [archivePeer(archive, 'a'), archivePeer(archive, 'b')]
+
+  for (const [bytes, everyMs, limit] of [
+    [200, 1_000, 3.5],
+    [200, 100, 3.5],
+    [10_000, 1_000, 1.5]
+  ] as const) {
+    for (const hasFilter of [false, true]) {
+      it(`downloads at most ${limit} times a query, for ${bytes} bytes every ${everyMs} ms${hasFilter ? ' with a filter' : ''}`, async () => {
+        const filter = hasFilter ? new FakeFilter() : undefined
+        const { store, run, stop, measure } = await start({ options: { filter } })
+        await run(33_000, everyMs, bytes, 5_000)
+        const followed = await measure(() => run(33_000, everyMs, bytes, 5_000))
+        expect(Math.max(...(await stop()))).to.be.at.most(hasFilter ? 1_000 : 3_000)
+        const once =
+          (await measure(async () => void (await collect(store.query(CRITERIA))))).bytes / 2
+        expect(followed.bytes / once + Number(hasFilter)).to.be.below(limit)
+        const pagesOfWindow = Math.ceil(33_000 / everyMs / 100)
+        if (!hasFilter) expect(followed.requests).to.be.at.most(2 * 11 * pagesOfWindow)
+      })
+    }
+  }
+
+  for (const [name, count, bytes, limit, init] of [
+    ['ten pictures', 10, 100_000, 1e6, {}],
+    ['a burst', 300, 200, 1e6, {}],
+    [
+      'ten pictures at two merged nodes',
+      10,
+      100_000,
+      2e6,
+      { peers: two, options: { strategy: sources(2) } }
+    ],
+    ['ten pictures, read in parallel', 10, 100_000, 1e6, { options: { strategy: parallel(4) } }],
+    ['ten files at beta4', 10, 10_000, 1_200 * 70_000, { peers: old }]
+  ] as const) {
+    it(`costs little in the silence after ${name}, and still finds a message among them`, async () => {
+      const { send, run, stop, measure } = await start(init)
+      await run(count * 10, 10, bytes)
+      await clock.pass(MINUTE)
+      const quiet = await measure(() => clock.pass(10 * MINUTE))
+      expect(quiet.bytes * 6).to.be.below(limit)
+      send(10, NOW - 20_000)
+      await stop(count > 12 || 'peers' in init ? 80_000 : 3_000)
+    })
+  }
+
+  it('takes one request for a poll without news', async () => {
+    const { run, stop, measure } = await start()
+    await run(9_000, 1_000, 200)
+    await clock.pass(3_000)
+    expect((await measure(() => clock.pass(MINUTE))).requests).to.equal(20)
+    await stop()
+  })
+
+  it('looks at once for what another node has, however long the silence has been', async () => {
+    const [other, state] = [new Archive(), { isGone: false }]
+    const dial = () => {
+      if (state.isGone) throw new ConnectionError('gone')
+    }
+    const { send, run, stop } = await start({
+      peers: (one) => [{ ...archivePeer(one), dial }, archivePeer(other, 'other')]
+    })
+    await run(9_000, 10, 0)
+    await clock.pass(MINUTE)
+    state.isGone = true
+    send(0, NOW - 1, other)
+    await stop(4_000)
+  })
+
+  it('gets a late message from the only merged node that has it', async () => {
+    const other = new Archive()
+    const { send, run, stop } = await start({
+      peers: (one) => [archivePeer(one), archivePeer(other, 'other')],
+      options: { strategy: sources(2) }
+    })
+    await run(9_000, 1_000, 0)
+    send(0, NOW - 1, other)
+    await stop()
+  })
+
+  it('turns to an older node within seconds if the one that lists hashes is silent', async () => {
+    const state = { isSilent: false }
+    const { send, run, stop } = await start({
+      peers: (one) => [
+        { ...archivePeer(one), dial: (signal) => (state.isSilent ? never(signal) : undefined) },
+        ...old(one)
+      ]
+    })
+    await run(9_000, 1_000, 0)
+    state.isSilent = true
+    send(0)
+    send(0, NOW - 1)
+    await stop(12_000)
+  })
+
+  it('costs no more with time if our clock is a day behind, and finds late messages as soon', async () => {
+    const { run, stop, measure } = await start({ skewMs: -24 * HOUR })
+    const early = await measure(() => run(10 * MINUTE, 2_000, 200, 20_000))
+    await run(30 * MINUTE, 2_000, 200, 20_000)
+    const late = await measure(() => run(10 * MINUTE, 2_000, 200, 20_000))
+    expect(late.bytes).to.be.below(1.5 * early.bytes)
+    expect(Math.max(...(await stop()))).to.be.at.most(3_000)
+  })
+
+  for (const [name, limitMs, link, init] of [
+    ['bytes', 20_000, { kbit: 30 }, {}],
+    ['bytes at beta4', MINUTE, { kbit: 29 }, { peers: old }],
+    [
+      'bytes at beta4, with a clock that is ahead',
+      MINUTE,
+      { kbit: 29 },
+      { peers: old, skewMs: 20_000 }
+    ],
+    ['round trips', 90_000, { roundTripMs: 1_500 }, {}]
+  ] as const) {
+    it(`keeps up and loses no late message if the topic takes 60 % of the link's ${name}`, async () => {
+      const world = await start(init)
+      Object.assign(world.link, link)
+      world.archive.maxPage = 5
+      await world.run(15 * MINUTE, 500, 1_000, 25_000)
+      const delays = await world.stop(3 * MINUTE)
+      expect(Math.max(...delays.filter((_, index) => index % 2 === 0))).to.be.below(limitMs)
+    })
+  }
+
+  const refuse = () => encodeStoreQueryResponse({ requestId: '', statusCode: 403, messages: [] })
+  const withhold = ({ requestId }: StoreQueryRequest) =>
+    encodeStoreQueryResponse({ requestId, statusCode: 200, messages: [] })
+  const isLookUp = (query: StoreQueryRequest) => query.messageHashes.length > 0
+  for (const [name, isHit, answer] of [
+    ['refuses lists', (query: StoreQueryRequest) => !query.includeData, refuse],
+    ['refuses look-ups', isLookUp, refuse],
+    ['finds nothing by its hash', isLookUp, withhold]
+  ] as const) {
+    it(`delivers as soon at a node that ${name}`, async () => {
+      const peer = (archive: Archive): FakePeer => ({
+        ...archivePeer(archive),
+        answer: ({ bytes }) => {
+          const query = decodeStoreQueryRequest(bytes, 100)
+          return isHit(query) ? answer(query) : archive.answer(STORE_QUERY_3.protocol, bytes)
+        }
+      })
+      const { types, run, stop } = await start({ peers: (one) => [peer(one)] })
+      await run(MINUTE, 1_000, 0, 10_000)
+      expect(Math.max(...(await stop()))).to.be.at.most(3_000)
+      expect(types).not.to.include('store:follow-failed')
+    })
+  }
+
+  it('stops asking for a message that the node lists, but cannot send', async () => {
+    const { archive, run, stop, measure } = await start()
+    await run(3_000, 1_000, 0)
+    put(archive, NOW + 1, 'altered').payload.fill(0)
+    await clock.pass(12_000)
+    expect((await measure(() => clock.pass(MINUTE))).requests).to.equal(20)
+    await stop()
+  })
+
+  it("delivers the store's copy of a message that the filter has altered, or only announced", async () => {
+    const filter = new FakeFilter()
+    const { send, run, stop } = await start({ options: { filter } })
+    await run(3_000, 1_000, 0)
+    const push = filter.push!
+    for (const payload of [new Uint8Array(1), undefined as never]) {
+      filter.push = (message) => push({ ...message, payload })
+      send(0)
+      await clock.pass(1_000)
+    }
+    await stop(0)
+  })
+
+  it('asks again as soon as a node is back', async () => {
+    const node = { isConnected: true }
+    const listeners = new Set<() => void>()
+    const dial = () => {
+      if (!node.isConnected) throw new ConnectionError('away')
+    }
+    const { servicePeers, send, stop } = await start({
+      peers: (one) => [{ ...archivePeer(one), dial }]
+    })
+    const onChange = (listener: () => void) => {
+      listeners.add(listener)
+      return () => listeners.delete(listener)
+    }
+    Object.assign(servicePeers, { peers: [node], onChange })
+    node.isConnected = false
+    await clock.pass(MINUTE)
+    node.isConnected = true
+    send(0)
+    listeners.forEach((listener) => listener())
+    await stop(100)
+    expect(listeners.size).to.equal(0)
+  })
+
+  const stuck: Codec<number> = { ...codec, decode: () => new Promise(() => {}) }
+  for (const [name, roundTripMs, options] of [
+    ['a pause', 0, { codec: undefined, after: new Date(NOW + 1) }],
+    ['a request', 10_000, { codec }],
+    ['a codec', 0, { codec: stuck }]
+  ] as const) {
+    it(`ends at once if return() or throw() is called while it waits for ${name}`, async () => {
+      const [archive, link, filter] = [new Archive(), new Link(clock), new FakeFilter()]
+      put(archive, NOW, 1)
+      link.roundTripMs = roundTripMs
+      const store = new StoreClient(new FakePeers([link.to(archivePeer(archive))]))
+      const loops = [0, 1].map(() => store.follow(CRITERIA, { ...options, filter }))
+      const waiting = loops.map((loop) => loop.next())
+      await clock.pass(1_000)
+      expect(await loops[0]!.return('left')).to.deep.equal({ done: true, value: 'left' })
+      expect(await failure(() => loops[1]!.throw('thrown'))).to.equal('thrown')
+      expect((await Promise.all(waiting)).map(({ done }) => done)).to.deep.equal([true, true])
+      await clock.pass(0)
+      expect([clock.timers, filter.push]).to.deep.equal([0, undefined])
+    })
+  }
+})
