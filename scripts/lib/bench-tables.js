@@ -41,6 +41,15 @@ const TABLES = {
       range: 'range of the ratio'
     }
   },
+  follow: {
+    columns: {
+      topic: 'topic',
+      way: '',
+      megabytesPerHour: 'download (MB an hour)',
+      timesOneQuery: 'as a multiple of one `query`',
+      requestsPerMinute: 'store requests a minute'
+    }
+  },
   throughput: {
     columns: {
       client: 'client',

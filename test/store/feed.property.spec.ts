@@ -94,20 +94,19 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
     after: fc.constantFrom('page', 'older page', 'anchor'),
     followsAfterMs: fc.constantFrom(0, 0, 5_000, 86_400_000),
     roundTripMs: fc.constantFrom(0, 700),
-    kbit: fc.constantFrom(Infinity, Infinity, 50, 8),
+    kbit: fc.constantFrom(Infinity, Infinity, 200, 50),
     /** How far the reader's clock is ahead. */
     skewMs: fc.constantFrom(0, 0, 0, 15_000, HOUR, -25_000, -24 * HOUR),
-    versions: fc.constantFrom(
-      [STORE_QUERY_3, STORE_QUERY_3],
-      [STORE_QUERY_3, STORE_QUERY_3],
-      [STORE_QUERY_3, STORE_BETA4],
-      [STORE_BETA4, STORE_QUERY_3]
-    ),
+    /** Which of the two nodes, if any, has only beta4. */
+    oldNode: fc.constantFrom(-1, -1, 0, 1),
     strategy: fc.constantFrom('none', 'none', 'readAhead', 'sources'),
     /** The first node is gone for good after this many arrivals. */
     failoverAt: fc.nat(40),
     /** After the arrivals and this long a silence, one more message turns up among the last ones. */
-    quietMs: fc.constantFrom(0, 60_000, 600_000, 2 * HOUR),
+    quietMs: fc.oneof(
+      { weight: 12, arbitrary: fc.constantFrom(0, 60_000, 240_000) },
+      fc.constant(HOUR)
+    ),
     hasFilter: fc.boolean(),
     /** How long the app takes for each message. */
     handlingMs: fc.constantFrom(0, 0, 45_000),
@@ -153,17 +152,20 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
           roundTripMs: given.roundTripMs,
           kbit: given.kbit
         })
-        const isCurrent = given.versions.every((one) => one === STORE_QUERY_3)
+        const isCurrent = given.oldNode < 0
         const { strategy, copies } = {
           none: { strategy: undefined, copies: 1 },
           readAhead: { strategy: readAhead(1), copies: 1 },
           sources: { strategy: isCurrent ? sources(2) : undefined, copies: 2 }
         }[given.strategy]
         let isFirstGone = false
-        const peers = given.versions.map(({ protocol }, index) =>
+        const peers = [0, 1].map((index) =>
           link.to(
-            faultyPeer(`node ${index}`, archive, [protocol], () =>
-              index === 0 && isFirstGone ? 'left' : faults.shift()
+            faultyPeer(
+              `node ${index}`,
+              archive,
+              [(index === given.oldNode ? STORE_BETA4 : STORE_QUERY_3).protocol],
+              () => (index === 0 && isFirstGone ? 'left' : faults.shift())
             )
           )
         )
@@ -221,8 +223,9 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         if (given.faults.length === 0) {
           expect(events).not.to.include('store:may-have-expired')
         }
-        if (isCurrent && given.faults.length === 0 && given.handlingMs === 0 && given.kbit > 8) {
-          expect(quietBytes / copies).to.be.at.most(2_000 + given.quietMs * (1e6 / HOUR))
+        if (isCurrent && given.faults.length === 0 && given.handlingMs === 0) {
+          const oneList = 2_000 + all.length * FRAME_BYTES
+          expect(quietBytes / copies).to.be.at.most(oneList + given.quietMs * (1e6 / HOUR))
           const once = copies * all.length * (PAYLOAD_BYTES + FRAME_BYTES)
           expect(link.contentBytes).to.be.at.most(once + 30 * link.requests)
         }

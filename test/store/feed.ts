@@ -25,7 +25,7 @@ export function put(
   return { ...message, pubsubTopic: PUBSUB_TOPIC, messageHash: fromHex(hash) }
 }
 
-/** The way to the nodes. It delays their answers, and counts them. */
+/** The way to the nodes. It delays their answers, and counts those that arrive. */
 export class Link {
   roundTripMs = 0
   kbit = Infinity
@@ -48,10 +48,10 @@ export class Link {
         const isList =
           request.protocol === STORE_QUERY_3_PROTOCOL &&
           !decodeStoreQueryRequest(request.bytes, 100).includeData
-        this.bytes += answer.length
-        this.contentBytes += isList ? 0 : answer.length
         const ms = this.roundTripMs + Math.round((8 * answer.length) / this.kbit)
         if (ms > 0) await this.#clock.sleep(ms, request.signal)
+        this.bytes += answer.length
+        this.contentBytes += isList ? 0 : answer.length
         return answer
       }
     }

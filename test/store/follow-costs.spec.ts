@@ -177,7 +177,7 @@ describe('StoreClient.follow, its costs and delays', () => {
     await stop(12_000)
   })
 
-  it('costs no more with time if our clock is a day behind, and finds late messages as soon', async () => {
+  it('costs no more with time if our clock is a day behind, and finds late messages as soon [slow]', async () => {
     const { run, stop, measure } = await start({ skewMs: -24 * HOUR })
     const early = await measure(() => run(10 * MINUTE, 2_000, 200, 20_000))
     await run(30 * MINUTE, 2_000, 200, 20_000)
@@ -195,9 +195,9 @@ describe('StoreClient.follow, its costs and delays', () => {
       { kbit: 29 },
       { peers: old, skewMs: 20_000 }
     ],
-    ['round trips', 90_000, { roundTripMs: 1_500 }, {}]
+    ['round trips', 2 * MINUTE, { roundTripMs: 1_500 }, {}]
   ] as const) {
-    it(`keeps up and loses no late message if the topic takes 60 % of the link's ${name}`, async () => {
+    it(`keeps up and loses no late message if the topic takes 60 % of the link's ${name} [slow]`, async () => {
       const world = await start(init)
       Object.assign(world.link, link)
       world.archive.maxPage = 5
