@@ -18,12 +18,14 @@ export function endOnReturn<T>(
       }
     }
   })()
-  for (const name of ['return', 'throw'] as const) {
-    const end = outer[name].bind(outer)
-    outer[name] = (value: undefined) => {
-      controller.abort()
-      return end(value)
-    }
+  const end = outer.return.bind(outer)
+  outer.return = (value) => {
+    controller.abort()
+    return end(value)
+  }
+  outer.throw = async (error: unknown) => {
+    await outer.return()
+    throw error
   }
   return outer
 }

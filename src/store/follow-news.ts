@@ -1,9 +1,9 @@
 import { backoffMs } from '../lib/backoff.ts'
-import { toHex } from '../lib/bytes.ts'
+import { isSame, toHex } from '../lib/bytes.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { earlier } from '../lib/ranges.ts'
-import type { StoredMessage } from '../message/message.ts'
+import { messageHash as hashOf, type StoredMessage } from '../message/message.ts'
 import type { FollowWindow } from './follow-window.ts'
 
 /** A query for news may always start this far before the newest message, in nanoseconds. */
@@ -75,9 +75,14 @@ export class FollowNews {
     return this.#pushed.size > 0
   }
 
-  /** The message as the filter has pushed it. */
-  find(key: string): StoredMessage | undefined {
-    return this.#pushed.get(key)?.message
+  /** The pushed message with this hash. An app's own filter may not check hashes, and the app may have changed the message since. */
+  find(hash: Uint8Array): StoredMessage | undefined {
+    const message = this.#pushed.get(toHex(hash))?.message
+    try {
+      return message && isSame(hashOf(message.pubsubTopic, message), hash) ? message : undefined
+    } catch {
+      return undefined
+    }
   }
 
   /** Notes that a query for news begins, and returns the time at which it starts. */

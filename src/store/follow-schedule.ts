@@ -2,8 +2,8 @@
 //
 // - `whole`: after each interval, it reads the whole window. Only then does the window move on, so no late message is passed over.
 // - `recent`: the window of a quiet topic never moves, and that of a device whose clock is behind is long. Messages that we have known for
-//   a whole overlap are therefore given a rest, in proportion to what it costs to read them. Meanwhile, the regular query starts at the
-//   last of them. A failure, a new node or a change of the subscription ends the rest.
+//   two overlaps are therefore given a rest, in proportion to what it costs to read them. Meanwhile, the regular query starts at the
+//   last of them. A failure, another node or a change of the subscription ends the rest.
 // - `news`: between the regular queries, it asks for what a filter has pushed, at most twice a second.
 
 import { monotonicNow, monotonicNowWithSleep } from '../lib/clock.ts'
@@ -33,8 +33,8 @@ export interface ScheduleInit {
 }
 
 /** How long the settled part of a window need not be read. A small part gets no rest, whatever the interval. */
-export function toRestMs({ count, bytes }: Settled, canList: boolean): number {
-  return count * REST_MS + (canList ? 0 : bytes * REST_MS_PER_BYTE) - STORE_DEFAULTS.intervalMs
+export function toRestMs({ count, bytes }: Settled, compares: boolean): number {
+  return count * REST_MS + (compares ? 0 : bytes * REST_MS_PER_BYTE) - STORE_DEFAULTS.intervalMs
 }
 
 /** Waits for the next query of `follow`. */

@@ -10,7 +10,10 @@ interface Known {
   readonly bytes: number
 }
 
-/** The first messages of a window, if we have known each of them for longer than the overlap. */
+/**
+ * The first messages of a window, if we have known each of them for two overlaps: one for a late message, and one for a sender
+ * whose clock is ahead.
+ */
 export interface Settled {
   /** The time of the last of them, or the start of the window. */
   readonly until: bigint
@@ -63,6 +66,16 @@ export class FollowWindow {
     return count
   }
 
+  /** True if a list of hashes has an unknown one before a known one. Lists of several shards are in no order, and show nothing. */
+  showsLate(list: readonly StoredMessage[]): boolean {
+    const times = list.map(({ messageHash }) => this.#known.get(toHex(messageHash))?.timestamp)
+    const known = times.filter((time) => time !== undefined)
+    return (
+      times.slice(0, known.length).includes(undefined) &&
+      known.every((time, index) => time >= (known[index - 1] ?? time))
+    )
+  }
+
   /** Records a message. Returns false if it was known. */
   add({ messageHash, timestamp, payload }: StoredMessage): boolean {
     const key = toHex(messageHash)
@@ -104,7 +117,7 @@ export class FollowWindow {
   findSettled(askedAtMs: number): Settled {
     let end = (this.newest ?? this.start) + 1n
     for (const { timestamp, seenAtMs } of this.#known.values()) {
-      if (seenAtMs > askedAtMs - this.#overlapMs) {
+      if (seenAtMs > askedAtMs - 2 * this.#overlapMs) {
         end = earlier(end, timestamp)
       }
     }

@@ -15,7 +15,8 @@ import type { Criteria } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { toMessageTime } from './expiry.ts'
 import { type FollowFilter, FollowNews } from './follow-news.ts'
-import { type Delivery, FollowReader, type FollowStore, type ReaderInit } from './follow-reader.ts'
+import { type Delivery, FollowReader, type ReaderInit } from './follow-reader.ts'
+import { FollowRequests, type FollowStore } from './follow-requests.ts'
 import { FollowSchedule, type QueryKind, type ScheduleInit, toRestMs } from './follow-schedule.ts'
 import { FollowWindow } from './follow-window.ts'
 import type { StoreProgress } from './page.ts'
@@ -153,15 +154,9 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
     report(onProgress, { type: 'store:follow-failed', detail })
     await schedule.afterFailure(detail.retryInMs)
   }
-  const reader = new FollowReader({
-    ...init,
-    ...start,
-    window,
-    news,
-    options: { signal: call.signal, onProgress: watch },
-    recover,
-    onNewNode: () => schedule.onChange()
-  })
+  const { signal } = call
+  const requests = new FollowRequests({ ...init, options: { signal, onProgress: watch }, recover })
+  const reader = new FollowReader({ ...start, requests, window, news, intervalMs, signal })
 
   const readNews = (): Delivery<Completeness> => reader.read({ from: news.beginQuery() })
   async function* between(): Delivery {
@@ -197,6 +192,7 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
   }
 
   let settled = window.findSettled(-Infinity)
+  let nodes = ''
   let subscription: Promise<void> | undefined
   try {
     for (let kind: QueryKind = 'whole'; ; ) {
@@ -210,6 +206,11 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
           const recent = { from: settled.until, between }
           completeness = yield* kind === 'whole' ? readWhole() : reader.read(recent)
           settled = window.findSettled(askedAtMs)
+          // Another node may have other messages.
+          if (kind === 'recent' && nodes !== requests.nodes.join()) {
+            schedule.onChange()
+          }
+          nodes = requests.nodes.join()
         }
         failures = 0
         const live = filter && { isLive: news.isLive }
@@ -217,7 +218,7 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
         report(onProgress, { type: 'store:caught-up', detail })
         const topics = { contentTopics: criteria.contentTopics, pubsubTopic: criteria.pubsubTopic }
         subscription ??= filter && news.listen(filter, topics, schedule, ended.signal)
-        kind = await schedule.afterSuccess(toRestMs(settled, reader.canList))
+        kind = await schedule.afterSuccess(toRestMs(settled, reader.compares))
       } catch (error) {
         await recover(error)
         kind = schedule.beginWhole()

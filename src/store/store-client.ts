@@ -1,6 +1,6 @@
 import { type DecoderOptions, MessageDecoder } from '../decoding/message-decoder.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { assertInteger, assertKnownKeys, assertNode, definedOnly, isBytes } from '../lib/checks.ts'
+import { assertInteger, assertKnownKeys, assertNode, isBytes } from '../lib/checks.ts'
 import { CLOSING_SIGNALS } from '../lib/closing.ts'
 import { assertTimeoutMs, type Deadline, withDeadline } from '../lib/deadline.ts'
 import { endOnReturn } from '../lib/end-on-return.ts'
@@ -26,7 +26,7 @@ import { type DecodedPage, readDecodedPage } from './decoded-page.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
 import { follow } from './follow.ts'
-import type { FollowStore } from './follow-reader.ts'
+import { type FollowStore, toListing } from './follow-requests.ts'
 import {
   type HistoryPage,
   type HistoryPageInit,
@@ -49,7 +49,6 @@ import {
 } from './options.ts'
 import type { MessagePage } from './page.ts'
 import { decodePosition, encodePosition } from './position.ts'
-import { findVersion } from './session.ts'
 import { splitByShard } from './shards.ts'
 import { checkCall } from './slips.ts'
 import { walk } from './walk.ts'
@@ -373,11 +372,12 @@ export class StoreClient {
     const { intervalMs, overlapMs, after, filter, codec, ...others } = options
     const { strategy, walker, pageLimit, ...call } = others
     const { protocols, servicePeers, now } = this.#context
+    const listing = { ...this.#context, protocols: protocols.map(toListing) }
     const store: FollowStore = {
+      protocols,
       download: (range, own) => this.queryPages(range, { ...others, ...own }),
-      list: (range, own) => this.#walk(range, { ...call, ...definedOnly(own) }, false),
-      lookUp: (hashes, own) => this.lookup(hashes, { ...call, ...definedOnly(own) }),
-      listsHashes: (protocol) => findVersion(protocols, protocol)?.looksUpHashes === true
+      list: (range, own) => this.#walk(range, { ...call, ...own }, false, listing),
+      lookUp: (hashes, own) => this.lookup(hashes, { ...call, ...own })
     }
     return endOnReturn((left) => {
       const messages = follow({

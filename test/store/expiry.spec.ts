@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { ConnectionError } from 'waku-light/errors'
 import {
   readAhead,
   STORE_BETA4,
@@ -26,8 +27,8 @@ const SETUPS: [name: string, protocol: string, strategy?: WalkStrategy][] = [
 for (const [name, protocol, strategy] of SETUPS) {
   describe(`history that has expired, with ${name}`, () => {
     const clock = useFakeClock({ startMs: NOW, mode: 'auto' })
-    const connect = (archive: Archive) => {
-      const peers = new FakePeers([archivePeer(archive, 'peer', [protocol])])
+    const connect = (archive: Archive, dial?: () => void) => {
+      const peers = new FakePeers([{ ...archivePeer(archive, 'peer', [protocol]), dial }])
       return { peers, store: new StoreClient(peers) }
     }
     const fill = (times: number[], archive = new Archive()) => {
@@ -98,30 +99,39 @@ for (const [name, protocol, strategy] of SETUPS) {
       expect(await store.page(CRITERIA, options)).not.to.have.property('mayHaveExpired')
     })
 
-    it('is named by a loop whose device has slept, but not by one that was listening', async () => {
-      const archive = fill([NOW])
-      const leaving = new AbortController()
-      const signs: bigint[] = []
-      const ended = failure(() =>
-        collect(
-          connect(archive).store.follow(CRITERIA, {
-            strategy,
-            signal: leaving.signal,
-            onProgress: ({ type, detail }) => type === SIGN && signs.push(detail.after)
-          })
-        )
-      )
-      await clock.sleep(10_000)
-      archive.keep(0)
-      await clock.sleep(100_000)
-      expect(signs).to.deep.equal([])
-      fill([clock.nowMs + 1_000, clock.nowMs + 2_000], archive).keep(1)
-      clock.nowMs += 86_400_000
-      await clock.sleep(100_000)
-      leaving.abort()
-      await ended
-      expect(signs).to.deep.equal([BigInt(NOW) * 1_000_000n])
-    })
+    for (const [what, downMs, sleptMs, arrives, count] of [
+      ['whose device has slept', 0, 86_400_000, false, 1],
+      ['after a long outage', 120_000, 0, false, 1],
+      ['after a short outage in which messages have come', 10_000, 0, true, 1],
+      ['after a short outage in a quiet room', 10_000, 0, false, 0],
+      ['that was listening', 0, 0, true, 0]
+    ] as const) {
+      it(`is ${count ? 'named once' : 'not named'} by a loop ${what}`, async () => {
+        const [archive, leaving, signs] = [fill([NOW]), new AbortController(), [] as bigint[]]
+        let isDown = false
+        const { store } = connect(archive, () => {
+          if (isDown) throw new ConnectionError('down')
+        })
+        const messages = store.follow(CRITERIA, {
+          strategy,
+          signal: leaving.signal,
+          onProgress: ({ type, detail }) => type === SIGN && signs.push(detail.after)
+        })
+        const ended = failure(() => collect(messages))
+        await clock.sleep(10_000)
+        archive.keep(0)
+        await clock.sleep(10_000)
+        isDown = downMs > 0
+        fill(arrives ? [clock.nowMs] : [], archive)
+        clock.nowMs += sleptMs
+        await clock.sleep(downMs)
+        isDown = false
+        await clock.sleep(100_000)
+        leaving.abort()
+        await ended
+        expect(signs).to.deep.equal(Array(count).fill(BigInt(NOW) * 1_000_000n))
+      })
+    }
   })
 }
 

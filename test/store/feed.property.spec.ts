@@ -207,7 +207,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         }
         await clock.runUntil(NOW + given.followsAfterMs)
         await waitFor(() => seen.length >= listWanted().length)
-        await clock.pass(120_000)
+        await clock.pass(150_000)
 
         const busyBytes = link.bytes
         await clock.pass(given.quietMs)

@@ -91,6 +91,20 @@ describe('StoreClient with a codec', () => {
     })
   }
 
+  it('delivers a late message before the new ones of the same query, also after an outage', async () => {
+    const { archive, link, store } = setUp([1])
+    const messages = store.follow(CRITERIA, { codec, after: new Date(NOW - 20_000) })
+    await messages.next()
+    link.isDown = true
+    const next = messages.next()
+    await new Promise((resolve) => setTimeout(resolve, 10_000))
+    put(archive, NOW - 5_000, 2)
+    put(archive, NOW + 5_000, 3)
+    link.isDown = false
+    expect(dataOf([(await next).value, (await messages.next()).value])).to.deep.equal([2, 3])
+    await messages.return(undefined)
+  })
+
   it('takes one request for a page without junk, and gives it the anchors of a plain page', async () => {
     const { store, peers } = setUp([1, 2, 3])
     const page = await store.page(CRITERIA, { codec, size: 2 })

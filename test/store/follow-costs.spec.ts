@@ -120,7 +120,7 @@ describe('StoreClient.follow, its costs and delays', () => {
     it(`costs little in the silence after ${name}, and still finds a message among them`, async () => {
       const { send, run, stop, measure } = await start(init)
       await run(count * 10, 10, bytes)
-      await clock.pass(MINUTE)
+      await clock.pass(70_000)
       const quiet = await measure(() => clock.pass(10 * MINUTE))
       expect(quiet.bytes * 6).to.be.below(limit)
       send(10, NOW - 20_000)
@@ -145,7 +145,7 @@ describe('StoreClient.follow, its costs and delays', () => {
       peers: (one) => [{ ...archivePeer(one), dial }, archivePeer(other, 'other')]
     })
     await run(9_000, 10, 0)
-    await clock.pass(MINUTE)
+    await clock.pass(70_000)
     state.isGone = true
     send(0, NOW - 1, other)
     await stop(4_000)
@@ -174,7 +174,7 @@ describe('StoreClient.follow, its costs and delays', () => {
     state.isSilent = true
     send(0)
     send(0, NOW - 1)
-    await stop(12_000)
+    await stop(7_000)
   })
 
   it('costs no more with time if our clock is a day behind, and finds late messages as soon [slow]', async () => {
@@ -207,7 +207,9 @@ describe('StoreClient.follow, its costs and delays', () => {
     })
   }
 
-  const refuse = () => encodeStoreQueryResponse({ requestId: '', statusCode: 403, messages: [] })
+  const answerWith = (statusCode: number) =>
+    encodeStoreQueryResponse({ requestId: '', statusCode, messages: [] })
+  const refuse = () => answerWith(403)
   const withhold = ({ requestId }: StoreQueryRequest) =>
     encodeStoreQueryResponse({ requestId, statusCode: 200, messages: [] })
   const isLookUp = (query: StoreQueryRequest) => query.messageHashes.length > 0
@@ -224,18 +226,98 @@ describe('StoreClient.follow, its costs and delays', () => {
           return isHit(query) ? answer(query) : archive.answer(STORE_QUERY_3.protocol, bytes)
         }
       })
-      const { types, run, stop } = await start({ peers: (one) => [peer(one)] })
-      await run(MINUTE, 1_000, 0, 10_000)
+      const { types, link, run, stop } = await start({ peers: (one) => [peer(one)] })
+      await run(3 * MINUTE, 1_000, 0, 10_000)
+      expect(link.requests).to.be.below(1.5 * 60)
       expect(Math.max(...(await stop()))).to.be.at.most(3_000)
       expect(types).not.to.include('store:follow-failed')
     })
   }
 
-  it('stops asking for a message that the node lists, but cannot send', async () => {
+  it('takes one request for a poll at a node that allows no more', async () => {
+    let freeAtMs = 0
+    const limit = (peer: FakePeer): FakePeer => ({
+      ...peer,
+      answer(request) {
+        if (clock.nowMs < freeAtMs) return answerWith(429)
+        freeAtMs = clock.nowMs + 3_000
+        return peer.answer(request)
+      }
+    })
+    const { run, stop } = await start({ peers: (one) => [limit(archivePeer(one))] })
+    await run(5 * MINUTE, 1_000, 0)
+    const delays = await stop(10_000)
+    expect(delays.filter((ms) => ms > 3_000)).to.have.length.below(delays.length / 5)
+  })
+
+  it('fetches a message from the node that has listed it, if the download goes to another', async () => {
+    const state = { refuses: false }
+    const refuseDownloads = (peer: FakePeer): FakePeer => ({
+      ...peer,
+      answer(request) {
+        const query = decodeStoreQueryRequest(request.bytes, 100)
+        return state.refuses && query.includeData && !isLookUp(query)
+          ? answerWith(500)
+          : peer.answer(request)
+      }
+    })
+    const { send, run, stop } = await start({
+      peers: (one) => [refuseDownloads(archivePeer(one)), archivePeer(new Archive(), 'empty')]
+    })
+    await run(9_000, 1_000, 0)
+    state.refuses = true
+    send(0)
+    await stop()
+  })
+
+  it('goes back to the best node, even if that cannot list hashes', async () => {
+    const state = { isGone: false }
+    const dial = () => {
+      if (state.isGone) throw new ConnectionError('gone')
+    }
+    const other = new Archive()
+    const { archive, send, stop } = await start({
+      peers: (one) => [{ ...old(one)[0]!, dial }, archivePeer(other)]
+    })
+    send(0)
+    other.add(archive.rows[0]!.message, archive.rows[0]!.pubsubTopic)
+    for (const isGone of [true, false]) {
+      state.isGone = isGone
+      await clock.pass(10_000)
+    }
+    send(0)
+    await stop()
+  })
+
+  it('is held up for seconds only by a merged node that falls silent at its list', async () => {
+    const hang = (peer: FakePeer): FakePeer => ({
+      ...peer,
+      answer: (request) =>
+        decodeStoreQueryRequest(request.bytes, 100).includeData
+          ? peer.answer(request)
+          : never(request.signal)
+    })
+    const { run, stop } = await start({
+      peers: (one) => [hang(archivePeer(one)), archivePeer(one, 'b')],
+      options: { strategy: sources(2) }
+    })
+    await run(MINUTE, 1_000, 0)
+    expect(Math.max(...(await stop(8_000)))).to.be.at.most(8_000)
+  })
+
+  it('finds a message at once whose clock is 19 s behind, after a burst from one that is 19 s ahead', async () => {
+    const { send, stop } = await start()
+    for (let count = 0; count < 200; count++) send(0, NOW + 19_000 + count)
+    await clock.pass(37_000)
+    send(0, clock.nowMs - 19_000)
+    await stop()
+  })
+
+  it('seldom asks for a message that the node lists, but cannot send', async () => {
     const { archive, run, stop, measure } = await start()
     await run(3_000, 1_000, 0)
     put(archive, NOW + 1, 'altered').payload.fill(0)
-    await clock.pass(12_000)
+    await clock.pass(2 * MINUTE)
     expect((await measure(() => clock.pass(MINUTE))).requests).to.equal(20)
     await stop()
   })
@@ -274,6 +356,14 @@ describe('StoreClient.follow, its costs and delays', () => {
     listeners.forEach((listener) => listener())
     await stop(100)
     expect(listeners.size).to.equal(0)
+  })
+
+  it('throws what throw() is given between two messages', async () => {
+    const archive = new Archive()
+    put(archive, NOW, 1)
+    const loop = new StoreClient(new FakePeers([archivePeer(archive)])).follow(CRITERIA)
+    await loop.next()
+    expect(await failure(() => loop.throw('thrown'))).to.equal('thrown')
   })
 
   const stuck: Codec<number> = { ...codec, decode: () => new Promise(() => {}) }

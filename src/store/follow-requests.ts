@@ -1,0 +1,207 @@
+import { hasErrorCode, UnsupportedError } from '../errors.ts'
+import { monotonicNowWithSleep } from '../lib/clock.ts'
+import { Deadline } from '../lib/deadline.ts'
+import { isRateLimit, judge } from '../lib/verdict.ts'
+import type { StoredMessage } from '../message/message.ts'
+import type { Criteria } from './criteria.ts'
+import { reportExpiry } from './expiry.ts'
+import type { LookupOptions, WalkOptions } from './options.ts'
+import type { MessagePage, StoreProgress } from './page.ts'
+import type { StoreProtocol } from './protocol-version.ts'
+import { findVersion } from './session.ts'
+import type { SourcesPage } from './strategies/sources.ts'
+
+/** How long to wait without progress for one particular node. No other can step in for it, as it can for a download. */
+const PATIENCE_MS = 5_000
+
+/** The calls of a client, with the options that the app has given to `follow`. */
+export interface FollowStore {
+  readonly protocols: readonly StoreProtocol[]
+  download(criteria: Criteria, options: WalkOptions): AsyncIterable<MessagePage>
+  /** Its messages have a hash and nothing else. It offers the versions of {@link toListing}. */
+  list(criteria: Criteria, options: WalkOptions): AsyncIterable<MessagePage>
+  lookUp(hashes: readonly Uint8Array[], options: LookupOptions): AsyncIterable<StoredMessage>
+}
+
+/**
+ * Lets a node of any version answer a list, so that a list goes to the same node as a download would, and fails over in the same way. If
+ * the version cannot list hashes, the page is empty, and only its `protocol` counts.
+ */
+export function toListing(version: StoreProtocol): StoreProtocol {
+  return version.looksUpHashes
+    ? version
+    : {
+        ...version,
+        looksUpHashes: true,
+        encode: (query, requestId) => version.encode({ ...query, limit: 1 }, requestId),
+        decode(bytes, context) {
+          version.decode(bytes, context) // throws if the node refuses
+          return { entries: [], completeness: 'complete' }
+        }
+      }
+}
+
+/** A time range. */
+export interface Span {
+  readonly from: bigint
+  /** Exclusive. */
+  readonly until?: bigint | undefined
+}
+
+export interface RequestsInit {
+  readonly store: FollowStore
+  readonly criteria: Criteria
+  readonly options: { signal: AbortSignal; onProgress: (event: StoreProgress) => void }
+  /** Waits before the next attempt, or throws. */
+  readonly recover: (error: unknown) => Promise<void>
+}
+
+/** The requests of `follow`, and what their answers say about the nodes. */
+export class FollowRequests {
+  /** The node that has answered last, or those that a strategy has merged. */
+  nodes: readonly string[] = []
+  /** Whether they list hashes. */
+  canList = false
+  answeredAtMs = -Infinity
+  /** How often a node has said "too many requests". */
+  refusals = 0
+  readonly #init: RequestsInit
+  #isMerged = false
+
+  constructor(init: RequestsInit) {
+    const onProgress = (event: StoreProgress): void => {
+      this.refusals += Number(event.type === 'store:peer-failed' && isRateLimit(event.detail.error))
+      init.options.onProgress(event)
+    }
+    this.#init = { ...init, options: { ...init.options, onProgress } }
+  }
+
+  /** @param hasBegun - true if the reading has got an answer. From then on, a download that fails continues from where it stopped */
+  async *download(span: Span, hasBegun: boolean): AsyncGenerator<MessagePage> {
+    const { store, options, recover } = this.#init
+    const criteria = this.#toCriteria(span)
+    for (let position: string | undefined; ; ) {
+      try {
+        for await (const page of store.download(criteria, { ...options, position })) {
+          hasBegun = true
+          this.#noteAnswer(page)
+          yield page
+        }
+        return
+      } catch (error) {
+        if (!hasBegun || !hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) {
+          throw error
+        }
+        await recover(error)
+        position = error.position
+      }
+    }
+  }
+
+  /** Undefined if the node refuses lists or cannot make them, or if one node's list is not enough. */
+  async listFirstPage(from: bigint): Promise<MessagePage | undefined> {
+    const { store, options } = this.#init
+    try {
+      for await (const page of this.#isMerged
+        ? []
+        : store.list(this.#toCriteria({ from }), options)) {
+        this.#noteAnswer(page)
+        return this.canList ? page : undefined
+      }
+    } catch (error) {
+      if (judge(error) === 'later') {
+        throw error
+      }
+    }
+    return undefined
+  }
+
+  /** Lists the hashes of the best node, or of each one that the strategy has merged. */
+  async *list(span: Span): AsyncGenerator<MessagePage> {
+    const { store, options } = this.#init
+    const list = (own: WalkOptions): AsyncIterable<MessagePage> =>
+      store.list(this.#toCriteria(span), own)
+    for (const peerId of this.#isMerged ? this.nodes : [undefined]) {
+      for await (const page of peerId ? this.#askOnly(peerId, list) : list(options)) {
+        if (!this.#listsHashes(page)) {
+          throw new UnsupportedError('the node lists no hashes')
+        }
+        yield page
+      }
+    }
+  }
+
+  /** Asks the node that has listed the hashes, since no other may have them. Gives up quietly, since a download follows. */
+  async *lookUp(hashes: readonly Uint8Array[], peerId: string): AsyncGenerator<StoredMessage> {
+    try {
+      yield* this.#askOnly(peerId, (own) => this.#init.store.lookUp(hashes, own))
+    } catch {
+      return
+    }
+  }
+
+  hasTopicsOf({ contentTopic, pubsubTopic }: StoredMessage): boolean {
+    const { criteria } = this.#init
+    return (
+      (criteria.pubsubTopic ?? pubsubTopic) === pubsubTopic &&
+      (criteria.contentTopics.length === 0 || criteria.contentTopics.includes(contentTopic))
+    )
+  }
+
+  /** Asks for older messages if the first page of a download should have begun with our last one, but has not. */
+  async checkExpiry(last: bigint | undefined, { from }: Span, page: MessagePage): Promise<void> {
+    const { store, criteria, options } = this.#init
+    if (
+      last !== undefined &&
+      last >= from &&
+      page.messages.every(({ timestamp = 0n }) => timestamp > last)
+    ) {
+      const back = { ...options, direction: 'backward', pageLimit: 1 } as const
+      const readBack = (timeEnd: bigint): AsyncIterable<MessagePage> =>
+        store.download({ ...criteria, timeStart: undefined, timeEnd }, back)
+      await reportExpiry(last, readBack, options)
+    }
+  }
+
+  /** The time that the app takes for an answer does not count against the node. */
+  async *#askOnly<T>(
+    peerId: string,
+    ask: (own: WalkOptions) => AsyncIterable<T>
+  ): AsyncGenerator<T> {
+    const { options } = this.#init
+    const call = new Deadline([options.signal])
+    const answers = ask({ ...options, peerId, signal: call.signal })[Symbol.asyncIterator]()
+    try {
+      for (;;) {
+        const patience = Deadline.start('follow', {}, PATIENCE_MS).follow(call)
+        const next = await patience.run(() => answers.next())
+        if (next.done) {
+          return
+        }
+        yield next.value
+      }
+    } finally {
+      call.abort()
+      call.close()
+      await answers.return?.()
+    }
+  }
+
+  #noteAnswer(page: MessagePage & Partial<SourcesPage>): void {
+    const merged = page.sources?.filter(({ state }) => state !== 'dropped')
+    this.nodes = (merged ?? [page]).map(({ peerId }) => peerId)
+    this.#isMerged = merged !== undefined
+    this.canList = this.#listsHashes(page)
+    this.answeredAtMs = monotonicNowWithSleep()
+  }
+
+  #listsHashes({ protocol }: MessagePage): boolean {
+    return findVersion(this.#init.store.protocols, protocol)?.looksUpHashes === true
+  }
+
+  #toCriteria({ from, until }: Span): Criteria {
+    const { criteria } = this.#init
+    // The first page of a history starts before 1970, and older nodes ignore such a bound.
+    return { ...criteria, timeStart: from > 0n ? from : criteria.timeStart, timeEnd: until }
+  }
+}
