@@ -65,10 +65,10 @@ export class FollowReader {
     const { newest = from - 1n } = window
     const known = this.compares && newest >= from ? newest : undefined
     this.#downloads = Math.max(0, this.#downloads - 1)
-    const isSmall = until === undefined && window.countFrom(from) < STORE_DEFAULTS.pageLimit
+    requests.isLimited = false
     try {
       let completeness: Completeness = 'more'
-      if (known !== undefined && isSteady && isSmall) {
+      if (known !== undefined && isSteady && until === undefined && this.#fitsOnePage(from)) {
         completeness = yield* this.#readByOneList(from, known)
       }
       if (completeness === 'more') {
@@ -88,7 +88,6 @@ export class FollowReader {
   /** Lists known and new messages at once, so that a poll without news takes one request. Returns `more` if that is not enough. */
   async *#readByOneList(from: bigint, newest: bigint): Delivery<Completeness> {
     const { requests, window } = this.#init
-    const { refusals } = requests
     const list = await requests.listFirstPage(from)
     if (list === undefined || list.completeness === 'more') {
       return 'more'
@@ -97,10 +96,11 @@ export class FollowReader {
     const download = (): Delivery => this.#downloadAll({ from: newest + 1n }, false)
     const lookUp = (): Delivery => this.#lookUp(list)
     const ways = window.showsLate(list.messages) ? [lookUp, download] : [download, lookUp]
-    const hasNews = this.#findMissing(list).length > 0
+    if (this.#findMissing(list).length === 0) {
+      return list.completeness
+    }
     const isCompared = yield* this.#fetch(list, ways)
-    // If the node counts requests, one download is better than a list and a download.
-    this.#judge(isCompared && !(hasNews && requests.refusals > refusals))
+    this.#judge(isCompared, from)
     if (!isCompared) {
       yield* this.#downloadAll({ from }, true)
     }
@@ -124,7 +124,7 @@ export class FollowReader {
         const between = completeness === 'more' ? undefined : reading.between
         const known = { from, until: rest.from, between }
         const isCompared = requests.canList && (yield* this.#compare(known))
-        this.#judge(isCompared)
+        this.#judge(isCompared, from)
         if (!isCompared) {
           yield* this.#downloadAll(known, true)
         }
@@ -153,9 +153,12 @@ export class FollowReader {
     }
   }
 
-  /** After a comparison that has not worked, the next readings download at once, since the cause may last. */
-  #judge(hasWorked: boolean): void {
-    if (hasWorked) {
+  /**
+   * After a comparison has failed, the next readings download at once, since the cause may last. So they do if a node limits the number
+   * of requests, and one download does the work of two.
+   */
+  #judge(isCompared: boolean, from: bigint): void {
+    if (isCompared && !(this.#init.requests.isLimited && this.#fitsOnePage(from))) {
       this.#penalty = Math.ceil(this.#penalty / 2)
     } else {
       this.#downloads = this.#penalty
@@ -178,6 +181,10 @@ export class FollowReader {
       }
     }
     return this.#findMissing(list).length === 0
+  }
+
+  #fitsOnePage(from: bigint): boolean {
+    return this.#init.window.countFrom(from) < STORE_DEFAULTS.pageLimit
   }
 
   #findMissing({ messages }: MessagePage): Uint8Array[] {

@@ -63,14 +63,14 @@ export class FollowRequests {
   /** Whether they list hashes. */
   canList = false
   answeredAtMs = -Infinity
-  /** How often a node has said "too many requests". */
-  refusals = 0
+  /** Set when a node says "too many requests". */
+  isLimited = false
   readonly #init: RequestsInit
   #isMerged = false
 
   constructor(init: RequestsInit) {
     const onProgress = (event: StoreProgress): void => {
-      this.refusals += Number(event.type === 'store:peer-failed' && isRateLimit(event.detail.error))
+      this.isLimited ||= event.type === 'store:peer-failed' && isRateLimit(event.detail.error)
       init.options.onProgress(event)
     }
     this.#init = { ...init, options: { ...init.options, onProgress } }
