@@ -36,11 +36,8 @@ export class MessageDecoder {
    * @param timeoutMs - limits that wait for each message
    * @throws {@link InvalidArgumentError} if `codec` is not a codec
    */
-  constructor(
-    { codec, onProgress }: DecoderOptions,
-    callers: readonly Caller[],
-    timeoutMs?: number
-  ) {
+  constructor(options: DecoderOptions, callers: readonly Caller[], timeoutMs?: number) {
+    const { codec, onProgress } = options
     assertCodec(codec, 'decode')
     this.#codec = codec as Codec<unknown>
     this.#onProgress = onProgress as ((event: DecodeProgress) => void) | undefined
@@ -54,18 +51,17 @@ export class MessageDecoder {
    * @throws the reason of a caller that has ended, or {@link TimeoutError}
    */
   async decode(message: StoredMessage, isEphemeral = false): Promise<DecodedMessage | undefined> {
-    const deadline = Deadline.start(
-      'decoding',
-      { timeoutMs: this.#timeoutMs },
-      Infinity,
-      ...this.#callers
-    )
+    const callers = new Deadline(this.#callers)
+    const limit = { signal: callers, timeoutMs: this.#timeoutMs }
+    const deadline = Deadline.start('decoding', limit, Infinity)
     try {
       return await deadline.run(() => this.#slices.run(() => this.#decode(message, isEphemeral)))
     } catch (error) {
       deadline.throwIfAborted()
       this.skip(error)
       return undefined
+    } finally {
+      callers.close()
     }
   }
 

@@ -69,14 +69,14 @@ export class Deadline implements Work {
    *
    * @param operation - named in the {@link TimeoutError}
    * @param defaultTimeoutMs - used if the options have no `timeoutMs`. Only this one is renewed
-   * @param others - end the call too
+   * @param closing - ends the call too
    * @throws {@link InvalidArgumentError} for invalid options
    */
   static start(
     operation: string,
     options: DeadlineOptions,
     defaultTimeoutMs: number,
-    ...others: readonly Caller[]
+    closing?: Caller
   ): Deadline {
     const { signal, timeoutMs = defaultTimeoutMs } = options
     assertTimeoutMs(timeoutMs)
@@ -84,7 +84,7 @@ export class Deadline implements Work {
     if (signal !== undefined && typeof (signal as Partial<AbortSignal>)?.aborted !== 'boolean') {
       throw new InvalidArgumentError('signal', 'must be an AbortSignal')
     }
-    const deadline = new Deadline([signal, ...others])
+    const deadline = new Deadline([signal, closing])
     deadline.#timeoutMs = timeoutMs
     deadline.#isFixed = options.timeoutMs !== undefined
     deadline.#expireAt(deadline.#startedAtMs + timeoutMs, timeoutMs, operation)

@@ -5,7 +5,6 @@ import { isRateLimit, judge } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { Criteria } from './criteria.ts'
 import { reportExpiry } from './expiry.ts'
-import type { LookupOptions, WalkOptions } from './options.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { findVersion } from './session.ts'
@@ -14,13 +13,23 @@ import type { SourcesPage } from './strategies/sources.ts'
 /** How long to wait without progress for one particular node. No other can step in for it, as it can for a download. */
 const PATIENCE_MS = 5_000
 
+/** The options of a call that `follow` sets itself. */
+interface OwnOptions {
+  readonly signal?: AbortSignal
+  readonly onProgress?: (event: StoreProgress) => void
+  readonly peerId?: string
+  readonly position?: string | undefined
+  readonly direction?: 'backward'
+  readonly pageLimit?: number
+}
+
 /** The calls of a client, with the options that the app has given to `follow`. */
 export interface FollowStore {
   readonly protocols: readonly StoreProtocol[]
-  download(criteria: Criteria, options: WalkOptions): AsyncIterable<MessagePage>
+  download(criteria: Criteria, options: OwnOptions): AsyncIterable<MessagePage>
   /** Its messages have a hash and nothing else. It offers the versions of {@link toListing}. */
-  list(criteria: Criteria, options: WalkOptions): AsyncIterable<MessagePage>
-  lookUp(hashes: readonly Uint8Array[], options: LookupOptions): AsyncIterable<StoredMessage>
+  list(criteria: Criteria, options: OwnOptions): AsyncIterable<MessagePage>
+  lookUp(hashes: readonly Uint8Array[], options: OwnOptions): AsyncIterable<StoredMessage>
 }
 
 /**
@@ -119,7 +128,7 @@ export class FollowRequests {
   /** Lists the hashes of the best node, or of each one that the strategy has merged. */
   async *list(span: Span): AsyncGenerator<MessagePage> {
     const { store, options } = this.#init
-    const list = (own: WalkOptions): AsyncIterable<MessagePage> =>
+    const list = (own: OwnOptions): AsyncIterable<MessagePage> =>
       store.list(this.#toCriteria(span), own)
     for (const peerId of this.#isMerged ? this.nodes : [undefined]) {
       for await (const page of peerId ? this.#askOnly(peerId, list) : list(options)) {
@@ -166,7 +175,7 @@ export class FollowRequests {
   /** The time that the app takes for an answer does not count against the node. */
   async *#askOnly<T>(
     peerId: string,
-    ask: (own: WalkOptions) => AsyncIterable<T>
+    ask: (own: OwnOptions) => AsyncIterable<T>
   ): AsyncGenerator<T> {
     const { options } = this.#init
     const call = new Deadline([options.signal])

@@ -370,7 +370,11 @@ export class StoreClient {
       ...['pageLimit', 'strategy', 'intervalMs', 'overlapMs', 'after', 'filter', 'codec']
     ])
     const { intervalMs, overlapMs, after, filter, codec, ...others } = options
-    const { strategy, walker, pageLimit, ...call } = others
+    const call = {
+      timeoutMs: options.timeoutMs,
+      peerId: options.peerId,
+      priority: options.priority
+    }
     const { protocols, servicePeers, now } = this.#context
     const listing = { ...this.#context, protocols: protocols.map(toListing) }
     const store: FollowStore = {

@@ -81,10 +81,10 @@ describe('StoreClient with a codec', () => {
     expect(byHistoryOrder(decoded[7], plain[7]!)).to.equal(0)
   })
 
-  for (const options of [{ codec }, { codec: undefined }]) {
-    it(`follows the first page to a late message before all others, ${options.codec ? 'with' : 'without'} a codec`, async () => {
+  for (const hasCodec of [true, false]) {
+    it(`follows the first page to a late message before all others, ${hasCodec ? 'with' : 'without'} a codec`, async () => {
       const { archive, store } = setUp([1])
-      const after = await store.page(CRITERIA, options)
+      const after = await (hasCodec ? store.page(CRITERIA, { codec }) : store.page(CRITERIA))
       put(archive, NOW - 10_000, 2)
       put(archive, NOW, 3)
       expect((await store.follow(CRITERIA, { codec, after }).next()).value.data).to.equal(2)
