@@ -1,5 +1,6 @@
 import { backoffMs } from '../lib/backoff.ts'
 import { isSame, toHex } from '../lib/bytes.ts'
+import { isBytes } from '../lib/checks.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import { delay } from '../lib/deadline.ts'
 import { earlier } from '../lib/ranges.ts'
@@ -75,11 +76,13 @@ export class FollowNews {
     return this.#pushed.size > 0
   }
 
-  /** The pushed message with this hash. An app's own filter may not check hashes, and the app may have changed the message since. */
+  /** A copy of the pushed message with this hash. Other listeners have got the same object, and an app's own filter may not check hashes. */
   find(hash: Uint8Array): StoredMessage | undefined {
     const message = this.#pushed.get(toHex(hash))?.message
     try {
-      return message && isSame(hashOf(message.pubsubTopic, message), hash) ? message : undefined
+      return message && isSame(hashOf(message.pubsubTopic, message), hash)
+        ? copy(message)
+        : undefined
     } catch {
       return undefined
     }
@@ -154,4 +157,12 @@ export class FollowNews {
     this.#bytes -= this.#pushed.get(key)?.bytes ?? 0
     this.#pushed.delete(key)
   }
+}
+
+function copy(message: StoredMessage): StoredMessage {
+  const fields = Object.entries(message).map(([name, value]: [string, unknown]) => [
+    name,
+    isBytes(value) ? new Uint8Array(value) : value
+  ])
+  return Object.fromEntries(fields) as StoredMessage
 }

@@ -63,18 +63,19 @@ export class FollowReader {
     const isAway = monotonicNowWithSleep() > requests.answeredAtMs + intervalMs + AWAY_MS
     const isSteady = !isAway && !this.#hasFailed
     const { newest = from - 1n } = window
-    const known = this.compares && newest >= from ? newest : undefined
+    const compares = this.compares && newest >= from
     this.#downloads = Math.max(0, this.#downloads - 1)
     requests.isLimited = false
     try {
       let completeness: Completeness = 'more'
-      if (known !== undefined && isSteady && until === undefined && this.#fitsOnePage(from)) {
-        completeness = yield* this.#readByOneList(from, known)
+      const isOneList = until === undefined && !requests.isMerged
+      if (compares && isSteady && isOneList && window.countFrom(from) < requests.hashesPerPage) {
+        completeness = yield* this.#readByOneList(from, newest)
       }
       if (completeness === 'more') {
         // After a break, the newest message is downloaded again, to see whether it is still there.
-        const split = known === undefined ? from : isSteady ? known + 1n : known
-        completeness = yield* this.#readInTwoParts(reading, split, isAway)
+        const split = compares && requests.canList ? newest + BigInt(isSteady) : from
+        completeness = yield* this.#readInTwoParts(reading, split, { isAway, isSteady })
       }
       reading.onReached?.(window.newest)
       this.#hasFailed = false
@@ -88,46 +89,48 @@ export class FollowReader {
   /** Lists known and new messages at once, so that a poll without news takes one request. Returns `more` if that is not enough. */
   async *#readByOneList(from: bigint, newest: bigint): Delivery<Completeness> {
     const { requests, window } = this.#init
-    const list = await requests.listFirstPage(from)
-    if (list === undefined || list.completeness === 'more') {
-      return 'more'
-    }
-    // A range is cheaper for a node than a look-up, but a look-up gets late and new messages at once.
-    const download = (): Delivery => this.#downloadAll({ from: newest + 1n }, false)
-    const lookUp = (): Delivery => this.#lookUp(list)
-    const ways = window.showsLate(list.messages) ? [lookUp, download] : [download, lookUp]
-    if (this.#findMissing(list).length === 0) {
+    for await (const list of requests.list({ from }, false)) {
+      if (list === undefined || list.completeness === 'more') {
+        break
+      }
+      if (this.#findMissing(list).length > 0) {
+        // A range is cheaper for a node than a look-up, but a look-up gets late and new messages at once.
+        const download = (): Delivery => this.#downloadAll({ from: newest + 1n }, false)
+        const lookUp = (): Delivery => this.#lookUp(list)
+        const ways = window.showsLate(list.messages) ? [lookUp, download] : [download, lookUp]
+        yield* this.#conclude(yield* this.#fetch(list, ways), { from }, false)
+      }
       return list.completeness
     }
-    const isCompared = yield* this.#fetch(list, ways)
-    this.#judge(isCompared, from)
-    if (!isCompared) {
-      yield* this.#downloadAll({ from }, true)
-    }
-    return list.completeness
+    return 'more'
   }
 
-  /** Downloads from `split` on, and compares what lies before. That waits for the first page, which shows which nodes answer. */
-  async *#readInTwoParts(reading: Reading, split: bigint, isAway: boolean): Delivery<Completeness> {
-    const { from, until, onReached } = reading
+  /** Compares what lies before `split`, and downloads the rest. */
+  async *#readInTwoParts(
+    reading: Reading,
+    split: bigint,
+    { isAway, isSteady }: { isAway: boolean; isSteady: boolean }
+  ): Delivery<Completeness> {
+    const { from, until, onReached, between } = reading
     const { requests, window, last } = this.#init
     const rest = { from: until === undefined ? split : earlier(split, until - 1n), until }
+    const known = rest.from > from ? { from, until: rest.from } : undefined
+    let compared: string | undefined
+    if (known && isSteady) {
+      const part = { ...known, between }
+      yield* this.#conclude(yield* this.#compare(part, false), part, false)
+      compared = requests.nodes.join()
+    }
     let isFirst = true
     let completeness: Completeness = 'more'
     for await (const page of requests.download(rest, false)) {
       completeness = page.completeness
-      if (isFirst && (isAway || (this.#hasFailed && page.messages.length > 0))) {
+      if (isFirst && (isAway || (!isSteady && page.messages.length > 0))) {
         await requests.checkExpiry(window.newest ?? last, rest, page)
       }
-      if (isFirst && rest.from > from) {
-        // While more new messages are waiting, a query for news would download them too.
-        const between = completeness === 'more' ? undefined : reading.between
-        const known = { from, until: rest.from, between }
-        const isCompared = requests.canList && (yield* this.#compare(known))
-        this.#judge(isCompared, from)
-        if (!isCompared) {
-          yield* this.#downloadAll(known, true)
-        }
+      // The first page shows which nodes answer now. If they have not been compared, that comes before its messages.
+      if (isFirst && known && compared !== requests.nodes.join()) {
+        yield* this.#conclude(requests.canList && (yield* this.#compare(known, true)), known, true)
       }
       isFirst = false
       yield* this.#takePage(page, reading)
@@ -137,39 +140,47 @@ export class FollowReader {
   }
 
   /** Returns false if messages may still be missing. */
-  async *#compare(reading: Reading): Delivery<boolean> {
-    try {
-      for await (const list of this.#init.requests.list(reading)) {
+  async *#compare(reading: Reading, hasBegun: boolean): Delivery<boolean> {
+    let messages: StoredMessage[] = []
+    for await (const page of this.#init.requests.list(reading, hasBegun)) {
+      if (page === undefined) {
+        return false
+      }
+      // The late messages of several pages share a look-up.
+      const list = { ...page, messages: [...messages, ...page.messages] }
+      messages = this.#findMissing(list)
+      if (page.completeness !== 'more' || messages.length >= STORE_DEFAULTS.pageLimit) {
         if (!(yield* this.#fetch(list, [() => this.#lookUp(list)]))) {
           return false
         }
-        if (list.completeness === 'more' && reading.between) {
-          yield* reading.between()
-        }
       }
-      return true
-    } catch {
-      return false
+      if (page.completeness === 'more' && reading.between) {
+        yield* reading.between()
+      }
     }
+    return true
   }
 
   /**
-   * After a comparison has failed, the next readings download at once, since the cause may last. So they do if a node limits the number
-   * of requests, and one download does the work of two.
+   * Downloads a range whose comparison has failed. The next readings do so at once, since the cause may last. They also do if a node
+   * limits the rate of requests, since downloading takes fewer.
    */
-  #judge(isCompared: boolean, from: bigint): void {
-    if (isCompared && !(this.#init.requests.isLimited && this.#fitsOnePage(from))) {
+  async *#conclude(isCompared: boolean, reading: Reading, hasBegun: boolean): Delivery {
+    if (isCompared && !this.#init.requests.isLimited) {
       this.#penalty = Math.ceil(this.#penalty / 2)
     } else {
       this.#downloads = this.#penalty
       this.#penalty = Math.min(4 * this.#penalty, MAX_DOWNLOADS)
     }
+    if (!isCompared) {
+      yield* this.#downloadAll(reading, hasBegun)
+    }
   }
 
   /** Gets the missing messages of a list: from the filter, and then in one way after the other. Returns true if it got all. */
   async *#fetch(list: MessagePage, ways: readonly (() => Delivery)[]): Delivery<boolean> {
-    for (const hash of this.#findMissing(list)) {
-      const pushed = this.#init.news.find(hash)
+    for (const { messageHash } of this.#findMissing(list)) {
+      const pushed = this.#init.news.find(messageHash)
       if (pushed === undefined || !this.#fits(pushed)) {
         break // Later ones would overtake it.
       }
@@ -183,17 +194,13 @@ export class FollowReader {
     return this.#findMissing(list).length === 0
   }
 
-  #fitsOnePage(from: bigint): boolean {
-    return this.#init.window.countFrom(from) < STORE_DEFAULTS.pageLimit
-  }
-
-  #findMissing({ messages }: MessagePage): Uint8Array[] {
-    const { window } = this.#init
-    return messages.map((one) => one.messageHash).filter((hash) => !window.has(toHex(hash)))
+  #findMissing({ messages }: MessagePage): StoredMessage[] {
+    return messages.filter(({ messageHash }) => !this.#init.window.has(toHex(messageHash)))
   }
 
   async *#lookUp(list: MessagePage): Delivery {
-    for await (const message of this.#init.requests.lookUp(this.#findMissing(list), list.peerId)) {
+    const hashes = this.#findMissing(list).map(({ messageHash }) => messageHash)
+    for await (const message of this.#init.requests.lookUp(hashes, list.peerId)) {
       if (this.#fits(message)) {
         yield* this.#take(message)
       }

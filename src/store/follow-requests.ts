@@ -1,9 +1,10 @@
-import { hasErrorCode, UnsupportedError } from '../errors.ts'
+import { hasErrorCode } from '../errors.ts'
 import { monotonicNowWithSleep } from '../lib/clock.ts'
 import { Deadline } from '../lib/deadline.ts'
 import { isRateLimit, judge } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import type { Criteria } from './criteria.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import { reportExpiry } from './expiry.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
 import type { StoreProtocol } from './protocol-version.ts'
@@ -60,6 +61,7 @@ export interface Span {
 export interface RequestsInit {
   readonly store: FollowStore
   readonly criteria: Criteria
+  readonly pageLimit?: number | undefined
   readonly options: { signal: AbortSignal; onProgress: (event: StoreProgress) => void }
   /** Waits before the next attempt, or throws. */
   readonly recover: (error: unknown) => Promise<void>
@@ -74,8 +76,11 @@ export class FollowRequests {
   answeredAtMs = -Infinity
   /** Set when a node says "too many requests". */
   isLimited = false
+  isMerged = false
+  /** As the last full page of a list has shown it. */
+  hashesPerPage: number
   readonly #init: RequestsInit
-  #isMerged = false
+  readonly #pageLimit: number
 
   constructor(init: RequestsInit) {
     const onProgress = (event: StoreProgress): void => {
@@ -83,6 +88,9 @@ export class FollowRequests {
       init.options.onProgress(event)
     }
     this.#init = { ...init, options: { ...init.options, onProgress } }
+    // An app lowers the limit because of large messages, which is no reason to list fewer hashes.
+    this.#pageLimit = Math.max(init.pageLimit ?? 0, STORE_DEFAULTS.pageLimit)
+    this.hashesPerPage = this.#pageLimit
   }
 
   /** @param hasBegun - true if the reading has got an answer. From then on, a download that fails continues from where it stopped */
@@ -107,36 +115,34 @@ export class FollowRequests {
     }
   }
 
-  /** Undefined if the node refuses lists or cannot make them, or if one node's list is not enough. */
-  async listFirstPage(from: bigint): Promise<MessagePage | undefined> {
-    const { store, options } = this.#init
-    try {
-      for await (const page of this.#isMerged
-        ? []
-        : store.list(this.#toCriteria({ from }), options)) {
-        this.#noteAnswer(page)
-        return this.canList ? page : undefined
-      }
-    } catch (error) {
-      if (judge(error) === 'later') {
-        throw error
-      }
-    }
-    return undefined
-  }
-
-  /** Lists the hashes of the best node, or of each one that the strategy has merged. */
-  async *list(span: Span): AsyncGenerator<MessagePage> {
+  /**
+   * Lists the hashes of the best node, or of each one that the strategy has merged. Ends with undefined if that does not work.
+   *
+   * @param hasBegun - true if the reading has got an answer. Otherwise it throws if no node answers, as a download would
+   */
+  async *list(span: Span, hasBegun: boolean): AsyncGenerator<MessagePage | undefined> {
     const { store, options } = this.#init
     const list = (own: OwnOptions): AsyncIterable<MessagePage> =>
-      store.list(this.#toCriteria(span), own)
-    for (const peerId of this.#isMerged ? this.nodes : [undefined]) {
-      for await (const page of peerId ? this.#askOnly(peerId, list) : list(options)) {
-        if (!this.#listsHashes(page)) {
-          throw new UnsupportedError('the node lists no hashes')
+      store.list(this.#toCriteria(span), { ...own, pageLimit: this.#pageLimit })
+    try {
+      if (this.isMerged) {
+        for (const peerId of this.nodes) {
+          yield* this.#askOnly(peerId, list)
         }
-        yield page
+        return
       }
+      for await (const page of list(options)) {
+        hasBegun = true
+        this.#noteAnswer(page)
+        this.hashesPerPage =
+          page.completeness === 'more' ? page.messages.length : this.hashesPerPage
+        yield this.canList ? page : undefined
+      }
+    } catch (error) {
+      if (!hasBegun && !this.isMerged && judge(error) === 'later') {
+        throw error
+      }
+      yield undefined
     }
   }
 
@@ -199,13 +205,9 @@ export class FollowRequests {
   #noteAnswer(page: MessagePage & Partial<SourcesPage>): void {
     const merged = page.sources?.filter(({ state }) => state !== 'dropped')
     this.nodes = (merged ?? [page]).map(({ peerId }) => peerId)
-    this.#isMerged = merged !== undefined
-    this.canList = this.#listsHashes(page)
+    this.isMerged = merged !== undefined
+    this.canList = findVersion(this.#init.store.protocols, page.protocol)?.looksUpHashes === true
     this.answeredAtMs = monotonicNowWithSleep()
-  }
-
-  #listsHashes({ protocol }: MessagePage): boolean {
-    return findVersion(this.#init.store.protocols, protocol)?.looksUpHashes === true
   }
 
   #toCriteria({ from, until }: Span): Criteria {

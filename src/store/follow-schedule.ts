@@ -104,8 +104,12 @@ export class FollowSchedule implements NewsListener {
     return 'recent'
   }
 
-  /** Waits after a query has failed. A node that connects or a new subscription ends that. Pushes do not, since the store may be busy. */
-  async afterFailure(pauseMs: number): Promise<void> {
+  /**
+   * Waits after a query has failed. A node that connects or a new subscription ends that. Pushes do not, since the store may be busy.
+   *
+   * @returns true if it has ended early
+   */
+  async afterFailure(pauseMs: number): Promise<boolean> {
     const { servicePeers } = this.#init
     const countConnected = (): number =>
       servicePeers.peers?.filter(({ isConnected }) => isConnected).length ?? 0
@@ -117,10 +121,11 @@ export class FollowSchedule implements NewsListener {
       }
       before = count
     })
-    await this.#wait(monotonicNow() + pauseMs, () => false)
+    const isEarly = await this.#wait(monotonicNow() + pauseMs, () => false)
     stop?.()
     this.#hasChanged = false
     this.#dueAtMs.whole = -Infinity
+    return isEarly
   }
 
   /** Notes that the whole window is being read. */

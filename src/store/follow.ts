@@ -60,6 +60,7 @@ export interface FollowInit extends ScheduleInit {
   readonly criteria: Criteria
   readonly after?: FollowStart | null | undefined
   readonly filter?: FollowFilter | undefined
+  readonly pageLimit?: number | undefined
   readonly overlapMs?: number | undefined
   readonly now: () => number
   /** End the call with their reason. */
@@ -150,9 +151,10 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
     if (isFinal(error)) {
       throw error
     }
-    const detail = { error: error as Error, retryInMs: backoffMs(backoff, failures++) }
+    const detail = { error: error as Error, retryInMs: backoffMs(backoff, failures) }
     report(onProgress, { type: 'store:follow-failed', detail })
-    await schedule.afterFailure(detail.retryInMs)
+    const isEarly = await schedule.afterFailure(detail.retryInMs)
+    failures += Number(!isEarly)
   }
   const { signal } = call
   const requests = new FollowRequests({ ...init, options: { signal, onProgress: watch }, recover })

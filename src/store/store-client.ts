@@ -389,6 +389,7 @@ export class StoreClient {
         criteria: checked,
         intervalMs,
         overlapMs,
+        pageLimit: options.pageLimit,
         after,
         filter,
         servicePeers,

@@ -8,7 +8,7 @@ import {
 } from '@tanstack/react-query'
 import { createElement, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
-import { json, StoreClient } from 'waku-light'
+import { byHistoryOrder, json, StoreClient } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
 import { createLightNode } from 'waku-light/node'
 import { z } from 'zod'
@@ -28,6 +28,7 @@ export async function mount(recipe: string, cache = '{}') {
     useInfiniteQuery,
     useEffect,
     useState,
+    byHistoryOrder,
     json,
     StoreClient,
     FilterClient,

@@ -1,7 +1,7 @@
 // Runs the recipes of docs/history.md as they stand there.
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
-import { LightPushClient, text as textCodec } from 'waku-light'
+import { byHistoryOrder, LightPushClient, text as textCodec } from 'waku-light'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient, type StoredMessage } from 'waku-light/store'
 import { chromiumOptions } from '../helpers/browsers.ts'
@@ -96,6 +96,7 @@ describe('the recipes for reading history', () => {
     const lightNode = closeLater(await createLightNode({ serviceNodes: [node.address] }))
     const ending = codeOf(
       run(recipe, {
+        byHistoryOrder,
         LightPushClient,
         StoreClient,
         text: textCodec,
@@ -114,6 +115,21 @@ describe('the recipes for reading history', () => {
     expect([shown(), button.hidden]).to.deep.equal([[...texts(0, 25), 'hello'], true])
     await lightNode.close()
     expect(await ending).to.match(/^ERR_/)
+  })
+
+  it('tells a shutdown of follow from a failure', async () => {
+    const service = closeLater(await startHistoryNode(0))
+    const node = closeLater(await createLightNode({ serviceNodes: [service.address] }))
+    const recipe = readRecipe(GUIDE, 'isShutdown')
+    const scope = { node, contentTopics: [TOPIC], render: () => {} }
+    const failing = {
+      follow: (criteria: object) => new StoreClient(node).follow(criteria, { overlapMs: 0 })
+    }
+    expect(await codeOf(run(recipe, { ...scope, store: failing }))).to.equal('ERR_INVALID_ARGUMENT')
+    const ending = run(recipe, { ...scope, store: new StoreClient(node) })
+    await node.ready('store')
+    await node.close()
+    await ending
   })
 
   it('has no line in the feed that is too long to read', () => {

@@ -313,6 +313,56 @@ describe('StoreClient.follow, its costs and delays', () => {
     await stop()
   })
 
+  it('delivers a busy topic within seconds over long round trips, and lists in the pages that the app asks for', async () => {
+    for (const [pageLimit, requests, delayMs] of [
+      [undefined, 50, 11_000],
+      [1_000, 30, 7_000]
+    ] as const) {
+      const { archive, link, run, stop, measure } = await start({ options: { pageLimit } })
+      archive.maxPage = 1_000
+      link.roundTripMs = 1_000
+      expect((await measure(() => run(MINUTE, 100, 0, 10_000))).requests).to.be.at.most(requests)
+      expect(Math.max(...(await stop(12_000)).filter((_, index) => index % 2 === 0))).to.be.at.most(
+        delayMs
+      )
+    }
+  })
+
+  it('delivers a pushed message as a copy, which the app may change', async () => {
+    const [archive, filter] = [new Archive(), new FakeFilter()]
+    put(archive, NOW, 1)
+    const peers = new FakePeers([archivePeer(archive)])
+    const loop = new StoreClient(peers).follow(CRITERIA, { filter })
+    await loop.next()
+    const next = loop.next()
+    await clock.pass(1_000)
+    const pushed = put(archive, NOW + 1, 2)
+    filter.push!(pushed)
+    await clock.pass(0)
+    ;(await next).value.payload.fill(0)
+    expect(new TextDecoder().decode(pushed.payload)).to.equal('2')
+    await loop.return(undefined)
+  })
+
+  it('does not lengthen its pause for an attempt that came early', async () => {
+    const [filter, state] = [new FakeFilter(), { isGone: false }]
+    const dial = () => {
+      if (state.isGone) throw new ConnectionError('gone')
+    }
+    const { send, stop } = await start({
+      peers: (one) => [{ ...archivePeer(one), dial }],
+      options: { filter }
+    })
+    state.isGone = true
+    for (let count = 0; count < 6; count++) {
+      filter.notify!()
+      await clock.pass(1_000)
+    }
+    state.isGone = false
+    send(0)
+    await stop()
+  })
+
   it('seldom asks for a message that the node lists, but cannot send', async () => {
     const { archive, run, stop, measure } = await start()
     await run(3_000, 1_000, 0)
