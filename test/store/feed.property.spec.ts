@@ -227,7 +227,8 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
           const oneList = 2_000 + all.length * FRAME_BYTES
           expect(quietBytes / copies).to.be.at.most(oneList + given.quietMs * (1e6 / HOUR))
           const once = copies * all.length * (PAYLOAD_BYTES + FRAME_BYTES)
-          expect(link.contentBytes).to.be.at.most(once + 30 * link.requests)
+          // A node that goes away in the middle of a comparison costs two downloads of the window.
+          expect(link.contentBytes).to.be.at.most((isFirstGone ? 3 : 1) * once + 30 * link.requests)
         }
       }),
       { seed, numRuns: runs(150) }
