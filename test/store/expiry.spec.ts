@@ -88,6 +88,14 @@ for (const [name, protocol, strategy] of SETUPS) {
       })
     }
 
+    it('is not named after the start of a page whose first message is the oldest by now', async () => {
+      const archive = fill([NOW - 2, NOW - 1, NOW])
+      const { store } = connect(archive)
+      const { start } = await store.page(CRITERIA, { size: 2 })
+      archive.keep(2)
+      expect(await store.page(CRITERIA, { after: start })).not.to.have.property('mayHaveExpired')
+    })
+
     it('is not named after a time', async () => {
       const { store } = connect(fill([NOW]))
       const types: string[] = []

@@ -11,14 +11,15 @@ import {
 } from 'waku-light/store'
 import {
   decodeStoreQueryRequest,
+  encodeStoreQueryRequest,
   encodeStoreQueryResponse,
   type StoreQueryRequest
 } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
-import { collect, failure } from '../helpers/collect.ts'
+import { collect, failure, messageAt } from '../helpers/collect.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
-import { archivePeer } from '../helpers/store-peers.ts'
+import { archivePeer, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { CRITERIA, codec, FakeFilter, Link, put } from './feed.ts'
 
 const NOW = 1_700_000_000_000
@@ -361,6 +362,40 @@ describe('StoreClient.follow, its costs and delays', () => {
     state.isGone = false
     send(0)
     await stop()
+  })
+
+  it('delivers no message of another topic or an earlier time, even if the node lists it', async () => {
+    const other = new Archive()
+    const lying = (archive: Archive): FakePeer => ({
+      ...archivePeer(archive),
+      answer({ protocol, bytes }) {
+        const query = decodeStoreQueryRequest(bytes, 100)
+        if (query.includeData) return (isLookUp(query) ? other : archive).answer(protocol, bytes)
+        return other.answer(
+          protocol,
+          encodeStoreQueryRequest({ ...query, contentTopics: [], timeStart: undefined })
+        )
+      }
+    })
+    const { run, stop } = await start({ peers: (one) => [lying(one)] })
+    put(other, NOW - 2 * HOUR, 100)
+    other.add(messageAt(BigInt(NOW) * 1_000_000n, '101', '/other/22/a/proto'), PUBSUB_TOPIC)
+    await run(9_000, 1_000, 0)
+    await stop()
+  })
+
+  it('gets past known messages at an older node whose link breaks after each page', async () => {
+    let count = 0
+    const dial = () => {
+      if (count++ % 3 > 0) throw new ConnectionError('broken')
+    }
+    const { archive, run, stop } = await start({
+      peers: (one) => [{ ...old(one)[0]!, dial }],
+      options: { intervalMs: 10 }
+    })
+    archive.maxPage = 2
+    await run(9_000, 1_000, 0)
+    await stop(2 * MINUTE)
   })
 
   it('seldom asks for a message that the node lists, but cannot send', async () => {
