@@ -352,7 +352,7 @@ export class StoreClient {
   /**
    * Reads all messages from `after` or `timeStart` on (default: now), then polls for new ones. Each message is delivered once;
    * messages that reached the node late are delivered late. Failed queries are repeated with growing pauses, and
-   * reported to `onProgress`.
+   * reported to `onProgress`. The iterator's `return()` ends it at once, even while it waits.
    *
    * @throws {@link InvalidArgumentError} before any request
    * @throws the signal's own reason, and errors that a retry cannot fix
