@@ -22,7 +22,7 @@ try {
   const rows = await Promise.all(
     TOPICS.flatMap(({ topic, bytes, pauseMs, count }, index) => {
       const contentTopic = `/bench/1/follow-${index}/bytes`
-      void send(contentTopic, bytes, pauseMs, count)
+      send(contentTopic, bytes, pauseMs, count).catch(console.error)
       return ['polling', 'with a filter'].map(async (way) => {
         const args = [service.message, contentTopic, way, String(SECONDS)]
         return { topic, way, ...(await runScript<FollowCost>('follow-client.ts', args)).message }

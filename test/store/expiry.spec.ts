@@ -46,7 +46,7 @@ for (const [name, protocol, strategy] of SETUPS) {
       const leaving = new AbortController()
       const note = (way: string) => (event: { type: string }) => {
         if (event.type === SIGN) signs.push(way)
-        if (event.type === 'store:caught-up') void clock.sleep(100_000).then(() => leaving.abort())
+        if (event.type === 'store:caught-up') clock.after(100_000, () => leaving.abort())
       }
       const following = {
         after: page,
