@@ -141,14 +141,15 @@ export class FollowReader {
 
   /** Returns false if messages may still be missing. */
   async *#compare(reading: Reading, hasBegun: boolean): Delivery<boolean> {
-    let messages: StoredMessage[] = []
+    const missingAt = new Map<string, StoredMessage[]>()
     for await (const page of this.#init.requests.list(reading, hasBegun)) {
       if (page === undefined) {
         return false
       }
       // The late messages of several pages share a look-up.
-      const list = { ...page, messages: [...messages, ...page.messages] }
-      messages = this.#findMissing(list)
+      const list = { ...page, messages: [...(missingAt.get(page.peerId) ?? []), ...page.messages] }
+      const messages = this.#findMissing(list)
+      missingAt.set(page.peerId, messages)
       if (page.completeness !== 'more' || messages.length >= STORE_DEFAULTS.pageLimit) {
         if (!(yield* this.#fetch(list, [() => this.#lookUp(list)]))) {
           return false

@@ -126,9 +126,7 @@ export class FollowRequests {
       store.list(this.#toCriteria(span), { ...own, pageLimit: this.#pageLimit })
     try {
       if (this.isMerged) {
-        for (const peerId of this.nodes) {
-          yield* this.#askOnly(peerId, list)
-        }
+        yield* sideBySide(this.nodes.map((peerId) => this.#askOnly(peerId, list)))
         return
       }
       for await (const page of list(options)) {
@@ -214,5 +212,20 @@ export class FollowRequests {
     const { criteria } = this.#init
     // The first page of a history starts before 1970, and older nodes ignore such a bound.
     return { ...criteria, timeStart: from > 0n ? from : criteria.timeStart, timeEnd: until }
+  }
+}
+
+/** Asks each walk for its next page at the same time. */
+async function* sideBySide(
+  walks: readonly AsyncGenerator<MessagePage>[]
+): AsyncGenerator<MessagePage> {
+  try {
+    for (let pages: MessagePage[] | undefined; pages?.length !== 0; ) {
+      const results = await Promise.all(walks.map((walk) => walk.next()))
+      pages = results.flatMap((result) => (result.done ? [] : [result.value]))
+      yield* pages
+    }
+  } finally {
+    await Promise.all(walks.map((walk) => walk.return(undefined)))
   }
 }

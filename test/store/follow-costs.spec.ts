@@ -398,6 +398,14 @@ describe('StoreClient.follow, its costs and delays', () => {
     await stop(2 * MINUTE)
   })
 
+  it('compares merged nodes at the same time', async () => {
+    const peers = (one: Archive) => ['a', 'b', 'c', 'd'].map((name) => archivePeer(one, name))
+    const { link, run, stop } = await start({ peers, options: { strategy: sources(4) } })
+    link.roundTripMs = 1_000
+    await run(30_000, 500, 0)
+    expect(Math.max(...(await stop(6_000)))).to.be.at.most(6_000)
+  })
+
   it('seldom asks for a message that the node lists, but cannot send', async () => {
     const { archive, run, stop, measure } = await start()
     await run(3_000, 1_000, 0)
