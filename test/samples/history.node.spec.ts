@@ -67,7 +67,7 @@ describe('the recipes for reading history', () => {
     const saved = new Map<string, string>()
     const shown: string[] = []
     const visit = async () =>
-      await run(readRecipe(GUIDE, 'localStorage'), {
+      await run(readRecipe(GUIDE, 'yesterday'), {
         store: await connect(node.address),
         contentTopics: [TOPIC],
         localStorage: {
