@@ -51,6 +51,7 @@ export type FollowStart =
   | DecodedTarget
   | {
       readonly start: string
+      readonly beginning?: string | undefined
       readonly end?: string | undefined
       readonly messages: readonly DecodedTarget[]
     }
@@ -110,7 +111,11 @@ function findStart({ after, criteria, now }: FollowInit): Start {
   }
   const page = after as Exclude<FollowStart, DecodedTarget>
   const isPage: boolean = Array.isArray(page.messages)
-  const place = toPlace(isPage ? page.start : (after as DecodedTarget), 1, 'after')
+  const place = toPlace(
+    isPage ? (page.beginning ?? page.start) : (after as DecodedTarget),
+    1,
+    'after'
+  )
   const places = isPage ? page.messages.map((one) => toPlace(one, 0, 'after')) : []
   const known = new Set(places.map(({ messageHash }) => toHex(messageHash)))
   const end = isPage && page.end !== undefined ? toPlace(page.end, 1, 'after') : place

@@ -28,11 +28,13 @@ export interface HistoryPage {
   readonly older: string | undefined
   /** Pass it as `after` for the page after this one. Undefined if there are no newer messages. */
   readonly newer: string | undefined
-  /**
-   * The anchor before the first message. If there are no older ones, it is the beginning of the criteria, so that `follow` also delivers
-   * a late message that sorts before all others.
-   */
+  /** The anchor before the first message, even if there are no older ones. */
   readonly start: string
+  /**
+   * If there are no older messages, the anchor at the beginning of the criteria. `follow` starts there, so that it also delivers a late
+   * message that sorts before all others.
+   */
+  readonly beginning?: string | undefined
   /** The anchor after the last message, even if there are no newer ones. Pass it as `after` to ask what has come since. */
   readonly end: string
   /** `unverifiable`: the node may have more than this page says, since it would answer in the same way if it had failed or lacked a shard. */
@@ -139,7 +141,7 @@ export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPag
   const edge = (message: StoredMessage | undefined, side: number): string =>
     toAnchor(message ? placeAt(message, side) : (place ?? placeAtTime(-MAX_TIME)))
   const hasOlder = forward ? hasMoreBehind : hasMoreAhead
-  const start = hasOlder ? edge(messages[0], 0) : toBeginning(criteria)
+  const start = edge(messages[0], 0)
   const lastTime = name === 'after' && place ? toMessageTime(place, criteria) : undefined
   const mayHaveExpired = !hasOlder && lastTime !== undefined && lastTime !== messages[0]?.timestamp
   const end = edge(messages.at(-1), 1)
@@ -150,6 +152,7 @@ export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPag
     start,
     end,
     completeness,
+    ...(!hasOlder && { beginning: toBeginning(criteria) }),
     ...(mayHaveExpired && { mayHaveExpired }),
     rejected
   }

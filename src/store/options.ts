@@ -83,7 +83,7 @@ export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions |
 /** Options of {@link StoreClient.follow}. */
 export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position' | 'onProgress'> {
   /**
-   * After a page, you get all messages from its `start` on that it lacks. After an anchor, a message or a time, you get what
+   * After a page, you get all messages from its `start` on that it lacks, and earlier ones too if it was the oldest page. After an anchor, a message or a time, you get what
    * {@link StoreClient.page} would give you. `null` counts as not given. @default `timeStart` of the criteria, or now
    */
   readonly after?: FollowStart | null | undefined

@@ -124,7 +124,7 @@ describe('a slow link [slow]', () => {
   })
 
   it('gets smaller pages than a fast one, and larger ones when it is fast again', async (resources) => {
-    const { link, store } = await setUp(resources, 200, [80, 20_000])
+    const { link, store } = await setUp(resources, 200, [140, 20_000])
     const sizes: number[] = []
     for await (const { messages } of store.queryPages(criteria, { pageLimit: 20 })) {
       link.kbitPerSecond = sizes.push(messages.length) < 2 ? 200 : 20_000

@@ -150,10 +150,12 @@ describe('StoreClient with a codec', () => {
     const { archive, store } = setUp([1, 2, 3])
     const recent = { ...CRITERIA, timeStart: new Date(NOW - 1) }
     const page = await store.page(recent, { codec })
+    const plain = await store.page(recent)
     put(archive, NOW, 4)
     const afterPage = await store.follow(CRITERIA, { codec, after: page }).next()
     const afterTime = await store.follow(recent, { codec, after: new Date(NOW - 9) }).next()
-    expect(dataOf([afterPage.value, afterTime.value])).to.deep.equal([4, 3])
+    const afterPlain = await store.follow(CRITERIA, { codec, after: plain }).next()
+    expect(dataOf([afterPage.value, afterTime.value, afterPlain.value])).to.deep.equal([4, 3, 4])
   })
 
   it('does not call a page complete if what should fill it up cannot be verified', async () => {
