@@ -51,11 +51,6 @@ export class FollowReader {
     this.#init = init
   }
 
-  /** False while known messages are downloaded again. */
-  get compares(): boolean {
-    return this.#init.requests.canList && this.#downloads === 0
-  }
-
   /** @throws if no node answers at first. Later failures are recovered from, since starting anew might never get further */
   async *read(reading: Reading): Delivery<Completeness> {
     const { from, until } = reading
@@ -63,13 +58,13 @@ export class FollowReader {
     const isAway = monotonicNowWithSleep() > requests.answeredAtMs + intervalMs + AWAY_MS
     const isSteady = !isAway && !this.#hasFailed
     const { newest = from - 1n } = window
-    const compares = this.compares && newest >= from
+    const compares = requests.canList && this.#downloads === 0 && newest >= from
     this.#downloads = Math.max(0, this.#downloads - 1)
     requests.isLimited = false
     try {
       let completeness: Completeness = 'more'
-      const isOneList = until === undefined && !requests.isMerged
-      if (compares && isSteady && isOneList && window.countFrom(from) < requests.hashesPerPage) {
+      const isOneList = until === undefined && window.countFrom(from) < requests.hashesPerPage
+      if (compares && isSteady && isOneList) {
         completeness = yield* this.#readByOneList(from, newest)
       }
       if (completeness === 'more') {
@@ -119,7 +114,7 @@ export class FollowReader {
     if (known && isSteady) {
       const part = { ...known, between }
       yield* this.#conclude(yield* this.#compare(part, false), part, false)
-      compared = requests.nodes.join()
+      compared = requests.peerId
     }
     let isFirst = true
     let completeness: Completeness = 'more'
@@ -128,8 +123,8 @@ export class FollowReader {
       if (isFirst && (isAway || (!isSteady && page.messages.length > 0))) {
         await requests.checkExpiry(window.newest ?? last, rest, page)
       }
-      // The first page shows which nodes answer now. If they have not been compared, that comes before its messages.
-      if (isFirst && known && compared !== requests.nodes.join()) {
+      // The first page shows which node answers now. If it has not been compared, that comes before its messages.
+      if (isFirst && known && compared !== requests.peerId) {
         yield* this.#conclude(requests.canList && (yield* this.#compare(known, true)), known, true)
       }
       isFirst = false
@@ -141,15 +136,14 @@ export class FollowReader {
 
   /** Returns false if messages may still be missing. */
   async *#compare(reading: Reading, hasBegun: boolean): Delivery<boolean> {
-    const missingAt = new Map<string, StoredMessage[]>()
+    let messages: StoredMessage[] = []
     for await (const page of this.#init.requests.list(reading, hasBegun)) {
       if (page === undefined) {
         return false
       }
       // The late messages of several pages share a look-up.
-      const list = { ...page, messages: [...(missingAt.get(page.peerId) ?? []), ...page.messages] }
-      const messages = this.#findMissing(list)
-      missingAt.set(page.peerId, messages)
+      const list = { ...page, messages: [...messages, ...page.messages] }
+      messages = this.#findMissing(list)
       if (page.completeness !== 'more' || messages.length >= STORE_DEFAULTS.pageLimit) {
         if (!(yield* this.#fetch(list, [() => this.#lookUp(list)]))) {
           return false

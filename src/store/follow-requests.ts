@@ -9,7 +9,6 @@ import { reportExpiry } from './expiry.ts'
 import type { MessagePage, StoreProgress } from './page.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { findVersion } from './session.ts'
-import type { SourcesPage } from './strategies/sources.ts'
 
 /** How long to wait without progress for one particular node. No other can step in for it, as it can for a download. */
 const PATIENCE_MS = 5_000
@@ -69,14 +68,13 @@ export interface RequestsInit {
 
 /** The requests of `follow`, and what their answers say about the nodes. */
 export class FollowRequests {
-  /** The node that has answered last, or those that a strategy has merged. */
-  nodes: readonly string[] = []
-  /** Whether they list hashes. */
+  /** The node that has answered last. */
+  peerId: string | undefined
+  /** Whether its list of hashes shows all that a download would bring. */
   canList = false
   answeredAtMs = -Infinity
   /** Set when a node says "too many requests". */
   isLimited = false
-  isMerged = false
   /** As the last full page of a list has shown it. */
   hashesPerPage: number
   readonly #init: RequestsInit
@@ -116,20 +114,15 @@ export class FollowRequests {
   }
 
   /**
-   * Lists the hashes of the best node, or of each one that the strategy has merged. Ends with undefined if that does not work.
+   * Lists the hashes of the best node. Ends with undefined if that does not work.
    *
    * @param hasBegun - true if the reading has got an answer. Otherwise it throws if no node answers, as a download would
    */
   async *list(span: Span, hasBegun: boolean): AsyncGenerator<MessagePage | undefined> {
     const { store, options } = this.#init
-    const list = (own: OwnOptions): AsyncIterable<MessagePage> =>
-      store.list(this.#toCriteria(span), { ...own, pageLimit: this.#pageLimit })
+    const own = { ...options, pageLimit: this.#pageLimit }
     try {
-      if (this.isMerged) {
-        yield* sideBySide(this.nodes.map((peerId) => this.#askOnly(peerId, list)))
-        return
-      }
-      for await (const page of list(options)) {
+      for await (const page of store.list(this.#toCriteria(span), own)) {
         hasBegun = true
         this.#noteAnswer(page)
         this.hashesPerPage =
@@ -137,7 +130,7 @@ export class FollowRequests {
         yield this.canList ? page : undefined
       }
     } catch (error) {
-      if (!hasBegun && !this.isMerged && judge(error) === 'later') {
+      if (!hasBegun && judge(error) === 'later') {
         throw error
       }
       yield undefined
@@ -200,11 +193,11 @@ export class FollowRequests {
     }
   }
 
-  #noteAnswer(page: MessagePage & Partial<SourcesPage>): void {
-    const merged = page.sources?.filter(({ state }) => state !== 'dropped')
-    this.nodes = (merged ?? [page]).map(({ peerId }) => peerId)
-    this.isMerged = merged !== undefined
-    this.canList = findVersion(this.#init.store.protocols, page.protocol)?.looksUpHashes === true
+  #noteAnswer(page: MessagePage): void {
+    const version = findVersion(this.#init.store.protocols, page.protocol)
+    this.peerId = page.peerId
+    // One node's list says nothing about a page that a strategy has merged from several.
+    this.canList = version?.looksUpHashes === true && !('sources' in page)
     this.answeredAtMs = monotonicNowWithSleep()
   }
 
@@ -212,20 +205,5 @@ export class FollowRequests {
     const { criteria } = this.#init
     // The first page of a history starts before 1970, and older nodes ignore such a bound.
     return { ...criteria, timeStart: from > 0n ? from : criteria.timeStart, timeEnd: until }
-  }
-}
-
-/** Asks each walk for its next page at the same time. */
-async function* sideBySide(
-  walks: readonly AsyncGenerator<MessagePage>[]
-): AsyncGenerator<MessagePage> {
-  try {
-    for (let pages: MessagePage[] | undefined; pages?.length !== 0; ) {
-      const results = await Promise.all(walks.map((walk) => walk.next()))
-      pages = results.flatMap((result) => (result.done ? [] : [result.value]))
-      yield* pages
-    }
-  } finally {
-    await Promise.all(walks.map((walk) => walk.return(undefined)))
   }
 }

@@ -1,9 +1,8 @@
 // When `follow` asks for what. Its window reaches from one overlap before the newest message into the future.
 //
 // - `whole`: after each interval, it reads the whole window. Only then does the window move on, so no late message is passed over.
-// - `recent`: the window of a quiet topic never moves, and that of a device whose clock is behind is long. Messages that we have known for
-//   two overlaps are therefore given a rest, in proportion to what it costs to read them. Meanwhile, the regular query starts at the
-//   last of them. A failure, another node or a change of the subscription ends the rest.
+// - `recent`: if our clock is behind, the window grows long. Its settled part, which a right clock would have left already, then gets a
+//   rest in proportion to its size, and the regular query starts after it. A failure or a change of the subscription ends the rest.
 // - `news`: between the regular queries, it asks for what a filter has pushed, at most twice a second.
 
 import { monotonicNow, monotonicNowWithSleep } from '../lib/clock.ts'
@@ -21,8 +20,6 @@ const MIN_GAP_MS = 500
 const BUSY_MS = 60_000
 /** Each settled message lengthens the rest by this much, so that their hashes take half a megabyte an hour. */
 const REST_MS = 250
-/** Where payloads have to be downloaded, each byte lengthens it too. */
-const REST_MS_PER_BYTE = 0.05
 
 export type QueryKind = 'whole' | 'recent' | 'news'
 
@@ -33,8 +30,8 @@ export interface ScheduleInit {
 }
 
 /** How long the settled part of a window need not be read. A small part gets no rest, whatever the interval. */
-export function toRestMs({ count, bytes }: Settled, compares: boolean): number {
-  return count * REST_MS + (compares ? 0 : bytes * REST_MS_PER_BYTE) - STORE_DEFAULTS.intervalMs
+export function toRestMs({ count }: Settled): number {
+  return count * REST_MS - STORE_DEFAULTS.intervalMs
 }
 
 /** Waits for the next query of `follow`. */

@@ -7,19 +7,12 @@ import type { StoredMessage } from '../message/message.ts'
 interface Known {
   readonly timestamp: bigint
   readonly seenAtMs: number
-  readonly bytes: number
 }
 
-/**
- * The first messages of a window, if we have known each of them for two overlaps: one for a late message, and one for a sender
- * whose clock is ahead.
- */
+/** The part of a window that lies more than an overlap before all messages that may still have late neighbours. It exists only if our clock is behind. */
 export interface Settled {
-  /** The time of the last of them, or the start of the window. */
   readonly until: bigint
   readonly count: number
-  /** The size of their payloads. */
-  readonly bytes: number
 }
 
 /** The time range in which `follow` still looks for late messages, and the messages that it knows from there. */
@@ -77,7 +70,7 @@ export class FollowWindow {
   }
 
   /** Records a message. Returns false if it was known. */
-  add({ messageHash, timestamp, payload }: StoredMessage): boolean {
+  add({ messageHash, timestamp }: StoredMessage): boolean {
     const key = toHex(messageHash)
     if (this.has(key)) {
       return false
@@ -85,8 +78,7 @@ export class FollowWindow {
     this.#known.set(key, {
       // Nodes find messages without a timestamp by the time of their arrival.
       timestamp: timestamp || fromMilliseconds(this.#now()),
-      seenAtMs: monotonicNow(),
-      bytes: payload.length
+      seenAtMs: monotonicNow()
     })
     if (timestamp) {
       this.newest = later(timestamp, this.newest ?? timestamp)
@@ -115,21 +107,14 @@ export class FollowWindow {
 
   /** Finds the part that had settled when a query began. This needs no wall clock. */
   findSettled(askedAtMs: number): Settled {
-    let end = (this.newest ?? this.start) + 1n
+    let end = this.newest ?? this.start
     for (const { timestamp, seenAtMs } of this.#known.values()) {
-      if (seenAtMs > askedAtMs - 2 * this.#overlapMs) {
+      if (seenAtMs > askedAtMs - this.#overlapMs) {
         end = earlier(end, timestamp)
       }
     }
-    const settled = { until: this.start, count: 0, bytes: 0 }
-    for (const { timestamp, bytes } of this.#known.values()) {
-      if (timestamp < end) {
-        settled.until = later(settled.until, timestamp)
-        settled.count++
-        settled.bytes += bytes
-      }
-    }
-    return settled
+    const until = later(this.start, end - fromMilliseconds(this.#overlapMs))
+    return { until, count: this.#known.size - this.countFrom(until) }
   }
 }
 

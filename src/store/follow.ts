@@ -199,7 +199,6 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
   }
 
   let settled = window.findSettled(-Infinity)
-  let nodes = ''
   let subscription: Promise<void> | undefined
   try {
     for (let kind: QueryKind = 'whole'; ; ) {
@@ -213,11 +212,6 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
           const recent = { from: settled.until, between }
           completeness = yield* kind === 'whole' ? readWhole() : reader.read(recent)
           settled = window.findSettled(askedAtMs)
-          // Another node may have other messages.
-          if (kind === 'recent' && nodes !== requests.nodes.join()) {
-            schedule.onChange()
-          }
-          nodes = requests.nodes.join()
         }
         failures = 0
         const live = filter && { isLive: news.isLive }
@@ -225,7 +219,7 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
         report(onProgress, { type: 'store:caught-up', detail })
         const topics = { contentTopics: criteria.contentTopics, pubsubTopic: criteria.pubsubTopic }
         subscription ??= filter && news.listen(filter, topics, schedule, ended.signal)
-        kind = await schedule.afterSuccess(toRestMs(settled, reader.compares))
+        kind = await schedule.afterSuccess(toRestMs(settled))
       } catch (error) {
         await recover(error)
         kind = schedule.beginWhole()

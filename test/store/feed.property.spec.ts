@@ -22,6 +22,8 @@ import { FAULTS, faultyPeer } from './random-walks.ts'
 
 const NOW = 1_700_000_000_000
 const HOUR = 3_600_000
+/** An entry of a list, with its share of a small page. */
+const HASH_BYTES = 60
 /** The payload of a message, and the most that an answer adds to it. */
 const [PAYLOAD_BYTES, FRAME_BYTES] = [2_000, 200]
 
@@ -153,11 +155,12 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
           kbit: given.kbit
         })
         const isCurrent = given.oldNode < 0
-        const { strategy, copies } = {
-          none: { strategy: undefined, copies: 1 },
-          readAhead: { strategy: readAhead(1), copies: 1 },
-          sources: { strategy: isCurrent ? sources(2) : undefined, copies: 2 }
-        }[given.strategy]
+        const isMerged = isCurrent && given.strategy === 'sources'
+        const strategy = isMerged
+          ? sources(2)
+          : given.strategy === 'readAhead'
+            ? readAhead(1)
+            : undefined
         let isFirstGone = false
         const peers = [0, 1].map((index) =>
           link.to(
@@ -223,10 +226,12 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         if (given.faults.length === 0) {
           expect(events).not.to.include('store:may-have-expired')
         }
-        if (isCurrent && given.faults.length === 0 && given.handlingMs === 0) {
-          const oneList = 2_000 + all.length * FRAME_BYTES
-          expect(quietBytes / copies).to.be.at.most(oneList + given.quietMs * (1e6 / HOUR))
-          const once = copies * all.length * (PAYLOAD_BYTES + FRAME_BYTES)
+        if (isCurrent && !isMerged && given.faults.length === 0 && given.handlingMs === 0) {
+          // A silence costs one list of hashes every three seconds.
+          expect(quietBytes).to.be.at.most(
+            (1 + given.quietMs / 3_000) * (FRAME_BYTES + all.length * HASH_BYTES)
+          )
+          const once = all.length * (PAYLOAD_BYTES + FRAME_BYTES)
           // A node that goes away in the middle of a comparison costs two downloads of the window.
           expect(link.contentBytes).to.be.at.most((isFirstGone ? 3 : 1) * once + 30 * link.requests)
         }

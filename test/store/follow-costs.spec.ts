@@ -105,27 +105,31 @@ describe('StoreClient.follow, its costs and delays', () => {
     }
   }
 
-  for (const [name, count, bytes, limit, init] of [
-    ['ten pictures', 10, 100_000, 1e6, {}],
-    ['a burst', 300, 200, 1e6, {}],
-    [
-      'ten pictures at two merged nodes',
-      10,
-      100_000,
-      2e6,
-      { peers: two, options: { strategy: sources(2) } }
-    ],
-    ['ten pictures, read in parallel', 10, 100_000, 1e6, { options: { strategy: parallel(4) } }],
-    ['ten files at beta4', 10, 10_000, 1_200 * 70_000, { peers: old }]
+  for (const [name, options] of [
+    ['', {}],
+    [', read in parallel', { strategy: parallel(4) }]
   ] as const) {
-    it(`costs little in the silence after ${name}, and still finds a message among them`, async () => {
-      const { send, run, stop, measure } = await start(init)
-      await run(count * 10, 10, bytes)
+    it(`costs under a megabyte an hour in the silence after ten pictures${name}`, async () => {
+      const { run, stop, measure } = await start({ options })
+      await run(100, 10, 100_000)
       await clock.pass(70_000)
-      const quiet = await measure(() => clock.pass(10 * MINUTE))
-      expect(quiet.bytes * 6).to.be.below(limit)
-      send(10, NOW - 20_000)
-      await stop(count > 12 || 'peers' in init ? 80_000 : 3_000)
+      expect((await measure(() => clock.pass(10 * MINUTE))).bytes * 6).to.be.below(1e6)
+      await stop()
+    })
+  }
+
+  for (const [name, aheadMs, init] of [
+    ['', 0, {}],
+    [' at beta4', 0, { peers: old }],
+    [' at merged nodes', 0, { peers: two, options: { strategy: sources(2) } }],
+    [' that is stamped an hour ahead', HOUR, {}]
+  ] as const) {
+    it(`finds a message within three seconds, minutes after a burst${name}`, async () => {
+      const { send, stop } = await start(init)
+      for (let count = 0; count < 150; count++) send(0, NOW + aheadMs + count)
+      await clock.pass(2 * MINUTE)
+      send(0, aheadMs > 0 ? clock.nowMs : NOW - 20_000)
+      await stop()
     })
   }
 
@@ -290,22 +294,6 @@ describe('StoreClient.follow, its costs and delays', () => {
     await stop()
   })
 
-  it('is held up for seconds only by a merged node that falls silent at its list', async () => {
-    const hang = (peer: FakePeer): FakePeer => ({
-      ...peer,
-      answer: (request) =>
-        decodeStoreQueryRequest(request.bytes, 100).includeData
-          ? peer.answer(request)
-          : never(request.signal)
-    })
-    const { run, stop } = await start({
-      peers: (one) => [hang(archivePeer(one)), archivePeer(one, 'b')],
-      options: { strategy: sources(2) }
-    })
-    await run(MINUTE, 1_000, 0)
-    expect(Math.max(...(await stop(8_000)))).to.be.at.most(8_000)
-  })
-
   it('finds a message at once whose clock is 19 s behind, after a burst from one that is 19 s ahead', async () => {
     const { send, stop } = await start()
     for (let count = 0; count < 200; count++) send(0, NOW + 19_000 + count)
@@ -396,14 +384,6 @@ describe('StoreClient.follow, its costs and delays', () => {
     archive.maxPage = 2
     await run(9_000, 1_000, 0)
     await stop(2 * MINUTE)
-  })
-
-  it('compares merged nodes at the same time', async () => {
-    const peers = (one: Archive) => ['a', 'b', 'c', 'd'].map((name) => archivePeer(one, name))
-    const { link, run, stop } = await start({ peers, options: { strategy: sources(4) } })
-    link.roundTripMs = 1_000
-    await run(30_000, 500, 0)
-    expect(Math.max(...(await stop(6_000)))).to.be.at.most(6_000)
   })
 
   it('seldom asks for a message that the node lists, but cannot send', async () => {
