@@ -95,10 +95,11 @@ export const ERROR_CODES = {
     whatToDo: 'continue: pass `position` to a new query with the same criteria'
   },
   ERR_NOT_STORED: {
-    cause: 'messages of a channel, or parts of a file, are not known to have reached a store node',
+    cause:
+      'a pushed message, messages of a channel, or parts of a file are not known to have reached a store node',
     retryHelps: true,
     whatToDo:
-      '`ids` lists the messages: call `retry` for those that have failed, and `flush` again; for a file, check the clock'
+      '`ids` lists the messages: call `retry` for those that have failed, and `flush` again; for a push or a file, check the clock'
   },
   ERR_FILE_EXPIRED: {
     cause: 'every store node has answered, and none has all parts of the file',
@@ -358,11 +359,11 @@ export class IncompleteHistoryError extends WakuLightError {
   }
 }
 
-/** Messages of a channel, or parts of a file, are not known to have reached a store node. */
+/** A pushed message, messages of a channel, or parts of a file are not known to have reached a store node. */
 export class NotStoredError extends WakuLightError {
   override readonly name: string = 'NotStoredError'
   override readonly code = 'ERR_NOT_STORED'
-  /** The ids of the messages. */
+  /** The ids of the messages. After a push, that is its hash in hexadecimal. */
   readonly ids: readonly string[]
 
   constructor(ids: readonly string[], reason: string) {

@@ -2,7 +2,9 @@ import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { fromHex, messageHash, messageSizeBytes, toHex } from 'waku-light/message'
 import {
+  decodeLegacyPushRequest,
   decodeLegacyPushResponse,
+  decodeLightPushRequest,
   decodeLightPushResponse,
   decodeWakuMessage,
   encodeLegacyPushRequest,
@@ -51,6 +53,18 @@ function nodeOf(id: string): string {
   return Object.entries(marks).find(([, mark]) => id.includes(mark))?.[0] ?? 'a'
 }
 
+/** Returns the timestamp in a request with its length in front, or undefined if that is malformed. */
+function readTimestamp(protocol: string, frame: Uint8Array): bigint | undefined {
+  const decode =
+    protocol === LIGHT_PUSH_3_PROTOCOL ? decodeLightPushRequest : decodeLegacyPushRequest
+  try {
+    const body = frame.subarray(frame.findIndex((byte) => byte < 0x80) + 1)
+    return decodeWakuMessage(decode(body).message).timestamp
+  } catch {
+    return undefined
+  }
+}
+
 async function join(
   resources: Resources,
   clusterId: number,
@@ -70,10 +84,12 @@ describe('light push, against recorded answers of the reference node [LP-6]', ()
   const clients: Record<string, Client> = {}
   let a: ServiceNode
   let b: ServiceNode
+  let recordedAt = NOW
+  const now = () => recordedAt
 
   before(async () => {
-    ;[a, b] = await join(resources, 16, { shards: [0, 1], admin: { port: 0 } })
-    const [auto1] = await join(resources, 17, { shardCount: 8 })
+    ;[a, b] = await join(resources, 16, { shards: [0, 1], admin: { port: 0 }, now })
+    const [auto1] = await join(resources, 17, { shardCount: 8, now })
     const lone = await resources.node({ clusterId: 16 })
     Object.assign(nodes, {
       a: a.multiaddrs[0],
@@ -99,10 +115,24 @@ describe('light push, against recorded answers of the reference node [LP-6]', ()
           return relayed > 0 && relayed === (await metric(b, 'waku_relay_received_total'))
         })
       }
+      const [, direction, seconds = 0] = /timestamp-(past|future)-(\d+)s/.exec(id) ?? []
+      const lead = BigInt(seconds) * (direction === 'past' ? -1_000_000_000n : 1_000_000_000n)
+      recordedAt = (readTimestamp(protocol, fromHex(request ?? '')) || recordedAt) - lead
       const client = clients[node] ?? clients.plain
       const answer = await client?.exchangeRaw(nodes[node], protocol, fromHex(request ?? ''))
       const status = DIFFERENT_STATUS[id]
-      if (status === undefined) {
+      if (Number(seconds) > 20) {
+        // Ours is the recorded answer, with a text of its own.
+        const words = `not stored: the timestamp is ${seconds} s ${lead > 0n ? 'ahead of' : 'behind'} the node's clock`
+        const [decode, field] =
+          protocol === LIGHT_PUSH_3_PROTOCOL
+            ? [decodeLightPushResponse, 'statusDesc']
+            : [decodeLegacyPushResponse, 'info']
+        expect(decode(answer!.subarray(1))).to.deep.equal({
+          ...decode(fromHex(response).subarray(1)),
+          [field]: words
+        })
+      } else if (status === undefined) {
         expect(toHex(answer ?? new Uint8Array())).to.equal(DIFFERENT[id] ?? response)
       } else {
         expect(
@@ -199,6 +229,31 @@ describe('light push', () => {
     expect(a.messageCount()).to.equal(1)
   })
 
+  it('says how far the timestamp of a message is off if that keeps it out of the archive', async () => {
+    let now = NOW
+    const a = await resources.node({ standalone: true, now: () => now })
+    const client = await resources.client()
+    const describe = async (fields: Parameters<typeof encodeMessage>[0]) => {
+      const { statusCode, statusDesc } = await push(
+        client,
+        a.multiaddrs[0],
+        encodeMessage({ payload: Uint8Array.of(1), ...fields })
+      )
+      expect(statusCode).to.equal(200)
+      return statusDesc
+    }
+    expect(await describe({ timestamp: NOW + 60_000_000_000n })).to.equal(
+      "not stored: the timestamp is 60 s ahead of the node's clock"
+    )
+    expect(await describe({ timestamp: NOW - 20_000_000_001n })).to.contain('21 s behind')
+    expect(await describe({ timestamp: NOW - 20_000_000_000n })).to.equal(undefined)
+    expect(await describe({ timestamp: 1n, ephemeral: true })).to.equal(undefined)
+    now += 5_000_000_000n
+    expect(await describe({ timestamp: NOW - 20_000_000_000n }), 'stored before').to.equal(
+      undefined
+    )
+  })
+
   it('measures the size of a message as the reference node does', async () => {
     const a = await resources.node({ standalone: true })
     const client = await resources.client()
@@ -280,7 +335,7 @@ describe('light push', () => {
       const body = encodeLegacyPushRequest({
         requestId: 'r1',
         pubsubTopic: TOPIC,
-        message: encodeMessage()
+        message: encodeMessage({ timestamp: NOW })
       })
       return toHex(await client.request(a.multiaddrs[0], LIGHT_PUSH_2_PROTOCOL, body))
     }

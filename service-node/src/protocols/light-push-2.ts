@@ -11,7 +11,12 @@ import { Refusal } from '../access/refusal.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
-import { type LightPushConfig, PUSH_OVERHEAD_BYTES, type PushRequest } from './light-push.ts'
+import {
+  describeUnstored,
+  type LightPushConfig,
+  PUSH_OVERHEAD_BYTES,
+  type PushRequest
+} from './light-push.ts'
 import type { Service } from './service.ts'
 import { TOO_LARGE } from './warnings.ts'
 
@@ -52,9 +57,9 @@ async function answer(
     return refuse(requestId, 'not_published_to_any_peer')
   }
   try {
-    const { status } = await config.publish(pubsubTopic, message, encoded, caller)
-    return status === 'published'
-      ? { requestId, isSuccess: true, info: 'OK' }
+    const outcome = await config.publish(pubsubTopic, message, encoded, caller)
+    return outcome.status === 'published'
+      ? { requestId, isSuccess: true, info: describeUnstored(outcome) ?? 'OK' }
       : refuse(requestId, 'not_published_to_any_peer')
   } catch (error) {
     if (error instanceof Refusal) {

@@ -13,6 +13,7 @@ import type { Logger } from '../logger.ts'
 import { formatDecodeFailure } from './decode-failure.ts'
 import {
   derivePubsubTopic,
+  describeUnstored,
   type LightPushConfig,
   PUSH_OVERHEAD_BYTES,
   type PushRequest
@@ -59,7 +60,12 @@ async function answer(
   try {
     const outcome = await config.publish(pubsubTopic, message, encoded, caller)
     return outcome.status === 'published'
-      ? { requestId, statusCode: 200, relayPeerCount: outcome.relayPeerCount }
+      ? {
+          requestId,
+          statusCode: 200,
+          statusDesc: describeUnstored(outcome),
+          relayPeerCount: outcome.relayPeerCount
+        }
       : { requestId, statusCode: 505, statusDesc: 'No peers for topic, skipping publish' }
   } catch (error) {
     if (error instanceof Refusal) {

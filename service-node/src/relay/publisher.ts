@@ -7,6 +7,7 @@ import {
   type ArchivedMessage,
   estimateDiskBytes,
   isArchivable,
+  isStorable,
   toArchivedMessage
 } from '../archive/archived-message.ts'
 import type { Dropped } from '../archive/dropped.ts'
@@ -24,6 +25,8 @@ export type PublishOutcome =
       readonly relayPeerCount?: number
       /** It is in the shared database, but a node that is running there has not got it by relay. */
       readonly isCutOff?: true
+      /** If the timestamp kept the message out of the archive: how far it is ahead of the node's clock, in nanoseconds. */
+      readonly lead?: bigint
     }
   | { readonly status: 'not-relayed' }
 
@@ -71,13 +74,18 @@ export class Publisher {
     caller: Caller
   ): Promise<PublishOutcome> {
     // The time that `authorize` takes must not make the message too old for the archive.
-    const isKept = this.#isKept(message)
+    const now = this.#components.now()
+    const isKept = this.#isKept(message, now)
     await this.#components.access.check(caller, 'push', [message.contentTopic])
     const row = this.#toRow(pubsubTopic, message, encoded)
     await this.#accept(row, isKept, caller, message.ephemeral)
     const outcome = await this.#relayOnce(row)
     if (outcome.status === 'published') {
-      return outcome
+      const isUntimely = isStorable(message) && !isArchivable(message, now)
+      // An earlier attempt may have come in time.
+      return isUntimely && !(await this.#isArchived(row).catch(() => false))
+        ? { ...outcome, lead: row.timestamp - now }
+        : outcome
     }
     if (isKept) {
       this.#unrelayed.add(toHex(row.hash), row)
@@ -111,9 +119,13 @@ export class Publisher {
     return toArchivedMessage(pubsubTopic, message, encoded, this.#components.now())
   }
 
-  #isKept(message: WakuMessage): boolean {
-    const { applications, now } = this.#components
-    return isArchivable(message, now()) && isOfApplications(message.contentTopic, applications)
+  #isKept(message: WakuMessage, now = this.#components.now()): boolean {
+    const { applications } = this.#components
+    return isArchivable(message, now) && isOfApplications(message.contentTopic, applications)
+  }
+
+  async #isArchived({ hash }: ArchivedMessage): Promise<boolean> {
+    return (await this.#components.archive.pages.findHash(hash)) !== undefined
   }
 
   /** Archives a message and pushes it to subscribers. Only a new one counts against the budget, so a client can always repeat a push. */
@@ -127,7 +139,7 @@ export class Publisher {
     const spend = access.budgetOf(caller, isEphemeral)
     const isFree =
       spend === undefined ||
-      (!isEphemeral && (await archive.pages.findHash(row.hash)) !== undefined) ||
+      (!isEphemeral && (await this.#isArchived(row))) ||
       (!isKept && subscriptions.hasPushed(row.hash))
     const refund = isFree ? undefined : spend(isKept ? estimateDiskBytes(row) : row.encoded.length)
     let isNew = false
@@ -148,13 +160,12 @@ export class Publisher {
     message: WakuMessage,
     isKept: boolean
   ): Promise<PublishOutcome> {
-    const { archive, fleet } = this.#components
-    const state = await fleet.stateOf(row.pubsubTopic)
+    const state = await this.#components.fleet.stateOf(row.pubsubTopic)
     if (message.ephemeral === true) {
       return { status: state === 'others-down' ? 'published' : 'not-relayed' }
     }
     // A message that is too old to be archived now may have been archived at an earlier attempt.
-    if (state === 'alone' || !(isKept || (await archive.pages.findHash(row.hash)) !== undefined)) {
+    if (state === 'alone' || !(isKept || (await this.#isArchived(row)))) {
       return { status: 'not-relayed' }
     }
     return { status: 'published', ...(state === 'others-running' && { isCutOff: true }) }
