@@ -1,10 +1,11 @@
 import type { PeerFailure } from '../errors.ts'
 import { definedOnly } from '../lib/checks.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
-import { isRefusedForGood, toCause, toStatus, toUnsent } from './attempt.ts'
+import { isRefusedForGood, toStatus, toUnsent } from './attempt.ts'
+import { findClockError } from './clock-report.ts'
+import type { EncodedMessage } from './encoded-message.ts'
 import type { PushOptions, PushSettings } from './options.ts'
-import type { EncodedMessage } from './prepare.ts'
-import { toProofHint, toWaitUntilMs } from './proof.ts'
+import { isProofRefused, toProofHint, toWaitUntilMs } from './proof.ts'
 import type { PushAttempt, PushOutcome, PushResult } from './result.ts'
 
 /** The attempts of one push, the node to ask next, and the result. */
@@ -12,8 +13,12 @@ export class AttemptLog {
   readonly ended: PushAttempt[] = []
   /** Attempts that were refused for a proof that has been replaced. */
   readonly outdated = new Set<PushAttempt>()
+  /** Attempts that have only shown that a node serves other shards. */
+  readonly probes = new Set<PushAttempt>()
   /** Attempts that have not ended, by the node that is asked. */
   readonly running = new Map<ServicePeer, Promise<PushAttempt>>()
+  /** The nodes of those that have written their request. */
+  readonly written = new Set<ServicePeer>()
   /** Nodes that are about to be asked. */
   readonly waiting = new Set<ServicePeer>()
   /** Why the message is, or may be, too old for stores. */
@@ -22,7 +27,7 @@ export class AttemptLog {
   readonly #unsent: PushAttempt[] = []
   readonly #startedAtMs: number
   readonly #max: number
-  /** "Too many requests" only uses up time, unless the app has limited the attempts. */
+  /** Probes and "too many requests" only use up time, unless the app has limited the attempts. */
   readonly #countsAll: boolean
 
   constructor({ retry, redundancy = 1, maxAttempts }: PushOptions, settings: PushSettings) {
@@ -33,8 +38,21 @@ export class AttemptLog {
   }
 
   get left(): number {
-    const counted = this.ended.filter((attempt) => this.#countsAll || !isRateLimited(attempt))
+    const counted = this.ended.filter(
+      (attempt) => this.#countsAll || !(isRateLimited(attempt) || this.probes.has(attempt))
+    )
     return this.#max - counted.length - this.running.size - this.waiting.size
+  }
+
+  /** False if no node can have kept or relayed the message. */
+  get mayHaveLeft(): boolean {
+    return this.written.size > 0 || !this.ended.every(isTurnedAway)
+  }
+
+  /** True if every node that was reached has refused the message for good. */
+  get isRefused(): boolean {
+    const sent = this.ended.filter(({ reason }) => reason !== 'not-sent')
+    return sent.length > 0 && sent.every(isRefusedForGood) && this.outdated.size === 0
   }
 
   at(peer: ServicePeer): readonly PushAttempt[] {
@@ -76,11 +94,15 @@ export class AttemptLog {
     this.#unsent.push(...failures.map((failure) => toUnsent(failure, this.#startedAtMs)))
   }
 
-  /** @param ending - the error that has ended the push, if any */
+  /**
+   * @param ending - the error that has ended the push, if any
+   * @param findCause - tells why the message is not published
+   */
   toResult(
     message: EncodedMessage | undefined,
     stored: PushResult['stored'],
-    ending: unknown
+    ending: unknown,
+    findCause: () => unknown
   ): PushResult {
     const { ended } = this
     const status = stored === true ? 'published' : toStatus(ended)
@@ -88,10 +110,9 @@ export class AttemptLog {
     const isPublished = status === 'published'
     const hint = isPublished ? undefined : toProofHint(ended, message?.hasProof === true)
     // If every node that was reached has refused the message, its age is not the reason.
-    const sent = ended.filter(({ reason }) => reason !== 'not-sent')
-    const isRefused = sent.length > 0 && sent.every(isRefusedForGood) && this.outdated.size === 0
-    const tooOld = stored === true || isRefused ? undefined : this.tooOld
-    const error = ending ?? tooOld ?? (isPublished ? undefined : toCause(ended))
+    const tooOld = stored === true || this.isRefused ? undefined : this.tooOld
+    const notStored = stored === true ? undefined : message && findClockError(ended, message)
+    const error = ending ?? tooOld ?? (isPublished ? notStored : findCause())
     return {
       status,
       ...message?.info,
@@ -101,6 +122,15 @@ export class AttemptLog {
       ...definedOnly({ error, hint, waitingUntilMs: toWaitUntilMs(error) })
     }
   }
+}
+
+/** A node that fails with 500 may have stored the message. After a refused proof, the proof is renewed instead of the timestamp. */
+function isTurnedAway(attempt: PushAttempt): boolean {
+  return (
+    attempt.reason === 'not-sent' ||
+    isRateLimited(attempt) ||
+    (isRefusedForGood(attempt) && !isProofRefused(attempt))
+  )
 }
 
 export function isUnknown({ status }: PushOutcome): boolean {

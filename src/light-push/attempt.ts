@@ -10,8 +10,8 @@ import {
   type ServicePeer,
   type ServicePeers
 } from '../peers/service-peers.ts'
+import type { EncodedMessage } from './encoded-message.ts'
 import type { PushSettings } from './options.ts'
-import type { EncodedMessage } from './prepare.ts'
 import { type LightPushProtocol, toOutcome } from './protocols.ts'
 import type { PushAttempt, PushOutcome, PushStatus } from './result.ts'
 
@@ -31,6 +31,8 @@ export interface AttemptContext {
   readonly servicePeers: ServicePeers
   readonly settings: PushSettings
   readonly signal: AbortSignal
+  /** Returns the message, at the moment when the request is first written. */
+  readonly take: () => EncodedMessage
   /** Returns whether an earlier attempt may have brought the message to the network. */
   readonly mayBeKnown: () => boolean
 }
@@ -38,8 +40,8 @@ export interface AttemptContext {
 /** Asks a node to publish a message, and ends the turn. Never rejects. */
 export async function askNode(
   { peer, turn }: Slot,
-  { bytes, info, checkAge, contentTopic }: EncodedMessage,
-  { servicePeers, settings, signal, mayBeKnown }: AttemptContext
+  contentTopic: string,
+  { servicePeers, settings, signal, take, mayBeKnown }: AttemptContext
 ): Promise<PushAttempt> {
   const { now, clock, attemptTimeoutMs } = settings
   const protocols = settings.protocols.map(({ protocol }) => protocol)
@@ -51,6 +53,7 @@ export async function askNode(
   const decode = decodeOnce(({ protocol, bytes, peerId }) =>
     versionOf(protocol).decode(bytes, requestId, peerId)
   )
+  let message: EncodedMessage | undefined
   let isSent = false
   let protocol: string | undefined
   let response: (PeerResponse & ServicePeer) | undefined
@@ -59,12 +62,13 @@ export async function askNode(
   const request: PeerRequest = {
     protocols,
     encode: (negotiated) => {
-      const tooOld = checkAge() // The dial may have taken long.
+      message ??= take()
+      const tooOld = message.checkAge() // The dial may have taken long.
       if (tooOld !== undefined) {
         throw tooOld
       }
       protocol = negotiated
-      return versionOf(negotiated).encode(requestId, info.pubsubTopic, bytes)
+      return versionOf(negotiated).encode(requestId, message.info.pubsubTopic, message.bytes)
     },
     readStatus: (answered) => {
       const answer = decode(answered)

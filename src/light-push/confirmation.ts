@@ -1,8 +1,8 @@
 import { hasErrorCode } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
+import type { EncodedMessage } from './encoded-message.ts'
 import { findInStore } from './look-up.ts'
 import type { PresenceStore, PushSettings } from './options.ts'
-import type { EncodedMessage } from './prepare.ts'
 import type { PushAttempt } from './result.ts'
 
 /** How often a message must be missing in the store before it counts as not stored. */

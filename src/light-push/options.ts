@@ -32,8 +32,8 @@ export interface OutgoingMessage {
   readonly payload: Uint8Array
   /**
    * Nanoseconds since the Unix epoch, or a `Date`. A message with your own timestamp is sent at any age, and so is an ephemeral one. Any
-   * other is not sent once it is 18 s old, because no store node would keep it. If no node has read it by then, it gets a new timestamp;
-   * with a prover, only once. Otherwise the push ends with an `error`.
+   * other gets a new timestamp while it waits, unless it may have left; with a prover, only once. It is not sent once its timestamp is 18 s
+   * old, because no store node would keep it, and the push then ends with an `error`.
    *
    * @default the current time, different for each message
    */
@@ -142,7 +142,7 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
   readonly maxMessageBytes?: number | undefined
   /** Time limit of a push, in milliseconds. @default 30000 without progress of the push or its queue */
   readonly timeoutMs?: number | undefined
-  /** Maximum number of attempts across all nodes. @default 5, not counting those that a node answers with "too many requests" */
+  /** Maximum number of attempts across all nodes. @default 5, not counting "too many requests", or a new node that turns out to serve other shards */
   readonly maxAttempts?: number | undefined
   /** Time limit of one attempt, in milliseconds. @default 10000 without progress */
   readonly attemptTimeoutMs?: number | undefined

@@ -6,17 +6,19 @@ import { hedge } from '../lib/hedge.ts'
 import { report } from '../lib/listeners.ts'
 import { judge } from '../lib/verdict.ts'
 import type { WakuMessage } from '../message/message.ts'
-import type { NetworkConfig } from '../message/topics.ts'
+import { toPubsubTopic } from '../message/topics.ts'
 import { type Turn, takePlace } from '../peers/pace.ts'
 import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import { askNode, type Slot, toStatus, toUnsent } from './attempt.ts'
 import { AttemptLog, isUnknown } from './attempt-log.ts'
+import { findClockError } from './clock-report.ts'
 import type { Confirmation } from './confirmation.ts'
 import { toTimeLeft } from './deprecated.ts'
+import type { EncodedMessage } from './encoded-message.ts'
 import type { PushOptions, PushSettings } from './options.ts'
-import type { EncodedMessage } from './prepare.ts'
 import { isProofRefused, isProofTaken, toWaitUntilMs } from './proof.ts'
 import type { PushResult } from './result.ts'
+import { Route } from './route.ts'
 import type { SharedPause } from './shared-pause.ts'
 import { Stamper } from './stamper.ts'
 import type { PendingPush } from './topic-order.ts'
@@ -77,7 +79,8 @@ export class Push {
   /** Its waits for a turn. */
   readonly #waits = new Set<Deadline>()
   #state = QUEUED
-  #network: NetworkConfig | undefined
+  /** Undefined until the network is known. */
+  #route: Route | undefined
   #mayAskSecond = true
   #pauses = 0
 
@@ -96,7 +99,13 @@ export class Push {
     const { contentTopic, payload } = draft
     const wake = (): unknown =>
       this.#candidates.length > 1 && this.#waits.forEach((wait) => wait.abort(null))
-    this.#pending = { contentTopic, bytes: payload.length, needsProof: this.#needsProver, wake }
+    this.#pending = {
+      contentTopic,
+      bytes: payload.length,
+      needsProof: this.#needsProver,
+      wake,
+      isFixed: () => this.#stamper.isFixed
+    }
     this.#confirmation = confirmation
     this.#protocols = settings.protocols.map(({ protocol }) => protocol)
     this.#startedAtMs = settings.clock.now()
@@ -154,7 +163,8 @@ export class Push {
       queue.settle(this.#pending)
       queue.count(-1)
     }
-    return log.toResult(this.#message, this.#confirmation?.stored, error)
+    const findCause = (): unknown => this.#route?.toCause(this.#peers.candidates(this.#protocols))
+    return log.toResult(this.#message, this.#confirmation?.stored, error, findCause)
   }
 
   /** Goes from state to state, until one node has accepted the message or nothing is left to try. */
@@ -237,7 +247,13 @@ export class Push {
     const peers = this.#peers
     const { proof, sender } = this.#options
     const { signal } = this.#deadline
-    this.#network ??= await peers.network(signal)
+    if (this.#route === undefined) {
+      const network = await peers.network(signal)
+      const pubsubTopic =
+        this.#options.pubsubTopic ??
+        toPubsubTopic(this.#pending.contentTopic, network, 'message.contentTopic')
+      this.#route = new Route(pubsubTopic, network, this.#settings.queue, this.#log)
+    }
     await peers.waitForConnection?.(signal, this.#protocols)
     if (
       this.#message === undefined &&
@@ -285,9 +301,10 @@ export class Push {
     }
     // A node that could not be reached a moment ago is still better than giving up.
     const peer =
-      log.next(candidates) ??
-      (this.#published.aborted ? undefined : log.next(this.#peers.candidates(this.#protocols)))
-    const tooOld = peer && !this.#stamper.mayRestamp && this.#message?.checkAge()
+      log.next(candidates) ?? (this.#published.aborted ? undefined : log.next(this.#ofShard))
+    // A refusal is not kept from the app for long because of a node that keeps failing.
+    const isLimited = peer && (!this.#stamper.mayRestamp || (log.isRefused && log.needsPause(peer)))
+    const tooOld = isLimited && this.#message?.checkAge()
     this.#log.tooOld ??= tooOld || undefined
     if (peer === undefined || tooOld) {
       return DONE
@@ -363,9 +380,9 @@ export class Push {
       const message = 'the push has no time left for a proof'
       throw Object.assign(new TimeoutError('push', this.#timeoutMs), { message })
     }
-    const message = await this.#stamper.next(this.#network as NetworkConfig, slot.turn.pace)
-    const tooOld = message.checkAge()
-    if (tooOld !== undefined) {
+    const message = await this.#stamper.next((this.#route as Route).pubsubTopic, slot.turn.pace)
+    const tooOld = !this.#stamper.mayRestamp && this.#message?.checkAge()
+    if (tooOld) {
       this.#log.tooOld ??= tooOld
       slot.turn.cancel()
       return DONE
@@ -413,14 +430,22 @@ export class Push {
     const { onProgress } = this.#options
     const log = this.#log
     report(onProgress, { type: 'light-push:attempt', detail: { peerId: peer.peerId } })
-    const asking = askNode(slot, message, {
+    const wasUnknown = peer.shards === undefined
+    const asking = askNode(slot, message.contentTopic, {
       servicePeers: this.#peers,
       settings: this.#settings,
       signal,
+      take: () => {
+        message = this.#stamper.refresh(message, slot.turn.pace)
+        log.written.add(peer)
+        return message
+      },
       mayBeKnown: () => toStatus(log.ended) !== 'failed'
     }).then((ended) => {
       log.running.delete(peer)
+      log.written.delete(peer)
       log.ended.push(ended)
+      this.#route?.record(peer, ended, wasUnknown)
       this.#settings.queue.report(peer, ended)
       if (ended.status !== 'failed' && !this.#published.aborted) {
         this.#log.tooOld = message.checkArrival(ended)
@@ -440,6 +465,9 @@ export class Push {
     }
     if (attempt.status !== 'published') {
       return undefined
+    }
+    if (!message.hasChosenTime && findClockError([attempt], message) !== undefined) {
+      this.#settings.queue.order.hasLostToClock = true
     }
     this.#settings.queue.settle(this.#pending)
     this.#published.abort(null) // Without a reason, it would create a costly error.
@@ -474,7 +502,12 @@ export class Push {
   }
 
   get #candidates(): readonly ServicePeer[] {
-    return this.#settings.queue.select(this.#peers.candidates(this.#protocols))
+    return this.#settings.queue.select(this.#ofShard)
+  }
+
+  get #ofShard(): readonly ServicePeer[] {
+    const peers = this.#peers.candidates(this.#protocols)
+    return this.#route?.select(peers) ?? peers
   }
 
   /** How long a node must be left alone because of its rate limit, in milliseconds. */
@@ -499,7 +532,7 @@ export class Push {
     let failures: readonly PeerFailure[] = []
     if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
       failures = error.failures
-    } else if (this.#state.name !== 'queued' && this.#network === undefined) {
+    } else if (this.#state.name !== 'queued' && this.#route === undefined) {
       failures = this.#peers.candidates().map(({ peerId }) => ({ peerId, error: error as Error }))
     }
     this.#log.addUnsent(failures)

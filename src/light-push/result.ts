@@ -79,7 +79,8 @@ export interface PushResult extends Partial<PreparedMessage> {
   readonly attempts: readonly PushAttempt[]
   /**
    * Why the message was not published: the push timed out, was aborted, found no usable node, its message became too old to be stored,
-   * or a node's answer. A published message has one if the push ended early, or if the link was so slow that stores may drop it.
+   * or a node's answer. A published message has one if the push ended early, if the link was so slow that stores may drop it, or if a node
+   * says that it will not store the message because of its timestamp (`ERR_NOT_STORED`).
    *
    * It is an `Error`, unless you abort the push with a reason that is none.
    */

@@ -1,21 +1,13 @@
-import type { Deadline } from '../lib/deadline.ts'
 import { report } from '../lib/listeners.ts'
-import type { WakuMessage } from '../message/message.ts'
-import type { NetworkConfig } from '../message/topics.ts'
 import type { Pace } from '../peers/pace.ts'
-import { type AttemptLog, isRateLimited } from './attempt-log.ts'
+import type { AttemptLog } from './attempt-log.ts'
 import { toDeprecatedProgress } from './deprecated.ts'
-import type { PushOptions, PushSettings } from './options.ts'
-import { type EncodedMessage, encodeMessage } from './prepare.ts'
+import { type EncodedMessage, type Encoding, encodeMessage, toEncoded } from './encoded-message.ts'
 import type { PendingPush } from './topic-order.ts'
 
 /** The parts of a push that its {@link Stamper} reads. */
-export interface StamperInit {
-  readonly draft: WakuMessage
+export interface StamperInit extends Encoding {
   readonly pending: PendingPush
-  readonly options: PushOptions
-  readonly settings: PushSettings
-  readonly deadline: Deadline
   readonly log: AttemptLog
 }
 
@@ -27,7 +19,7 @@ export class Stamper {
   readonly #init: StamperInit
   /** The message to send, which may still be getting a new timestamp or proof. */
   #encoding: Promise<EncodedMessage> | undefined
-  /** How many attempts came before the latest timestamp. */
+  /** How many attempts came before the latest timestamp with a proof. */
   #stampedAfter = 0
   #isRestamped = false
 
@@ -35,52 +27,82 @@ export class Stamper {
     this.#init = init
   }
 
-  /** A message that no node has read may get a new timestamp. With a proof, that is done once. A sender does it by itself. */
+  /** A message that cannot have left may get a new timestamp. With a proof, that is done once. A sender does it by itself. */
   get mayRestamp(): boolean {
-    const { ended, running } = this.#init.log
+    const { ended, running, mayHaveLeft } = this.#init.log
     const { sender, proof } = this.#init.options
-    return (
-      sender === undefined &&
-      !(proof && this.#isRestamped) &&
-      running.size === 0 &&
-      ended.every((attempt) => isRateLimited(attempt) || attempt.reason === 'not-sent') &&
-      ended.length > this.#stampedAfter
-    )
+    const mayProve = !this.#isRestamped && running.size === 0 && ended.length > this.#stampedAfter
+    return sender === undefined && !mayHaveLeft && (proof === undefined || mayProve)
+  }
+
+  /** See {@link PendingPush.isFixed}. */
+  get isFixed(): boolean {
+    const { options, log } = this.#init
+    return this.#isOrdered && (options.proof !== undefined || log.mayHaveLeft)
   }
 
   /** Returns the message for the next attempt. */
-  next(network: NetworkConfig, pace: Pace): Promise<EncodedMessage> {
+  next(pubsubTopic: string, pace: Pace): Promise<EncodedMessage> {
     const current = this.message
-    if (current === undefined || ((current.checkAge() ?? this.#isOutOfOrder) && this.mayRestamp)) {
+    const { options, log } = this.#init
+    if (current === undefined || (options.proof && this.#needsTimestamp(current, pace))) {
       this.#isRestamped = current !== undefined
-      this.#encoding = this.#encode(network, pace)
-    } else if (this.#init.log.outdated.size > 0 && !this.isProofRenewed && !current.checkAge()) {
+      this.#encoding = this.#encode(pubsubTopic, pace)
+    } else if (log.outdated.size > 0 && !this.isProofRenewed && !current.checkAge()) {
       this.isProofRenewed = true
       this.#encoding = current.renewProof()
     }
     return this.#encoding as Promise<EncodedMessage>
   }
 
+  /** Gives a message without a proof a new timestamp if it needs one. That takes no time, so it waits until the request is written. */
+  refresh(message: EncodedMessage, pace: Pace): EncodedMessage {
+    const { draft, pending, options, settings, deadline } = this.#init
+    if (options.proof !== undefined) {
+      return message
+    }
+    if (this.#needsTimestamp(this.message ?? message, pace)) {
+      const timestamp = settings.queue.order.stamp(pending, pace, settings)
+      this.#use(toEncoded(this.#init, message.info.pubsubTopic, { ...draft, timestamp }))
+      deadline.throwIfAborted()
+    }
+    return this.message ?? message
+  }
+
   /** An ephemeral message has no place in history, and the app's own timestamp never changes. */
-  get #isOutOfOrder(): boolean {
-    const { draft, settings, pending } = this.#init
-    return !draft.timestamp && !draft.ephemeral && settings.queue.order.isOutdated(pending)
+  get #isOrdered(): boolean {
+    const { timestamp, ephemeral } = this.#init.draft
+    return !timestamp && !ephemeral
+  }
+
+  #needsTimestamp(message: EncodedMessage, pace: Pace): boolean {
+    const { settings, pending } = this.#init
+    return (
+      this.#isOrdered &&
+      this.mayRestamp &&
+      (message.checkAge() !== undefined || settings.queue.order.isOutdated(pending, pace, settings))
+    )
   }
 
   /** Gives the message a timestamp and a proof, and lets the next push go on. */
-  async #encode(network: NetworkConfig, pace: Pace): Promise<EncodedMessage> {
-    const { draft, pending, options, settings, deadline, log } = this.#init
+  async #encode(pubsubTopic: string, pace: Pace): Promise<EncodedMessage> {
+    const { pending, options, settings, deadline, log } = this.#init
     const { queue, proofs } = settings
     this.#stampedAfter = log.ended.length
     const message = await proofs.prove(deadline, options.proof, () => {
       const time = queue.order.stamp(pending, pace, options.sender ?? settings)
-      return encodeMessage(draft, time, network, options, settings, deadline)
+      return encodeMessage(this.#init, pubsubTopic, time)
     })
     deadline.throwIfAborted()
     queue.choosing.leave(deadline)
-    this.message = message
-    report(options.onProgress, { type: 'light-push:prepared', detail: message.info })
-    report(options.onProgress, toDeprecatedProgress(message.info))
+    this.#use(message)
     return message
+  }
+
+  #use(message: EncodedMessage): void {
+    const { onProgress } = this.#init.options
+    this.message = message
+    report(onProgress, { type: 'light-push:prepared', detail: message.info })
+    report(onProgress, toDeprecatedProgress(message.info))
   }
 }

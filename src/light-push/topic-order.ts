@@ -1,7 +1,10 @@
-import { MAX_AGE_MS, toDate } from '../lib/time.ts'
+import { MAX_AGE_MS, NANOSECONDS_PER_MS } from '../lib/time.ts'
 import type { Pace } from '../peers/pace.ts'
 
-/** A timestamp that was reserved for a push is used only if this much time is left for the request, and for a proof. In milliseconds. */
+/** An older timestamp is replaced if the order allows it, so that a wrong clock gets most of the 20 s that stores tolerate. In milliseconds. */
+const FRESH_MS = 1_000
+
+/** An overtaken push keeps its timestamp only if this much time is left for the request, and for a proof. In milliseconds. */
 const REQUEST_MS = 3_000
 const PROOF_MS = 10_000
 
@@ -15,12 +18,22 @@ export interface PendingPush {
   readonly needsProof: boolean
   /** Makes the push choose a node again if it waits for one. */
   readonly wake: () => void
+  /** True if the timestamp that the push has used cannot simply be replaced: a node may have the message, or it has a proof. */
+  readonly isFixed: () => boolean
+}
+
+/** The clock of a push. */
+interface Times {
+  readonly now: () => number
+  readonly createTimestamp: () => bigint
 }
 
 interface Stamp {
   readonly timestamp: bigint
   /** False while it is only reserved. */
   readonly isUsed: boolean
+  /** True once a later push has ended with a fixed timestamp. */
+  isOvertaken?: boolean
 }
 
 /**
@@ -28,10 +41,13 @@ interface Stamp {
  *
  * - A push that gets its turn before an earlier one reserves a timestamp for that one first.
  * - If a push needs a new timestamp, the pushes after it lose theirs.
+ * - A push that waits gets a fresh timestamp, unless a later one has overtaken it. It then keeps its own until stores might drop it.
  * - A reserved timestamp expires like any other. So a push passes an earlier one only if a node refuses that one for its size, and under a
  *   rate limit they start in order, each at the node that is ready first.
  */
 export class TopicOrder {
+  /** Set once a node has dropped a message for its timestamp. The clock then leaves no time to keep an old one for the sake of order. */
+  hasLostToClock = false
   /** In the order of the calls. The pushes that have a timestamp come first. */
   readonly #topics = new Map<string, Map<PendingPush, Stamp | undefined>>()
   /** The node at which each push waits or is being sent. */
@@ -43,6 +59,12 @@ export class TopicOrder {
 
   delete(push: PendingPush): void {
     const topic = this.#topicOf(push)
+    for (const [earlier, stamp] of topic.get(push)?.isUsed && push.isFixed() ? topic : []) {
+      if (earlier === push || stamp === undefined) {
+        break
+      }
+      stamp.isOvertaken = true
+    }
     if (topic.delete(push) && topic.size === 0) {
       this.#topics.delete(push.contentTopic)
     }
@@ -112,28 +134,25 @@ export class TopicOrder {
     return true
   }
 
-  /** True if the timestamp that a push has used may now sort before that of an earlier push. */
-  isOutdated(push: PendingPush): boolean {
+  /** True if the timestamp that a push has used has expired, or may now sort before that of an earlier push. */
+  isOutdated(push: PendingPush, pace: Pace, times: Times): boolean {
     const topic = this.#topicOf(push)
-    return topic.has(push) && topic.get(push)?.isUsed !== true
+    return (
+      topic.has(push) &&
+      (topic.get(push)?.isUsed !== true || this.#findExpired(topic, pace, times).has(push))
+    )
   }
 
   /** Returns a timestamp for a push that is about to be sent, and another one each time. */
-  stamp(
-    push: PendingPush,
-    { bytesPerMs }: Pace,
-    { now, createTimestamp }: { readonly now: () => number; readonly createTimestamp: () => bigint }
-  ): bigint {
+  stamp(push: PendingPush, pace: Pace, times: Times): bigint {
+    const { createTimestamp } = times
     const topic = this.#topicOf(push)
-    const isGood = ({ bytes, needsProof }: PendingPush, { timestamp, isUsed }: Stamp): boolean => {
-      const neededMs = isUsed ? 0 : REQUEST_MS + bytes / bytesPerMs + (needsProof ? PROOF_MS : 0)
-      return Math.abs(now() - toDate(timestamp).getTime()) + neededMs <= MAX_AGE_MS
-    }
+    const expired = this.#findExpired(topic, pace, times)
     let own: bigint | undefined
     let isRenewing = false
     for (const [other, stamp] of topic.has(push) ? topic : []) {
       if (own === undefined) {
-        isRenewing ||= !stamp || !isGood(other, stamp) || (other === push && stamp.isUsed)
+        isRenewing ||= !stamp || expired.has(other) || (other === push && stamp.isUsed)
         const next = stamp && !isRenewing ? stamp : { timestamp: createTimestamp(), isUsed: false }
         topic.set(other, other === push ? { ...next, isUsed: true } : next)
         own = other === push ? next.timestamp : undefined
@@ -148,5 +167,35 @@ export class TopicOrder {
 
   #topicOf({ contentTopic }: PendingPush): Map<PendingPush, Stamp | undefined> {
     return this.#topics.get(contentTopic) ?? new Map<PendingPush, Stamp | undefined>()
+  }
+
+  /** Returns the pushes of a topic that should get a new timestamp. */
+  #findExpired(
+    topic: ReadonlyMap<PendingPush, Stamp | undefined>,
+    { bytesPerMs }: Pace,
+    { now }: Times
+  ): ReadonlySet<PendingPush> {
+    const nowMs = now()
+    const expired = new Set<PendingPush>()
+    // A new timestamp for one push renews those after it, so the stale ones count only if no fixed one follows.
+    let stale: PendingPush[] = []
+    for (const [push, stamp] of topic) {
+      if (stamp === undefined) {
+        break
+      }
+      const ageMs = Math.abs(nowMs - Number(stamp.timestamp / NANOSECONDS_PER_MS))
+      const isFixed = stamp.isUsed && push.isFixed()
+      const neededMs = REQUEST_MS + push.bytes / bytesPerMs + (push.needsProof ? PROOF_MS : 0)
+      const keptMs = this.hasLostToClock ? 0 : MAX_AGE_MS - neededMs
+      if (ageMs > (isFixed ? MAX_AGE_MS : Math.max(FRESH_MS, keptMs))) {
+        expired.add(push)
+      }
+      if (isFixed || stamp.isOvertaken) {
+        stale = []
+      } else if (ageMs > FRESH_MS) {
+        stale.push(push)
+      }
+    }
+    return new Set([...expired, ...stale])
   }
 }

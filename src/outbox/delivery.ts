@@ -19,6 +19,7 @@ import {
   isTooLargeForLink,
   MAX_RESEND_AGE_MS,
   pushEntry,
+  toAbsent,
   toTooSlow,
   toUnpublished,
   toUnrelayed
@@ -168,9 +169,10 @@ export class Delivery {
     if (isLost && entry.restamp && sent.length <= MAX_RESTAMPS) {
       return await this.#send(entry)
     }
+    const absent = entry.reason === 'absent' ? { ...ABSENT, detail: entry.detail } : ABSENT // A node may have said why.
     return found === 'no-answer'
       ? this.#backOffMs()
-      : await this.#giveUp(entry, found === false ? ABSENT : { reason: 'unconfirmed' })
+      : await this.#giveUp(entry, found === false ? absent : { reason: 'unconfirmed' })
   }
 
   async #lookUp(
@@ -237,12 +239,18 @@ export class Delivery {
         index === saved.sent.length - 1 ? { ...copy, acceptedBy } : copy
       )
       if (saved.confirm === 'published') {
-        return await this.#finish(saved, { ...tooSlow, state: 'published', sent })
+        return await this.#finish(saved, {
+          ...toAbsent(result),
+          ...tooSlow,
+          state: 'published',
+          sent
+        })
       }
       await saveEntry(session, saved, {
         state: 'published',
         sent,
-        ...(entry.state === 'published' && !entry.isRetried && ABSENT)
+        ...(entry.state === 'published' && !entry.isRetried && ABSENT),
+        ...toAbsent(result)
       })
       this.#queue.unblock()
       return CONFIRM_PAUSE_MS

@@ -20,7 +20,7 @@ export type OutboxReason =
   | PushReason
   /** The light push client refused the message as invalid or too large. */
   | 'invalid'
-  /** A store node does not have the message, although it should by now. */
+  /** A store node does not have the message, although it should by now; or a node has said that it will not store it. */
   | 'absent'
   /** No store node could confirm the message. */
   | 'unconfirmed'

@@ -7,6 +7,7 @@ import { namesProof, type RateLimitProver } from '../light-push/proof.ts'
 import type { PushResult } from '../light-push/result.ts'
 import { messageHash, type WakuMessage } from '../message/message.ts'
 import { MIN_BYTES_PER_MS } from '../peers/link.ts'
+import { isUnservedError } from '../peers/shards.ts'
 import type { OutboxEntry, OutboxMessage, SentMessage } from './entry.ts'
 import type { OutboxSettings } from './options.ts'
 import { type EntryChange, type OutboxSession, writeEntry } from './session.ts'
@@ -149,6 +150,13 @@ export function toTooSlow({ error }: PushResult): EntryChange | undefined {
     : undefined
 }
 
+/** Returns the details to save if a node has said that the timestamp is too far from its clock. */
+export function toAbsent({ error }: PushResult): EntryChange | undefined {
+  return hasErrorCode(error, 'ERR_NOT_STORED')
+    ? { reason: 'absent', detail: error.message }
+    : undefined
+}
+
 /** Whether one late upload settles it. Otherwise an outage or other uploads may have held the message up. */
 export function isTooLargeForLink(entry: OutboxEntry, { attempts }: PushResult): boolean {
   return (
@@ -167,9 +175,12 @@ export function isTooLargeForLink(entry: OutboxEntry, { attempts }: PushResult):
 export function toUnpublished(result: PushResult, repeated: OutboxEntry | undefined): EntryChange {
   const details = toDetails(result)
   const first = repeated ?? result.attempts.find(({ status }) => status !== 'failed')
-  return (
+  const change: EntryChange =
     toUnrelayed(first) ?? (toUnrelayed(details) ? { ...details, reason: 'no-answer' } : details)
-  )
+  const cause = (result.error as Error | undefined)?.cause
+  return isUnservedError(cause)
+    ? { ...change, detail: cause.message.slice(0, MAX_DETAIL_LENGTH) }
+    : change
 }
 
 /** Returns the details to keep if a node without relay peers has taken the message. */

@@ -100,9 +100,11 @@ export class PeerService {
   readonly score = new PeerScore(monotonicNowWithSleep)
   health: ServiceHealth | undefined
   readonly #peer: Peer
+  readonly #name: string
 
-  constructor(peer: Peer, limits: RequestLimits) {
+  constructor(peer: Peer, name: string, limits: RequestLimits) {
     this.#peer = peer
+    this.#name = name
     this.pace = new Pace(limits.maxRequestsPerPeer, limits.maxWaitingRequestsPerPeer)
   }
 
@@ -112,6 +114,16 @@ export class PeerService {
 
   get retryAfterMs(): number {
     return this.pace.retryAfterMs
+  }
+
+  get isFailing(): boolean {
+    const { refusal, dialScore, protocols, listedServices } = this.#peer
+    const services = protocols === undefined ? listedServices : servicesOf(protocols)
+    return (
+      refusal !== undefined ||
+      services?.includes(this.#name as Service) === false ||
+      Math.min(this.score.value, dialScore.value) < -FAILURE_COST / 2
+    )
   }
 
   get dropError(): Error | undefined {
@@ -220,7 +232,7 @@ export class Peer {
   /** Returns the service that the protocols belong to. */
   forService([protocol = '']: readonly string[]): PeerService {
     const name = serviceOf(protocol)
-    const service = this.services.get(name) ?? new PeerService(this, this.#limits)
+    const service = this.services.get(name) ?? new PeerService(this, name, this.#limits)
     this.services.set(name, service)
     return service
   }

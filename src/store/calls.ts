@@ -5,14 +5,14 @@ import { wallNow } from '../lib/clock.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { createPaces } from '../peers/pace.ts'
 import type { ServicePeers } from '../peers/service-peers.ts'
-import type { Criteria, StoreCriteria } from './criteria.ts'
+import { withoutOtherShards } from '../peers/shards.ts'
+import { type Criteria, normalizeCriteria, type StoreCriteria } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { type LookUpInit, selectLookUpVersions } from './look-up.ts'
 import type { LookupOptions, StorePlatform, WalkOptions } from './options.ts'
 import type { MessagePage } from './page.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { type RequestContext, withCandidates } from './session.ts'
-import { withoutOtherShards } from './shards.ts'
 import { STORE_BETA4 } from './store-beta4.ts'
 import { STORE_QUERY_3 } from './store-query-3.ts'
 import type { WalkInit } from './strategy.ts'
@@ -86,6 +86,7 @@ export function toLookUpInit(
     ...options,
     ...context,
     includeData,
+    criteria: within && normalizeCriteria(within),
     within:
       within === undefined ? undefined : flatten(startWalk(within, options, true, context), options)
   }

@@ -2,8 +2,8 @@ import { hasErrorCode, UnsupportedError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
 import { causeOf, isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
+import { isUnservedError } from '../peers/shards.ts'
 import type { Criteria } from './criteria.ts'
-import { isUnservedError } from './shards.ts'
 
 /** Counts the matches by their hashes, and stops at `limit`. No other node can continue a list of hashes, so it starts again once. */
 export async function countMatches(

@@ -6,8 +6,10 @@ import { isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
+import type { Criteria } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { Failures, type FailuresInit } from './failover.ts'
+import { OpenShards } from './open-shards.ts'
 import { pageSizeAt } from './page-size.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { StoreSession, toProtocolIds } from './session.ts'
@@ -27,12 +29,14 @@ export interface LookUpInit extends FailuresInit {
   /** False: messages have a hash and nothing else. */
   readonly includeData: boolean
   readonly signal?: AbortSignal
+  /** The criteria of `within`, which also tell the shards of the messages. */
+  readonly criteria: Criteria | undefined
   /** Messages to search if no node can look up hashes. Sends no request until it is iterated. */
   readonly within: AsyncIterable<StoredMessage> | undefined
 }
 
 /**
- * Finds messages by their hashes, in batches. Messages that the node does not have are left out.
+ * Finds messages by their hashes, in batches, at one node for each shard. Messages that those nodes do not have are left out.
  *
  * @throws {@link UnsupportedError} if no node looks up hashes and `within` is undefined
  * @throws {@link NoUsablePeerError} if no node answers, or the node's own error if there is only one
@@ -45,38 +49,54 @@ export function lookUp(
   return lookUpBatches(init, [...unique.values()])
 }
 
+/** What one node has of a batch. */
+interface Answer {
+  readonly messages: readonly StoredMessage[]
+  /** The shards that it cannot speak for, if another node may. */
+  readonly open?: OpenShards | undefined
+}
+
 async function* lookUpBatches(
   init: LookUpInit,
-  hashes: readonly Hash[]
+  all: readonly Hash[]
 ): AsyncGenerator<StoredMessage> {
-  for (let index = 0; index < hashes.length; ) {
-    const batch = hashes.slice(
-      index,
-      index + (init.includeData ? toBatchSize(init) : MAX_HASHES_PER_REQUEST)
-    )
-    let messages: readonly StoredMessage[]
-    try {
-      messages = await withDeadline(
-        'look-up',
-        init,
-        STORE_DEFAULTS.timeoutMs,
-        async ({ signal }) => {
-          await init.servicePeers.network(signal)
-          return await lookUpBatch(init, batch, index === 0, signal)
+  // The nodes of further shards come last, so that one that is down does not hold back the messages of the others.
+  const tasks: { readonly hashes: Hash[]; readonly open?: OpenShards }[] = [{ hashes: [...all] }]
+  for (const { hashes, open } of tasks) {
+    for (let isFirst = true; hashes.length > 0; isFirst = false) {
+      const batch = hashes.slice(0, init.includeData ? toBatchSize(init) : MAX_HASHES_PER_REQUEST)
+      let answer: Answer = { messages: [] }
+      try {
+        answer = await withDeadline(
+          'look-up',
+          init,
+          STORE_DEFAULTS.timeoutMs,
+          async ({ signal }) => {
+            const shards = open ?? new OpenShards(init, await init.servicePeers.network(signal))
+            const mayAnswer = open === undefined || (await open.hasNodes())
+            return mayAnswer ? await lookUpBatch(init, batch, shards, isFirst, signal) : answer
+          }
+        )
+      } catch (error) {
+        init.signal?.throwIfAborted()
+        if (init.within !== undefined && isUnsupported(error)) {
+          const rest = tasks.flatMap((task) => task.hashes)
+          return yield* search(init.within, rest, open !== undefined)
         }
-      )
-    } catch (error) {
-      if (init.within === undefined || !isUnsupported(error)) {
-        throw error
+        if (open?.mayGoWithout(error) !== true) {
+          throw error
+        }
       }
-      yield* search(init.within, hashes.slice(index))
-      return
+      for (const message of answer.messages) {
+        init.signal?.throwIfAborted()
+        yield message
+      }
+      hashes.splice(0, batch.length)
+      if (answer.open !== undefined) {
+        const found = new Set(answer.messages.map(({ messageHash }) => toHex(messageHash)))
+        tasks.push({ hashes: batch.filter((hash) => !found.has(toHex(hash))), open: answer.open })
+      }
     }
-    for (const message of messages) {
-      init.signal?.throwIfAborted()
-      yield message
-    }
-    index += batch.length
   }
 }
 
@@ -96,20 +116,22 @@ function toBatchSize({ servicePeers, protocols, paceOf, peerId }: LookUpInit): n
 async function lookUpBatch(
   init: LookUpInit,
   hashes: readonly Hash[],
+  shards: OpenShards,
   mayAskSecond: boolean,
   signal: AbortSignal
-): Promise<StoredMessage[]> {
+): Promise<Answer> {
   const protocols = selectLookUpVersions(init.protocols)
   const context = { ...init, protocols }
   const failures = new Failures(context)
   for (;;) {
     await init.servicePeers.waitForConnection?.(signal, toProtocolIds(protocols))
-    const peers = init.servicePeers
-      .candidates(toProtocolIds(protocols))
-      .filter((peer) => init.peerId === undefined || hasId(peer, init.peerId))
-    const askNext: HedgedAttempt<StoredMessage[]> = (...args) => {
+    const peers = shards.selectNodes()
+    const askNext: HedgedAttempt<Answer> = (...args) => {
       const session = new StoreSession(context, peers.shift() as ServicePeer)
-      const ask = (): Promise<StoredMessage[]> => request(session, hashes, init.includeData)
+      const ask = async (): Promise<Answer> => {
+        const messages = await request(session, hashes, init.includeData)
+        return { messages, open: shards.after(session.peer) }
+      }
       return failures.toAttempt(session, ask, signal)(...args)
     }
     const askSecond: typeof askNext = (...args) => {
@@ -120,7 +142,7 @@ async function lookUpBatch(
       const found = await hedge(askNext, mayAskSecond && peers.length > 1 ? askSecond : undefined, {
         signal,
         sleep: init.sleep,
-        isWeak: (messages) => messages.length === 0
+        isWeak: ({ messages }) => messages.length === 0
       })
       if (found !== undefined) {
         return found
@@ -162,18 +184,29 @@ async function request(
   }
 }
 
-/** Searches history at nodes that cannot look up hashes. */
+/**
+ * Searches history at nodes that cannot look up hashes.
+ *
+ * @param isAnswered - true if a node has answered for its shards. It is then no error if the others have no history at all
+ */
 async function* search(
   messages: AsyncIterable<StoredMessage>,
-  hashes: readonly Hash[]
+  hashes: readonly Hash[],
+  isAnswered: boolean
 ): AsyncGenerator<StoredMessage> {
   const missing = new Set(hashes.map(toHex))
-  for await (const message of messages) {
-    if (missing.delete(toHex(message.messageHash))) {
-      yield message
+  try {
+    for await (const message of messages) {
+      if (missing.delete(toHex(message.messageHash))) {
+        yield message
+      }
+      if (missing.size === 0) {
+        return
+      }
     }
-    if (missing.size === 0) {
-      return
+  } catch (error) {
+    if (!isAnswered || !isUnsupported(error)) {
+      throw error
     }
   }
 }

@@ -1,63 +1,11 @@
-import { UnsupportedError } from '../errors.ts'
 import { groupBy } from '../lib/group-by.ts'
 import { warnOnce } from '../lib/input.ts'
-import { formatPubsubTopic, type NetworkConfig, parsePubsubTopic } from '../message/topics.ts'
+import { formatPubsubTopic, type NetworkConfig } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
+import { findUnserved } from '../peers/shards.ts'
 import { type Criteria, type SubQuery, toSubQueries } from './criteria.ts'
 import type { MessagePage } from './page.ts'
 import type { StoreSession } from './session.ts'
-
-const UNSERVED = 'the node does not serve'
-
-/** False if a node states its shards, and the pubsub topic is none of them. */
-export function servesTopic(
-  { shards = [] }: ServicePeer,
-  pubsubTopic: string | undefined,
-  { clusterId }: NetworkConfig
-): boolean {
-  return (
-    pubsubTopic === undefined ||
-    shards.length === 0 ||
-    shards.some((shard) => formatPubsubTopic({ clusterId, shard }) === pubsubTopic)
-  )
-}
-
-/** Leaves out the nodes that state only other shards, if some node states this one. */
-export function withoutOtherShards(
-  peers: readonly ServicePeer[],
-  pubsubTopic = ''
-): readonly ServicePeer[] {
-  const { shard = -1 } = parsePubsubTopic(pubsubTopic) ?? {}
-  return peers.some(({ shards }) => shards?.includes(shard))
-    ? peers.filter(({ shards = [] }) => shards.length === 0 || shards.includes(shard))
-    : peers
-}
-
-/** Counts the requests whose pubsub topic a node may serve. */
-export function countServed(
-  peer: ServicePeer,
-  subQueries: readonly SubQuery[],
-  network: NetworkConfig
-): number {
-  return subQueries.filter(({ pubsubTopic }) => servesTopic(peer, pubsubTopic, network)).length
-}
-
-/** Names the pubsub topics that were requested, and the shards that the node states. */
-export function createUnservedError(
-  { shards = [] }: ServicePeer,
-  subQueries: readonly SubQuery[],
-  { clusterId }: NetworkConfig
-): UnsupportedError {
-  const topics = [...new Set(subQueries.map(({ pubsubTopic }) => pubsubTopic))]
-  return new UnsupportedError(
-    `${UNSERVED} ${topics.join(', ')}, only shards ${shards.join(', ')} of cluster ${clusterId}`
-  )
-}
-
-/** True for an error of {@link createUnservedError}. */
-export function isUnservedError({ message }: Error): boolean {
-  return message.startsWith(UNSERVED)
-}
 
 /** Splits criteria into one for each shard, so that each can go to a node that serves it. Criteria without topics match every shard. */
 export function splitByShard(criteria: Criteria, network: NetworkConfig): Criteria[] {
@@ -110,17 +58,6 @@ export function withDoubt<Page extends MessagePage>(
   }
   const completeness = page.completeness === 'more' ? 'more' : 'unverifiable'
   return isInDoubt ? { ...page, completeness, isUnverifiable: true } : page
-}
-
-/** Returns the shards that none of these nodes may serve. */
-export function findUnserved(
-  peers: readonly ServicePeer[],
-  shards: readonly SubQuery[],
-  network: NetworkConfig
-): SubQuery[] {
-  return shards.filter(
-    ({ pubsubTopic }) => !peers.some((peer) => servesTopic(peer, pubsubTopic, network))
-  )
 }
 
 /** A page says that it is unverifiable, but `query` and `last` have no other way to say that a topic is missing. */

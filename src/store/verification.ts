@@ -7,13 +7,13 @@ import {
 } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
 import { type NetworkConfig, toPubsubTopic } from '../message/topics.ts'
+import { servesTopic } from '../peers/shards.ts'
 import { decodeWakuMessage } from '../wire/message.ts'
 import { isLongRange } from './criteria.ts'
 import type { RejectedEntry, RejectionReason } from './page.ts'
 import { type LastDelivered, type RequestPosition, wasDelivered } from './position.ts'
 import type { Completeness, PageQuery, RawEntry } from './protocol-version.ts'
 import type { FetchedPage, StoreSession } from './session.ts'
-import { servesTopic } from './shards.ts'
 
 /** Pages in a row without entries, or with repeated ones only, before the node counts as failed. */
 const MAX_EMPTY_PAGES = 3

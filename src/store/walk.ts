@@ -4,6 +4,7 @@ import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
 import { isNodeError, isRateLimit } from '../lib/verdict.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
+import { countServed, createUnservedError, findUnserved, rankByShards } from '../peers/shards.ts'
 import { type Criteria, digestSplit, type SubQuery, toSubQueries } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { canContinueByTime, chooseNode, Failures } from './failover.ts'
@@ -14,9 +15,6 @@ import { mergeRequests, type NodePage } from './request-merge.ts'
 import { findVersion, StoreSession, toProtocolIds } from './session.ts'
 import { ShardMerge, type ShardPage, type ShardWalk } from './shard-merge.ts'
 import {
-  countServed,
-  createUnservedError,
-  findUnserved,
   hasAnyMessage,
   hasTopics,
   selectServers,
@@ -322,14 +320,11 @@ class SerialWalk implements Walk<MessagePage> {
     const { criteria } = this.#init
     const subQueries = toSubQueries(criteria, network)
     const split = digestSplit(subQueries)
-    const served = (peer: ServicePeer): number => countServed(peer, subQueries, network)
-    // If the right node is only busy, asking a wrong one would use up the requests that its own shards need.
-    const isBusy = this.#candidates.some(
-      (peer) => served(peer) > 0 && failures.of(peer).some(isRateLimit)
-    )
-    const candidates = this.#candidates
-      .filter((peer) => peer.peerId !== asked?.peerId && (!isBusy || served(peer) > 0))
-      .sort((a, b) => served(b) - served(a))
+    const candidates = rankByShards(
+      this.#candidates,
+      (peer) => countServed(peer, subQueries, network),
+      (peer) => failures.of(peer).some(isRateLimit)
+    ).filter((peer) => peer.peerId !== asked?.peerId)
     const choices = { ...this.#init, candidates, split }
     const { peer, node, ...choice } = chooseNode(choices, this.#position, failures)
     const { last } = this.#position

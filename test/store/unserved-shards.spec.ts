@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
+import { messageHash } from 'waku-light/message'
 import {
   type MessagePage,
   parallel,
@@ -208,5 +209,55 @@ describe('StoreClient, next to a silent node of unknown shards', () => {
       expect(await store.count({}, { timeoutMs: 300 })).to.equal(1)
     })
     expect(warnings.join()).to.contain('history may lack some shards')
+  })
+})
+
+describe('has and lookup, at nodes with different shards', () => {
+  useFakeClock({ mode: 'auto' })
+
+  const hash = messageHash(PUBSUB_TOPIC, messageAt(1n, 'one'))
+  const absent = new Uint8Array(32)
+  const dial = () => Promise.reject(new ConnectionError('down'))
+
+  it('delivers what it has found, and then throws if the node of another shard is down', async () => {
+    const store = new StoreClient(
+      new FakePeers([node('two', [2], true), { ...node('three', [3]), dial }])
+    )
+    const hashes = [...Array.from({ length: 150 }, (_, index) => absent.with(0, index)), hash]
+    const messages = store.lookup(hashes)
+    expect((await messages.next()).value.messageHash).to.deep.equal(hash)
+    await failureOf('ERR_CONNECTION', () => messages.next())
+    expect(await store.has([hash])).to.deep.equal([true])
+    expect(await store.has([absent], { within: CRITERIA })).to.deep.equal([false])
+    expect(await store.has([absent], { peerId: 'two' })).to.deep.equal([false])
+  })
+
+  it('does without a node that was never reached, or that keeps no history', async () => {
+    for (const other of [
+      { ...node('dead', undefined), dial },
+      { ...node('silent', undefined), answer: ({ signal }) => never(signal) },
+      { ...node('relay', [3]), protocols: [] }
+    ] satisfies FakePeer[]) {
+      for (const within of [undefined, BOTH]) {
+        const store = new StoreClient(new FakePeers([node('two', [2], true), other]))
+        const has = await store.has([hash, absent], { within, timeoutMs: 3_000 })
+        expect(has, other.peerId).to.deep.equal([true, false])
+      }
+    }
+  })
+
+  it('asks the node of the named shard first, and no further node of the same shards', async () => {
+    const peers = new FakePeers([node('three', [3]), node('two', [2]), node('twin', [2])])
+    await new StoreClient(peers).has([absent], { within: CRITERIA })
+    await new StoreClient(peers).has([absent])
+    expect(peers.requests.map(({ peerId }) => peerId)).to.deep.equal(['two', 'three', 'two'])
+  })
+
+  it('finds a message on a shard that a node states beyond the network', async () => {
+    const peers = new FakePeers([node('zero', [0]), node('two', [2], true)], {
+      clusterId: 1,
+      shards: [0]
+    })
+    expect(await new StoreClient(peers).has([hash])).to.deep.equal([true])
   })
 })

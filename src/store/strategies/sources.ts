@@ -12,6 +12,7 @@ import type { StoredMessage } from '../../message/message.ts'
 import { compareMessages } from '../../message/order.ts'
 import type { NetworkConfig } from '../../message/topics.ts'
 import { hasId, type ServicePeer } from '../../peers/service-peers.ts'
+import { countServed, findUnserved } from '../../peers/shards.ts'
 import type { Criteria, SubQuery } from '../criteria.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { upgradeSourcesOptions } from '../deprecated.ts'
@@ -27,14 +28,7 @@ import {
 } from '../position.ts'
 import type { Completeness } from '../protocol-version.ts'
 import { toProtocolIds } from '../session.ts'
-import {
-  countServed,
-  findUnserved,
-  hasTopics,
-  selectServers,
-  splitByShard,
-  withDoubt
-} from '../shards.ts'
+import { hasTopics, selectServers, splitByShard, withDoubt } from '../shards.ts'
 import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
 import { readPages, type Walk, walk } from '../walk.ts'
 

@@ -1,0 +1,111 @@
+import { hasErrorCode } from '../errors.ts'
+import { isNodeError } from '../lib/verdict.ts'
+import type { NetworkConfig } from '../message/topics.ts'
+import { hasId, type ServicePeer } from '../peers/service-peers.ts'
+import {
+  countServed,
+  findUnserved,
+  type Routed,
+  rankByShards,
+  toStatedTopics
+} from '../peers/shards.ts'
+import type { Criteria } from './criteria.ts'
+import type { FailuresInit } from './failover.ts'
+import { toProtocolIds } from './session.ts'
+import { hasTopics, splitByShard } from './shards.ts'
+import { learnShards } from './unknown-nodes.ts'
+
+export interface OpenShardsInit extends FailuresInit {
+  /** The only node to ask. */
+  readonly peerId?: string
+  /** What the app knows about the messages. */
+  readonly criteria: Criteria | undefined
+}
+
+/** The shards on which the messages of a look-up may still be found. A hash does not reveal its shard. */
+export class OpenShards {
+  readonly #init: OpenShardsInit
+  readonly #network: NetworkConfig
+  /** The shards of the criteria. Undefined if the messages may be on any. */
+  readonly #named: readonly Routed[] | undefined
+  readonly #answered: readonly ServicePeer[]
+
+  constructor(init: OpenShardsInit, network: NetworkConfig, answered: readonly ServicePeer[] = []) {
+    this.#init = init
+    this.#network = network
+    this.#named = toNamedShards(init.criteria, network)
+    this.#answered = answered
+  }
+
+  /** Returns the nodes to ask, best first. At first that is any node, and afterwards only those that may serve an open shard. */
+  selectNodes(): ServicePeer[] {
+    const peers = this.#candidates
+    if (this.#answered.length === 0) {
+      const named = this.#named ?? []
+      return rankByShards(peers, (peer) => (peer.isFailing ? 0 : this.#count(peer, named)))
+    }
+    // Many networks use only some of their shards, so a node that was never reached counts only if the app has named one.
+    const counts = (peer: ServicePeer): boolean =>
+      peer.shards !== undefined || (this.#named !== undefined && !peer.isFailing)
+    return this.#findServers().filter(counts)
+  }
+
+  /** Returns what stays open after a node has answered. Undefined if no other node can add anything. */
+  after(peer: ServicePeer): OpenShards | undefined {
+    const rest = new OpenShards(this.#init, this.#network, [...this.#answered, peer])
+    return peer.shards?.length && rest.#findServers().length > 0 ? rest : undefined
+  }
+
+  /** True if a further node can be asked. Waits briefly for those whose shards are unknown. */
+  async hasNodes(): Promise<boolean> {
+    if (this.#named === undefined && this.#findServers().some(({ shards }) => !shards)) {
+      await learnShards(this.#init, this.#candidates)
+    }
+    return this.selectNodes().length > 0
+  }
+
+  /** True if the further nodes have failed, but none of them is known to keep the history of an open shard. */
+  mayGoWithout(error: unknown): boolean {
+    const isStated = this.#findServers().some(({ shards }) => shards?.length)
+    return hasErrorCode(error, 'ERR_UNSUPPORTED') || (isNodeError(error) && !isStated)
+  }
+
+  get #candidates(): readonly ServicePeer[] {
+    const { servicePeers, protocols, peerId } = this.#init
+    return servicePeers
+      .candidates(toProtocolIds(protocols.filter(({ looksUpHashes }) => looksUpHashes)))
+      .filter((peer) => peerId === undefined || hasId(peer, peerId))
+  }
+
+  #findServers(): ServicePeer[] {
+    const network = this.#network
+    const isNew = (peer: ServicePeer): boolean =>
+      !this.#answered.some(({ peerId }) => hasId(peer, peerId))
+    const peers = this.#candidates.filter(isNew)
+    if (peers.length === 0) {
+      return []
+    }
+    const stated = new Set(peers.flatMap((peer) => toStatedTopics(peer, network)))
+    const shards = this.#named ?? [
+      ...splitByShard({ contentTopics: [] }, network),
+      ...Array.from(stated, (pubsubTopic) => ({ pubsubTopic }))
+    ]
+    const open = findUnserved(this.#answered, shards, network)
+    return peers.filter((peer) => this.#count(peer, open) > 0)
+  }
+
+  #count(peer: ServicePeer, shards: readonly Routed[]): number {
+    return countServed(peer, shards, this.#network)
+  }
+}
+
+function toNamedShards(
+  criteria: Criteria | undefined,
+  network: NetworkConfig
+): readonly Routed[] | undefined {
+  try {
+    return criteria && hasTopics(criteria) ? splitByShard(criteria, network) : undefined
+  } catch {
+    return undefined // The topics do not tell their shard, which only a search would need.
+  }
+}
