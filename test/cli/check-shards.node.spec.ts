@@ -17,3 +17,25 @@ describe('waku-light check at a node that serves seven of eight shards', () => {
     expect(await findAdvice('--shard', '3')).to.equal(undefined)
   })
 })
+
+describe('waku-light check at an own node with the cluster id of a public network', () => {
+  afterEach(cleanUp)
+
+  it('fails where pub fails, and both name the flags that help', async () => {
+    const { url } = await startNode({ clusterId: 16 })
+    const topic = '/app/1/room/plain'
+    for (const args of [['check'], ['check', '--topic', topic], ['pub', topic, 'x']]) {
+      const failed = await command([...args, '--node', url])
+      expect(failed.code, args.join(' ')).to.equal(1)
+      expect(failed.stdout + failed.stderr).to.contain('--shard-count')
+      const flags = ['--node', url, '--cluster-id', '16', '--shard-count', '8']
+      expect((await command([...args, ...flags])).code).to.equal(0)
+    }
+  })
+
+  it('names the shards that clients use and the node lacks', async () => {
+    const { url } = await startNode({ clusterId: 1, shardCount: 6 })
+    const { code, stdout } = await command(['check', url])
+    expect([code, stdout.includes('Clients also use 6, 7')]).to.deep.equal([0, true])
+  })
+})

@@ -98,12 +98,27 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
       return { status: 'warn', detail: `the node states none; trying ${pubsubTopic}` }
     }
     if (!served.includes(pubsubTopic)) {
+      const ifOwn =
+        target.network === undefined ? ` If the network has other shards: ${GIVE_NETWORK}` : ''
       throw new Fault(
         `the node serves ${shards.join(', ')}, but not ${pubsubTopic}`,
-        'Use a node that serves this shard, or add the shard to this one.'
+        `Use a node that serves this shard, or add the shard to this one.${ifOwn}`
+      )
+    }
+    // Without a flag for the shard, `pub` and apps take it from the network, whatever the node serves.
+    const used = wanted === undefined && 'shards' in network ? network.shards : shards
+    const unserved = used.filter((shard) => !shards.includes(shard))
+    if (unserved.length === used.length) {
+      throw new Fault(
+        `the node serves ${shards.join(', ')}, but clients use ${used.join(', ')} in cluster ${network.clusterId}`,
+        `${GIVE_NETWORK} If it is your own network, choose a cluster id that no public one has.`
       )
     }
     const detail = `${shards.join(', ')}${check.topic === undefined ? '' : `; ${check.topic} is on ${pubsubTopic}`}`
+    if (unserved.length > 0 && target.network === undefined) {
+      const advice = `Clients also use ${unserved.join(', ')} in cluster ${network.clusterId}. Topics on those shards need another node.`
+      return { status: 'ok', detail, advice }
+    }
     // A node states the shards that it serves, not those of its network.
     const isGuess =
       (target.network ?? target.shard) === undefined &&

@@ -95,6 +95,9 @@ export async function checkServices(steps: Steps, check: ServiceCheck): Promise<
     const instant = { ...criteria, timeStart: timestamp, timeEnd: timestamp + 1n }
     const notStored = `The store does not have the message. Check that both clocks are right, and that the node's disk is not full. ${SEE_LOG}`
     await steps.run('stored', notStored, async (signal) => {
+      if (hasErrorCode(result?.error, 'ERR_NOT_STORED')) {
+        throw result.error
+      }
       while (!(await store.last(instant, 100, { signal })).some(isOurs)) {
         await delay(POLL_MS, signal)
       }
