@@ -32,6 +32,8 @@ export class LimitedNode {
   roundTripMs = 150
   dialMs = 0
   lostAnswers = 0
+  /** How far the node's clock is ahead of the client's. */
+  aheadMs = 0
   /** The answer to a valid push. */
   statusCode = 200
   checkProof: (message: WakuMessage) => boolean = () => true
@@ -107,7 +109,9 @@ export class LimitedNode {
     if (this.statusCode !== 200) {
       return { statusCode: this.statusCode }
     }
-    if (Math.abs(this.time.nowMs - toDate(message.timestamp ?? 0n).getTime()) <= 20_000) {
+    if (
+      Math.abs(this.time.nowMs + this.aheadMs - toDate(message.timestamp ?? 0n).getTime()) <= 20_000
+    ) {
       this.stored.push(message)
       this.#archive.add(message, request.pubsubTopic ?? '')
     }

@@ -166,6 +166,30 @@ describe(`the order of pushes (seed ${seed})`, () => {
     expectOrder(5)
   })
 
+  it('gives way to being stored once a node has reported the clock', async () => {
+    for (const statusDesc of [
+      undefined,
+      "not stored: the timestamp is 21 s behind the node's clock"
+    ]) {
+      const endMs = clock.nowMs + 8_000
+      const sent: number[] = []
+      const { push, nodes } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs])
+      const { answer } = nodes[0]!
+      nodes[0]!.answer = async (request) => {
+        const { version, timestamp } = decodeWakuMessage(
+          decodeLightPushRequest(request.bytes).message
+        )
+        sent[version!] = clock.nowMs - Number(timestamp! / 1_000_000n)
+        return await (version === 1 ? push3Peer({ statusDesc }).answer(request) : answer(request))
+      }
+      await push(10)
+      await Promise.all([push(100_000), push(10)])
+      expect(sent[2], 'age of the overtaken message').to.be.within(
+        ...((statusDesc ? [0, 1_000] : [7_000, 15_000]) as [number, number])
+      )
+    }
+  })
+
   it('lets other topics pass at a prover, which still gets one message at a time', async () => {
     const endMs = clock.nowMs + 5_000
     const { push, expectOrder } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs])

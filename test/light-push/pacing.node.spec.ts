@@ -125,11 +125,28 @@ describe('LightPushClient.push at a node with a rate limit', () => {
     await burst
   })
 
-  it('does not send a message that became too old during the dial', async () => {
+  it('does not send a message that became too old during the dial, but stamps it anew if it has no proof', async () => {
     const node = Object.assign(new LimitedNode(), { dialMs: 21_000 })
-    expect(await node.finish(node.lightPush.push(text('x')))).to.include({ status: 'failed' })
-    expect(node.counts.pushes).to.equal(0)
+    const proved = await node.finish(
+      node.lightPush.push(text('x'), { proof: () => Uint8Array.of(1) })
+    )
+    expect([proved.status, node.counts.pushes]).to.deep.equal(['failed', 0])
+    const { status, timestamp } = await node.finish(node.lightPush.push(text('x')))
+    expect(status).to.equal('published')
+    expect(node.stored.map((message) => message.timestamp)).to.deep.equal([timestamp])
   })
+
+  for (const aheadMs of [5_000, 15_000, -15_000]) {
+    for (const dialMs of [0, 6_000]) {
+      it(`gets a burst stored in order if the node's clock is ${aheadMs} ms ahead, and a dial takes ${dialMs} ms`, async () => {
+        const node = Object.assign(new LimitedNode(), { perSecond: 1, aheadMs, dialMs })
+        node.time.after(1, () => Object.assign(node, { dialMs: 0 }))
+        const pushes = Array.from({ length: 20 }, () => node.lightPush.push(text('x')))
+        const times = (await node.finish(Promise.all(pushes))).map(({ timestamp }) => timestamp)
+        expect(node.stored.map(({ timestamp }) => timestamp).sort()).to.deep.equal(times)
+      })
+    }
+  }
 
   it('gives the places of aborted pushes to later ones', async () => {
     const node = Object.assign(new LimitedNode(), { perSecond: Infinity })

@@ -136,6 +136,53 @@ describe('nodes with different shards', () => {
     await waitFor('live', () => chat.status.connection === 'live')
   })
 
+  it('take each message at the node of its shard, where has finds it', async () => {
+    const serviceNodes = await Promise.all(EIGHT.map((shard) => serve([shard])))
+    const writer = new LightPushClient(await start({ serviceNodes, network }))
+    const hashes = []
+    for (const shard of EIGHT.toReversed()) {
+      const message = { contentTopic: topicOn(shard), payload: new Uint8Array(1) }
+      const { status, messageHash } = await writer.push(message)
+      expect(status).to.equal('published')
+      hashes.push(messageHash!)
+    }
+    const reader = new StoreClient(await start({ serviceNodes, network }))
+    const within = { contentTopics: EIGHT.map(topicOn) }
+    expect(await reader.has(hashes, { within })).to.deep.equal(EIGHT.map(() => true))
+    expect(await reader.has(hashes)).to.deep.equal(EIGHT.map(() => true))
+  })
+
+  it('let a single attempt pass a node that is down', async () => {
+    const gone = await serve(EIGHT)
+    await open.shift()!.close()
+    const node = await start({ serviceNodes: [await serve([0]), gone], network })
+    await node.ready('light-push')
+    const push = () =>
+      new LightPushClient(node).push(
+        { contentTopic: topicOn(1), payload: new Uint8Array(1) },
+        { retry: false }
+      )
+    await push()
+    expect((await push()).attempts).to.have.nested.property('[0].statusCode', 421)
+  })
+
+  it('name the cure in a channel if an own network has the cluster id of a public one', async () => {
+    const serviceNodes = [await serve(EIGHT, 16)]
+    const connect = () => start({ serviceNodes })
+    await warningsOf(async () => {
+      const chat = await openChannel(topicOn(0), { codec: text(), connect })
+      try {
+        await chat.send('hello')
+        await waitFor('the failure', () => chat.messages[0]?.status === 'failed')
+        expect(chat.messages[0]!.reason).to.match(
+          /does not serve \/waku\/2\/rs\/16\/32.*set network/
+        )
+      } finally {
+        await chat.close()
+      }
+    })
+  })
+
   it('let a node with the shard confirm that a message is stored', async () => {
     const serviceNodes = [await serve(FOUR), await serve(EIGHT)]
     const node = await start({ network, serviceNodes })

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { toPubsubTopic, toShard } from 'waku-light/message'
+import { LightPushClient } from 'waku-light/light-push'
+import { fromHex, toHex, toPubsubTopic, toShard } from 'waku-light/message'
 import {
   parallel,
   readAhead,
@@ -10,12 +11,18 @@ import {
   type StoredMessage,
   sources
 } from 'waku-light/store'
-import { encodeStoreQueryResponse } from 'waku-light/wire'
+import {
+  decodeLightPushRequest,
+  decodeWakuMessage,
+  encodeStoreQueryResponse,
+  LIGHT_PUSH_3_PROTOCOL
+} from 'waku-light/wire'
 import { Archive, inHashOrder, type Stored } from '../helpers/archive.ts'
 import { collect, hashesOf, messageAt } from '../helpers/collect.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, NETWORK } from '../helpers/fake-peers.ts'
 import { runs, seed } from '../helpers/property.ts'
+import { push3Peer } from '../helpers/push-peers.ts'
 import {
   BASE,
   type Criteria,
@@ -50,6 +57,8 @@ const scenario = fc.record({
   servers: fc.array(fc.subarray([0, 1, 2], { minLength: 1 }), { minLength: 8, maxLength: 8 }),
   /** A client learns the shards of a node only when it connects. */
   areShardsKnown: fc.boolean(),
+  /** What a node answers to a push on a shard that it lacks: ours, and logos-delivery. */
+  otherShardStatus: fc.constantFrom(421, 505),
   isEndExclusive: fc.boolean(),
   /** How many requests each node answers in a second. */
   rateLimit: fc.constantFrom(Infinity, Infinity, 1, 2),
@@ -60,7 +69,7 @@ const scenario = fc.record({
 type Scenario = typeof scenario extends fc.Arbitrary<infer T> ? T : never
 
 function setUp(given: Scenario) {
-  const archives = [0, 1, 2].map(() => new Archive(given))
+  const archives = SHARDS.map(() => new Archive(given))
   const rows: Stored[] = []
   const add = ([topic, time]: readonly [number, number]) => {
     const contentTopic = TOPICS[topic]!
@@ -77,12 +86,22 @@ function setUp(given: Scenario) {
     let answeredAtMs: number[] = []
     const peer: FakePeer = {
       peerId: `node ${node}`,
-      protocols: [(given.hasOldNode && node === 1 ? STORE_BETA4 : STORE_QUERY_3).protocol],
+      protocols: [
+        (given.hasOldNode && node === 1 ? STORE_BETA4 : STORE_QUERY_3).protocol,
+        LIGHT_PUSH_3_PROTOCOL
+      ],
       get shards() {
         return isKnown ? shards : undefined
       },
-      answer({ protocol, bytes, index }) {
+      answer(request) {
+        const { protocol, bytes, index } = request
         isKnown = true
+        if (protocol === LIGHT_PUSH_3_PROTOCOL) {
+          const { message, pubsubTopic = '' } = decodeLightPushRequest(bytes)
+          const isServed = shards.some((shard) => pubsubTopic.endsWith(`/${shard}`))
+          if (isServed) archive.add(decodeWakuMessage(message), pubsubTopic)
+          return push3Peer(isServed ? {} : { statusCode: given.otherShardStatus }).answer(request)
+        }
         given.arrivals[index]?.forEach(add)
         answeredAtMs = answeredAtMs.filter((atMs) => atMs > Date.now() - 1_000)
         if (protocol === STORE_QUERY_3.protocol && answeredAtMs.length >= given.rateLimit) {
@@ -94,7 +113,8 @@ function setUp(given: Scenario) {
     }
     return shards.length > 0 ? [peer] : []
   })
-  return { store: new StoreClient(new FakePeers(peers)), rows }
+  const servicePeers = new FakePeers(peers)
+  return { store: new StoreClient(servicePeers), servicePeers, rows }
 }
 
 describe(`page, count, last and query (seed ${seed}) [long]`, () => {
@@ -158,5 +178,68 @@ describe(`page, count, last and query (seed ${seed}) [long]`, () => {
         }
       }),
       { seed, numRuns: runs(200) }
+    ))
+})
+
+describe(`push, has and lookup (seed ${seed})`, () => {
+  useFakeClock({ mode: 'auto' })
+
+  /** Also up to eight nodes with one shard each, which is more than a push has attempts. */
+  const spread = fc
+    .tuple(scenario, fc.option(fc.shuffledSubarray(SHARDS, { minLength: 8 })))
+    .map(([given, owners]) => ({
+      ...given,
+      arrivals: [],
+      servers: owners?.map((node) => [node]) ?? given.servers
+    }))
+  const topicOn = (shard: number) =>
+    Array.from({ length: 100 }, (_, index) => `/app-${index}/1/room/plain`).find(
+      (topic) => toShard(topic, SHARDS) === shard
+    )!
+
+  it('publishes on every shard, and needs one attempt once the shards are known', () =>
+    fc.assert(
+      fc.asyncProperty(spread, async (given) => {
+        const lightPush = new LightPushClient(setUp(given).servicePeers)
+        for (const isKnown of [given.areShardsKnown, true]) {
+          const results = await Promise.all(
+            SHARDS.map((shard) => lightPush.push(messageAt(BASE, 'new', topicOn(shard))))
+          )
+          for (const { status, error, attempts } of results) {
+            expect([status, error]).to.deep.equal(['published', undefined])
+            expect(attempts.length).to.be.at.most(isKnown ? 1 : 8)
+          }
+        }
+      }),
+      { seed, numRuns: runs(50) }
+    ))
+
+  it('finds each stored message once, and asks no node whose shards others have answered for', () =>
+    fc.assert(
+      fc.asyncProperty(spread, fc.boolean(), async (given, namesTopics) => {
+        // An old node can only be searched.
+        const options = namesTopics || given.hasOldNode ? { within: { contentTopics: TOPICS } } : {}
+        const absent = new Uint8Array(32)
+        const first = setUp(given)
+        const hashes = first.rows.map(({ hash }) => fromHex(hash))
+        expect(await first.store.has([...hashes, absent], options)).to.deep.equal([
+          ...hashes.map(() => true),
+          false
+        ])
+        const { store, servicePeers } = setUp(given)
+        const found = await collect(store.lookup([absent, ...hashes], options))
+        expect(hashesOf(found).sort()).to.deep.equal(hashes.map(toHex).sort())
+        if (given.areShardsKnown && !given.hasOldNode && given.rateLimit === Infinity) {
+          const answered = new Set<number>()
+          for (const request of servicePeers.requests) {
+            const { shards } = servicePeers
+              .candidates()
+              .find(({ peerId }) => peerId === request.peerId)!
+            expect(shards!.some((shard) => !answered.has(shard))).to.equal(true)
+            shards!.forEach((shard) => answered.add(shard))
+          }
+        }
+      }),
+      { seed, numRuns: runs(100) }
     ))
 })

@@ -84,14 +84,17 @@ function findMoving(
 }
 
 /** A call succeeds if the link is alive, nobody refuses anything, and the clock is right. */
-export function* findNeedlessFailures({ calls, incidents, steps }: Records): Generator<Violation> {
+export function* findNeedlessFailures(records: Records): Generator<Violation> {
+  const { calls, incidents, steps, skewMs } = records
   for (const call of calls) {
     const { startedAtMs: fromMs, endedAtMs: toMs = Infinity, outcome } = call
     const isDisturbed = incidents.some(
       ({ atMs, untilMs = -Infinity }) => atMs <= toMs && untilMs + NOTICE_MS + PAUSE_MS > fromMs
     )
     // Stores drop the messages of a wrong clock. Reading does not depend on the clock.
-    const mayBeDropped = call.services.includes('push') && steps.some((atMs) => atMs <= toMs)
+    const isClockWrong =
+      steps.some((atMs) => atMs <= toMs) || (skewMs < 0 && call.name === 'uploadFile')
+    const mayBeDropped = call.services.includes('push') && isClockWrong
     const hasFailed = outcome?.kind === 'failed' || outcome?.kind === 'timeout'
     if (hasFailed && !isDisturbed && !mayBeDropped) {
       yield { rule: '1 failure', text: `${describe(call)} failed without a fault`, fromMs, toMs }

@@ -16,6 +16,7 @@ import {
   RECONCILIATION_PROTOCOL,
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
+import { describeUnstored } from '../../service-node/src/protocols/light-push.ts'
 import { Archive } from '../helpers/archive.ts'
 import { Link, type Socket } from './link.ts'
 import { type Answer, CLUSTER_ID, NodeConnection, type Request } from './node-connection.ts'
@@ -54,7 +55,7 @@ export interface Restriction {
   readonly untilMs: number
 }
 
-type NetworkInit = Pick<Scenario, 'maxFrameBytes' | 'keepsDeadConnections'>
+type NetworkInit = Pick<Scenario, 'maxFrameBytes' | 'keepsDeadConnections' | 'reportsClock'>
 
 type Verdict = Pick<Exchange, 'status' | 'refusedBy'>
 
@@ -130,7 +131,8 @@ export class Network {
     const message = decodeWakuMessage(encoded)
     const { contentTopic, payload, timestamp = 0n } = message
     const verdict = this.#judge(request, 'push')
-    const isInTime = Math.abs(Number(timestamp / 1_000_000n) - this.#now()) <= MAX_SKEW_MS
+    const leadMs = Number(timestamp / 1_000_000n) - this.#now()
+    const isInTime = Math.abs(leadMs) <= MAX_SKEW_MS
     const isStored = verdict.status === 200 && isInTime
     const hash = isStored
       ? this.archive.add(message, PUBSUB_TOPIC).hash
@@ -139,9 +141,21 @@ export class Network {
       this.#relay(message)
     }
     const tag = Buffer.from(payload.subarray(0, TAG_BYTES)).toString().trim()
+    const isArchived = (): boolean =>
+      this.archive.rows.some((row) => row.hash === toHex(messageHash(PUBSUB_TOPIC, message)))
+    const isReported =
+      this.#init.reportsClock === true && verdict.status === 200 && !isInTime && !isArchived()
+    const statusDesc = isReported
+      ? describeUnstored({ lead: BigInt(leadMs) * 1_000_000n })
+      : undefined
     return this.#record(
       request,
-      encodeLightPushResponse({ requestId, statusCode: toCode(verdict), relayPeerCount: 3 }),
+      encodeLightPushResponse({
+        requestId,
+        statusCode: toCode(verdict),
+        statusDesc,
+        relayPeerCount: 3
+      }),
       {
         ...verdict,
         service: 'push',

@@ -24,7 +24,8 @@ export function toPushOutcome({ status, error }: PushResult): Outcome {
     return status === 'published' ? OK : { kind: 'failed', text: status }
   }
   const { kind, text } = toOutcome(error, CALLS.push.limitMs)
-  return { kind, text: `${status}, ${text}` }
+  const isDropped = status === 'published' && hasErrorCode(error, 'ERR_NOT_STORED')
+  return { kind: isDropped ? 'late' : kind, text: `${status}, ${text}` }
 }
 
 export function toOutcome(error: unknown, limitMs: number): Outcome {

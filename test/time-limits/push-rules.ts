@@ -25,9 +25,11 @@ export function* findWrongCounts(records: Records): Generator<Violation> {
       .size
     const published = calls.filter(({ outcome }) => outcome?.kind === 'ok').length
     const { fromMs, toMs } = spanOf(calls, records)
-    // A client cannot know that its clock is wrong.
-    const mayBeDropped =
-      records.steps.filter((atMs) => atMs <= toMs).length > 0 && sent.some(isDropped)
+    // A client cannot know that its clock is wrong, unless the nodes say so.
+    const isFarOff = records.steps.some((atMs) => atMs <= toMs)
+    const isExcused = (one: Exchange): boolean =>
+      isFarOff || (records.skewMs < 0 && hadToBeOld(one, records))
+    const mayBeDropped = !records.reportsClock && sent.filter(isDropped).some(isExcused)
     if (stored > calls.length || (stored < published && !mayBeDropped)) {
       const text = `of ${calls.length} pushes of ${tag}, ${published} were published and ${stored} stored`
       yield { rule: '6 count', text, fromMs, toMs }
@@ -42,6 +44,10 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     const { fromMs, toMs } = spanOf(calls, records)
     if (records.steps.some((atMs) => atMs >= fromMs && atMs <= toMs)) {
       continue // Stores sort by the timestamp.
+    }
+    const { reportsClock, exchanges } = records
+    if (reportsClock && exchanges.some((one) => isDropped(one) && one.sentAtMs <= toMs)) {
+      continue // Once the client knows that its clock costs messages, being stored comes first.
     }
     // Once a node refuses messages for their size, smaller ones pass those that wait.
     const mayPass = records.exchanges.some(
@@ -106,6 +112,23 @@ function countIdleMs(exchanges: Exchange[], fromMs: number, toMs: number): numbe
     busyUntilMs = Math.max(busyUntilMs, endOf(exchange))
   }
   return idleMs + Math.max(0, toMs - busyUntilMs)
+}
+
+/** True if a push is large, may have left before, or has kept its timestamp because a later one has overtaken it. */
+function hadToBeOld(push: Exchange, { exchanges }: Records): boolean {
+  const { tag, timestamp } = push.message!
+  const before = exchanges.slice(0, exchanges.indexOf(push)).filter(({ app }) => app === push.app)
+  return (
+    push.requestBytes >= LARGE_BYTES ||
+    before.some(({ message, status, answeredAtMs = Infinity }) => {
+      const mayBeRead = status === 200 || answeredAtMs > push.sentAtMs
+      return (
+        mayBeRead &&
+        message !== undefined &&
+        (message.tag === tag ? message.timestamp === timestamp : message.timestamp > timestamp)
+      )
+    })
+  )
 }
 
 function isDropped({ status, message }: Exchange): boolean {

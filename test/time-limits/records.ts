@@ -80,7 +80,7 @@ export interface Call {
 }
 
 export interface Outcome {
-  /** `timeout`: the limit of the call ran out. `late`: the link is too slow for the message. */
+  /** `timeout`: the limit of the call ran out. `late`: the link is too slow for the message, or a node says that it is not stored. */
   readonly kind: 'ok' | 'timeout' | 'late' | 'failed'
   readonly text?: string
 }
@@ -97,6 +97,8 @@ export interface Incident {
 export interface Records {
   readonly startMs: number
   readonly nodeCount: number
+  readonly skewMs: number
+  readonly reportsClock: boolean
   readonly sockets: SocketRecord[]
   readonly exchanges: Exchange[]
   readonly calls: Call[]

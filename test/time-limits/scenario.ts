@@ -39,6 +39,10 @@ export interface Scenario {
   readonly maxFrameBytes: number
   /** True if the nodes are like logos-delivery: they keep a dead connection, and turn another one of its peer id away. */
   readonly keepsDeadConnections: boolean
+  /** How far the device's clock is ahead for the whole run, besides any step. */
+  readonly skewMs?: number
+  /** True if the nodes say so when they do not store a message because of its timestamp, as ours does. */
+  readonly reportsClock?: boolean
   readonly actions: readonly (Action & { atMs: number })[]
   readonly faults: readonly (Fault & { atMs: number })[]
 }
@@ -110,6 +114,8 @@ export function drawScenario(random: Random): Scenario {
     latencyMs: random.pick([5, 25, 60, 150]),
     maxFrameBytes: random.pick([65_536, 262_144]),
     keepsDeadConnections: random.chance(0.5),
+    skewMs: random.pick([0, 0, -15_000, 15_000, random.integer(0, 30_000) - 15_000]),
+    reportsClock: random.chance(0.5),
     actions,
     faults
   }

@@ -35,6 +35,8 @@ export async function simulate(seed: number, stored: StoredFiles): Promise<Run> 
       startMs,
       endMs: performance.now(),
       nodeCount: scenario.nodeCount,
+      skewMs: scenario.skewMs ?? 0,
+      reportsClock: scenario.reportsClock ?? false,
       sockets: world.link.sockets.map(({ record }) => record),
       exchanges: world.network.exchanges,
       calls: app.calls,

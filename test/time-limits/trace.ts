@@ -9,7 +9,7 @@ type Line = readonly [atMs: number, text: string]
 
 /** Describes a violation, with all incidents up to its end and what happened during it. */
 export function formatViolation({ scenario, records }: Run, violation: Violation): string {
-  const { host, nodeCount, kbit, latencyMs, maxFrameBytes } = scenario
+  const { host, nodeCount, kbit, latencyMs, maxFrameBytes, skewMs = 0 } = scenario
   const { rule, text, fromMs, toMs } = violation
   const during = listEvents(records, fromMs).filter(([atMs]) => atMs <= toMs)
   const kept = during.toSpliced(MAX_LINES / 2, Math.max(0, during.length - MAX_LINES))
@@ -20,7 +20,7 @@ export function formatViolation({ scenario, records }: Run, violation: Violation
   const incidents = listIncidents(records).filter(([atMs]) => atMs <= toMs)
   return [
     `rule ${rule}: ${text}`,
-    `  ${host} host, ${nodeCount} nodes, ${kbit} kbit/s, round trip ${2 * latencyMs} ms, frames up to ${maxFrameBytes} B`,
+    `  ${host} host, ${nodeCount} nodes, ${kbit} kbit/s, round trip ${2 * latencyMs} ms, frames up to ${maxFrameBytes} B, clock ${toSeconds(skewMs)} ahead`,
     formatLines(records, [...incidents, ...kept, ...gap])
   ].join('\n')
 }

@@ -29,7 +29,7 @@ export class World {
 
   constructor(init: WorldInit, random: Random) {
     this.#init = init
-    this.network = new Network(() => this.clock.nowMs - this.#errorMs, init)
+    this.network = new Network(() => this.clock.nowMs - this.#errorMs - (init.skewMs ?? 0), init)
     this.link = new Link({ ...init, accept: this.network.accept })
     this.#restoreGlobals = replaceGlobals(random, this.link.WebSocket)
     this.clock.install()

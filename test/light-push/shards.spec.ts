@@ -1,0 +1,68 @@
+import { expect } from 'chai'
+import { ConnectionError } from 'waku-light/errors'
+import { LightPushClient } from 'waku-light/light-push'
+import { useFakeClock } from '../helpers/fake-clock.ts'
+import { type FakePeer, FakePeers } from '../helpers/fake-peers.ts'
+import { push3Peer } from '../helpers/push-peers.ts'
+import { CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
+
+/** It is on shard 2. */
+const message = { contentTopic: CONTENT_TOPIC, payload: new Uint8Array(1) }
+const dial = () => Promise.reject(new ConnectionError('down'))
+
+/** A node that gives these answers one after the other, and then repeats the last. */
+function node(peerId: string, shards: number[] | undefined, ...codes: number[]): FakePeer {
+  const answer: FakePeer['answer'] = (request) =>
+    push3Peer({ statusCode: codes.length > 1 ? codes.shift() : codes[0] }).answer(request)
+  return { ...push3Peer({}, peerId), shards, answer }
+}
+
+async function push(peers: FakePeers) {
+  const result = await new LightPushClient(peers).push(message)
+  return { ...result, asked: result.attempts.map(({ peerId }) => peerId) }
+}
+
+describe('LightPushClient.push at nodes with different shards', () => {
+  useFakeClock({ mode: 'auto' })
+  const others = (code = 421) => [0, 1, 3, 4, 5, 6].map((one) => node(`other ${one}`, [one], code))
+
+  it('keeps its attempts for the right node if that fails at first', async () => {
+    const { status, asked } = await push(
+      new FakePeers([...others(), node('right', [2], 500, 500, 200)])
+    )
+    expect([status, asked]).to.deep.equal(['published', ['right', 'other 0', 'right', 'right']])
+  })
+
+  it('waits for the right node while that is only busy', async () => {
+    const { asked } = await push(new FakePeers([...others(505), node('right', [2], 429, 429, 200)]))
+    expect(asked).to.deep.equal(['right', 'right', 'right'])
+  })
+
+  it('blames the right node if that is down', async () => {
+    const { status, error } = await push(
+      new FakePeers([...others(), { ...node('right', [2], 200), dial }])
+    )
+    expect([status, error.code]).to.deep.equal(['failed', 'ERR_CONNECTION'])
+  })
+
+  it('keeps using a node that publishes on a shard which it does not state', async () => {
+    const peers = new FakePeers([node('more', [0], 200), { ...node('dead', undefined, 200), dial }])
+    expect((await push(peers)).asked).to.deep.equal(['dead', 'more'])
+    expect((await push(peers)).asked).to.deep.equal(['more'])
+  })
+
+  for (const statusCode of [421, 505]) {
+    it(`names the shards and the cure after ${statusCode}, if no node serves the shard`, async () => {
+      const { error } = await push(new FakePeers([node('one', [0, 1], statusCode)]))
+      expect(error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode })
+      expect(error.message)
+        .to.contain(`${PUBSUB_TOPIC}, only shards 0, 1`)
+        .and.contain('set network')
+    })
+  }
+
+  it('does not blame the shards for another refusal', async () => {
+    const { error } = await push(new FakePeers([node('one', [0, 1], 403)]))
+    expect(error.message).to.equal('service node answered 403')
+  })
+})
