@@ -2,8 +2,9 @@ import { DecryptionError, InvalidArgumentError } from '../errors.ts'
 import { copyBytes, encodeText } from '../lib/bytes.ts'
 import { warnOnce } from '../lib/input.ts'
 import { isPromise, whenReady } from '../lib/when-ready.ts'
+import { describeChanges, listChanges } from './json-changes.ts'
 import type { WakuMessage } from './message.ts'
-import { isSchema, parseWith, type StandardSchema } from './schema.ts'
+import { explainIssue, isSchema, parseWith, type StandardSchema } from './schema.ts'
 
 /** Deeper JSON overflows the stack of code that copies or renders it. */
 const MAX_JSON_DEPTH = 1000
@@ -66,7 +67,8 @@ export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, I
 /**
  * Encodes data as JSON. Data that is nested more than 1,000 levels deep is neither encoded nor decoded.
  *
- * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic
+ * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic. It gets the value after
+ * JSON, also at the sender, so a `Date` is a string
  *
  * @example
  * ```ts
@@ -84,12 +86,16 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
   }
   return {
     encode(data, context) {
-      assertValid(data, isValid)
       const encoded = toJson(data)
       // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
       assertDepth(encoded.slice(0, context?.maxPayloadBytes))
+      if (isValid) {
+        return { payload: encodeText(checkJson(data, encoded, isValid)) }
+      }
       // The schema sees what readers will see. It is also a copy, which the caller cannot change meanwhile.
-      const checked = schema && parseWith(schema, JSON.parse(encoded))
+      const checked =
+        schema &&
+        parseWith(schema, JSON.parse(encoded), (path) => explainIssue(schema, data, encoded, path))
       return whenReady(checked, () => ({ payload: encodeText(encoded) }))
     },
     decode(message) {
@@ -103,6 +109,31 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
 }
 
 type Predicate = (value: unknown) => unknown
+
+/** Checks what readers will see. Returns the JSON to send, since a function may also remove fields or fill them in, as those of Ajv can. */
+function checkJson(data: unknown, encoded: string, isValid: Predicate): string {
+  const copy: unknown = JSON.parse(encoded)
+  const unchecked = JSON.stringify(copy) // differs from `encoded` for a raw number with many digits
+  try {
+    assertValid(copy, isValid)
+  } catch (error) {
+    const cause = describeChanges(listChanges(data, encoded))
+    throw cause && passes(data, isValid)
+      ? new InvalidArgumentError('data', `is not valid${cause}`)
+      : error
+  }
+  const checked = toJson(copy)
+  return checked === unchecked ? encoded : checked
+}
+
+function passes(value: unknown, isValid: Predicate): boolean {
+  try {
+    assertValid(value, isValid)
+    return true
+  } catch {
+    return false
+  }
+}
 
 function assertValid(value: unknown, isValid: Predicate = () => true): void {
   const result = isValid(value)

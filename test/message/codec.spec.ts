@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { encodeText } from '../../src/lib/bytes.ts'
-import { json, text } from '../../src/message/codec.ts'
+import { type EncodedContent, json, text } from '../../src/message/codec.ts'
 import { failureOf } from '../helpers/collect.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 
@@ -50,6 +50,101 @@ describe('json', () => {
     const warnings = await warningsOf(() => json().encode([new Map(), new Date(), null]))
     expect(warnings).to.have.length(1)
     expect(warnings[0]).to.contain('Map')
+  })
+})
+
+describe('json with a function', () => {
+  type Fields = Record<string, unknown>
+  const due = new Date(0)
+  class Point {
+    x = 1
+  }
+
+  /** Returns the text of the payload. The codec has to stay synchronous. */
+  function send(data: unknown, isValid: (value: Fields) => unknown): string {
+    const content = json(isValid as () => boolean).encode(data)
+    return new TextDecoder().decode((content as EncodedContent).payload)
+  }
+
+  async function refusalOf(data: unknown, isValid: (value: Fields) => unknown): Promise<string> {
+    let message = ''
+    await warningsOf(async () => {
+      const error = await failureOf('ERR_INVALID_ARGUMENT', () => send(data, isValid))
+      expect(error).to.include({ name: 'InvalidArgumentError', parameter: 'data' })
+      message = error.message
+    })
+    return message
+  }
+
+  it('sends what readers accept, and calls the function once, with what they will see', () => {
+    for (const data of [{ due }, { a: undefined }, new Point(), { toJSON: () => [1] }, [NaN]]) {
+      const seen: unknown[] = []
+      const encoded = send(data, (value) => seen.push(value))
+      expect(encoded).to.equal(JSON.stringify(data))
+      expect(seen).to.deep.equal([JSON.parse(encoded)])
+    }
+    expect(send({ due }, (value) => typeof value['due'] === 'string')).to.contain('1970')
+  })
+
+  it('does not send a field that the function removes, as those of Ajv can', () => {
+    expect(send({ a: 1, secret: 2 }, (value) => delete value['secret'])).to.equal('{"a":1}')
+  })
+
+  it('keeps all digits of a raw number', function () {
+    const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown }
+    if (!rawJSON) this.skip()
+    expect(send([rawJSON('12345678901234567891')], () => true)).to.equal('[12345678901234567891]')
+  })
+
+  for (const [value, words] of [
+    [due, 'Date at a.0 into a string, so send a number, or accept the string'],
+    [new Date(NaN), 'Date at a.0 into null'],
+    [NaN, 'NaN at a.0 into null, so send a finite number'],
+    [-Infinity, '-Infinity at a.0 into null'],
+    [undefined, 'undefined at a.0 into null'],
+    [() => {}, 'function at a.0 into null'],
+    [new Map([[1, 2]]), 'Map at a.0 into a plain object, so send an array or a string'],
+    [new Set([1]), 'Set at a.0 into a plain object'],
+    [Uint8Array.of(1), 'Uint8Array at a.0 into a plain object'],
+    [new Point(), 'Point at a.0 into a plain object'],
+    [{ toJSON: () => 1 }, 'Object with toJSON() at a.0 into a number']
+  ] as const) {
+    it(`refuses what only the sender would accept: JSON turns ${words}`, async () => {
+      const message = await refusalOf({ a: [value] }, ({ a }) =>
+        Object.is((a as unknown[])[0], value)
+      )
+      expect(message).to.contain(`data is not valid; JSON turns ${words}`)
+    })
+  }
+
+  it('names a field that JSON leaves out, and each kind of change once', async () => {
+    const message = await refusalOf({ a: [due, due], b: undefined }, (value) => 'b' in value)
+    expect(message.match(/JSON turns.*?,/g)).to.deep.equal([
+      'JSON turns Date at a.0 into a string,',
+      'JSON turns undefined at b into a missing field,'
+    ])
+  })
+
+  it('names JSON if the function throws only because of it', async () => {
+    expect(await refusalOf({ due }, (value) => (value['due'] as Date).getTime() === 0)).to.contain(
+      'JSON turns Date at due'
+    )
+  })
+
+  it('does not blame JSON for data that was wrong before', async () => {
+    expect(await refusalOf({ due, n: NaN }, ({ text }) => text)).to.equal('data is not valid')
+    const own = new RangeError('no text')
+    const refuse = () => {
+      throw own
+    }
+    expect(() => send({ due }, refuse)).to.throw(own)
+  })
+
+  it('warns the sender about a result that lets junk through, and about a lost value', async () => {
+    const warnings = await warningsOf(() =>
+      send([new Set()], () => Promise.reject(new Error('no')))
+    )
+    expect(warnings.join()).to.contain('all junk passes').and.contain('type Set')
   })
 })
 
