@@ -20,7 +20,10 @@ export interface CallOptions<Progress extends ProgressEvent = ProgressEvent> {
   readonly onProgress?: ((event: Progress) => void) | undefined
 }
 
-/** A logger, such as `console`. Log messages never contain payloads, keys, content topics or credentials. */
+/**
+ * A logger, such as `console`. Log messages never contain payloads, keys, content topics or credentials.
+ * pino expects the details first, so it needs the adapter in docs/troubleshooting.md.
+ */
 export interface Logger {
   /** Logs details for debugging. */
   debug(message: string, data?: Readonly<Record<string, unknown>>): void

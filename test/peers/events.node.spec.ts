@@ -7,6 +7,7 @@ import {
   SimpleSpanProcessor
 } from '@opentelemetry/sdk-trace-base'
 import { expect } from 'chai'
+import { pino } from 'pino'
 import {
   createServicePeers,
   LightPushClient,
@@ -391,6 +392,23 @@ describe('the events of a light node', () => {
     expect(await caught(connect([address], 'mini', { onEvent: console as never }))).to.include({
       parameter: 'onEvent'
     })
+  })
+
+  it("keep their details in pino's log with the guide's adapter", async () => {
+    const lines: object[] = []
+    const output = { write: (line: string) => lines.push(JSON.parse(line)) }
+    const address = await startService({ authorize: () => false })
+    const node = await run(`${readRecipe('docs/troubleshooting.md', 'pino')}; return node`, {
+      pino: () => pino({ level: 'debug' }, output),
+      serviceNodes: [address],
+      createLightNode: HOSTS.libp2p
+    })
+    resources.add(() => node.close())
+    await caught(new StoreClient(node).last(CRITERIA, 1))
+    const find = (text: string) => lines.find((line) => 'msg' in line && line.msg === text)
+    expect(find('service node fails')).to.include({ level: 40, address, statusCode: 403 })
+    expect(find('network learnt')).to.include({ level: 30, clusterId: 66 })
+    expect(find('dial')).to.include({ level: 20, address })
   })
 
   it("become spans of OpenTelemetry with the guide's sample", async () => {
