@@ -5,6 +5,7 @@ import { CLOSING_SIGNALS } from '../lib/closing.ts'
 import { assertTimeoutMs, type Deadline, withDeadline } from '../lib/deadline.ts'
 import { endOnReturn } from '../lib/end-on-return.ts'
 import { causeOf } from '../lib/verdict.ts'
+import type { Codec } from '../message/codec.ts'
 import type { IfCodec, MaybeCodec, OutputOf } from '../message/codec-types.ts'
 import type { DecodedMessage, WithCodec } from '../message/decoded-message.ts'
 import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
@@ -60,6 +61,30 @@ const MAX_PAGE_LIMIT = 1_000
 const SPARE_FOR_JUNK = 20
 
 type CodecOption = Pick<DecoderOptions, 'codec'>
+
+// `store[name](…)`, where the name is 'query' or 'follow', compiles only if both methods have an identical overload. A call takes the
+// first branch of these types, so it can pass only what both methods know. A mock takes the second, so it can read all of its options.
+type SharedCriteria<C> = IfCodec<C, Omit<StoreCriteria, 'timeEnd'>, StoreCriteria>
+type SharedOptions<C> = IfCodec<
+  C,
+  Pick<WalkOptions & FollowOptions, keyof WalkOptions & keyof FollowOptions>,
+  WalkOptions & FollowOptions
+>
+
+/* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- the interface only adds overloads to methods of the class */
+// TypeScript tries the overloads of an earlier declaration last, while `Parameters` still takes the last one of the class.
+export interface StoreClient {
+  /** @hidden */
+  query<C extends MaybeCodec = Codec<unknown>>(
+    criteria: SharedCriteria<C>,
+    options?: SharedOptions<C>
+  ): AsyncGenerator<StoredMessage>
+  /** @hidden */
+  follow<C extends MaybeCodec = Codec<unknown>>(
+    criteria: SharedCriteria<C>,
+    options?: SharedOptions<C>
+  ): AsyncGenerator<StoredMessage>
+}
 
 /**
  * Reads history from service nodes. Each match is delivered once and in order, and its hash is verified; or the call

@@ -23,6 +23,7 @@ import type { FilterClient } from 'waku-light/filter'
 import type { LightNode } from 'waku-light/node'
 import { useChannel } from 'waku-light/react'
 import type { Receiver } from 'waku-light/resume'
+import type { FollowOptions, FollowProgress, StoreProgress } from 'waku-light/store'
 import { z } from 'zod'
 
 declare const store: StoreClient
@@ -30,6 +31,7 @@ declare const lightPush: LightPushClient
 declare const filter: FilterClient
 declare const receiver: Receiver
 declare const connect: () => Promise<LightNode>
+declare const node: LightNode
 declare const key: Uint8Array
 declare const stored: StoredMessage
 
@@ -121,6 +123,57 @@ export async function keepsPlainTypes(
     connect
   })
   return channel
+}
+
+export function callsByName(
+  name: 'query' | 'follow',
+  wanted: StoreCriteria,
+  following: FollowOptions
+) {
+  is<AsyncGenerator<StoredMessage>>()(store[name](wanted))
+  store[name](criteria, { timeoutMs: 1, pageLimit: 1, onProgress: (event) => event.type })
+  store[name](criteria, following)
+  // @ts-expect-error only follow has this option
+  store.query(criteria, { intervalMs: 1 })
+  // @ts-expect-error only query has this option
+  store.follow(criteria, { direction: 'backward' })
+  // @ts-expect-error follow has no end
+  store.follow({ ...criteria, timeEnd: new Date() })
+  store.query(criteria, { onProgress: (event) => is<StoreProgress>()(event) })
+  store.follow(criteria, { onProgress: (event) => is<FollowProgress>()(event) })
+}
+
+export const callsOthersByName = (channel: Channel<string>, isFirst: boolean) => [
+  store[isFirst ? 'query' : 'queryHashes'](criteria),
+  store[isFirst ? 'follow' : 'queryHashes'](criteria),
+  store[isFirst ? 'queryPages' : 'queryHashes'](criteria),
+  store[isFirst ? 'page' : 'count'](criteria),
+  store[isFirst ? 'has' : 'lookup']([key]),
+  channel[isFirst ? 'retry' : 'cancel']('id'),
+  (isFirst ? store : new LoggingStore(node)).query(criteria),
+  (isFirst ? lightPush : new LoggingPush(node)).push({ contentTopic, payload: key })
+]
+
+export function keepsParameters(
+  query: Parameters<StoreClient['query']>,
+  follow: Parameters<StoreClient['follow']>
+) {
+  is<WalkOptions | undefined>()(query[1])
+  is<FollowOptions | undefined>()(follow[1])
+}
+
+export const mockThatReadsOptions: Pick<StoreClient, 'follow' | 'query'> = {
+  query: (wanted, options) =>
+    store.query(
+      { ...wanted, timeEnd: wanted.timeEnd },
+      { ...options, direction: options?.direction }
+    ),
+  follow: (wanted, options) => store.follow(wanted, { ...options, intervalMs: options?.intervalMs })
+}
+
+export const mockThatForwards: Pick<StoreClient, 'follow' | 'query'> = {
+  query: (wanted, options) => store.query(wanted, options),
+  follow: (wanted, options) => store.follow(wanted, options)
 }
 
 export class LoggingStore extends StoreClient {
