@@ -26,7 +26,7 @@ const MAX_ARRIVAL_POLLS = 100
 /** Our own nodes are known to be up, so silence only means that the machine is busy. */
 const LOCAL_TIMEOUT_MS = 300_000
 const PUBSUB_TOPICS = Array.from({ length: 8 }, (_, shard) => `/waku/2/rs/66/${shard}`)
-/** The live chat on the website connects to these. */
+/** The samples in the guides, and the live chat on the website, connect to these. */
 const WEBSITE_PORTS = [8100, 8101]
 const CONTENT_TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' }
 
@@ -38,6 +38,7 @@ if (help) {
 exitWithNpm()
 
 const timeoutMs = fleetSize || remote.length === 0 ? LOCAL_TIMEOUT_MS : undefined
+const portWarnings = []
 const id = crypto.randomUUID().slice(0, 8)
 const contentTopic = `/waku-light-start/1/${id}/text`
 try {
@@ -80,6 +81,7 @@ try {
   console.log(
     `Or start a bot that answers in the room "bots":\n\n  npx node examples/bot.ts ${readAddress}\n`
   )
+  for (const warning of portWarnings) console.warn(`${warning}\n`) // It has scrolled away by now.
 } catch (error) {
   console.error(styleText('red', `\n${error.message}`))
   process.exit(1)
@@ -148,7 +150,18 @@ async function startNode(port, peers = []) {
       handshakeTimeoutMs: timeoutMs
     })
   }
-  return start(port).catch(() => start(0)) // another program may use the port
+  return start(port).catch(async () => {
+    const node = await start(0)
+    const [, used] = /tcp\/(\d+)/.exec(node.multiaddrs[0])
+    const warning = [
+      `Port ${port} is taken, so a node listens at ${used} instead. The links that this command prints work,`,
+      `but the samples in the README and the guides, and the website's live chat, connect to ${port}.`,
+      `Either stop the other program (perhaps another \`npm start\`) and start again, or replace ${port} with ${used} in the samples.`
+    ]
+    portWarnings.push(styleText('yellow', warning.join('\n'), { stream: process.stderr }))
+    console.warn(portWarnings.at(-1))
+    return node
+  })
 }
 
 async function startNodesOnPostgres(log) {

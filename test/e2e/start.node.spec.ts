@@ -63,6 +63,28 @@ describe('npm start [slow]', () => {
     expect(output).to.include('skipped 30 s').and.include('All 30 messages arrived')
   })
 
+  for (const taken of [[8100], [8101], []]) {
+    it(`says which of the samples' ports is taken, and goes on: ${taken[0] ?? 'none'}`, () => {
+      // The real ports may belong to another test, or to the developer's own `npm start`.
+      const output = runOnce(`
+        import { once } from 'node:events'
+        import { createServer, Server } from 'node:net'
+        const other = createServer().listen(0, '127.0.0.1')
+        await once(other, 'listening')
+        const { listen } = Server.prototype
+        Server.prototype.listen = function (options, ...rest) {
+          const port = [${taken.join()}].includes(options.port) ? other.address().port : 0
+          return listen.call(this, { ...options, port }, ...rest)
+        }`)
+      expect(output).to.include('All 30 messages arrived')
+      expect(output.match(/(?<=Port )\d+(?= is taken)/g) ?? []).to.deep.equal(taken.map(String))
+      for (const port of taken) {
+        const [, used] = new RegExp(`replace ${port} with (\\d+)`).exec(output) ?? []
+        expect(output).to.include(`/tcp/${used}/ws`).and.include('stop the other program')
+      }
+    })
+  }
+
   // So it cannot disturb `npm run site`, `npm run check` or another `npm start`, nor they it.
   it('serves its pages without writing or needing a file', async () => {
     const cwd = createSmallExamples()
