@@ -1,6 +1,7 @@
 import { ClosedError, StorageError } from '../../errors.ts'
 import type { Semaphore } from '../../lib/concurrency.ts'
 import { warnOnce } from '../../lib/input.ts'
+import type { Resolvers } from '../../lib/resolvers.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import type { Connector } from '../connector/connector.ts'
 import { OpenTopics } from '../tabs/open-topics.ts'
@@ -39,7 +40,7 @@ interface OpenSession {
   readonly opening: Promise<Omit<Session, 'leave'>>
   readonly ending: AbortController
   /** Resolved once the storage is closed, or could not be opened. */
-  readonly closed: PromiseWithResolvers<void>
+  readonly closed: Resolvers<void>
   channels: number
   connection?: Connection
 }
