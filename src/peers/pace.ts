@@ -1,6 +1,7 @@
 import { hasErrorCode, LimitExceededError, type RemoteStatusError } from '../errors.ts'
 import { monotonicNow, toMonotonic } from '../lib/clock.ts'
 import { type Caller, Deadline, delay } from '../lib/deadline.ts'
+import type { Resolvers } from '../lib/resolvers.ts'
 import { isRateLimit } from '../lib/verdict.ts'
 import { LARGE_BYTES } from './link.ts'
 import { type Clock, RateLimit } from './rate-limit.ts'
@@ -65,7 +66,7 @@ interface Request extends Ticket {
   isSent?: boolean
   /** Of the wait for its turn, and then of the request itself. */
   deadline?: Deadline | undefined
-  turn?: PromiseWithResolvers<Turn>
+  turn?: Resolvers<Turn>
 }
 
 /** Goes first, because the running requests may be waiting for it: an app's wrapper can drop their turns. */
