@@ -113,7 +113,6 @@ type Predicate = (value: unknown) => unknown
 /** Checks what readers will see. Returns the JSON to send, since a function may also remove fields or fill them in, as those of Ajv can. */
 function checkJson(data: unknown, encoded: string, isValid: Predicate): string {
   const copy: unknown = JSON.parse(encoded)
-  const unchecked = JSON.stringify(copy) // differs from `encoded` for a raw number with many digits
   try {
     assertValid(copy, isValid)
   } catch (error) {
@@ -122,8 +121,10 @@ function checkJson(data: unknown, encoded: string, isValid: Predicate): string {
       ? new InvalidArgumentError('data', `is not valid${cause}`)
       : error
   }
-  const checked = toJson(copy)
-  return checked === unchecked ? encoded : checked
+  const checked = JSON.stringify(copy)
+  // Parsing alone rounds a raw number with many digits.
+  const isSame = checked === encoded || checked === JSON.stringify(JSON.parse(encoded))
+  return isSame ? encoded : checked
 }
 
 function passes(value: unknown, isValid: Predicate): boolean {
