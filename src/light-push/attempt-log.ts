@@ -137,6 +137,6 @@ export function isUnknown({ status }: PushOutcome): boolean {
   return status === 'unknown'
 }
 
-export function isRateLimited({ reason }: PushOutcome): boolean {
+function isRateLimited({ reason }: PushOutcome): boolean {
   return reason === 'rate-limited'
 }

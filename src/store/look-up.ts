@@ -81,7 +81,8 @@ async function* lookUpBatches(
         init.signal?.throwIfAborted()
         if (init.within !== undefined && isUnsupported(error)) {
           const rest = tasks.flatMap((task) => task.hashes)
-          return yield* search(init.within, rest, open !== undefined)
+          yield* search(init.within, rest, open !== undefined)
+          return
         }
         if (open?.mayGoWithout(error) !== true) {
           throw error

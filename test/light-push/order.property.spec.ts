@@ -184,9 +184,8 @@ describe(`the order of pushes (seed ${seed})`, () => {
       }
       await push(10)
       await Promise.all([push(100_000), push(10)])
-      expect(sent[2], 'age of the overtaken message').to.be.within(
-        ...((statusDesc ? [0, 1_000] : [7_000, 15_000]) as [number, number])
-      )
+      const [minMs, maxMs] = statusDesc ? [0, 1_000] : [7_000, 15_000]
+      expect(sent[2], 'age of the overtaken message').to.be.within(minMs, maxMs)
     }
   })
 
