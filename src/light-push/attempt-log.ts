@@ -13,7 +13,7 @@ export class AttemptLog {
   readonly ended: PushAttempt[] = []
   /** Attempts that were refused for a proof that has been replaced. */
   readonly outdated = new Set<PushAttempt>()
-  /** Attempts that have only shown that a node serves other shards. */
+  /** First attempts at nodes of other shards, which must leave the right nodes their turns. */
   readonly probes = new Set<PushAttempt>()
   /** Attempts that have not ended, by the node that is asked. */
   readonly running = new Map<ServicePeer, Promise<PushAttempt>>()

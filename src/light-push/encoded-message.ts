@@ -16,6 +16,8 @@ export interface EncodedMessage {
   readonly hasProof: boolean
   /** True if the timestamp is the app's own. */
   readonly hasChosenTime: boolean
+  /** Returns how long ago the message got its timestamp, in milliseconds. */
+  readonly elapsedMs: () => number
   /** Returns an error if it is too late to send the message. */
   readonly checkAge: () => Error | undefined
   /** Returns an error if an attempt that has just ended came so late that stores may drop the message. */
@@ -71,6 +73,7 @@ export function toEncoded(
   // The timestamp is in the future if the clock was set back.
   const ageMs = (): number => Math.abs(now() - toDate(timestamp).getTime())
   const stampedAtMs = settings.clock.now() - ageMs()
+  const elapsedMs = (): number => settings.clock.now() - stampedAtMs
   const checkAge = (): Error | undefined =>
     chosen === undefined && !message.ephemeral && ageMs() > MAX_AGE_MS
       ? new LimitExceededError(
@@ -79,10 +82,7 @@ export function toEncoded(
         )
       : undefined
   const checkArrival = ({ status, durationMs }: PushAttempt): Error | undefined => {
-    const ms =
-      chosen === undefined && status === 'published'
-        ? settings.clock.now() - stampedAtMs
-        : durationMs
+    const ms = chosen === undefined && status === 'published' ? elapsedMs() : durationMs
     const mayBeLink = status === 'published' || message.payload.length >= LARGE_BYTES
     return ms > MAX_ARRIVAL_MS && mayBeLink && !message.ephemeral
       ? new LimitExceededError(
@@ -97,6 +97,7 @@ export function toEncoded(
     bytes: encodeWakuMessage(message),
     hasProof: Boolean(message.rateLimitProof?.length),
     hasChosenTime: chosen !== undefined,
+    elapsedMs,
     checkAge,
     checkArrival,
     renewProof: () => encodeMessage(encoding, pubsubTopic, timestamp, true)

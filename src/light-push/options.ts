@@ -142,7 +142,7 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
   readonly maxMessageBytes?: number | undefined
   /** Time limit of a push, in milliseconds. @default 30000 without progress of the push or its queue */
   readonly timeoutMs?: number | undefined
-  /** Maximum number of attempts across all nodes. @default 5, not counting "too many requests", or a new node that turns out to serve other shards */
+  /** Maximum number of attempts across all nodes. @default 5, not counting "too many requests", or one at each node of other shards */
   readonly maxAttempts?: number | undefined
   /** Time limit of one attempt, in milliseconds. @default 10000 without progress */
   readonly attemptTimeoutMs?: number | undefined

@@ -15,8 +15,8 @@ export class PushQueue {
   readonly paceOf: PaceOf
   readonly order = new TopicOrder()
   readonly choosing = new PushLine(MAX_CHOOSING)
-  /** Pairs of a peer id and a pubsub topic on which that node has published, although it states only other shards. */
-  readonly unstated = new Set<string>()
+  /** Whether a node has published the last message on a shard that it does not state. By peer id and pubsub topic. */
+  readonly unstated = new Map<string, boolean>()
   /** Where pushes wait because no node could be reached. */
   readonly redialing: SharedPause
   /** The pushes that wait in a main line, each with a function that takes it out of there. */

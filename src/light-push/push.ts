@@ -11,7 +11,7 @@ import { type Turn, takePlace } from '../peers/pace.ts'
 import type { ManagedServicePeers, ServicePeer, ServicePeers } from '../peers/service-peers.ts'
 import { askNode, type Slot, toStatus, toUnsent } from './attempt.ts'
 import { AttemptLog, isUnknown } from './attempt-log.ts'
-import { findClockError } from './clock-report.ts'
+import { isClockBehind } from './clock-report.ts'
 import type { Confirmation } from './confirmation.ts'
 import { toTimeLeft } from './deprecated.ts'
 import type { EncodedMessage } from './encoded-message.ts'
@@ -430,7 +430,6 @@ export class Push {
     const { onProgress } = this.#options
     const log = this.#log
     report(onProgress, { type: 'light-push:attempt', detail: { peerId: peer.peerId } })
-    const wasUnknown = peer.shards === undefined
     const asking = askNode(slot, message.contentTopic, {
       servicePeers: this.#peers,
       settings: this.#settings,
@@ -445,7 +444,7 @@ export class Push {
       log.running.delete(peer)
       log.written.delete(peer)
       log.ended.push(ended)
-      this.#route?.record(peer, ended, wasUnknown)
+      this.#route?.record(peer, ended)
       this.#settings.queue.report(peer, ended)
       if (ended.status !== 'failed' && !this.#published.aborted) {
         this.#log.tooOld = message.checkArrival(ended)
@@ -466,7 +465,7 @@ export class Push {
     if (attempt.status !== 'published') {
       return undefined
     }
-    if (!message.hasChosenTime && findClockError([attempt], message) !== undefined) {
+    if (isClockBehind(attempt, message)) {
       this.#settings.queue.order.hasLostToClock = true
     }
     this.#settings.queue.settle(this.#pending)

@@ -7,12 +7,17 @@ import type { AttemptLog } from './attempt-log.ts'
 import type { PushQueue } from './push-queue.ts'
 import type { PushAttempt } from './result.ts'
 
+/** How many nodes of other shards a push asks at most, if another node may serve its own. */
+const MAX_OTHERS = 4
+
 /** The shard of one push, and the nodes that may take it. */
 export class Route {
   readonly pubsubTopic: string
   readonly #network: NetworkConfig
   readonly #queue: PushQueue
   readonly #log: AttemptLog
+  /** True if some node may have served the shard when the last one was chosen. */
+  #hasServers = false
 
   constructor(pubsubTopic: string, network: NetworkConfig, queue: PushQueue, log: AttemptLog) {
     this.pubsubTopic = pubsubTopic
@@ -21,39 +26,36 @@ export class Route {
     this.#log = log
   }
 
-  /** A node can relay on a shard that it does not state, if it has peers there. */
-  readonly #serves = (peer: ServicePeer): boolean =>
-    servesTopic(peer, this.pubsubTopic, this.#network) ||
-    this.#queue.unstated.has(this.#toKey(peer))
-
-  /** Returns the nodes that may serve the shard, and one of the others in case they fail. More would use up the attempts. */
+  /** Puts the nodes first that may serve the shard. A few of the others follow, since a node can relay on a shard that it does not state. */
   select(peers: readonly ServicePeer[]): readonly ServicePeer[] {
-    const log = this.#log
     const others = peers.filter((peer) => !this.#serves(peer))
-    if (others.length === 0 || others.length === peers.length) {
+    this.#hasServers = others.length < peers.length
+    if (others.length === 0 || !this.#hasServers) {
       return peers
     }
-    const wasAsked = (peer: ServicePeer): boolean =>
-      log.at(peer).some((attempt) => !log.probes.has(attempt))
-    const spare = others.find(wasAsked) ?? others[0]
-    const selected = peers.filter((peer) => peer === spare || !others.includes(peer))
-    return selected.some((peer) => peer !== spare && !peer.isFailing)
-      ? rankByShards(
-          selected,
-          (peer) => Number(peer !== spare),
-          (peer) => !peer.isFailing && (this.#queue.paceOf(peer).isLimited || !!peer.retryAfterMs)
-        )
-      : selected
+    const unasked = others.filter((peer) => this.#log.at(peer).length === 0)
+    const omitted = unasked.slice(Math.max(0, MAX_OTHERS - others.length + unasked.length))
+    const ranked = rankByShards(
+      peers.filter((peer) => !omitted.includes(peer)),
+      (peer) => Number(!others.includes(peer)),
+      (peer) => !peer.isFailing && (this.#queue.paceOf(peer).isLimited || !!peer.retryAfterMs)
+    )
+    // An app that allows only one attempt must get past a right node that is down.
+    const areDown = ranked.every((peer) => peer.isFailing || others.includes(peer))
+    const untested = ranked.filter((peer) => areDown && !peer.isFailing && this.#isUntested(peer))
+    return [...new Set([...untested, ...ranked])]
   }
 
-  /** @param wasUnknown - true if the node had not stated its shards before the attempt */
-  record(peer: ServicePeer, attempt: PushAttempt, wasUnknown: boolean): void {
-    if (this.#serves(peer)) {
+  /** Remembers what a node of other shards does with this one. */
+  record(peer: ServicePeer, attempt: PushAttempt): void {
+    if (servesTopic(peer, this.pubsubTopic, this.#network)) {
       return
     }
-    if (attempt.status === 'published') {
-      this.#queue.unstated.add(this.#toKey(peer))
-    } else if (wasUnknown) {
+    const isPublished = attempt.status === 'published'
+    if (isPublished || attempt.reason === 'refused' || attempt.reason === 'not-relayed') {
+      this.#queue.unstated.set(this.#toKey(peer), isPublished)
+    }
+    if (this.#hasServers && this.#log.at(peer).length === 1) {
       this.#log.probes.add(attempt)
     }
   }
@@ -61,20 +63,34 @@ export class Route {
   /** Returns why the message is not published. What a node of other shards says counts only if no node states this one. */
   toCause(peers: readonly ServicePeer[]): unknown {
     const { ended } = this.#log
-    const stating = peers.filter((peer) => peer.shards?.length && this.#serves(peer))
-    const isAtOther = ({ peerId }: PushAttempt): boolean =>
-      peers.some((peer) => hasId(peer, peerId) && !this.#serves(peer))
-    const error =
-      (stating.length > 0 && toCause(ended.filter((one) => !isAtOther(one)))) || toCause(ended)
-    if (!hasErrorCode(error, 'ERR_REMOTE_STATUS')) {
-      return error
-    }
-    const peer = peers.find((one) => hasId(one, error.peerId))
-    if (peer === undefined || this.#serves(peer) || !this.#log.at(peer).some(mayLackShard)) {
+    const others = peers.filter((peer) => !this.#serves(peer))
+    const findOther = (peerId: string): ServicePeer | undefined =>
+      others.find((peer) => hasId(peer, peerId))
+    const atServers = toCause(ended.filter(({ peerId }) => !findOther(peerId)))
+    const isStated = peers.some((peer) => peer.shards?.length && !others.includes(peer))
+    const error = (isStated && atServers) || toCause(ended)
+    const peer = hasErrorCode(error, 'ERR_REMOTE_STATUS') ? findOther(error.peerId) : undefined
+    if (peer === undefined || !this.#log.at(peer).some(mayLackShard)) {
       return error
     }
     const cause = createUnservedError(peer, [this], this.#network)
-    return Object.assign(error, { message: `${error.message}; ${cause.message}`, cause })
+    if (atServers instanceof Error) {
+      cause.message += `; another node has failed: ${atServers.message}`
+    }
+    const { message } = error as Error
+    return Object.assign(error as Error, { message: `${message}; ${cause.message}`, cause })
+  }
+
+  #serves(peer: ServicePeer): boolean {
+    return (
+      servesTopic(peer, this.pubsubTopic, this.#network) ||
+      this.#queue.unstated.get(this.#toKey(peer)) === true
+    )
+  }
+
+  /** True for a node of other shards that has never been asked for this one. */
+  #isUntested(peer: ServicePeer): boolean {
+    return !this.#serves(peer) && !this.#queue.unstated.has(this.#toKey(peer))
   }
 
   #toKey({ peerId }: ServicePeer): string {

@@ -46,7 +46,7 @@ interface Stamp {
  *   rate limit they start in order, each at the node that is ready first.
  */
 export class TopicOrder {
-  /** Set once a node has dropped a message for its timestamp. The clock then leaves no time to keep an old one for the sake of order. */
+  /** Set if a node has dropped a message because our clock is behind. Until no push is left, none keeps an old timestamp for the order. */
   hasLostToClock = false
   /** In the order of the calls. The pushes that have a timestamp come first. */
   readonly #topics = new Map<string, Map<PendingPush, Stamp | undefined>>()
@@ -68,6 +68,7 @@ export class TopicOrder {
     if (topic.delete(push) && topic.size === 0) {
       this.#topics.delete(push.contentTopic)
     }
+    this.hasLostToClock &&= this.#topics.size > 0
     this.moveTo(push, undefined)
   }
 

@@ -90,7 +90,7 @@ export function createUnservedError(
 ): UnsupportedError {
   const topics = [...new Set(requests.map(({ pubsubTopic }) => pubsubTopic))]
   return new UnsupportedError(
-    `${UNSERVED} ${topics.join(', ')}, only shards ${shards.join(', ')} of cluster ${clusterId}; add a node that does, or set network: { clusterId, shards }`
+    `${UNSERVED} ${topics.join(', ')}, only shards ${shards.join(', ')} of cluster ${clusterId}; connect to a node that does, or set network: { clusterId, shards }`
   )
 }
 

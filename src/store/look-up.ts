@@ -84,7 +84,8 @@ async function* lookUpBatches(
           yield* search(init.within, rest, open !== undefined)
           return
         }
-        if (open?.mayGoWithout(error) !== true) {
+        if (!(await open?.mayGoWithout(error))) {
+          init.signal?.throwIfAborted()
           throw error
         }
       }

@@ -1,4 +1,5 @@
 import { hasErrorCode } from '../errors.ts'
+import { withDeadline } from '../lib/deadline.ts'
 import { isNodeError } from '../lib/verdict.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
@@ -10,14 +11,16 @@ import {
   toStatedTopics
 } from '../peers/shards.ts'
 import type { Criteria } from './criteria.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import type { FailuresInit } from './failover.ts'
-import { toProtocolIds } from './session.ts'
-import { hasTopics, splitByShard } from './shards.ts'
+import { StoreSession, toProtocolIds } from './session.ts'
+import { hasAnyMessage, hasTopics, splitByShard } from './shards.ts'
 import { learnShards } from './unknown-nodes.ts'
 
 export interface OpenShardsInit extends FailuresInit {
   /** The only node to ask. */
   readonly peerId?: string
+  readonly signal?: AbortSignal
   /** What the app knows about the messages. */
   readonly criteria: Criteria | undefined
 }
@@ -27,7 +30,7 @@ export class OpenShards {
   readonly #init: OpenShardsInit
   readonly #network: NetworkConfig
   /** The shards of the criteria. Undefined if the messages may be on any. */
-  readonly #named: readonly Routed[] | undefined
+  readonly #named: readonly Criteria[] | undefined
   readonly #answered: readonly ServicePeer[]
 
   constructor(init: OpenShardsInit, network: NetworkConfig, answered: readonly ServicePeer[] = []) {
@@ -45,9 +48,8 @@ export class OpenShards {
       return rankByShards(peers, (peer) => (peer.isFailing ? 0 : this.#count(peer, named)))
     }
     // Many networks use only some of their shards, so a node that was never reached counts only if the app has named one.
-    const counts = (peer: ServicePeer): boolean =>
-      peer.shards !== undefined || (this.#named !== undefined && !peer.isFailing)
-    return this.#findServers().filter(counts)
+    const servers = this.#findServers().filter(({ shards }) => shards ?? this.#named)
+    return rankByShards(servers, ({ shards }) => (shards?.length ? 1 : 0))
   }
 
   /** Returns what stays open after a node has answered. Undefined if no other node can add anything. */
@@ -64,10 +66,30 @@ export class OpenShards {
     return this.selectNodes().length > 0
   }
 
-  /** True if the further nodes have failed, but none of them is known to keep the history of an open shard. */
-  mayGoWithout(error: unknown): boolean {
-    const isStated = this.#findServers().some(({ shards }) => shards?.length)
-    return hasErrorCode(error, 'ERR_UNSUPPORTED') || (isNodeError(error) && !isStated)
+  /** Tells after the further nodes have failed whether the answers so far are enough. */
+  async mayGoWithout(error: unknown): Promise<boolean> {
+    if (hasErrorCode(error, 'ERR_UNSUPPORTED')) {
+      return true // They keep no history.
+    }
+    if (!isNodeError(error) || this.#findServers().some(({ shards }) => shards?.length)) {
+      return false
+    }
+    if (this.#named === undefined) {
+      return true
+    }
+    // Some nodes keep more than they state.
+    const open = findUnserved(this.#answered, this.#named, this.#network).map(
+      ({ pubsubTopic, contentTopics }) => ({
+        pubsubTopic,
+        contentTopics: contentTopics.slice(0, 1)
+      })
+    )
+    const first = this.#answered[0] as ServicePeer
+    const session = new StoreSession({ ...this.#init, onProgress: undefined }, first)
+    return await withDeadline('look-up', this.#init, STORE_DEFAULTS.timeoutMs, ({ signal }) => {
+      session.signal = signal
+      return hasAnyMessage(session, open)
+    }).catch(() => false)
   }
 
   get #candidates(): readonly ServicePeer[] {
@@ -102,7 +124,7 @@ export class OpenShards {
 function toNamedShards(
   criteria: Criteria | undefined,
   network: NetworkConfig
-): readonly Routed[] | undefined {
+): readonly Criteria[] | undefined {
   try {
     return criteria && hasTopics(criteria) ? splitByShard(criteria, network) : undefined
   } catch {

@@ -15,7 +15,12 @@ describe(`the order of pushes (seed ${seed})`, () => {
   const clock = useFakeClock({ mode: 'auto' })
 
   /** Each function decides for one node whether it takes a message. A message's version is the number of its call. */
-  function setUp(limits: ((bytes: number) => boolean)[], statusDesc?: string, roundTripMs = 50) {
+  function setUp(
+    limits: ((bytes: number) => boolean)[],
+    statusDesc?: string,
+    roundTripMs = 50,
+    init = {}
+  ) {
     const stored: WakuMessage[] = []
     const paces = limits.map(() => new Pace(32, Infinity))
     const nodes = limits.map((admits, index) => ({
@@ -33,7 +38,7 @@ describe(`the order of pushes (seed ${seed})`, () => {
     }))
     const peers = new FakePeers(nodes)
     peers.candidates = () => nodes.toSorted((a, b) => a.retryAfterMs - b.retryAfterMs)
-    const client = new LightPushClient(peers)
+    const client = new LightPushClient(peers, init)
     let calls = 0
     const push = async (bytes: number, room = 0, options: PushOptions = {}) => {
       const message = { contentTopic: `/app/1/${room}/plain`, payload: new Uint8Array(bytes) }
@@ -166,28 +171,40 @@ describe(`the order of pushes (seed ${seed})`, () => {
     expectOrder(5)
   })
 
-  it('gives way to being stored once a node has reported the clock', async () => {
-    for (const statusDesc of [
-      undefined,
-      "not stored: the timestamp is 21 s behind the node's clock"
-    ]) {
-      const endMs = clock.nowMs + 8_000
-      const sent: number[] = []
-      const { push, nodes } = setUp([(bytes) => bytes < 1_000 || clock.nowMs > endMs])
+  for (const [name, seconds, answerMs, pauseMs, isKept] of [
+    ['gives way to being stored if a node reports that the clock is behind', 21, 0, 0, false],
+    ['is kept after a message that only took too long', 21, 21_000, 0, true],
+    ['is kept in a later burst', 21, 0, 1_000, true],
+    ['is kept if no node reports the clock', undefined, 0, 0, true]
+  ] as const) {
+    it(name, async () => {
+      const statusDesc =
+        seconds && `not stored: the timestamp is ${seconds} s behind the node's clock`
+      let endMs = Infinity
+      let ageMs = NaN
+      const { push, nodes } = setUp(
+        [(bytes) => bytes < 1_000 || clock.nowMs > endMs],
+        undefined,
+        50,
+        { attemptTimeoutMs: 25_000 }
+      )
       const { answer } = nodes[0]!
       nodes[0]!.answer = async (request) => {
-        const { version, timestamp } = decodeWakuMessage(
-          decodeLightPushRequest(request.bytes).message
-        )
-        sent[version!] = clock.nowMs - Number(timestamp! / 1_000_000n)
-        return await (version === 1 ? push3Peer({ statusDesc }).answer(request) : answer(request))
+        const { message } = decodeLightPushRequest(request.bytes)
+        const { version, timestamp } = decodeWakuMessage(message)
+        if (version === 2) ageMs = clock.nowMs - Number(timestamp! / 1_000_000n)
+        if (version !== 1) return await answer(request)
+        await clock.sleep(answerMs + 200)
+        return await push3Peer({ statusDesc }).answer(request)
       }
-      await push(10)
-      await Promise.all([push(100_000), push(10)])
-      const [minMs, maxMs] = statusDesc ? [0, 1_000] : [7_000, 15_000]
-      expect(sent[2], 'age of the overtaken message').to.be.within(minMs, maxMs)
-    }
-  })
+      const first = push(10, 1)
+      await clock.sleep(answerMs + pauseMs)
+      endMs = clock.nowMs + 8_000
+      await Promise.all([first, push(100_000), push(10)])
+      const [minMs, maxMs] = isKept ? [7_000, 15_000] : [0, 1_000]
+      expect(ageMs, 'age of the overtaken message').to.be.within(minMs, maxMs)
+    })
+  }
 
   it('lets other topics pass at a prover, which still gets one message at a time', async () => {
     const endMs = clock.nowMs + 5_000

@@ -162,3 +162,17 @@ describe('LightPushClient.push, responses of light push 2', () => {
     }
   })
 })
+
+describe('LightPushClient.push, if a node says that it does not store the message', () => {
+  const statusDesc = "not stored: the timestamp is 60 s behind the node's clock"
+
+  it('has an error only if no other node has taken the message without such words', async () => {
+    const codes = []
+    for (const other of [{ statusDesc }, { statusCode: 403 }, {}]) {
+      const peers = new FakePeers([push3Peer({ statusDesc }, 'a'), push3Peer(other, 'b')])
+      const message = { contentTopic: '/app/1/room/plain', payload: new Uint8Array(1) }
+      codes.push((await new LightPushClient(peers).push(message, { redundancy: 2 })).error?.code)
+    }
+    expect(codes).to.deep.equal(['ERR_NOT_STORED', 'ERR_NOT_STORED', undefined])
+  })
+})

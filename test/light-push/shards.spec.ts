@@ -30,7 +30,10 @@ describe('LightPushClient.push at nodes with different shards', () => {
     const { status, asked } = await push(
       new FakePeers([...others(), node('right', [2], 500, 500, 200)])
     )
-    expect([status, asked]).to.deep.equal(['published', ['right', 'other 0', 'right', 'right']])
+    expect([status, asked]).to.deep.equal([
+      'published',
+      ['right', 'other 0', 'other 1', 'other 3', 'other 4', 'right', 'right']
+    ])
   })
 
   it('waits for the right node while that is only busy', async () => {
@@ -49,6 +52,21 @@ describe('LightPushClient.push at nodes with different shards', () => {
     const peers = new FakePeers([node('more', [0], 200), { ...node('dead', undefined, 200), dial }])
     expect((await push(peers)).asked).to.deep.equal(['dead', 'more'])
     expect((await push(peers)).asked).to.deep.equal(['more'])
+  })
+
+  it('reaches such a node behind one that refuses and one that is down', async () => {
+    const dead = { ...node('dead', undefined, 200), dial }
+    const { status } = await push(
+      new FakePeers([node('one', [0], 421), node('more', [1], 200), dead])
+    )
+    expect(status).to.equal('published')
+  })
+
+  it('names both causes if a node that was never reached may serve the shard', async () => {
+    const { error } = await push(
+      new FakePeers([node('one', [0], 421), { ...node('dead', undefined, 200), dial }])
+    )
+    expect(error.message).to.match(/does not serve.*another node has failed: down/)
   })
 
   for (const statusCode of [421, 505]) {

@@ -152,18 +152,22 @@ describe('nodes with different shards', () => {
     expect(await reader.has(hashes)).to.deep.equal(EIGHT.map(() => true))
   })
 
-  it('let a single attempt pass a node that is down', async () => {
+  it('let a single attempt pass a node that is down, until the other one has refused the shard', async () => {
     const gone = await serve(EIGHT)
     await open.shift()!.close()
     const node = await start({ serviceNodes: [await serve([0]), gone], network })
     await node.ready('light-push')
+    await waitFor('the shards', () => node.servicePeers.candidates()[0]!.shards !== undefined)
     const push = () =>
       new LightPushClient(node).push(
         { contentTopic: topicOn(1), payload: new Uint8Array(1) },
         { retry: false }
       )
-    await push()
-    expect((await push()).attempts).to.have.nested.property('[0].statusCode', 421)
+    const reasons = []
+    for (let count = 0; count < 3; count++) {
+      reasons.push((await push()).attempts[0]!.reason)
+    }
+    expect(reasons).to.deep.equal(['not-sent', 'refused', 'not-sent'])
   })
 
   it('name the cure in a channel if an own network has the cluster id of a public one', async () => {

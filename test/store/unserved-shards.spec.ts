@@ -232,18 +232,28 @@ describe('has and lookup, at nodes with different shards', () => {
     expect(await store.has([absent], { peerId: 'two' })).to.deep.equal([false])
   })
 
+  const dead = { ...node('dead', undefined), dial }
+  const silent: FakePeer = { ...node('silent', undefined), answer: ({ signal }) => never(signal) }
+
   it('does without a node that was never reached, or that keeps no history', async () => {
-    for (const other of [
-      { ...node('dead', undefined), dial },
-      { ...node('silent', undefined), answer: ({ signal }) => never(signal) },
-      { ...node('relay', [3]), protocols: [] }
-    ] satisfies FakePeer[]) {
-      for (const within of [undefined, BOTH]) {
-        const store = new StoreClient(new FakePeers([node('two', [2], true), other]))
-        const has = await store.has([hash, absent], { within, timeoutMs: 3_000 })
-        expect(has, other.peerId).to.deep.equal([true, false])
-      }
+    const relay = { ...node('relay', [3]), protocols: [] }
+    for (const [other, within] of [[dead], [silent], [relay], [relay, BOTH]] as const) {
+      const store = new StoreClient(new FakePeers([node('two', [2], true), other]))
+      const has = await store.has([hash, absent], { within, timeoutMs: 3_000 })
+      expect(has, other.peerId).to.deep.equal([true, false])
     }
+  })
+
+  it('throws if only such a node can serve a named shard, unless another keeps more than it states', async () => {
+    const has = (first: FakePeer) =>
+      new StoreClient(new FakePeers([first, dead])).has([absent], { within: CRITERIA })
+    await failureOf('ERR_CONNECTION', () => has(node('zero', [0])))
+    expect(await has(node('more', [0], true))).to.deep.equal([false])
+  })
+
+  it('prefers a further node that states the shard to one that states none', async () => {
+    const peers = new FakePeers([node('zero', [0]), node('none', []), node('two', [2], true)])
+    expect(await new StoreClient(peers).has([hash])).to.deep.equal([true])
   })
 
   it('asks the node of the named shard first, and no further node of the same shards', async () => {
