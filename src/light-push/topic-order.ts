@@ -4,7 +4,7 @@ import type { Pace } from '../peers/pace.ts'
 /** An older timestamp is replaced if the order allows it, so that a wrong clock gets most of the 20 s that stores tolerate. In milliseconds. */
 const FRESH_MS = 1_000
 
-/** An overtaken push keeps its timestamp only if this much time is left for the request, and for a proof. In milliseconds. */
+/** A timestamp that was reserved for a push is used only if this much time is left for the request, and for a proof. In milliseconds. */
 const REQUEST_MS = 3_000
 const PROOF_MS = 10_000
 
@@ -187,7 +187,7 @@ export class TopicOrder {
       const ageMs = Math.abs(nowMs - Number(stamp.timestamp / NANOSECONDS_PER_MS))
       const isFixed = stamp.isUsed && push.isFixed()
       const neededMs = REQUEST_MS + push.bytes / bytesPerMs + (push.needsProof ? PROOF_MS : 0)
-      const keptMs = this.hasLostToClock ? 0 : MAX_AGE_MS - neededMs
+      const keptMs = this.hasLostToClock ? 0 : MAX_AGE_MS - (stamp.isUsed ? 0 : neededMs)
       if (ageMs > (isFixed ? MAX_AGE_MS : Math.max(FRESH_MS, keptMs))) {
         expired.add(push)
       }

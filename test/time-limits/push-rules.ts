@@ -114,12 +114,17 @@ function countIdleMs(exchanges: Exchange[], fromMs: number, toMs: number): numbe
   return idleMs + Math.max(0, toMs - busyUntilMs)
 }
 
-/** True if a push is large, may have left before, or has kept its timestamp because a later one has overtaken it. */
+/** True if a push is large or follows a large one, may have left before, or has kept its timestamp because a later one has overtaken it. */
 function hadToBeOld(push: Exchange, { exchanges }: Records): boolean {
   const { tag, timestamp } = push.message!
   const before = exchanges.slice(0, exchanges.indexOf(push)).filter(({ app }) => app === push.app)
   return (
-    push.requestBytes >= LARGE_BYTES ||
+    exchanges.some(
+      (one) =>
+        one.requestBytes >= LARGE_BYTES &&
+        one.sentAtMs <= push.sentAtMs &&
+        endOf(one) >= push.sentAtMs
+    ) ||
     before.some(({ message, status, answeredAtMs = Infinity }) => {
       const mayBeRead = status === 200 || answeredAtMs > push.sentAtMs
       return (
