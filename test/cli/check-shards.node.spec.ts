@@ -39,3 +39,14 @@ describe('waku-light check at an own node with the cluster id of a public networ
     expect([code, stdout.includes('Clients also use 6, 7')]).to.deep.equal([0, true])
   })
 })
+
+describe('waku-light check at a node whose clock differs', () => {
+  afterEach(cleanUp)
+
+  it('says by how much', async () => {
+    const { url } = await startNode({ now: () => BigInt(Date.now() + 3_600_000) * 1_000_000n })
+    const { code, stdout } = await command(['check', url, '--publish'])
+    expect(code).to.equal(1)
+    expect(stdout).to.match(/36\d\d s behind the node's clock/)
+  })
+})
