@@ -223,12 +223,15 @@ function mayWork({ status, attempts, waitingUntilMs = 0 }: PushResult, endMs: nu
 
 async function isStored(
   session: Session,
-  { messageHash }: PushResult,
+  { messageHash, pubsubTopic }: PushResult,
   endMs: number
 ): Promise<boolean> {
   await session.until(() => false, PAUSE_MS)
   await session.until(() => session.offers('light-push'), endMs - Date.now())
-  const [isFound] = await session.store.has(messageHash ? [messageHash] : [], { timeoutMs: 5_000 })
+  const [isFound] = await session.store.has(messageHash ? [messageHash] : [], {
+    pubsubTopic,
+    timeoutMs: 5_000
+  })
   return isFound === true
 }
 
@@ -254,7 +257,7 @@ function toResult(session: Session, result: PushResult, isFound = false): LightP
     if (status === (isFound ? 'unknown' : 'published')) {
       successes.push(peerId)
     } else if (!servesShard(session, id, result.pubsubTopic)) {
-      cause = `${id} serves other shards`
+      cause = `${id} serves other shards: ${String(error)}`
     } else if (reason !== 'no-answer') {
       // Only light push 2 has no status code.
       const isProof = !statusCode && /rln (proof|validation)/i.test(statusDesc)

@@ -168,7 +168,7 @@ async function* read(store: Session['store'], query: Query): AsyncGenerator<Stor
   const peerId = query.peerId?.toString()
   const lookUp = async (wanted: Uint8Array[]): Promise<StoredMessage[]> => {
     const found: StoredMessage[] = []
-    for await (const message of store.lookup(wanted, { peerId })) {
+    for await (const message of store.lookup(wanted, { peerId, pubsubTopic })) {
       found.push(message)
     }
     return found.sort(inStoreOrder)

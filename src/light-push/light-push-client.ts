@@ -67,11 +67,11 @@ export class LightPushClient {
     options: PushOptions & { readonly codec: C }
   ): Promise<PushResult>
   /**
-   * Publishes a message through the first service node that accepts it. If a node fails, others are asked, and after a pause the
-   * same ones again. All attempts send identical bytes, so the network sees one message. A node that may have the message already
-   * is asked at most once more, and only if no other node is left. Many pushes at once wait for their turn, and get their
-   * timestamps then. A message that has to wait again gets a new timestamp, but only if it cannot have left. Nodes that state the shard of
-   * the message are asked first.
+   * Publishes a message through the first service node that accepts it. If a node fails, others are asked, and after a pause the same
+   * ones again. Once the message may have left, all attempts send identical bytes, so the network sees one message. A node that may
+   * have the message already is asked at most once more, and only if no other node is left. Many pushes at once wait for their turn,
+   * and get their timestamps then. A message that cannot have left gets a new one if it has to wait again. Nodes that state the shard
+   * of the message are asked first.
    *
    * @returns the outcome with all attempts. A timeout, and nodes that cannot be reached or break the protocol, are outcomes too, as
    * is an abort after something was sent

@@ -15,10 +15,12 @@ export class PushQueue {
   readonly paceOf: PaceOf
   readonly order = new TopicOrder()
   readonly choosing = new PushLine(MAX_CHOOSING)
-  /** Whether a node has published the last message on a shard that it does not state. By peer id and pubsub topic. */
-  readonly unstated = new Map<string, boolean>()
+  /** What became of the last message at each node, by peer id and pubsub topic. A failure is a number that grows with time. */
+  readonly outcomes = new Map<string, 'published' | number>()
   /** Where pushes wait because no node could be reached. */
   readonly redialing: SharedPause
+  /** If nodes serve different shards, these replace `choosing`, so that a slow node holds up only its own. By pubsub topic. */
+  readonly #shardLines = new Map<string, PushLine>()
   /** The pushes that wait in a main line, each with a function that takes it out of there. */
   readonly #waiting = new Map<PendingPush, () => void>()
   /** Nodes that could not be reached since there was last no push. */
@@ -37,6 +39,7 @@ export class PushQueue {
     this.#pushes += change
     if (this.#pushes === 0) {
       this.#unreachable.clear()
+      this.#shardLines.clear()
     }
   }
 
@@ -49,6 +52,20 @@ export class PushQueue {
     if (!main.has(deadline)) {
       await passing.enter(deadline)
     }
+  }
+
+  /** Moves a push from `choosing` to the line of its shard, and waits there. */
+  async enterShard(pubsubTopic: string, push: PendingPush, deadline: Deadline): Promise<void> {
+    const line = this.#shardLines.get(pubsubTopic) ?? new PushLine(MAX_CHOOSING)
+    this.#shardLines.set(pubsubTopic, line)
+    this.choosing.leave(deadline)
+    await this.enter(line, push, deadline)
+  }
+
+  /** Lets the next push choose a node. Safe to call again. */
+  leave(deadline: Deadline): void {
+    this.choosing.leave(deadline)
+    this.#shardLines.forEach((line) => line.leave(deadline))
   }
 
   /** Records that a push is published or has ended, so that it holds up no other. Safe to call again. */

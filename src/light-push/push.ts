@@ -254,6 +254,13 @@ export class Push {
         toPubsubTopic(this.#pending.contentTopic, network, 'message.contentTopic')
       this.#route = new Route(pubsubTopic, network, this.#settings.queue, this.#log)
     }
+    const { queue } = this.#settings
+    if (
+      queue.choosing.has(this.#deadline) &&
+      this.#route.isSplit(peers.candidates(this.#protocols))
+    ) {
+      await queue.enterShard(this.#route.pubsubTopic, this.#pending, this.#deadline)
+    }
     await peers.waitForConnection?.(signal, this.#protocols)
     if (
       this.#message === undefined &&
@@ -519,7 +526,7 @@ export class Push {
   }
 
   #release(): void {
-    this.#settings.queue.choosing.leave(this.#deadline)
+    this.#settings.queue.leave(this.#deadline)
     this.#settings.proofs.leave(this.#deadline)
     this.#settings.queue.order.moveTo(this.#pending, undefined)
     this.#log.waiting.clear()

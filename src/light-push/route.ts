@@ -1,5 +1,6 @@
 import { hasErrorCode } from '../errors.ts'
 import type { NetworkConfig } from '../message/topics.ts'
+import { takePlace } from '../peers/pace.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
 import { createUnservedError, rankByShards, servesTopic } from '../peers/shards.ts'
 import { toCause } from './attempt.ts'
@@ -9,6 +10,9 @@ import type { PushAttempt } from './result.ts'
 
 /** How many nodes of other shards a push asks at most, if another node may serve its own. */
 const MAX_OTHERS = 4
+
+/** The order of the nodes that have not failed on this shard. Those that have come after them, and the latest failure comes last. */
+const COSTS = { working: -3, other: -2, failing: -1 }
 
 /** The shard of one push, and the nodes that may take it. */
 export class Route {
@@ -26,36 +30,39 @@ export class Route {
     this.#log = log
   }
 
-  /** Puts the nodes first that may serve the shard. A few of the others follow, since a node can relay on a shard that it does not state. */
+  /** True if some of the nodes may serve the shard, and some do not. */
+  isSplit(peers: readonly ServicePeer[]): boolean {
+    const { length } = peers.filter((peer) => this.#states(peer))
+    return length > 0 && length < peers.length
+  }
+
+  /**
+   * Puts the working nodes of the shard first. A node can also relay on a shard that it does not state, so a few of the others follow. They
+   * take turns with the right nodes that fail, and so an app that allows one attempt does not stay at any node that fails.
+   */
   select(peers: readonly ServicePeer[]): readonly ServicePeer[] {
     const others = peers.filter((peer) => !this.#serves(peer))
     this.#hasServers = others.length < peers.length
-    if (others.length === 0 || !this.#hasServers) {
+    if (!this.#hasServers || peers.every((peer) => this.#states(peer))) {
       return peers
     }
-    const unasked = others.filter((peer) => this.#log.at(peer).length === 0)
-    const omitted = unasked.slice(Math.max(0, MAX_OTHERS - others.length + unasked.length))
     const ranked = rankByShards(
-      peers.filter((peer) => !omitted.includes(peer)),
+      peers,
       (peer) => Number(!others.includes(peer)),
       (peer) => !peer.isFailing && (this.#queue.paceOf(peer).isLimited || !!peer.retryAfterMs)
-    )
-    // An app that allows only one attempt must get past a right node that is down.
-    const areDown = ranked.every((peer) => peer.isFailing || others.includes(peer))
-    const untested = ranked.filter((peer) => areDown && !peer.isFailing && this.#isUntested(peer))
-    return [...new Set([...untested, ...ranked])]
+    ).sort((a, b) => this.#toCost(a) - this.#toCost(b))
+    const isAsked = (peer: ServicePeer): boolean => this.#log.at(peer).length > 0
+    let left = MAX_OTHERS - others.filter(isAsked).length
+    return ranked.filter((peer) => !others.includes(peer) || isAsked(peer) || left-- > 0)
   }
 
-  /** Remembers what a node of other shards does with this one. */
+  /** Remembers what a node does with this shard. */
   record(peer: ServicePeer, attempt: PushAttempt): void {
-    if (servesTopic(peer, this.pubsubTopic, this.#network)) {
-      return
+    if (attempt.reason !== 'rate-limited') {
+      const outcome = attempt.status === 'published' ? 'published' : takePlace()
+      this.#queue.outcomes.set(this.#toKey(peer), outcome)
     }
-    const isPublished = attempt.status === 'published'
-    if (isPublished || attempt.reason === 'refused' || attempt.reason === 'not-relayed') {
-      this.#queue.unstated.set(this.#toKey(peer), isPublished)
-    }
-    if (this.#hasServers && this.#log.at(peer).length === 1) {
+    if (this.#hasServers && !this.#serves(peer) && this.#log.at(peer).length === 1) {
       this.#log.probes.add(attempt)
     }
   }
@@ -81,16 +88,24 @@ export class Route {
     return Object.assign(error as Error, { message: `${message}; ${cause.message}`, cause })
   }
 
-  #serves(peer: ServicePeer): boolean {
-    return (
-      servesTopic(peer, this.pubsubTopic, this.#network) ||
-      this.#queue.unstated.get(this.#toKey(peer)) === true
-    )
+  /** Also true for a node that has stated no shards. */
+  #states(peer: ServicePeer): boolean {
+    return servesTopic(peer, this.pubsubTopic, this.#network)
   }
 
-  /** True for a node of other shards that has never been asked for this one. */
-  #isUntested(peer: ServicePeer): boolean {
-    return !this.#serves(peer) && !this.#queue.unstated.has(this.#toKey(peer))
+  #serves(peer: ServicePeer): boolean {
+    return this.#states(peer) || this.#queue.outcomes.get(this.#toKey(peer)) === 'published'
+  }
+
+  #toCost(peer: ServicePeer): number {
+    const outcome = this.#queue.outcomes.get(this.#toKey(peer))
+    if (typeof outcome === 'number') {
+      return outcome
+    }
+    if (!this.#serves(peer)) {
+      return COSTS.other
+    }
+    return peer.isFailing ? COSTS.failing : COSTS.working
   }
 
   #toKey({ peerId }: ServicePeer): string {

@@ -94,7 +94,7 @@ export class Stamper {
       return encodeMessage(this.#init, pubsubTopic, time)
     })
     deadline.throwIfAborted()
-    queue.choosing.leave(deadline)
+    queue.leave(deadline)
     this.#use(message)
     return message
   }

@@ -40,6 +40,7 @@ export class PeerList {
         const peer = this.ownerOf(detail.connection)
         if (peer !== undefined) {
           peer.protocols = detail.protocols
+          peer.lastProtocols = detail.protocols
           peer.hasAnswered = true
           this.emitChange()
         }

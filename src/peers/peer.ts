@@ -116,14 +116,16 @@ export class PeerService {
     return this.pace.retryAfterMs
   }
 
+  get lacksService(): boolean {
+    const { lastProtocols, listedServices } = this.#peer
+    const services = lastProtocols === undefined ? listedServices : servicesOf(lastProtocols)
+    return services?.includes(this.#name as Service) === false
+  }
+
   get isFailing(): boolean {
-    const { refusal, dialScore, protocols, listedServices } = this.#peer
-    const services = protocols === undefined ? listedServices : servicesOf(protocols)
-    return (
-      refusal !== undefined ||
-      services?.includes(this.#name as Service) === false ||
-      Math.min(this.score.value, dialScore.value) < -FAILURE_COST / 2
-    )
+    const { refusal, dialScore } = this.#peer
+    const score = Math.min(this.score.value, dialScore.value)
+    return refusal !== undefined || this.lacksService || score < -FAILURE_COST / 2
   }
 
   get dropError(): Error | undefined {
@@ -168,6 +170,8 @@ export class Peer {
   refusal: WakuLightError | undefined
   /** The protocols that the node listed in identify. */
   protocols: readonly string[] | undefined
+  /** The same, but kept when the connection ends. */
+  lastProtocols: readonly string[] | undefined
   readonly #key: string
   readonly #limits: RequestLimits
   #remoteId: string | undefined

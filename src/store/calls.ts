@@ -70,25 +70,27 @@ export function toWalkInit(
 /** Leaves out the nodes of `exceptPeerIds`, with those that cannot confirm a message of this shard, and prepares the search `within`. */
 export function toLookUpInit(
   context: ClientContext,
-  { within, exceptPeerIds, ...options }: LookupOptions,
+  { within, exceptPeerIds, pubsubTopic, ...options }: LookupOptions,
   includeData: boolean,
   startWalk: StartWalk
 ): LookUpInit {
   if (exceptPeerIds !== undefined) {
     const excluded = exceptPeerIds.slice()
-    const pubsubTopic = includeData ? undefined : within?.pubsubTopic
+    const confirmed = includeData ? undefined : within?.pubsubTopic
     const servicePeers = withCandidates(context.servicePeers, (peers) =>
-      withoutOtherShards(peers, pubsubTopic).filter(({ peerId }) => !excluded.includes(peerId))
+      withoutOtherShards(peers, confirmed).filter(({ peerId }) => !excluded.includes(peerId))
     )
     context = { ...context, servicePeers }
   }
+  const read = (criteria: StoreCriteria): AsyncIterable<StoredMessage> =>
+    flatten(startWalk(criteria, options, true, context), options)
   return {
     ...options,
     ...context,
     includeData,
-    criteria: within && normalizeCriteria(within),
-    within:
-      within === undefined ? undefined : flatten(startWalk(within, options, true, context), options)
+    within: within === undefined ? undefined : read(within),
+    read,
+    criteria: within ? normalizeCriteria(within) : { contentTopics: [], pubsubTopic }
   }
 }
 

@@ -1,6 +1,6 @@
 import { hasErrorCode, NoUsablePeerError, UnsupportedError } from '../errors.ts'
 import { toHex } from '../lib/bytes.ts'
-import { withDeadline } from '../lib/deadline.ts'
+import { type Deadline, withDeadline } from '../lib/deadline.ts'
 import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
 import { isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
@@ -29,10 +29,12 @@ export interface LookUpInit extends FailuresInit {
   /** False: messages have a hash and nothing else. */
   readonly includeData: boolean
   readonly signal?: AbortSignal
-  /** The criteria of `within`, which also tell the shards of the messages. */
-  readonly criteria: Criteria | undefined
+  /** Tells the shards of the messages. */
+  readonly criteria: Criteria
   /** Messages to search if no node can look up hashes. Sends no request until it is iterated. */
   readonly within: AsyncIterable<StoredMessage> | undefined
+  /** Reads a part of those. */
+  readonly read: (criteria: Criteria) => AsyncIterable<StoredMessage>
 }
 
 /**
@@ -46,7 +48,7 @@ export function lookUp(
   hashes: readonly Uint8Array[]
 ): AsyncGenerator<StoredMessage> {
   const unique = new Map(hashes.map((hash) => [toHex(hash), new Uint8Array(hash)]))
-  return lookUpBatches(init, [...unique.values()])
+  return lookUpAll(init, [...unique.values()])
 }
 
 /** What one node has of a batch. */
@@ -56,48 +58,58 @@ interface Answer {
   readonly open?: OpenShards | undefined
 }
 
+/** Hashes to look up: at first all of them, and then those that the nodes so far do not have. */
+interface Task {
+  readonly hashes: Hash[]
+  readonly open?: OpenShards
+}
+
+async function* lookUpAll(init: LookUpInit, hashes: Hash[]): AsyncGenerator<StoredMessage> {
+  // The nodes of further shards come last, so that one that is down does not hold back the messages of the others.
+  const tasks = new Map<string, Task>([['', { hashes }]])
+  for (const task of tasks.values()) {
+    try {
+      yield* lookUpBatches(init, task, tasks)
+    } catch (error) {
+      init.signal?.throwIfAborted()
+      const { within } = init
+      if (within !== undefined && isUnsupported(error)) {
+        yield* search(task.open ? readOpen(init, task.open.select()) : within, task.hashes)
+      } else if (!(await task.open?.mayGoWithout(error))) {
+        init.signal?.throwIfAborted()
+        throw error
+      }
+    }
+  }
+}
+
+/** Removes each batch from its task when it is answered, and adds the hashes that are still missing to a further task. */
 async function* lookUpBatches(
   init: LookUpInit,
-  all: readonly Hash[]
+  { hashes, open }: Task,
+  tasks: Map<string, Task>
 ): AsyncGenerator<StoredMessage> {
-  // The nodes of further shards come last, so that one that is down does not hold back the messages of the others.
-  const tasks: { readonly hashes: Hash[]; readonly open?: OpenShards }[] = [{ hashes: [...all] }]
-  for (const { hashes, open } of tasks) {
-    for (let isFirst = true; hashes.length > 0; isFirst = false) {
-      const batch = hashes.slice(0, init.includeData ? toBatchSize(init) : MAX_HASHES_PER_REQUEST)
-      let answer: Answer = { messages: [] }
-      try {
-        answer = await withDeadline(
-          'look-up',
-          init,
-          STORE_DEFAULTS.timeoutMs,
-          async ({ signal }) => {
-            const shards = open ?? new OpenShards(init, await init.servicePeers.network(signal))
-            const mayAnswer = open === undefined || (await open.hasNodes())
-            return mayAnswer ? await lookUpBatch(init, batch, shards, isFirst, signal) : answer
-          }
-        )
-      } catch (error) {
-        init.signal?.throwIfAborted()
-        if (init.within !== undefined && isUnsupported(error)) {
-          const rest = tasks.flatMap((task) => task.hashes)
-          yield* search(init.within, rest, open !== undefined)
-          return
-        }
-        if (!(await open?.mayGoWithout(error))) {
-          init.signal?.throwIfAborted()
-          throw error
-        }
-      }
-      for (const message of answer.messages) {
-        init.signal?.throwIfAborted()
-        yield message
-      }
-      hashes.splice(0, batch.length)
-      if (answer.open !== undefined) {
-        const found = new Set(answer.messages.map(({ messageHash }) => toHex(messageHash)))
-        tasks.push({ hashes: batch.filter((hash) => !found.has(toHex(hash))), open: answer.open })
-      }
+  for (let isFirst = true; hashes.length > 0; isFirst = false) {
+    const batch = hashes.slice(0, init.includeData ? toBatchSize(init) : MAX_HASHES_PER_REQUEST)
+    const ask = async ({ signal }: Deadline): Promise<Answer | undefined> => {
+      const shards = open ?? new OpenShards(init, await init.servicePeers.network(signal))
+      const mayAnswer = open === undefined || (await open.hasNodes())
+      return mayAnswer ? await lookUpBatch(init, batch, shards, isFirst, signal) : undefined
+    }
+    const answer = await withDeadline('look-up', init, STORE_DEFAULTS.timeoutMs, ask)
+    if (answer === undefined) {
+      return
+    }
+    for (const message of answer.messages) {
+      init.signal?.throwIfAborted()
+      yield message
+    }
+    hashes.splice(0, batch.length)
+    if (answer.open !== undefined) {
+      const found = new Set(answer.messages.map(({ messageHash }) => toHex(messageHash)))
+      const next = tasks.get(answer.open.key) ?? { hashes: [], open: answer.open }
+      next.hashes.push(...batch.filter((hash) => !found.has(toHex(hash))))
+      tasks.set(answer.open.key, next)
     }
   }
 }
@@ -186,29 +198,34 @@ async function request(
   }
 }
 
-/**
- * Searches history at nodes that cannot look up hashes.
- *
- * @param isAnswered - true if a node has answered for its shards. It is then no error if the others have no history at all
- */
+/** Searches history at nodes that cannot look up hashes. */
 async function* search(
   messages: AsyncIterable<StoredMessage>,
-  hashes: readonly Hash[],
-  isAnswered: boolean
+  hashes: readonly Hash[]
 ): AsyncGenerator<StoredMessage> {
   const missing = new Set(hashes.map(toHex))
-  try {
-    for await (const message of messages) {
-      if (missing.delete(toHex(message.messageHash))) {
-        yield message
-      }
-      if (missing.size === 0) {
-        return
-      }
+  for await (const message of messages) {
+    if (missing.delete(toHex(message.messageHash))) {
+      yield message
     }
-  } catch (error) {
-    if (!isAnswered || !isUnsupported(error)) {
-      throw error
+    if (missing.size === 0) {
+      return
+    }
+  }
+}
+
+/** Reads the shards that no node has answered for. It is no error if their nodes keep no history at all. */
+async function* readOpen(
+  { read }: LookUpInit,
+  shards: readonly Criteria[]
+): AsyncGenerator<StoredMessage> {
+  for (const shard of shards) {
+    try {
+      yield* read(shard)
+    } catch (error) {
+      if (!isUnsupported(error)) {
+        throw error
+      }
     }
   }
 }

@@ -22,7 +22,7 @@ export interface OpenShardsInit extends FailuresInit {
   readonly peerId?: string
   readonly signal?: AbortSignal
   /** What the app knows about the messages. */
-  readonly criteria: Criteria | undefined
+  readonly criteria: Criteria
 }
 
 /** The shards on which the messages of a look-up may still be found. A hash does not reveal its shard. */
@@ -47,8 +47,8 @@ export class OpenShards {
       const named = this.#named ?? []
       return rankByShards(peers, (peer) => (peer.isFailing ? 0 : this.#count(peer, named)))
     }
-    // Many networks use only some of their shards, so a node that was never reached counts only if the app has named one.
-    const servers = this.#findServers().filter(({ shards }) => shards ?? this.#named)
+    // Many networks use only some of their shards, so a node that states none counts only if the app has named one.
+    const servers = this.#findServers().filter(({ shards }) => shards?.length || this.#named)
     return rankByShards(servers, ({ shards }) => (shards?.length ? 1 : 0))
   }
 
@@ -69,13 +69,11 @@ export class OpenShards {
   /** Tells after the further nodes have failed whether the answers so far are enough. */
   async mayGoWithout(error: unknown): Promise<boolean> {
     if (hasErrorCode(error, 'ERR_UNSUPPORTED')) {
-      return true // They keep no history.
+      return true // They keep no history, or are too old to be asked without criteria.
     }
-    if (!isNodeError(error) || this.#findServers().some(({ shards }) => shards?.length)) {
+    const isStated = this.#findServers().some(({ shards }) => shards?.length)
+    if (!isNodeError(error) || isStated || this.#named === undefined) {
       return false
-    }
-    if (this.#named === undefined) {
-      return true
     }
     // Some nodes keep more than they state.
     const open = findUnserved(this.#answered, this.#named, this.#network).map(
@@ -92,6 +90,22 @@ export class OpenShards {
     }).catch(() => false)
   }
 
+  /** Splits the criteria by shard, and returns those that a further node may serve. */
+  select(): Criteria[] {
+    const { criteria } = this.#init
+    const network = this.#network
+    const shards = this.#named ?? (hasTopics(criteria) ? [] : splitByShard(criteria, network))
+    const servers = this.selectNodes()
+    return findUnserved(this.#answered, shards, network).filter((shard) =>
+      servers.some((peer) => this.#count(peer, [shard]) > 0)
+    )
+  }
+
+  /** Is the same for two that the same nodes have answered for. */
+  get key(): string {
+    return this.#answered.map(({ peerId }) => peerId).join()
+  }
+
   get #candidates(): readonly ServicePeer[] {
     const { servicePeers, protocols, peerId } = this.#init
     return servicePeers
@@ -103,10 +117,7 @@ export class OpenShards {
     const network = this.#network
     const isNew = (peer: ServicePeer): boolean =>
       !this.#answered.some(({ peerId }) => hasId(peer, peerId))
-    const peers = this.#candidates.filter(isNew)
-    if (peers.length === 0) {
-      return []
-    }
+    const peers = this.#candidates.filter((peer) => isNew(peer) && !peer.lacksService)
     const stated = new Set(peers.flatMap((peer) => toStatedTopics(peer, network)))
     const shards = this.#named ?? [
       ...splitByShard({ contentTopics: [] }, network),
@@ -122,11 +133,11 @@ export class OpenShards {
 }
 
 function toNamedShards(
-  criteria: Criteria | undefined,
+  criteria: Criteria,
   network: NetworkConfig
 ): readonly Criteria[] | undefined {
   try {
-    return criteria && hasTopics(criteria) ? splitByShard(criteria, network) : undefined
+    return hasTopics(criteria) ? splitByShard(criteria, network) : undefined
   } catch {
     return undefined // The topics do not tell their shard, which only a search would need.
   }

@@ -106,8 +106,10 @@ export interface LookupOptions extends StoreCallOptions {
   readonly peerId?: string | undefined
   /** Peer ids of nodes not to ask. */
   readonly exceptPeerIds?: readonly string[] | undefined
-  /** Where to search for the messages if no node can look up hashes. Give content topics and times. */
+  /** Where to search for the messages if no node can look up hashes. Give content topics and times. Nodes of other shards are then not needed. */
   readonly within?: StoreCriteria | undefined
+  /** The shard of the messages, for a caller that wants no search. @internal */
+  readonly pubsubTopic?: string | undefined
 }
 
 /** Options of {@link StoreClient}. */

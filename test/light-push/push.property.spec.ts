@@ -129,11 +129,13 @@ describe(`LightPushClient.push, with random nodes (seed ${seed})`, () => {
           const bound = retry ? maxAttempts : redundancy
           const tries = nodes.reduce((sum, { shown }) => sum + shown.length, 0)
           expect(tries).to.equal(attempts.length).and.at.most(bound)
-          // Only a message that no node has read may get a new timestamp.
+          // Only a message that cannot have left may get a new timestamp.
           const sent = attempts.filter(({ reason }) => reason !== 'not-sent')
-          const unread = sent.findIndex(({ reason }) => reason !== 'rate-limited')
+          const unread = sent.findIndex(
+            ({ reason, statusCode }) => reason !== 'rate-limited' && statusCode !== 413
+          )
           const read = unread < 0 ? [] : peers.requests.slice(unread)
-          const isYoung = clock.now() - startMs <= 18_000
+          const isYoung = clock.now() - startMs <= 1_000
           const same = isYoung ? peers.requests : read
           for (const request of same) {
             expect(hashOf(request)).to.deep.equal(result.messageHash)

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { ConnectionError } from 'waku-light/errors'
 import { LightPushClient } from 'waku-light/light-push'
 import { useFakeClock } from '../helpers/fake-clock.ts'
-import { type FakePeer, FakePeers } from '../helpers/fake-peers.ts'
+import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
 import { push3Peer } from '../helpers/push-peers.ts'
 import { CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 
@@ -60,6 +60,28 @@ describe('LightPushClient.push at nodes with different shards', () => {
       new FakePeers([node('one', [0], 421), node('more', [1], 200), dead])
     )
     expect(status).to.equal('published')
+  })
+
+  it('does not stay at a node that forbids if the app allows one attempt', async () => {
+    const client = new LightPushClient(
+      new FakePeers([node('right', [2], 403), node('more', [0], 505, 200)])
+    )
+    const codes = []
+    for (let count = 0; count < 5; count++) {
+      codes.push((await client.push(message, { retry: false })).attempts[0]!.statusCode)
+    }
+    expect(codes).to.deep.equal([403, 505, 403, 200, 200])
+  })
+
+  it('does not hold up a message behind many that wait for the silent node of another shard', async () => {
+    const silent: FakePeer = { ...node('silent', [2]), answer: ({ signal }) => never(signal) }
+    const client = new LightPushClient(
+      new FakePeers([node('three', [3], 421), silent, node('zero', [0], 200)])
+    )
+    const waiting = Array.from({ length: 100 }, () => client.push(message, { retry: false }))
+    const { status } = await client.push(message, { pubsubTopic: '/waku/2/rs/1/0', timeoutMs: 500 })
+    expect(status).to.equal('published')
+    await Promise.all(waiting)
   })
 
   it('names both causes if a node that was never reached may serve the shard', async () => {

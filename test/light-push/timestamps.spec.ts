@@ -20,14 +20,14 @@ describe('the timestamp of a push that takes several attempts', () => {
     }
   }
 
-  /** Returns how many different timestamps the nodes have got. */
+  /** Returns how many different timestamps the nodes have got, in at least two requests. */
   async function countTimestamps(nodes: FakePeer[], options: PushOptions = {}): Promise<number> {
     const peers = new FakePeers(nodes)
     const { status, timestamp } = await new LightPushClient(peers).push(message, options)
     const sent = peers.requests.map(
       ({ bytes }) => decodeWakuMessage(decodeLightPushRequest(bytes).message).timestamp
     )
-    expect([status, sent.length, sent.at(-1)]).to.deep.equal(['published', 2, timestamp])
+    expect([status, sent.length > 1, sent.at(-1)]).to.deep.equal(['published', true, timestamp])
     return new Set(sent).size
   }
 
@@ -40,7 +40,7 @@ describe('the timestamp of a push that takes several attempts', () => {
   ] as const) {
     it(`is ${count === 1 ? 'kept' : 'replaced'} after ${statusCode} from the first node`, async () => {
       const nodes = [node('a', statusCode, 10), node('b', 200, 10, 3_000)]
-      expect(await countTimestamps(nodes)).to.equal(count)
+      expect(await countTimestamps(nodes, { maxAttempts: 2 })).to.equal(count)
     })
   }
 

@@ -152,7 +152,7 @@ describe('nodes with different shards', () => {
     expect(await reader.has(hashes)).to.deep.equal(EIGHT.map(() => true))
   })
 
-  it('let a single attempt pass a node that is down, until the other one has refused the shard', async () => {
+  it('take turns at single attempts while both fail', async () => {
     const gone = await serve(EIGHT)
     await open.shift()!.close()
     const node = await start({ serviceNodes: [await serve([0]), gone], network })
@@ -164,10 +164,24 @@ describe('nodes with different shards', () => {
         { retry: false }
       )
     const reasons = []
-    for (let count = 0; count < 3; count++) {
+    for (let count = 0; count < 4; count++) {
       reasons.push((await push()).attempts[0]!.reason)
     }
-    expect(reasons).to.deep.equal(['not-sent', 'refused', 'not-sent'])
+    expect(reasons).to.deep.equal(['not-sent', 'refused', 'not-sent', 'refused'])
+  })
+
+  it('do not let a node without a store end a look-up when it goes down', async () => {
+    const relay = await model([4])
+    for (const protocol of relay.libp2p.getProtocols().filter((one) => one.includes('/store'))) {
+      await relay.libp2p.unhandle(protocol)
+    }
+    const node = await start({ serviceNodes: [await serve(FOUR)], network })
+    const { peerId } = await node.dial(relay.address)
+    const find = () => node.peers.find((peer) => peer.peerId === peerId)!
+    await waitFor('its services', () => find().services !== undefined)
+    await relay.stop()
+    await waitFor('its end', () => !find().isConnected)
+    expect(await new StoreClient(node).has([new Uint8Array(32)])).to.deep.equal([false])
   })
 
   it('name the cure in a channel if an own network has the cluster id of a public one', async () => {

@@ -231,10 +231,8 @@ describe(`push, has and lookup (seed ${seed})`, () => {
         expect(hashesOf(found).sort()).to.deep.equal(hashes.map(toHex).sort())
         if (given.areShardsKnown && !given.hasOldNode && given.rateLimit === Infinity) {
           const answered = new Set<number>()
-          for (const request of servicePeers.requests) {
-            const { shards } = servicePeers
-              .candidates()
-              .find(({ peerId }) => peerId === request.peerId)!
+          for (const asked of new Set(servicePeers.requests.map(({ peerId }) => peerId))) {
+            const { shards } = servicePeers.candidates().find(({ peerId }) => peerId === asked)!
             expect(shards!.some((shard) => !answered.has(shard))).to.equal(true)
             shards!.forEach((shard) => answered.add(shard))
           }

@@ -4,6 +4,7 @@ import { messageHash } from 'waku-light/message'
 import {
   type MessagePage,
   parallel,
+  STORE_BETA4,
   StoreClient,
   type StoreCriteria,
   sources,
@@ -237,7 +238,13 @@ describe('has and lookup, at nodes with different shards', () => {
 
   it('does without a node that was never reached, or that keeps no history', async () => {
     const relay = { ...node('relay', [3]), protocols: [] }
-    for (const [other, within] of [[dead], [silent], [relay], [relay, BOTH]] as const) {
+    for (const [other, within] of [
+      [dead],
+      [silent],
+      [{ ...silent, shards: [] }],
+      [relay],
+      [relay, BOTH]
+    ] as const) {
       const store = new StoreClient(new FakePeers([node('two', [2], true), other]))
       const has = await store.has([hash, absent], { within, timeoutMs: 3_000 })
       expect(has, other.peerId).to.deep.equal([true, false])
@@ -249,6 +256,14 @@ describe('has and lookup, at nodes with different shards', () => {
       new StoreClient(new FakePeers([first, dead])).has([absent], { within: CRITERIA })
     await failureOf('ERR_CONNECTION', () => has(node('zero', [0])))
     expect(await has(node('more', [0], true))).to.deep.equal([false])
+  })
+
+  it('searches only the shard of an old node, and only once', async () => {
+    const old = { ...node('old', [3]), protocols: [STORE_BETA4.protocol] }
+    const peers = new FakePeers([node('two', [2], true), old])
+    const hashes = Array.from({ length: 150 }, (_, index) => absent.with(0, index))
+    await new StoreClient(peers).has(hashes, { within: BOTH })
+    expect(peers.requests.map(({ peerId }) => peerId)).to.deep.equal(['two', 'two', 'old'])
   })
 
   it('prefers a further node that states the shard to one that states none', async () => {
