@@ -86,7 +86,7 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
   }
   return {
     encode(data, context) {
-      const encoded = toJson(data)
+      const encoded = isValid ? toCheckableJson(data, isValid) : toJson(data)
       // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
       assertDepth(encoded.slice(0, context?.maxPayloadBytes))
       if (isValid) {
@@ -109,6 +109,16 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
 }
 
 type Predicate = (value: unknown) => unknown
+
+/** If JSON cannot write the data, the function sees it first, because it may remove the field that is in the way. */
+function toCheckableJson(data: unknown, isValid: Predicate): string {
+  try {
+    return toJson(data)
+  } catch {
+    assertValid(data, isValid)
+    return toJson(data)
+  }
+}
 
 /** Checks what readers will see. Returns the JSON to send, since a function may also remove fields or fill them in, as those of Ajv can. */
 function checkJson(data: unknown, encoded: string, isValid: Predicate): string {

@@ -90,6 +90,11 @@ describe('json with a function', () => {
     expect(send({ a: 1, secret: 2 }, (value) => delete value['secret'])).to.equal('{"a":1}')
   })
 
+  it('lets the function remove a field that JSON cannot write', () => {
+    expect(send({ a: 1, row: 2n }, (value) => delete value['row'])).to.equal('{"a":1}')
+    expect(() => send({ row: 2n }, () => true)).to.throw('cannot be written as JSON')
+  })
+
   it('keeps all digits of a raw number', function () {
     const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown }
     if (!rawJSON) this.skip()
