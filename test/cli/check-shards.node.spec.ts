@@ -18,6 +18,16 @@ describe('waku-light check at a node that serves seven of eight shards', () => {
   })
 })
 
+describe('waku-light check at a node whose shards do not start at 0', () => {
+  afterEach(cleanUp)
+
+  it('says that pub needs flags', async () => {
+    const { url } = await startNode({ shards: [4, 5] })
+    const { code, stdout } = await command(['check', url])
+    expect([code, stdout.includes('cannot tell which shard')]).to.deep.equal([0, true])
+  })
+})
+
 describe('waku-light check at an own node with the cluster id of a public network', () => {
   afterEach(cleanUp)
 

@@ -119,6 +119,10 @@ export async function checkNode(steps: Steps, check: NodeCheck): Promise<Offer> 
       const advice = `Clients also use ${unserved.join(', ')} in cluster ${network.clusterId}. Topics on those shards need another node.`
       return { status: 'ok', detail, advice }
     }
+    if (wanted === undefined && 'pubsubTopics' in network && network.pubsubTopics.length > 1) {
+      const advice = `Clients cannot tell which shard a topic is on. ${GIVE_NETWORK}`
+      return { status: 'ok', detail, advice }
+    }
     // A node states the shards that it serves, not those of its network.
     const isGuess =
       (target.network ?? target.shard) === undefined &&
