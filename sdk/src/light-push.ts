@@ -223,15 +223,12 @@ function mayWork({ status, attempts, waitingUntilMs = 0 }: PushResult, endMs: nu
 
 async function isStored(
   session: Session,
-  { messageHash, pubsubTopic }: PushResult,
+  { messageHash }: PushResult,
   endMs: number
 ): Promise<boolean> {
   await session.until(() => false, PAUSE_MS)
   await session.until(() => session.offers('light-push'), endMs - Date.now())
-  const [isFound] = await session.store.has(messageHash ? [messageHash] : [], {
-    pubsubTopic,
-    timeoutMs: 5_000
-  })
+  const [isFound] = await session.store.has(messageHash ? [messageHash] : [], { timeoutMs: 5_000 })
   return isFound === true
 }
 

@@ -58,12 +58,10 @@ export class Store implements IStore {
     const { contentTopics, messageHashes, peerId } = options
     const byTopic = new Map(decoders.map((decoder) => [decoder.contentTopic, decoder]))
     const pubsubTopic = decoders[0]?.pubsubTopic
+    const isMixed = decoders.some((one) => one.pubsubTopic !== pubsubTopic)
     refuseIf(decoders.length === 0, 'No decoders provided')
     if (!messageHashes?.length) {
-      refuseIf(
-        decoders.some((one) => one.pubsubTopic !== pubsubTopic),
-        'API does not support querying multiple pubsub topics at once'
-      )
+      refuseIf(isMixed, 'API does not support querying multiple pubsub topics at once')
       refuseIf(
         byTopic.size < decoders.length,
         'API does not support different decoder per content topic'
@@ -79,7 +77,7 @@ export class Store implements IStore {
     const query = {
       paginationForward: true, // An explicit undefined means backward, as in `@waku/sdk`.
       ...options,
-      pubsubTopic: options.pubsubTopic || pubsubTopic,
+      pubsubTopic: isMixed ? undefined : options.pubsubTopic || pubsubTopic,
       contentTopics: [...byTopic.keys()],
       paginationLimit: askChannelAgain
         ? Infinity

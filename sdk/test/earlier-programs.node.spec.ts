@@ -97,6 +97,26 @@ describe('a program for 0.1.0 of waku-light-sdk', () => {
     expect([...results, node.isConnected()]).to.deep.equal([true, false, true])
   })
 
+  it('looks up hashes with decoders of shards that different nodes serve', async () => {
+    const node = await rig.node({ networkConfig: { clusterId: 66 } })
+    const topics = [0, 5].map((shardId) => ({ contentTopic: `/app/1/${shardId}/plain`, shardId }))
+    const decoders = topics.map((topic) => node.createDecoder(topic))
+    const messageHashes: Uint8Array[] = []
+    for (const topic of topics) {
+      await node.dial((await rig.service({ shards: [topic.shardId] })).address)
+      await node.lightPush.send(node.createEncoder(topic), { payload: bytes(`${topic.shardId}`) })
+      await node.store.queryWithOrderedCallback(
+        [node.createDecoder(topic)],
+        ({ hash }) => void messageHashes.push(hash)
+      )
+    }
+    const found: unknown[] = []
+    await node.store.queryWithOrderedCallback(decoders, (one) => void found.push(textOf(one)), {
+      messageHashes
+    })
+    expect(found).to.have.members(['0', '5'])
+  })
+
   it('names the shard of a static network by its pubsub topic', async () => {
     const node = await rig.node({ networkConfig: { clusterId: 66 }, autoStart: false })
     const topic = { contentTopic: TOPIC, pubsubTopic: '/waku/2/rs/66/5' }

@@ -3,6 +3,7 @@ import { copyBytes } from '../lib/bytes.ts'
 import type { Deadline } from '../lib/deadline.ts'
 import { MAX_AGE_MS, MAX_ARRIVAL_MS, toDate } from '../lib/time.ts'
 import { assertMessage, messageHash, type WakuMessage } from '../message/message.ts'
+import { rememberOwnHash } from '../message/own-hashes.ts'
 import { LARGE_BYTES } from '../peers/link.ts'
 import { encodeWakuMessage } from '../wire/message.ts'
 import type { PushOptions, PushSettings } from './options.ts'
@@ -91,9 +92,11 @@ export function toEncoded(
         )
       : undefined
   }
+  const hash = messageHash(pubsubTopic, message)
+  rememberOwnHash(hash, pubsubTopic)
   return {
     contentTopic,
-    info: { messageHash: messageHash(pubsubTopic, message), pubsubTopic, timestamp },
+    info: { messageHash: hash, pubsubTopic, timestamp },
     bytes: encodeWakuMessage(message),
     hasProof: Boolean(message.rateLimitProof?.length),
     hasChosenTime: chosen !== undefined,

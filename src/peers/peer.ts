@@ -117,15 +117,14 @@ export class PeerService {
   }
 
   get lacksService(): boolean {
-    const { lastProtocols, listedServices } = this.#peer
+    const { lastProtocols, listedServices, refusal } = this.#peer
     const services = lastProtocols === undefined ? listedServices : servicesOf(lastProtocols)
-    return services?.includes(this.#name as Service) === false
+    return refusal !== undefined || services?.includes(this.#name as Service) === false
   }
 
   get isFailing(): boolean {
-    const { refusal, dialScore } = this.#peer
-    const score = Math.min(this.score.value, dialScore.value)
-    return refusal !== undefined || this.lacksService || score < -FAILURE_COST / 2
+    const score = Math.min(this.score.value, this.#peer.dialScore.value)
+    return this.lacksService || score < -FAILURE_COST / 2
   }
 
   get dropError(): Error | undefined {

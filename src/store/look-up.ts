@@ -5,6 +5,7 @@ import { type HedgedAttempt, hedge } from '../lib/hedge.ts'
 import { isUnsupported } from '../lib/verdict.ts'
 import type { StoredMessage } from '../message/message.ts'
 import { compareMessages } from '../message/order.ts'
+import { findOwnTopic } from '../message/own-hashes.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
 import type { Criteria } from './criteria.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
@@ -13,6 +14,7 @@ import { OpenShards } from './open-shards.ts'
 import { pageSizeAt } from './page-size.ts'
 import type { StoreProtocol } from './protocol-version.ts'
 import { StoreSession, toProtocolIds } from './session.ts'
+import { hasTopics } from './shards.ts'
 import { verifyEntries } from './verification.ts'
 
 /**
@@ -48,7 +50,10 @@ export function lookUp(
   hashes: readonly Uint8Array[]
 ): AsyncGenerator<StoredMessage> {
   const unique = new Map(hashes.map((hash) => [toHex(hash), new Uint8Array(hash)]))
-  return lookUpAll(init, [...unique.values()])
+  const criteria = hasTopics(init.criteria)
+    ? init.criteria
+    : { ...init.criteria, pubsubTopic: findOwnTopic(hashes) }
+  return lookUpAll({ ...init, criteria }, [...unique.values()])
 }
 
 /** What one node has of a batch. */

@@ -1,5 +1,6 @@
 import { hasErrorCode } from '../errors.ts'
 import { withDeadline } from '../lib/deadline.ts'
+import { warnOnce } from '../lib/input.ts'
 import { isNodeError } from '../lib/verdict.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
@@ -60,10 +61,18 @@ export class OpenShards {
 
   /** True if a further node can be asked. Waits briefly for those whose shards are unknown. */
   async hasNodes(): Promise<boolean> {
-    if (this.#named === undefined && this.#findServers().some(({ shards }) => !shards)) {
+    const isInDoubt = (): boolean =>
+      this.#named === undefined && this.#findServers(this.#needed).some(({ shards }) => !shards)
+    if (isInDoubt()) {
       await learnShards(this.#init, this.#candidates)
     }
-    return this.selectNodes().length > 0
+    const hasNodes = this.selectNodes().length > 0
+    if (!hasNodes && isInDoubt()) {
+      warnOnce(
+        'has and lookup may miss messages, because the shards of a node are not known yet; name the contentTopics in the option within'
+      )
+    }
+    return hasNodes
   }
 
   /** Tells after the further nodes have failed whether the answers so far are enough. */
@@ -71,9 +80,12 @@ export class OpenShards {
     if (hasErrorCode(error, 'ERR_UNSUPPORTED')) {
       return true // They keep no history, or are too old to be asked without criteria.
     }
-    const isStated = this.#findServers().some(({ shards }) => shards?.length)
-    if (!isNodeError(error) || isStated || this.#named === undefined) {
+    const servers = this.#findServers(this.#needed)
+    if (!isNodeError(error) || servers.some(({ shards }) => shards?.length)) {
       return false
+    }
+    if (servers.length === 0 || this.#named === undefined) {
+      return true
     }
     // Some nodes keep more than they state.
     const open = findUnserved(this.#answered, this.#named, this.#network).map(
@@ -113,18 +125,25 @@ export class OpenShards {
       .filter((peer) => peerId === undefined || hasId(peer, peerId))
   }
 
-  #findServers(): ServicePeer[] {
-    const network = this.#network
+  /** The shards without which the look-up fails. */
+  get #needed(): readonly Routed[] {
+    return this.#named ?? splitByShard({ contentTopics: [] }, this.#network)
+  }
+
+  /** Those, and the shards beyond the network that working nodes state, since an app can push to any pubsub topic. */
+  get #possible(): readonly Routed[] {
+    const working = this.#named ? [] : this.#candidates.filter(({ isFailing }) => !isFailing)
+    const stated = new Set(working.flatMap((peer) => toStatedTopics(peer, this.#network)))
+    return [...this.#needed, ...Array.from(stated, (pubsubTopic) => ({ pubsubTopic }))]
+  }
+
+  #findServers(shards = this.#possible): ServicePeer[] {
     const isNew = (peer: ServicePeer): boolean =>
       !this.#answered.some(({ peerId }) => hasId(peer, peerId))
-    const peers = this.#candidates.filter((peer) => isNew(peer) && !peer.lacksService)
-    const stated = new Set(peers.flatMap((peer) => toStatedTopics(peer, network)))
-    const shards = this.#named ?? [
-      ...splitByShard({ contentTopics: [] }, network),
-      ...Array.from(stated, (pubsubTopic) => ({ pubsubTopic }))
-    ]
-    const open = findUnserved(this.#answered, shards, network)
-    return peers.filter((peer) => this.#count(peer, open) > 0)
+    const open = findUnserved(this.#answered, shards, this.#network)
+    return this.#candidates.filter(
+      (peer) => isNew(peer) && !peer.lacksService && this.#count(peer, open) > 0
+    )
   }
 
   #count(peer: ServicePeer, shards: readonly Routed[]): number {

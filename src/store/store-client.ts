@@ -291,13 +291,14 @@ export class StoreClient {
   }
 
   /**
-   * Fetches messages by their hashes. Messages that the node does not have are left out.
+   * Fetches messages by their hashes, at one node for each shard. Messages that those nodes do not have are left out.
    *
    * @param hashes - any number, 32 bytes each
    * @param options - `timeoutMs` limits each request
    * @throws {@link InvalidArgumentError} before any request
    * @throws {@link UnsupportedError} if no node looks up hashes and `within` is missing
-   * @throws {@link NoUsablePeerError} if no node answers, or the node's own error if there is only one
+   * @throws {@link NoUsablePeerError} if no node answers for a shard that may have a missing message, or the node's own error if there is
+   * only one
    * @throws the signal's own reason
    */
   lookup(
@@ -308,8 +309,8 @@ export class StoreClient {
   }
 
   /**
-   * Checks which messages a node has, without transferring them. Another node may have a message for which the result
-   * is `false`.
+   * Checks which messages are stored, without transferring them. It asks one node for each shard, so another node may have a message for
+   * which the result is `false`.
    *
    * @param hashes - any number, 32 bytes each
    * @returns one value for each hash, in the same order

@@ -1,9 +1,11 @@
+import { hasErrorCode } from '../errors.ts'
 import { monotonicNow } from '../lib/clock.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import type { Pace } from '../peers/pace.ts'
 import type { ServicePeer } from '../peers/service-peers.ts'
+import { STORE_DEFAULTS } from './defaults.ts'
 import type { FailuresInit } from './failover.ts'
-import { StoreSession } from './session.ts'
+import { StoreSession, withCandidates } from './session.ts'
 import { hasAnyMessage } from './shards.ts'
 
 /** How long a query waits for a node that may have nothing to add, and how much later one asks it again. In milliseconds. */
@@ -21,28 +23,38 @@ const ASKED = /* @__PURE__ */ new WeakMap<
   { readonly atMs: number; readonly done: Promise<unknown> }
 >()
 
-/** Sends a short request to the nodes whose shards are unknown, since a node states them when it is connected. Never rejects. */
+/**
+ * Sends a short request to the nodes whose shards are unknown, since a node states them when it is connected. The request goes on after
+ * the wait, or a node behind a slow link would never become known.
+ *
+ * @throws {@link ClosedError}
+ */
 export async function learnShards(
   context: FailuresInit,
   peers: readonly ServicePeer[]
 ): Promise<void> {
   const waitMs = Math.min(WAIT_MS, (context.timeoutMs ?? Infinity) * WAIT_SHARE)
+  // A success would put the node first, and later calls would leave the one that they have used so far.
+  const servicePeers = { ...withCandidates(context.servicePeers, (all) => all), reportResult() {} }
   const ask = async (peer: ServicePeer): Promise<void> => {
     const pace = context.paceOf(peer)
     let asked = ASKED.get(pace)
     if (asked === undefined || monotonicNow() - asked.atMs > RETRY_MS) {
-      const session = new StoreSession({ ...context, onProgress: undefined }, peer)
-      const done = withDeadline('query', {}, WAIT_MS, ({ signal }) => {
+      const session = new StoreSession({ ...context, servicePeers, onProgress: undefined }, peer)
+      const done = withDeadline('query', {}, STORE_DEFAULTS.timeoutMs, ({ signal }) => {
         session.signal = signal
         return hasAnyMessage(session, [{ contentTopics: [] }])
-      }).catch(() => undefined)
+      }).catch((error: unknown) => error)
       asked = { atMs: monotonicNow(), done }
       ASKED.set(pace, asked)
     }
     const { atMs, done } = asked
     const leftMs = Math.ceil(atMs + waitMs - monotonicNow())
     if (leftMs > 0) {
-      await withDeadline('query', {}, leftMs, () => done).catch(() => {})
+      const outcome = await withDeadline('query', {}, leftMs, () => done).catch(() => {})
+      if (hasErrorCode(outcome, 'ERR_CLOSED')) {
+        throw outcome
+      }
     }
   }
   await Promise.all(

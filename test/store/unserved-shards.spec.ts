@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { ConnectionError } from 'waku-light/errors'
+import { ClosedError, ConnectionError } from 'waku-light/errors'
+import { LightPushClient } from 'waku-light/light-push'
 import { messageHash } from 'waku-light/message'
 import {
   type MessagePage,
@@ -10,10 +11,12 @@ import {
   sources,
   type WalkOptions
 } from 'waku-light/store'
+import { delay } from '../../src/lib/deadline.ts'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failureOf, hashesOf, messageAt } from '../helpers/collect.ts'
 import { useFakeClock } from '../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../helpers/fake-peers.ts'
+import { push3Peer } from '../helpers/push-peers.ts'
 import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../helpers/store-peers.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 
@@ -246,8 +249,11 @@ describe('has and lookup, at nodes with different shards', () => {
       [relay, BOTH]
     ] as const) {
       const store = new StoreClient(new FakePeers([node('two', [2], true), other]))
-      const has = await store.has([hash, absent], { within, timeoutMs: 3_000 })
-      expect(has, other.peerId).to.deep.equal([true, false])
+      const warnings = await warningsOf(async () => {
+        const has = await store.has([hash, absent], { within, timeoutMs: 3_000 })
+        expect(has, other.peerId).to.deep.equal([true, false])
+      })
+      expect(warnings, other.peerId).to.have.length(other.shards === undefined ? 1 : 0)
     }
   })
 
@@ -276,6 +282,61 @@ describe('has and lookup, at nodes with different shards', () => {
     await new StoreClient(peers).has([absent], { within: CRITERIA })
     await new StoreClient(peers).has([absent])
     expect(peers.requests.map(({ peerId }) => peerId)).to.deep.equal(['two', 'three', 'two'])
+  })
+
+  it('needs no node of another shard for the hash that a push has returned', async () => {
+    const pushed = await new LightPushClient(new FakePeers([push3Peer()])).push({
+      contentTopic: CONTENT_TOPIC,
+      payload: new Uint8Array(1)
+    })
+    const store = new StoreClient(
+      new FakePeers([node('two', [2]), { ...node('three', [3]), dial }])
+    )
+    expect(await store.has([pushed.messageHash!])).to.deep.equal([false])
+    await failureOf('ERR_CONNECTION', () => store.has([pushed.messageHash!, absent]))
+  })
+
+  /** A node that states its shards once it is connected. */
+  function unreached(peer: FakePeer, dialMs: number): FakePeer {
+    let isConnected = false
+    return {
+      ...peer,
+      get shards() {
+        return isConnected ? peer.shards : undefined
+      },
+      async dial(signal) {
+        if (!isConnected) await delay(dialMs, signal)
+        isConnected = true
+      }
+    }
+  }
+
+  it('warns about a node whose dial is slow, and uses it once that is done', async () => {
+    const slow = unreached(node('two', [2], true), 5_000)
+    const store = new StoreClient(new FakePeers([node('zero', [0]), slow]))
+    expect((await warningsOf(() => store.has([hash]))).join()).to.contain('may miss messages')
+    await new Promise((resolve) => setTimeout(resolve, 4_000))
+    expect(await store.has([hash])).to.deep.equal([true])
+  })
+
+  it('does not move later calls to a node that it has only asked for its shards', async () => {
+    const peers = new FakePeers([node('two', [2]), unreached(node('twin', [2]), 10)])
+    await new StoreClient(peers).has([absent])
+    expect(peers.notes).to.deep.equal(['two: good'])
+  })
+
+  it('throws if the light node is closed while it waits for the shards of a node', async () => {
+    const closed = { ...dead, dial: () => Promise.reject(new ClosedError()) }
+    const store = new StoreClient(new FakePeers([node('zero', [0]), closed]))
+    await failureOf('ERR_CLOSED', () => store.has([hash]))
+  })
+
+  it('does without a node that adds only shards beyond the network', async () => {
+    for (const backup of [dead, silent]) {
+      const nodes = [node('zero', [0]), { ...backup, shards: [0, 1] }]
+      const store = new StoreClient(new FakePeers(nodes, { clusterId: 1, shards: [0] }))
+      expect(await store.has([absent], { timeoutMs: 3_000 })).to.deep.equal([false])
+    }
   })
 
   it('finds a message on a shard that a node states beyond the network', async () => {
