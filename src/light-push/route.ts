@@ -1,9 +1,8 @@
 import { hasErrorCode } from '../errors.ts'
 import type { NetworkConfig } from '../message/topics.ts'
-import { takePlace } from '../peers/pace.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
 import { createUnservedError, rankByShards, servesTopic } from '../peers/shards.ts'
-import { toCause } from './attempt.ts'
+import { isRefusedForGood, toCause } from './attempt.ts'
 import type { AttemptLog } from './attempt-log.ts'
 import type { PushQueue } from './push-queue.ts'
 import type { PushAttempt } from './result.ts'
@@ -11,8 +10,8 @@ import type { PushAttempt } from './result.ts'
 /** How many nodes of other shards a push asks at most, if another node may serve its own. */
 const MAX_OTHERS = 4
 
-/** The order of the nodes that have not failed on this shard. Those that have come after them, and the latest failure comes last. */
-const COSTS = { working: -3, other: -2, failing: -1 }
+/** The order in which nodes are asked. Those with the same cost keep their general ranking. */
+const COSTS = { working: 0, other: 1, failing: 2, wrongShard: 3 }
 
 /** The shard of one push, and the nodes that may take it. */
 export class Route {
@@ -22,6 +21,8 @@ export class Route {
   readonly #log: AttemptLog
   /** True if some node may have served the shard when the last one was chosen. */
   #hasServers = false
+  /** True if the best node of the general ranking had to give way then, because it has other shards. */
+  #hasPassedBest = false
 
   constructor(pubsubTopic: string, network: NetworkConfig, queue: PushQueue, log: AttemptLog) {
     this.pubsubTopic = pubsubTopic
@@ -38,11 +39,12 @@ export class Route {
 
   /**
    * Puts the working nodes of the shard first. A node can also relay on a shard that it does not state, so a few of the others follow. They
-   * take turns with the right nodes that fail, and so an app that allows one attempt does not stay at any node that fails.
+   * come before the right nodes that fail, and so an app that allows one attempt does not stay at a node that is down.
    */
   select(peers: readonly ServicePeer[]): readonly ServicePeer[] {
     const others = peers.filter((peer) => !this.#serves(peer))
     this.#hasServers = others.length < peers.length
+    this.#hasPassedBest = others[0] === peers[0]
     if (!this.#hasServers || peers.every((peer) => this.#states(peer))) {
       return peers
     }
@@ -56,11 +58,16 @@ export class Route {
     return ranked.filter((peer) => !others.includes(peer) || isAsked(peer) || left-- > 0)
   }
 
-  /** Remembers what a node does with this shard. */
+  /**
+   * Remembers what a node does with this shard. Failures are left to the general ranking, which forgets them. A refusal may concern only
+   * one message, so it costs a node nothing but the lead that its shard has given it.
+   */
   record(peer: ServicePeer, attempt: PushAttempt): void {
-    if (attempt.reason !== 'rate-limited') {
-      const outcome = attempt.status === 'published' ? 'published' : takePlace()
-      this.#queue.outcomes.set(this.#toKey(peer), outcome)
+    const losesLead = this.#hasPassedBest && this.#states(peer) && isRefusedForGood(attempt)
+    if (attempt.status === 'published') {
+      this.#queue.outcomes.set(this.#toKey(peer), 'published')
+    } else if (attempt.statusCode === 421 || losesLead) {
+      this.#queue.outcomes.set(this.#toKey(peer), 'refused')
     }
     if (this.#hasServers && !this.#serves(peer) && this.#log.at(peer).length === 1) {
       this.#log.probes.add(attempt)
@@ -98,14 +105,13 @@ export class Route {
   }
 
   #toCost(peer: ServicePeer): number {
-    const outcome = this.#queue.outcomes.get(this.#toKey(peer))
-    if (typeof outcome === 'number') {
-      return outcome
+    if (this.#queue.outcomes.get(this.#toKey(peer)) === 'refused') {
+      return this.#states(peer) ? COSTS.failing : COSTS.wrongShard
     }
-    if (!this.#serves(peer)) {
-      return COSTS.other
+    if (peer.isFailing) {
+      return COSTS.failing
     }
-    return peer.isFailing ? COSTS.failing : COSTS.working
+    return this.#serves(peer) ? COSTS.working : COSTS.other
   }
 
   #toKey({ peerId }: ServicePeer): string {

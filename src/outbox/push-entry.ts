@@ -200,7 +200,12 @@ function toDetails({ status, attempts, error, hint, waitingUntilMs }: PushResult
     return { reason: 'no-quota', waitingUntilMs, detail: (error as Error).message }
   }
   const deciding = attempts.filter((attempt) => attempt.status === status)
-  const last = deciding.findLast(namesProof) ?? deciding.at(-1)
+  // "Wrong shard" from a node that was asked as a last resort must not hide what the right one has said.
+  const isUnserved = hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 421
+  const last =
+    deciding.findLast(namesProof) ??
+    deciding.findLast(({ statusCode }) => isUnserved || statusCode !== 421) ??
+    deciding.at(-1)
   const detail: unknown = last?.statusDesc ?? (error instanceof Error ? error.message : error)
   // A prover that could not renew its proof knows more than the hint.
   const cause =

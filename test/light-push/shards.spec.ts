@@ -62,15 +62,35 @@ describe('LightPushClient.push at nodes with different shards', () => {
     expect(status).to.equal('published')
   })
 
-  it('does not stay at a node that forbids if the app allows one attempt', async () => {
+  it('returns to the best node if the one that was preferred for its shard forbids', async () => {
     const client = new LightPushClient(
-      new FakePeers([node('right', [2], 403), node('more', [0], 505, 200)])
+      new FakePeers([node('more', [0], 505, 200), node('right', [2], 403)])
     )
     const codes = []
-    for (let count = 0; count < 5; count++) {
+    for (let count = 0; count < 4; count++) {
       codes.push((await client.push(message, { retry: false })).attempts[0]!.statusCode)
     }
-    expect(codes).to.deep.equal([403, 505, 403, 200, 200])
+    expect(codes).to.deep.equal([403, 505, 200, 200])
+  })
+
+  for (const statusCode of [403, 413]) {
+    it(`stays at the right node after that has refused one message with ${statusCode}`, async () => {
+      const peers = new FakePeers([node('right', [2], statusCode, 200), ...others(505)])
+      await new LightPushClient(peers).push(message, { retry: false })
+      expect((await push(peers)).asked).to.deep.equal(['right'])
+    })
+  }
+
+  it('stays at the right node after the app has aborted a push', async () => {
+    const right = node('right', [2], 200)
+    const controller = new AbortController()
+    const answer: FakePeer['answer'] = (request) => {
+      setTimeout(() => controller.abort(), 10)
+      return request.index === 0 ? never(request.signal) : right.answer(request)
+    }
+    const peers = new FakePeers([...others(505), { ...right, answer }])
+    await new LightPushClient(peers).push(message, { signal: controller.signal })
+    expect((await push(peers)).asked).to.deep.equal(['right'])
   })
 
   it('does not hold up a message behind many that wait for the silent node of another shard', async () => {

@@ -4,8 +4,9 @@ import { FilterClient } from 'waku-light/filter'
 import { LightPushClient } from 'waku-light/light-push'
 import { toShard } from 'waku-light/message'
 import { createLightNode, type LightNodeOptions } from 'waku-light/node'
+import { createOutbox, memoryStorage } from 'waku-light/outbox'
 import { StoreClient } from 'waku-light/store'
-import { createServiceNode } from 'waku-light-service-node'
+import { createServiceNode, type ServiceNodeOptions } from 'waku-light-service-node'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
 import { encodeMetadata, METADATA_PROTOCOL } from '../../src/wire/index.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -30,9 +31,19 @@ describe('nodes with different shards', () => {
   }
   const start = async (options: LightNodeOptions) => add(await createLightNode(options))
 
-  async function serve(shards: number[], clusterId = 66): Promise<string> {
+  async function serve(
+    shards: number[],
+    clusterId = 66,
+    options: Partial<ServiceNodeOptions> = {}
+  ): Promise<string> {
     const listen = ['/ip4/127.0.0.1/tcp/0/ws']
-    const service = await createServiceNode({ clusterId, shards, standalone: true, listen })
+    const service = await createServiceNode({
+      clusterId,
+      shards,
+      standalone: true,
+      listen,
+      ...options
+    })
     return add(service).multiaddrs[0]!
   }
 
@@ -152,7 +163,7 @@ describe('nodes with different shards', () => {
     expect(await reader.has(hashes)).to.deep.equal(EIGHT.map(() => true))
   })
 
-  it('take turns at single attempts while both fail', async () => {
+  it('try another node once while the right one fails, if the app allows one attempt', async () => {
     const gone = await serve(EIGHT)
     await open.shift()!.close()
     const node = await start({ serviceNodes: [await serve([0]), gone], network })
@@ -167,7 +178,7 @@ describe('nodes with different shards', () => {
     for (let count = 0; count < 4; count++) {
       reasons.push((await push()).attempts[0]!.reason)
     }
-    expect(reasons).to.deep.equal(['not-sent', 'refused', 'not-sent', 'refused'])
+    expect(reasons).to.deep.equal(['not-sent', 'refused', 'not-sent', 'not-sent'])
   })
 
   it('do not let a node without a store end a look-up when it goes down', async () => {
@@ -182,6 +193,28 @@ describe('nodes with different shards', () => {
     await relay.stop()
     await waitFor('its end', () => !find().isConnected)
     expect(await new StoreClient(node).has([new Uint8Array(32)])).to.deep.equal([false])
+  })
+
+  it('do not let a node of another cluster end a look-up', async () => {
+    const serviceNodes = [await serve(FOUR), await serve(EIGHT, 67)]
+    const store = new StoreClient(await start({ serviceNodes, network }))
+    await warningsOf(async () => {
+      for (const within of [{ contentTopics: [topicOn(0), topicOn(5)] }, undefined]) {
+        expect(await store.has([new Uint8Array(32)], { within })).to.deep.equal([false])
+      }
+    })
+  })
+
+  it("give an outbox the right node's reason for a refusal", async () => {
+    const forbidding = await serve([0], 66, { authorize: ({ action }) => action !== 'push' })
+    const serviceNodes = [forbidding, await serve([1])]
+    const lightPush = new LightPushClient(await start({ serviceNodes, network }))
+    const outbox = add(
+      await createOutbox({ lightPush, storage: memoryStorage() }, { confirm: 'published' })
+    )
+    await outbox.enqueue({ contentTopic: topicOn(0), payload: new Uint8Array(1) })
+    await waitFor('the refusal', () => outbox.list()[0]?.statusCode !== undefined)
+    expect(outbox.list()[0]).to.include({ statusCode: 403 })
   })
 
   it('name the cure in a channel if an own network has the cluster id of a public one', async () => {
