@@ -67,8 +67,8 @@ export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, I
 /**
  * Encodes data as JSON. Data that is nested more than 1,000 levels deep is neither encoded nor decoded.
  *
- * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic. It gets the value after
- * JSON, also at the sender, so a `Date` is a string
+ * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic. It must accept the value
+ * after JSON, also at the sender, where a `Date` has become a string
  *
  * @example
  * ```ts
@@ -86,12 +86,18 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
   }
   return {
     encode(data, context) {
-      const encoded = isValid ? toCheckableJson(data, isValid) : toJson(data)
-      // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
-      assertDepth(encoded.slice(0, context?.maxPayloadBytes))
-      if (isValid) {
-        return { payload: encodeText(checkJson(data, encoded, isValid)) }
+      const write = (): string => {
+        const written = toJson(data)
+        // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
+        assertDepth(written.slice(0, context?.maxPayloadBytes))
+        return written
       }
+      if (isValid) {
+        return {
+          payload: encodeText(writeIfAccepted(write, isValid) ?? checkJson(data, write, isValid))
+        }
+      }
+      const encoded = write()
       // The schema sees what readers will see. It is also a copy, which the caller cannot change meanwhile.
       const checked =
         schema &&
@@ -110,31 +116,34 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
 
 type Predicate = (value: unknown) => unknown
 
-/** If JSON cannot write the data, the function sees it first, because it may remove the field that is in the way. */
-function toCheckableJson(data: unknown, isValid: Predicate): string {
+/** The usual case: returns the JSON if the function accepts what readers will see, and leaves it as it is. */
+function writeIfAccepted(write: () => string, isValid: Predicate): string | undefined {
   try {
-    return toJson(data)
+    const encoded = write()
+    const copy: unknown = JSON.parse(encoded)
+    return passes(copy, isValid) && JSON.stringify(copy) === encoded ? encoded : undefined
   } catch {
-    assertValid(data, isValid)
-    return toJson(data)
+    return undefined
   }
 }
 
-/** Checks what readers will see. Returns the JSON to send, since a function may also remove fields or fill them in, as those of Ajv can. */
-function checkJson(data: unknown, encoded: string, isValid: Predicate): string {
+/** Lets the function see the data before JSON too, since it may remove or convert fields, as those of Ajv can. Returns the JSON to send. */
+function checkJson(data: unknown, write: () => string, isValid: Predicate): string {
+  const wasValid = passes(data, isValid)
+  const encoded = write()
   const copy: unknown = JSON.parse(encoded)
   try {
     assertValid(copy, isValid)
   } catch (error) {
-    const cause = describeChanges(listChanges(data, encoded))
-    throw cause && passes(data, isValid)
-      ? new InvalidArgumentError('data', `is not valid${cause}`)
-      : error
+    const cause = wasValid && describeChanges(listChanges(data, encoded))
+    throw cause ? new InvalidArgumentError('data', `is not valid${cause}`) : error
   }
+  if (wasValid) {
+    return encoded
+  }
+  // The function may have removed fields only now. Parsing alone rounds a raw number with many digits.
   const checked = JSON.stringify(copy)
-  // Parsing alone rounds a raw number with many digits.
-  const isSame = checked === encoded || checked === JSON.stringify(JSON.parse(encoded))
-  return isSame ? encoded : checked
+  return checked === JSON.stringify(JSON.parse(encoded)) ? encoded : checked
 }
 
 function passes(value: unknown, isValid: Predicate): boolean {

@@ -95,6 +95,12 @@ describe('json with a function', () => {
     expect(() => send({ row: 2n }, () => true)).to.throw('cannot be written as JSON')
   })
 
+  it('lets the function convert a value that JSON would lose', () => {
+    const toList = (value: Record<string, unknown>) =>
+      Array.isArray((value['ids'] = Array.from(value['ids'] as number[])))
+    expect(send({ ids: new Set([1, 2]) }, toList)).to.equal('{"ids":[1,2]}')
+  })
+
   it('keeps all digits of a raw number', function () {
     const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown }
     if (!rawJSON) this.skip()
