@@ -89,7 +89,9 @@ export function toLookUpInit(
     ...context,
     includeData,
     within: within === undefined ? undefined : read(within),
-    read,
+    // An empty list of topics would cause a warning that is meant for the app's own criteria.
+    read: ({ contentTopics, ...others }) =>
+      read(contentTopics.length > 0 ? { ...others, contentTopics } : others),
     criteria: within ? normalizeCriteria(within) : { contentTopics: [], pubsubTopic }
   }
 }

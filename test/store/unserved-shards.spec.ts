@@ -272,6 +272,13 @@ describe('has and lookup, at nodes with different shards', () => {
     expect(peers.requests.map(({ peerId }) => peerId)).to.deep.equal(['two', 'two', 'old'])
   })
 
+  it('does not warn about topics that the app has left out of a search', async () => {
+    const old = { ...node('old', [3]), protocols: [STORE_BETA4.protocol] }
+    const store = new StoreClient(new FakePeers([node('two', [2], true), old]))
+    const within = { pubsubTopic: '/waku/2/rs/1/3' }
+    expect(await warningsOf(() => store.has([absent], { within }))).to.deep.equal([])
+  })
+
   it('prefers a further node that states the shard to one that states none', async () => {
     const peers = new FakePeers([node('zero', [0]), node('none', []), node('two', [2], true)])
     expect(await new StoreClient(peers).has([hash])).to.deep.equal([true])
