@@ -15,8 +15,8 @@ export class PushQueue {
   readonly paceOf: PaceOf
   readonly order = new TopicOrder()
   readonly choosing = new PushLine(MAX_CHOOSING)
-  /** What each node last did with a shard, by peer id and pubsub topic. */
-  readonly outcomes = new Map<string, 'published' | 'refused'>()
+  /** What each node last did with a shard, by peer id and pubsub topic. A failure is a number that grows with time. */
+  readonly outcomes = new Map<string, 'published' | 'refused' | number>()
   /** Where pushes wait because no node could be reached. */
   readonly redialing: SharedPause
   /** If nodes serve different shards, these replace `choosing`, so that a slow node holds up only its own. By pubsub topic. */

@@ -1,5 +1,7 @@
 import { hasErrorCode } from '../errors.ts'
+import { isNodeError } from '../lib/verdict.ts'
 import type { NetworkConfig } from '../message/topics.ts'
+import { takePlace } from '../peers/pace.ts'
 import { hasId, type ServicePeer } from '../peers/service-peers.ts'
 import { createUnservedError, rankByShards, servesTopic } from '../peers/shards.ts'
 import { isRefusedForGood, toCause } from './attempt.ts'
@@ -10,8 +12,8 @@ import type { PushAttempt } from './result.ts'
 /** How many nodes of other shards a push asks at most, if another node may serve its own. */
 const MAX_OTHERS = 4
 
-/** The order in which nodes are asked. Those with the same cost keep their general ranking. */
-const COSTS = { working: 0, other: 1, failing: 2, wrongShard: 3 }
+/** The order of the nodes that have not failed on this shard. Those that have come after them, and the latest failure comes last. */
+const COSTS = { working: -3, other: -2, doubtful: -1 }
 
 /** The shard of one push, and the nodes that may take it. */
 export class Route {
@@ -39,7 +41,7 @@ export class Route {
 
   /**
    * Puts the working nodes of the shard first. A node can also relay on a shard that it does not state, so a few of the others follow. They
-   * come before the right nodes that fail, and so an app that allows one attempt does not stay at a node that is down.
+   * take turns with the right nodes that fail, and so an app that allows one attempt does not stay at a node that is down.
    */
   select(peers: readonly ServicePeer[]): readonly ServicePeer[] {
     const others = peers.filter((peer) => !this.#serves(peer))
@@ -48,26 +50,31 @@ export class Route {
     if (!this.#hasServers || peers.every((peer) => this.#states(peer))) {
       return peers
     }
+    const otherFailedAt = Math.max(...others.map((peer) => this.#toCost(peer)))
     const ranked = rankByShards(
       peers,
       (peer) => Number(!others.includes(peer)),
       (peer) => !peer.isFailing && (this.#queue.paceOf(peer).isLimited || !!peer.retryAfterMs)
-    ).sort((a, b) => this.#toCost(a) - this.#toCost(b))
+    ).sort((a, b) => this.#toCost(a, otherFailedAt) - this.#toCost(b, otherFailedAt))
     const isAsked = (peer: ServicePeer): boolean => this.#log.at(peer).length > 0
     let left = MAX_OTHERS - others.filter(isAsked).length
     return ranked.filter((peer) => !others.includes(peer) || isAsked(peer) || left-- > 0)
   }
 
-  /**
-   * Remembers what a node does with this shard. Failures are left to the general ranking, which forgets them. A refusal may concern only
-   * one message, so it costs a node nothing but the lead that its shard has given it.
-   */
+  /** Remembers what a node does with this shard. */
   record(peer: ServicePeer, attempt: PushAttempt): void {
-    const losesLead = this.#hasPassedBest && this.#states(peer) && isRefusedForGood(attempt)
+    const { outcomes } = this.#queue
+    const key = this.#toKey(peer)
+    const isAborted = attempt.error !== undefined && !isNodeError(attempt.error)
     if (attempt.status === 'published') {
-      this.#queue.outcomes.set(this.#toKey(peer), 'published')
-    } else if (attempt.statusCode === 421 || losesLead) {
-      this.#queue.outcomes.set(this.#toKey(peer), 'refused')
+      outcomes.set(key, 'published')
+    } else if (this.#serves(peer) && isRefusedForGood(attempt) && !mayLackShard(attempt)) {
+      // A refusal may concern only this message. So it counts only if the node was chosen for its shard alone, and has yet to take one.
+      if (this.#hasPassedBest && !outcomes.has(key)) {
+        outcomes.set(key, 'refused')
+      }
+    } else if (!isAborted && attempt.reason !== 'rate-limited') {
+      outcomes.set(key, takePlace())
     }
     if (this.#hasServers && !this.#serves(peer) && this.#log.at(peer).length === 1) {
       this.#log.probes.add(attempt)
@@ -104,14 +111,19 @@ export class Route {
     return this.#states(peer) || this.#queue.outcomes.get(this.#toKey(peer)) === 'published'
   }
 
-  #toCost(peer: ServicePeer): number {
-    if (this.#queue.outcomes.get(this.#toKey(peer)) === 'refused') {
-      return this.#states(peer) ? COSTS.failing : COSTS.wrongShard
+  /** @param otherFailedAt - the latest failure at a node of other shards */
+  #toCost(peer: ServicePeer, otherFailedAt = 0): number {
+    const outcome = this.#queue.outcomes.get(this.#toKey(peer))
+    if (typeof outcome === 'number') {
+      const isDueAgain = peer.isFailing === false || outcome < otherFailedAt
+      return isDueAgain && peer.shards?.length && this.#states(peer) ? COSTS.working : outcome
     }
-    if (peer.isFailing) {
-      return COSTS.failing
+    if (!this.#serves(peer)) {
+      return COSTS.other
     }
-    return this.#serves(peer) ? COSTS.working : COSTS.other
+    // A node also counts as failing after a message of a shard that it lacks, so its answer on this one says more.
+    const isDoubtful = outcome === undefined ? peer.isFailing : outcome === 'refused'
+    return isDoubtful ? COSTS.doubtful : COSTS.working
   }
 
   #toKey({ peerId }: ServicePeer): string {

@@ -64,13 +64,13 @@ describe('LightPushClient.push at nodes with different shards', () => {
 
   it('returns to the best node if the one that was preferred for its shard forbids', async () => {
     const client = new LightPushClient(
-      new FakePeers([node('more', [0], 505, 200), node('right', [2], 403)])
+      new FakePeers([node('more', [0], 200), node('right', [2], 403)])
     )
     const codes = []
     for (let count = 0; count < 4; count++) {
       codes.push((await client.push(message, { retry: false })).attempts[0]!.statusCode)
     }
-    expect(codes).to.deep.equal([403, 505, 200, 200])
+    expect(codes).to.deep.equal([403, 200, 200, 200])
   })
 
   for (const statusCode of [403, 413]) {
@@ -78,6 +78,24 @@ describe('LightPushClient.push at nodes with different shards', () => {
       const peers = new FakePeers([node('right', [2], statusCode, 200), ...others(505)])
       await new LightPushClient(peers).push(message, { retry: false })
       expect((await push(peers)).asked).to.deep.equal(['right'])
+    })
+  }
+
+  for (const [when, isFailing, expected] of [
+    ['its failure is forgotten', false, ['right', 'right', 'right', 'right']],
+    ['one other has failed too', true, ['right', 'other 0', 'right', 'other 1']]
+  ] as const) {
+    it(`asks the right node first again once ${when}`, async () => {
+      const peers = new FakePeers([node('right', [2], 500), ...others(505)])
+      const candidates = peers.candidates()
+      const asked: string[] = []
+      peers.candidates = () =>
+        candidates.map((peer) => ({ ...peer, isFailing: isFailing && asked.includes(peer.peerId) }))
+      while (asked.length < expected.length) {
+        const { attempts } = await new LightPushClient(peers).push(message, { retry: false })
+        asked.push(attempts[0]!.peerId)
+      }
+      expect(asked).to.deep.equal(expected)
     })
   }
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { openChannel, text } from 'waku-light/channel'
 import { FilterClient } from 'waku-light/filter'
-import { LightPushClient } from 'waku-light/light-push'
+import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
 import { toShard } from 'waku-light/message'
 import { createLightNode, type LightNodeOptions } from 'waku-light/node'
 import { createOutbox, memoryStorage } from 'waku-light/outbox'
@@ -155,7 +155,7 @@ describe('nodes with different shards', () => {
       const message = { contentTopic: topicOn(shard), payload: new Uint8Array(1) }
       const { status, messageHash } = await writer.push(message)
       expect(status).to.equal('published')
-      hashes.push(messageHash!)
+      hashes.push(messageHash!.slice())
     }
     const reader = new StoreClient(await start({ serviceNodes, network }))
     const within = { contentTopics: EIGHT.map(topicOn) }
@@ -163,7 +163,7 @@ describe('nodes with different shards', () => {
     expect(await reader.has(hashes)).to.deep.equal(EIGHT.map(() => true))
   })
 
-  it('try another node once while the right one fails, if the app allows one attempt', async () => {
+  it('take turns at single attempts while both fail', async () => {
     const gone = await serve(EIGHT)
     await open.shift()!.close()
     const node = await start({ serviceNodes: [await serve([0]), gone], network })
@@ -178,7 +178,7 @@ describe('nodes with different shards', () => {
     for (let count = 0; count < 4; count++) {
       reasons.push((await push()).attempts[0]!.reason)
     }
-    expect(reasons).to.deep.equal(['not-sent', 'refused', 'not-sent', 'not-sent'])
+    expect(reasons).to.deep.equal(['not-sent', 'refused', 'not-sent', 'refused'])
   })
 
   it('do not let a node without a store end a look-up when it goes down', async () => {
@@ -194,6 +194,28 @@ describe('nodes with different shards', () => {
     await waitFor('its end', () => !find().isConnected)
     expect(await new StoreClient(node).has([new Uint8Array(32)])).to.deep.equal([false])
   })
+
+  for (const protocol of [LIGHT_PUSH_3, LIGHT_PUSH_2]) {
+    it(`keep their own shards after one refusal, with ${protocol.protocol}`, async () => {
+      const forbidden = topicOn(0).replace('room', 'news')
+      const serviceNodes = [
+        await serve([0], 66, { authorize: ({ contentTopic }) => contentTopic !== forbidden }),
+        await serve([1])
+      ]
+      const node = await start({ serviceNodes, network })
+      const lightPush = new LightPushClient(node, { protocols: [protocol] })
+      const push = (contentTopic: string, retry: boolean) =>
+        lightPush.push({ contentTopic, payload: new Uint8Array(1) }, { retry })
+      await push(topicOn(0), true)
+      await push(topicOn(1), true)
+      for (const retry of [false, true]) {
+        expect((await push(forbidden, retry)).status).not.to.equal('published')
+        for (const shard of [1, 0, 1, 1, 0, 1]) {
+          expect(await push(topicOn(shard), false)).to.include({ status: 'published' })
+        }
+      }
+    })
+  }
 
   it('do not let a node of another cluster end a look-up', async () => {
     const serviceNodes = [await serve(FOUR), await serve(EIGHT, 67)]
