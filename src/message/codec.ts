@@ -86,8 +86,8 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
   }
   return {
     encode(data, context) {
-      const write = (): string => {
-        const written = toJson(data)
+      const write: Write = (onLost = warnAboutLost) => {
+        const written = toJson(data, onLost)
         // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
         assertDepth(written.slice(0, context?.maxPayloadBytes))
         return written
@@ -116,19 +116,24 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
 
 type Predicate = (value: unknown) => unknown
 
-/** The usual case: returns the JSON if the function accepts what readers will see, and leaves it as it is. */
-function writeIfAccepted(write: () => string, isValid: Predicate): string | undefined {
+/** Returns the data as JSON, and reports the type of each value that gets lost. */
+type Write = (onLost?: (type: string) => void) => string
+
+/** The usual case: returns the JSON if no value is lost, and the function accepts what readers will see without changing it. */
+function writeIfAccepted(write: Write, isValid: Predicate): string | undefined {
   try {
-    const encoded = write()
+    const lost = new Set<string>()
+    const encoded = write((type) => lost.add(type))
     const copy: unknown = JSON.parse(encoded)
-    return passes(copy, isValid) && JSON.stringify(copy) === encoded ? encoded : undefined
+    const isAccepted = lost.size === 0 && passes(copy, isValid)
+    return isAccepted && JSON.stringify(copy) === encoded ? encoded : undefined
   } catch {
     return undefined
   }
 }
 
 /** Lets the function see the data before JSON too, since it may remove or convert fields, as those of Ajv can. Returns the JSON to send. */
-function checkJson(data: unknown, write: () => string, isValid: Predicate): string {
+function checkJson(data: unknown, write: Write, isValid: Predicate): string {
   const wasValid = passes(data, isValid)
   const encoded = write()
   const copy: unknown = JSON.parse(encoded)
@@ -212,10 +217,18 @@ function toText(data: unknown): string {
   return data as string // TextEncoder converts it
 }
 
-function toJson(data: unknown): string {
+function toJson(data: unknown, onLost: (type: string) => void): string {
+  // Maps, sets, bytes, files and promises have a tag, and JSON turns them into plain objects, most of them empty.
+  const findLost = (_key: string, value?: { [Symbol.toStringTag]?: string } | null): unknown => {
+    const tag = typeof value === 'object' && value?.[Symbol.toStringTag]
+    if (tag) {
+      onLost(tag)
+    }
+    return value
+  }
   let reason: string = typeof data
   try {
-    const encoded: string | undefined = JSON.stringify(data, warnIfLost)
+    const encoded: string | undefined = JSON.stringify(data, findLost)
     if (encoded !== undefined) {
       return encoded
     }
@@ -225,13 +238,8 @@ function toJson(data: unknown): string {
   throw new InvalidArgumentError('data', `cannot be written as JSON: ${reason}`)
 }
 
-/** Maps, sets, bytes, files and promises have a tag, and JSON turns them into plain objects, most of them empty. */
-function warnIfLost(_key: string, value?: { [Symbol.toStringTag]?: string } | null): unknown {
-  const tag = typeof value === 'object' && value?.[Symbol.toStringTag]
-  if (tag) {
-    warnOnce(`json() cannot keep a value of type ${tag}; convert it to an array or a string`)
-  }
-  return value
+function warnAboutLost(type: string): void {
+  warnOnce(`json() cannot keep a value of type ${type}; convert it to an array or a string`)
 }
 
 /** Counts brackets, because parsing would already take the memory. */
