@@ -1,5 +1,5 @@
 import { hasErrorCode, isWakuLightError } from 'waku-light/errors'
-import { LightPushClient, type PushResult } from 'waku-light/light-push'
+import { LightPushClient, type PushAttempt, type PushResult } from 'waku-light/light-push'
 import { messageHash, toHex } from 'waku-light/message'
 import {
   decodeLegacyPushRequest,
@@ -77,7 +77,7 @@ export async function fuzzPush(random: Random): Promise<number> {
       controller = new AbortController()
       const redundancy = 1 + random.int(3)
       const retry = random.chance(0.9)
-      const push: Push = { maxCopies: retry ? MAX_ATTEMPTS : redundancy }
+      const push: Push = { maxCopies: retry ? MAX_ATTEMPTS : redundancy, stamps: [] }
       pushes.push(push)
       const call = client.push(
         { contentTopic: '/app/22/a/proto', payload: random.bytes(random.int(300)) },
@@ -87,7 +87,9 @@ export async function fuzzPush(random: Random): Promise<number> {
           signal: controller.signal,
           onProgress: (event) => {
             if (event.type === 'light-push:prepared') {
-              push.hash = toHex(event.detail.messageHash)
+              push.stamps.push({ hash: toHex(event.detail.messageHash), refusals: 0 })
+            } else if (event.type === 'light-push:attempted' && isTurnedAway(event.detail)) {
+              push.stamps.at(-1)!.refusals++
             }
           }
         }
@@ -109,7 +111,13 @@ export async function fuzzPush(random: Random): Promise<number> {
 /** A message that the client was asked to push. */
 interface Push {
   maxCopies: number
-  hash?: string
+  /** One for each timestamp that the message has got. */
+  readonly stamps: { readonly hash: string; refusals: number }[]
+}
+
+/** A node that fails with 500 or above may have kept the message. */
+function isTurnedAway({ reason, statusCode = 400 }: PushAttempt): boolean {
+  return reason === 'rate-limited' || (reason === 'refused' && statusCode < 500)
 }
 
 /** Checks that the result agrees with its attempts, and that the attempts are consistent. */
@@ -142,14 +150,19 @@ function checkSent(pushes: readonly Push[], requests: MemoryPeers['requests']): 
     const [hash, message] = messageOf(request)
     arrived.set(hash, [...(arrived.get(hash) ?? []), message])
   }
-  for (const { hash, maxCopies } of pushes) {
-    const copies = arrived.get(hash ?? '') ?? []
-    assertInvariant(
-      copies.length <= maxCopies,
-      `${copies.length} copies were sent, but the limit is ${maxCopies}`
-    )
-    assertInvariant(new Set(copies).size <= 1, 'a message was sent with different bytes')
-    arrived.delete(hash ?? '')
+  for (const { stamps, maxCopies } of pushes) {
+    let count = 0
+    for (const stamp of stamps) {
+      const copies = arrived.get(stamp.hash) ?? []
+      count += copies.length
+      assertInvariant(new Set(copies).size <= 1, 'a message was sent with different bytes')
+      assertInvariant(
+        stamp === stamps.at(-1) || copies.length <= stamp.refusals,
+        'a message got a new timestamp, although it may have left'
+      )
+      arrived.delete(stamp.hash)
+    }
+    assertInvariant(count <= maxCopies, `${count} copies were sent, but the limit is ${maxCopies}`)
   }
   assertInvariant(arrived.size === 0, 'a message was sent that nobody pushed')
 }
