@@ -22,8 +22,17 @@ export async function refetch() {
   await client.getQueryCache().findAll({ type: 'active' })[0]!.fetch()
 }
 
+/** A busy browser reports several changes at once, the oldest first. This observer always does. */
+class BusyObserver extends IntersectionObserver {
+  constructor(callback: IntersectionObserverCallback, options?: IntersectionObserverInit) {
+    const earlier = { isIntersecting: false } as IntersectionObserverEntry
+    super((entries, observer) => callback([earlier, ...entries], observer), options)
+  }
+}
+
 export async function mount(recipe: string, cache = '{}') {
   const imports = {
+    IntersectionObserver: BusyObserver,
     React: { createElement },
     useInfiniteQuery,
     useEffect,
