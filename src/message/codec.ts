@@ -94,7 +94,9 @@ export function json(check?: StandardSchema | Predicate): Codec<unknown> {
       }
       if (isValid) {
         return {
-          payload: encodeText(writeIfAccepted(write, isValid) ?? checkJson(data, write, isValid))
+          payload: encodeText(
+            writeIfAccepted(data, write, isValid) ?? checkJson(data, write, isValid)
+          )
         }
       }
       const encoded = write()
@@ -120,13 +122,19 @@ type Predicate = (value: unknown) => unknown
 type Write = (onLost?: (type: string) => void) => string
 
 /** The usual case: returns the JSON if no value is lost, and the function accepts what readers will see without changing it. */
-function writeIfAccepted(write: Write, isValid: Predicate): string | undefined {
+function writeIfAccepted(data: unknown, write: Write, isValid: Predicate): string | undefined {
   try {
     const lost = new Set<string>()
     const encoded = write((type) => lost.add(type))
     const copy: unknown = JSON.parse(encoded)
-    const isAccepted = lost.size === 0 && passes(copy, isValid)
-    return isAccepted && JSON.stringify(copy) === encoded ? encoded : undefined
+    if (lost.size > 0 || !passes(copy, isValid) || JSON.stringify(copy) !== encoded) {
+      return undefined
+    }
+    if (!usesToJson(data)) {
+      return encoded
+    }
+    passes(data, isValid) // The function may convert a `Date` in its own way.
+    return JSON.stringify(data) === encoded ? encoded : undefined
   } catch {
     return undefined
   }
@@ -149,6 +157,15 @@ function checkJson(data: unknown, write: Write, isValid: Predicate): string {
   // The function may have removed fields only now. Parsing alone rounds a raw number with many digits.
   const checked = JSON.stringify(copy)
   return checked === JSON.stringify(JSON.parse(encoded)) ? encoded : checked
+}
+
+function usesToJson(data: unknown): boolean {
+  let isUsed = false
+  JSON.stringify(data, function (this: Record<string, unknown>, key, value: unknown) {
+    isUsed ||= !Object.is(this[key], value)
+    return value
+  })
+  return isUsed
 }
 
 function passes(value: unknown, isValid: Predicate): boolean {

@@ -76,12 +76,13 @@ describe('json with a function', () => {
     return message
   }
 
-  it('sends what readers accept, and calls the function once, with what they will see', () => {
+  it('sends what readers accept, and calls the function with what they will see, and again only for toJSON', () => {
     for (const data of [{ due }, { a: undefined }, new Point(), { toJSON: () => [1] }, [NaN]]) {
       const seen: unknown[] = []
       const encoded = send(data, (value) => seen.push(value))
       expect(encoded).to.equal(JSON.stringify(data))
-      expect(seen).to.deep.equal([JSON.parse(encoded)])
+      const again = 'due' in data || 'toJSON' in data ? [data] : []
+      expect(seen).to.deep.equal([JSON.parse(encoded), ...again])
     }
     expect(send({ due }, (value) => typeof value['due'] === 'string')).to.contain('1970')
   })
@@ -99,6 +100,16 @@ describe('json with a function', () => {
     const toList = (value: Record<string, unknown>) =>
       Array.isArray((value['ids'] = Array.from(value['ids'] as number[])))
     expect(send({ ids: new Set([1, 2]) }, toList)).to.equal('{"ids":[1,2]}')
+  })
+
+  it('lets the function convert a Date, even if it accepts the string too', () => {
+    const toNumber = (value: Fields) => {
+      if (value['due'] instanceof Date) value['due'] = value['due'].getTime()
+      return true
+    }
+    expect(send({ due }, toNumber)).to.equal('{"due":0}')
+    let calls = 0
+    expect(send({ due }, () => calls++ === 0)).to.contain('1970')
   })
 
   it('keeps all digits of a raw number', function () {
