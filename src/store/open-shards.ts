@@ -1,4 +1,5 @@
 import { hasErrorCode } from '../errors.ts'
+import { monotonicNow } from '../lib/clock.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
 import { isNodeError } from '../lib/verdict.ts'
@@ -33,6 +34,9 @@ export class OpenShards {
   /** The shards of the criteria. Undefined if the messages may be on any. */
   readonly #named: readonly Criteria[] | undefined
   readonly #answered: readonly ServicePeer[]
+  readonly #openedAtMs = monotonicNow()
+  /** How long the last of those nodes has taken. */
+  #answerMs = 0
 
   constructor(init: OpenShardsInit, network: NetworkConfig, answered: readonly ServicePeer[] = []) {
     this.#init = init
@@ -56,6 +60,7 @@ export class OpenShards {
   /** Returns what stays open after a node has answered. Undefined if no other node can add anything. */
   after(peer: ServicePeer): OpenShards | undefined {
     const rest = new OpenShards(this.#init, this.#network, [...this.#answered, peer])
+    rest.#answerMs = Math.ceil(monotonicNow() - this.#openedAtMs)
     return peer.shards?.length && rest.#findServers().length > 0 ? rest : undefined
   }
 
@@ -64,7 +69,7 @@ export class OpenShards {
     const isInDoubt = (): boolean =>
       this.#named === undefined && this.#findServers(this.#needed).some(({ shards }) => !shards)
     if (isInDoubt()) {
-      await learnShards(this.#init, this.#candidates)
+      await learnShards(this.#init, this.#candidates, this.#answerMs)
     }
     const hasNodes = this.selectNodes().length > 0
     if (!hasNodes && isInDoubt()) {

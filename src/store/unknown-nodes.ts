@@ -15,6 +15,9 @@ const RETRY_MS = 60_000
 /** The wait takes at most this share of the app's time limit. */
 const WAIT_SHARE = 1 / 3
 
+/** A dial and a first request take about this many. */
+const ROUND_TRIPS = 6
+
 /** A network may list hundreds of nodes. */
 const MAX_NODES = 8
 
@@ -24,16 +27,18 @@ const ASKED = /* @__PURE__ */ new WeakMap<
 >()
 
 /**
- * Sends a short request to the nodes whose shards are unknown, since a node states them when it is connected. The request goes on after
- * the wait, or a node behind a slow link would never become known.
+ * Sends a short request to the nodes whose shards are unknown, since a node states them when it is connected.
  *
+ * @param answerMs - how long another node has just taken. On a slow link, the request goes on after the wait, or it would never succeed
  * @throws {@link ClosedError}
  */
 export async function learnShards(
   context: FailuresInit,
-  peers: readonly ServicePeer[]
+  peers: readonly ServicePeer[],
+  answerMs = 0
 ): Promise<void> {
   const waitMs = Math.min(WAIT_MS, (context.timeoutMs ?? Infinity) * WAIT_SHARE)
+  const limitMs = Math.min(Math.max(WAIT_MS, answerMs * ROUND_TRIPS), STORE_DEFAULTS.timeoutMs)
   // A success would put the node first, and later calls would leave the one that they have used so far.
   const servicePeers = { ...withCandidates(context.servicePeers, (all) => all), reportResult() {} }
   const ask = async (peer: ServicePeer): Promise<void> => {
@@ -41,7 +46,7 @@ export async function learnShards(
     let asked = ASKED.get(pace)
     if (asked === undefined || monotonicNow() - asked.atMs > RETRY_MS) {
       const session = new StoreSession({ ...context, servicePeers, onProgress: undefined }, peer)
-      const done = withDeadline('query', {}, STORE_DEFAULTS.timeoutMs, ({ signal }) => {
+      const done = withDeadline('query', {}, limitMs, ({ signal }) => {
         session.signal = signal
         return hasAnyMessage(session, [{ contentTopics: [] }])
       }).catch((error: unknown) => error)

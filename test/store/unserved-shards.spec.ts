@@ -318,12 +318,19 @@ describe('has and lookup, at nodes with different shards', () => {
     }
   }
 
-  it('warns about a node whose dial is slow, and uses it once that is done', async () => {
+  it('warns about a further node on a slow link, and uses it once it has connected', async () => {
     const slow = unreached(node('two', [2], true), 5_000)
-    const store = new StoreClient(new FakePeers([node('zero', [0]), slow]))
+    const store = new StoreClient(new FakePeers([unreached(node('zero', [0]), 900), slow]))
     expect((await warningsOf(() => store.has([hash]))).join()).to.contain('may miss messages')
     await new Promise((resolve) => setTimeout(resolve, 4_000))
     expect(await store.has([hash])).to.deep.equal([true])
+  })
+
+  it('leaves no dead dial behind on a fast link, since a later call would join it', async () => {
+    const peers = new FakePeers([node('zero', [0]), { ...dead, dial: never }])
+    await warningsOf(() => new StoreClient(peers).has([hash]))
+    await new Promise((resolve) => setTimeout(resolve, 10))
+    expect(peers.pending).to.equal(0)
   })
 
   it('does not move later calls to a node that it has only asked for its shards', async () => {
