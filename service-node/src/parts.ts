@@ -1,0 +1,172 @@
+import { STORE_DEFAULTS, STORE_QUERY_3, StoreClient } from 'waku-light/store'
+import { Access } from './access/access.ts'
+import type { FaultLog } from './admin/fault-log.ts'
+import { Metrics } from './admin/metrics.ts'
+import { StorageWatch } from './admin/storage-watch.ts'
+import type { Archive } from './archive/archive.ts'
+import { Dropped } from './archive/dropped.ts'
+import { FilterSubscriptions } from './filter/subscriptions.ts'
+import type { ConnectionLimits } from './limits/connection-limits.ts'
+import type { ResolvedOptions } from './options.ts'
+import { MetadataGuard } from './protocols/metadata.ts'
+import { ServiceHost } from './protocols/service-host.ts'
+import { SLOW_SUBSCRIBER } from './protocols/warnings.ts'
+import { Fleet } from './relay/fleet.ts'
+import { relayWithNamedPeersOnly } from './relay/named-peers-only.ts'
+import { PeerDialer } from './relay/peer-dialer.ts'
+import { Publisher } from './relay/publisher.ts'
+import { Relay, type RelayResult } from './relay/relay.ts'
+import type { RelayNode } from './relay/relay-node.ts'
+import { repairRelay } from './relay/relay-repair.ts'
+import { Resender } from './relay/resender.ts'
+import { watchRelayPeers } from './relay/watch-relay-peers.ts'
+import { NodeResume } from './resume/node-resume.ts'
+import { StorePeers } from './resume/store-peers.ts'
+
+/** A subscription outlives its connection, so an address needs more of them. */
+const SUBSCRIBERS_PER_CONNECTION = 5
+
+/** What has to be opened before the other parts can be created. */
+export interface Base {
+  readonly options: ResolvedOptions
+  readonly archive: Archive
+  readonly node: RelayNode
+  readonly limits: ConnectionLimits
+  readonly faults: FaultLog
+}
+
+/** The parts of a service node. */
+export interface Parts extends Base {
+  /** The options for the parts in which a client can cause a line in the log. */
+  readonly forClients: ResolvedOptions
+  readonly access: Access
+  readonly dialer: PeerDialer
+  readonly dropped: Dropped
+  readonly fleet: Fleet
+  readonly guard: MetadataGuard
+  readonly host: ServiceHost
+  readonly metrics: Metrics
+  readonly publisher: Publisher
+  readonly relay: Relay
+  readonly resender: Resender
+  readonly resume: NodeResume
+  readonly storageWatch: StorageWatch
+  readonly store: StoreClient
+  readonly subscriptions: FilterSubscriptions
+}
+
+/** Creates the parts of a node and joins them to each other. It starts none of them. */
+export function createParts(base: Base): Parts {
+  const { options, archive, node, limits, faults } = base
+  const { clusterId, shards, applications, now } = options
+  const forClients = { ...options, logger: faults }
+  const nowMs = (): number => Number(now() / 1_000_000n)
+  const dropped = new Dropped(options)
+  const storageWatch = new StorageWatch(archive, faults, options.now)
+  const relay = new Relay(node.services.pubsub, options.pubsubTopics, options.maxMessageBytes)
+  const resender = new Resender(node, options.now)
+  const metrics: Metrics = new Metrics({
+    connectionCount: () => node.getConnections().length,
+    closedConnections: () => limits.counts,
+    messageCount: () => archive.count,
+    archiveBytes: async () => await archive.measureBytes(),
+    filterSubscriberCount: () => subscriptions.subscriberCount,
+    filterCriteriaCount: () => subscriptions.criteriaCount,
+    relayPeerCounts: () => relay.peerCounts(),
+    meshPeerCounts: () => relay.meshPeerCounts()
+  })
+  const access = new Access({
+    options: forClients,
+    nowMs,
+    onRefused: (reason) => metrics.refusals.inc({ reason })
+  })
+  relayWithNamedPeersOnly(node.services.pubsub, access)
+  repairRelay(node, options.pubsubTopics, access.namedPeers)
+  watchRelayPeers(node, access.namedPeers, faults)
+  const subscriptions = new FilterSubscriptions({
+    limits: options.filter,
+    idleTimeoutMs: options.idleTimeoutMs,
+    nowMs,
+    connectionTo: (peer) => node.getConnections(peer).findLast(({ status }) => status === 'open'),
+    check: options.authorize && ((caller, topic) => access.check(caller, 'subscribe', [topic])),
+    replacesAbsent: access.isRestricted,
+    maxPerNetwork: SUBSCRIBERS_PER_CONNECTION * options.maxConnectionsPerAddress,
+    onPushed: () => metrics.filterPushes.inc(),
+    onDropped: (reason, peer) => {
+      metrics.filterDrops.inc({ reason })
+      if (reason === 'buffer-full' && node.getConnections(peer).length > 0) {
+        faults.warn({}, SLOW_SUBSCRIBER)
+      }
+    }
+  })
+  const guard = new MetadataGuard({
+    clusterId,
+    shards,
+    timeLimit: options.timeLimits.metadata,
+    hangUp: (peerId) => node.hangUp(peerId)
+  })
+  const storePeers = new StorePeers({
+    node,
+    network: { clusterId, pubsubTopics: options.pubsubTopics },
+    maxMessageBytes: options.maxMessageBytes,
+    hasConfiguredPeers: options.peers.length > 0,
+    configuredPeerIds: access.namedPeers,
+    check: (connection) => guard.check(connection)
+  })
+  const store = new StoreClient(
+    { servicePeers: storePeers },
+    {
+      protocols: [STORE_QUERY_3],
+      requestTimeoutMs: Math.min(options.requestTimeoutMs, STORE_DEFAULTS.requestTimeoutMs)
+    }
+  )
+  const resume = new NodeResume({
+    options,
+    faults,
+    archive,
+    dropped,
+    store,
+    peers: storePeers,
+    metrics
+  })
+  const fleet = new Fleet({ options, archive, node, namedPeers: access.namedPeers })
+  const dialer = new PeerDialer({
+    options,
+    node,
+    access,
+    check: (connection) => guard.check(connection),
+    onConnected: (peerId) => storePeers.markConfigured(peerId)
+  })
+
+  async function publish(pubsubTopic: string, encoded: Uint8Array): Promise<RelayResult> {
+    const result = await relay.publish(pubsubTopic, encoded)
+    if (result.status === 'relayed') {
+      metrics.published.inc()
+      resender.add(pubsubTopic, encoded)
+    }
+    return result
+  }
+  const publisher = new Publisher(
+    { access, applications, archive, dropped, fleet, relay: { publish }, subscriptions, now },
+    options.standalone
+  )
+  const host = new ServiceHost({ node, metrics, options: forClients, nowMs })
+  return {
+    ...base,
+    forClients,
+    access,
+    dialer,
+    dropped,
+    fleet,
+    guard,
+    host,
+    metrics,
+    publisher,
+    relay,
+    resender,
+    resume,
+    storageWatch,
+    store,
+    subscriptions
+  }
+}

@@ -1,0 +1,238 @@
+import type { Connection, Listener } from '@libp2p/interface'
+import { ClusterMismatchError } from 'waku-light/errors'
+import type { Sync } from 'waku-light/sync'
+import { isOfApplications } from './access/applications.ts'
+import { AdminServer } from './admin/admin-server.ts'
+import { errorMessage } from './errors.ts'
+import { describeHealth } from './health.ts'
+import { toCertificate } from './input/certificate.ts'
+import { setCertificate } from './limits/transports.ts'
+import type { Parts } from './parts.ts'
+import { PeerLeftError } from './protocols/metadata.ts'
+import { createServices } from './protocols/services.ts'
+import type { Resumed } from './resume/node-resume.ts'
+import { startSync } from './sync/node-sync.ts'
+
+const MAINTENANCE_INTERVAL_MS = 60_000
+const WATCH_INTERVAL_MS = 1_000
+
+/** Starts the parts of a node, maintains them, and closes them in the right order. */
+export class RunningNode {
+  readonly #parts: Parts
+  #admin: AdminServer | undefined
+  #sync: Sync | undefined
+  #maintenanceTimer: NodeJS.Timeout | undefined
+  #watchTimer: NodeJS.Timeout | undefined
+  #archiveMaintenance: Promise<void> | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Keeps Vue from wrapping the node in a proxy, which private fields do not allow. */
+  get [Symbol.toStringTag](): string {
+    return 'ServiceNode'
+  }
+
+  get peerId(): string {
+    return this.#parts.node.peerId.toString()
+  }
+
+  get multiaddrs(): readonly string[] {
+    return this.#parts.node.getMultiaddrs().map(String)
+  }
+
+  get pubsubTopics(): readonly string[] {
+    return this.#parts.options.pubsubTopics
+  }
+
+  get adminUrl(): string | undefined {
+    return this.#admin?.url
+  }
+
+  relayPeerCount(pubsubTopic: string): number {
+    return this.#parts.relay.peerCount(pubsubTopic)
+  }
+
+  messageCount(): number {
+    return this.#parts.archive.count
+  }
+
+  get resumed(): Promise<Resumed> {
+    return this.#parts.resume.resumed
+  }
+
+  setCertificate(tls: { readonly cert: string; readonly key: string }): void {
+    const { components } = this.#parts.node as unknown as {
+      components: { transportManager: { getListeners(): Listener[] } }
+    }
+    setCertificate(components.transportManager.getListeners(), toCertificate(tls))
+  }
+
+  limitArchivePages(maxPages: number): void {
+    this.#parts.archive.limitPages?.(maxPages)
+  }
+
+  async connect(address: string): Promise<void> {
+    await this.#parts.dialer.dial(address)
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async start(): Promise<void> {
+    const { node, fleet, resume, dialer, options } = this.#parts
+    await this.#addServices()
+    node.addEventListener('connection:open', ({ detail }) => this.#checkCluster(detail))
+    await this.#startSync()
+    await fleet.start()
+    await node.start()
+    this.#startRelay()
+    resume.start()
+    this.#maintenanceTimer = setInterval(() => this.#maintain(), MAINTENANCE_INTERVAL_MS)
+    this.#maintain()
+    this.#watchTimer = setInterval(() => this.#watch(), WATCH_INTERVAL_MS)
+    this.#watch()
+    await this.#startAdmin()
+    dialer.start()
+    const { peerId, multiaddrs, pubsubTopics, adminUrl } = this
+    options.logger.info({ peerId, multiaddrs, pubsubTopics, adminUrl }, 'node started')
+  }
+
+  #checkCluster(connection: Connection): void {
+    const { guard, faults } = this.#parts
+    guard.check(connection).catch((error: unknown) => {
+      if (!(error instanceof PeerLeftError)) {
+        faults.info(
+          { peerId: connection.remotePeer.toString(), reason: errorMessage(error) },
+          error instanceof ClusterMismatchError
+            ? 'peer disconnected, because it is in another cluster. If it is yours, check --cluster-id'
+            : 'peer disconnected'
+        )
+      }
+    })
+  }
+
+  #startRelay(): void {
+    const { relay, metrics, options, resender, publisher, faults, node } = this.#parts
+    relay.start((pubsubTopic, message, encoded, source) => {
+      metrics.relayed.inc()
+      // Those of other applications would hold up this node's own messages.
+      if (isOfApplications(message.contentTopic, options.applications)) {
+        resender.add(pubsubTopic, encoded, source)
+      }
+      publisher.receive(pubsubTopic, message, encoded).catch((error: unknown) => {
+        faults.error({ reason: errorMessage(error) }, 'cannot archive a relayed message')
+      })
+    })
+    node.services.pubsub.addEventListener('gossipsub:heartbeat', () => {
+      resender.resend() // First, because these messages are older.
+      publisher.relayLate().catch((error: unknown) => {
+        faults.error({ reason: errorMessage(error) }, 'cannot relay a message')
+      })
+    })
+  }
+
+  async #addServices(): Promise<void> {
+    const { forClients, access, archive, subscriptions, relay, publisher, storageWatch, host } =
+      this.#parts
+    const services = createServices(forClients, {
+      access,
+      archive,
+      subscriptions,
+      serves: relay.serves.bind(relay),
+      publish: async (pubsubTopic, message, ...rest) => {
+        const outcome = await publisher.publish(pubsubTopic, message, ...rest)
+        storageWatch.checkTimestamp(message) // Not for a client that is refused.
+        return outcome
+      }
+    })
+    for (const service of services) {
+      await host.add(service)
+    }
+  }
+
+  /** Sync reads the archive. If the database is down, the next maintenance run tries again. */
+  async #startSync(): Promise<void> {
+    const { forClients, access, archive, dropped, node, store, metrics } = this.#parts
+    try {
+      this.#sync = await startSync({
+        options: forClients,
+        access,
+        archive,
+        dropped,
+        node,
+        store,
+        metrics
+      })
+    } catch (error) {
+      if (archive.lastError === undefined) {
+        throw error
+      }
+    }
+  }
+
+  async #startAdmin(): Promise<void> {
+    const { options, metrics } = this.#parts
+    const { admin } = options
+    if (admin !== undefined) {
+      const { host = '127.0.0.1', port } = admin
+      this.#admin = await AdminServer.start({
+        host,
+        port,
+        metrics,
+        health: () => describeHealth(this.#parts)
+      })
+    }
+  }
+
+  #watch(): void {
+    const { storageWatch, faults } = this.#parts
+    storageWatch.checkArchive()
+    faults.flush()
+  }
+
+  #maintain(): void {
+    const { host, access, subscriptions, faults } = this.#parts
+    host.prune()
+    access.prune()
+    subscriptions.prune()
+    this.#archiveMaintenance ??= this.#maintainArchive()
+      .catch((error: unknown) => {
+        faults.error({ reason: errorMessage(error) }, 'cannot maintain the archive')
+      })
+      .finally(() => {
+        this.#archiveMaintenance = undefined
+      })
+  }
+
+  async #maintainArchive(): Promise<void> {
+    await this.#parts.archive.prune()
+    if (this.#sync === undefined) {
+      await this.#startSync()
+    }
+  }
+
+  async #close(): Promise<void> {
+    const { faults, dialer, resume, access, subscriptions, node, fleet, archive, options } =
+      this.#parts
+    clearInterval(this.#maintenanceTimer)
+    clearInterval(this.#watchTimer)
+    faults.close()
+    await dialer.close()
+    await resume.close()
+    await this.#admin?.close()
+    await this.#archiveMaintenance // It may start the sync.
+    await this.#sync?.close()
+    access.close()
+    subscriptions.close()
+    await node.stop()
+    await fleet.close()
+    // Last, because running requests may still store messages.
+    await archive.close()
+    options.logger.info({ peerId: this.peerId }, 'node closed')
+  }
+}
