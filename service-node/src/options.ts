@@ -176,7 +176,7 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * `waku_connections_closed_total{limit="idle"}`.
    *
    * The default pings every 60 s and waits 20 s. If the link carried data, the node notices its death up to 90 s later. With mplex,
-   * which acknowledges nothing, that can take 23 minutes. A relay peer is dropped after ten silent seconds, whatever this option says.
+   * which acknowledges nothing, that can take 23 minutes. The same limit holds for relay peers.
    *
    * @default 80000, and more for an answer that waits behind other data on a slow link
    */

@@ -11,15 +11,16 @@ import type { ResolvedOptions } from './options.ts'
 import { MetadataGuard } from './protocols/metadata.ts'
 import { ServiceHost } from './protocols/service-host.ts'
 import { SLOW_SUBSCRIBER } from './protocols/warnings.ts'
+import { Backlog } from './relay/backlog.ts'
 import { Fleet } from './relay/fleet.ts'
 import { relayWithNamedPeersOnly } from './relay/named-peers-only.ts'
 import { PeerDialer } from './relay/peer-dialer.ts'
+import { PeerWatch } from './relay/peer-watch.ts'
 import { Publisher } from './relay/publisher.ts'
-import { Relay, type RelayResult } from './relay/relay.ts'
+import { Relay } from './relay/relay.ts'
 import type { RelayNode } from './relay/relay-node.ts'
 import { repairRelay } from './relay/relay-repair.ts'
 import { Resender } from './relay/resender.ts'
-import { watchRelayPeers } from './relay/watch-relay-peers.ts'
 import { NodeResume } from './resume/node-resume.ts'
 import { StorePeers } from './resume/store-peers.ts'
 
@@ -48,11 +49,11 @@ export interface Parts extends Base {
   readonly metrics: Metrics
   readonly publisher: Publisher
   readonly relay: Relay
-  readonly resender: Resender
   readonly resume: NodeResume
   readonly storageWatch: StorageWatch
   readonly store: StoreClient
   readonly subscriptions: FilterSubscriptions
+  readonly watch: PeerWatch
 }
 
 /** Creates the parts of a node and joins them to each other. It starts none of them. */
@@ -63,8 +64,6 @@ export function createParts(base: Base): Parts {
   const nowMs = (): number => Number(now() / 1_000_000n)
   const dropped = new Dropped(options)
   const storageWatch = new StorageWatch(archive, faults, options.now)
-  const relay = new Relay(node.services.pubsub, options.pubsubTopics, options.maxMessageBytes)
-  const resender = new Resender(node, options.now)
   const metrics: Metrics = new Metrics({
     connectionCount: () => node.getConnections().length,
     closedConnections: () => limits.counts,
@@ -82,7 +81,13 @@ export function createParts(base: Base): Parts {
   })
   relayWithNamedPeersOnly(node.services.pubsub, access)
   repairRelay(node, options.pubsubTopics, access.namedPeers)
-  watchRelayPeers(node, access.namedPeers, faults)
+  const watch = new PeerWatch(node, access.namedPeers, faults)
+  const relay = new Relay(
+    node.services.pubsub,
+    options.pubsubTopics,
+    options.maxMessageBytes,
+    (peer) => watch.isSilent(peer)
+  )
   const subscriptions = new FilterSubscriptions({
     limits: options.filter,
     idleTimeoutMs: options.idleTimeoutMs,
@@ -107,6 +112,7 @@ export function createParts(base: Base): Parts {
   })
   const storePeers = new StorePeers({
     node,
+    watch,
     network: { clusterId, pubsubTopics: options.pubsubTopics },
     maxMessageBytes: options.maxMessageBytes,
     hasConfiguredPeers: options.peers.length > 0,
@@ -133,21 +139,26 @@ export function createParts(base: Base): Parts {
   const dialer = new PeerDialer({
     options,
     node,
+    watch,
     access,
     check: (connection) => guard.check(connection),
     onConnected: (peerId) => storePeers.markConfigured(peerId)
   })
-
-  async function publish(pubsubTopic: string, encoded: Uint8Array): Promise<RelayResult> {
-    const result = await relay.publish(pubsubTopic, encoded)
-    if (result.status === 'relayed') {
-      metrics.published.inc()
-      resender.add(pubsubTopic, encoded)
-    }
-    return result
-  }
+  const backlog = new Backlog(now)
   const publisher = new Publisher(
-    { access, applications, archive, dropped, fleet, relay: { publish }, subscriptions, now },
+    {
+      access,
+      applications,
+      archive,
+      backlog,
+      dropped,
+      fleet,
+      relay,
+      resender: new Resender(node, backlog, now),
+      subscriptions,
+      now,
+      onRelayed: () => metrics.published.inc()
+    },
     options.standalone
   )
   const host = new ServiceHost({ node, metrics, options: forClients, nowMs })
@@ -163,10 +174,10 @@ export function createParts(base: Base): Parts {
     metrics,
     publisher,
     relay,
-    resender,
     resume,
     storageWatch,
     store,
-    subscriptions
+    subscriptions,
+    watch
   }
 }

@@ -1,7 +1,6 @@
 import type { Connection, Listener } from '@libp2p/interface'
 import { ClusterMismatchError } from 'waku-light/errors'
 import type { Sync } from 'waku-light/sync'
-import { isOfApplications } from './access/applications.ts'
 import { AdminServer } from './admin/admin-server.ts'
 import { errorMessage } from './errors.ts'
 import { describeHealth } from './health.ts'
@@ -103,37 +102,37 @@ export class RunningNode {
   }
 
   #checkCluster(connection: Connection): void {
-    const { guard, faults } = this.#parts
-    guard.check(connection).catch((error: unknown) => {
-      if (!(error instanceof PeerLeftError)) {
-        faults.info(
-          { peerId: connection.remotePeer.toString(), reason: errorMessage(error) },
-          error instanceof ClusterMismatchError
-            ? 'peer disconnected, because it is in another cluster. If it is yours, check --cluster-id'
-            : 'peer disconnected'
-        )
+    const { guard, watch, faults } = this.#parts
+    guard.check(connection).then(
+      () => watch.admit(connection),
+      (error: unknown) => {
+        if (!(error instanceof PeerLeftError)) {
+          faults.info(
+            { peerId: connection.remotePeer.toString(), reason: errorMessage(error) },
+            error instanceof ClusterMismatchError
+              ? 'peer disconnected, because it is in another cluster. If it is yours, check --cluster-id'
+              : 'peer disconnected'
+          )
+        }
       }
-    })
+    )
   }
 
   #startRelay(): void {
-    const { relay, metrics, options, resender, publisher, faults, node } = this.#parts
+    const { relay, metrics, publisher, faults, node, watch } = this.#parts
     relay.start((pubsubTopic, message, encoded, source) => {
       metrics.relayed.inc()
-      // Those of other applications would hold up this node's own messages.
-      if (isOfApplications(message.contentTopic, options.applications)) {
-        resender.add(pubsubTopic, encoded, source)
-      }
-      publisher.receive(pubsubTopic, message, encoded).catch((error: unknown) => {
+      publisher.receive(pubsubTopic, message, encoded, source).catch((error: unknown) => {
         faults.error({ reason: errorMessage(error) }, 'cannot archive a relayed message')
       })
     })
-    node.services.pubsub.addEventListener('gossipsub:heartbeat', () => {
-      resender.resend() // First, because these messages are older.
-      publisher.relayLate().catch((error: unknown) => {
+    const relayBacklog = (): void => {
+      publisher.relayBacklog().catch((error: unknown) => {
         faults.error({ reason: errorMessage(error) }, 'cannot relay a message')
       })
-    })
+    }
+    node.services.pubsub.addEventListener('gossipsub:heartbeat', relayBacklog)
+    watch.on('back', relayBacklog) // Otherwise new messages would overtake it.
   }
 
   async #addServices(): Promise<void> {
@@ -157,17 +156,9 @@ export class RunningNode {
 
   /** Sync reads the archive. If the database is down, the next maintenance run tries again. */
   async #startSync(): Promise<void> {
-    const { forClients, access, archive, dropped, node, store, metrics } = this.#parts
+    const { forClients, archive } = this.#parts
     try {
-      this.#sync = await startSync({
-        options: forClients,
-        access,
-        archive,
-        dropped,
-        node,
-        store,
-        metrics
-      })
+      this.#sync = await startSync({ ...this.#parts, options: forClients })
     } catch (error) {
       if (archive.lastError === undefined) {
         throw error

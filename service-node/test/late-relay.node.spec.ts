@@ -1,11 +1,9 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'chai'
-import { encodeWakuMessage } from 'waku-light/wire'
 import type { ServiceNode } from 'waku-light-service-node'
 import { SlowLink } from '../../test/helpers/slow-link.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
-import { toArchivedMessage } from '../src/archive/archived-message.ts'
-import { Unrelayed } from '../src/relay/unrelayed.ts'
-import { encodeMessage, makeMessage, NOW, TOPIC } from './helpers/messages.ts'
+import { encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { push } from './helpers/push.ts'
 import { Resources } from './helpers/resources.ts'
@@ -57,23 +55,25 @@ describe('a message that no relay peer has got', () => {
     expect(await metric(node, 'waku_relay_published_total')).to.equal(5)
   })
 
-  it('gets the room of those that are relayed or too old, also behind one that still waits', async () => {
-    const unrelayed = new Unrelayed(() => now)
-    const add = (key: string, length: number, timestamp = now) => {
-      const message = makeMessage({ timestamp, payload: new Uint8Array(length), contentTopic: key })
-      unrelayed.add(key, toArchivedMessage(TOPIC, message, encodeWakuMessage(message), now))
-    }
-    const relayed: string[] = []
-    const relayAll = () => unrelayed.retry(async ({ contentTopic }) => !!relayed.push(contentTopic))
-    add('ahead', 1, now + 15_000_000_000n)
-    add('old', 3_000_000)
+  it('gets the room of those that are relayed or too old, also behind one that still waits [slow]', async () => {
+    const node = await start()
+    const send = await pushTo(node)
+    const fill = (marks: number[]) => Promise.all(marks.map((mark) => send(large(mark))))
+    await send(encodeMessage({ timestamp: now + 15_000_000_000n }))
+    await fill([1, 2, 3])
     now += 25_000_000_000n
-    await unrelayed.retry(async () => false)
-    add('fresh', 3_000_000)
-    await relayAll()
-    add('next', 3_000_000)
-    await relayAll()
-    expect(relayed).to.deep.equal(['ahead', 'fresh', 'next'])
+    await sleep(2500) // The node looks at them once a second.
+    for (const { marks, count } of [
+      { marks: [4, 5, 6], count: 4 },
+      { marks: [7, 8, 9], count: 3 }
+    ]) {
+      await fill(marks)
+      const peer = await start({ peers: [node.multiaddrs[0]!] })
+      await waitFor('the messages at the peer', () => peer.messageCount() === count)
+      await peer.close()
+      await waitFor('the peer to leave', () => node.relayPeerCount(TOPIC) === 0)
+    }
+    expect(await metric(node, 'waku_relay_published_total')).to.equal(7)
   })
 
   it('is not acknowledged while the only peer has fallen behind, and reaches it later [slow]', async () => {

@@ -152,9 +152,9 @@ describe('relay between two nodes [slow]', () => {
     expect(warnings).to.deep.equal([])
   })
 
-  it('ends both connections of a peer that has gone silent', async (resources) => {
+  it('ends both connections of a peer that has been silent for idleTimeoutMs, and no sooner', async (resources) => {
     const { warnings, options } = withWarnings()
-    const node = await resources.node(options)
+    const node = await resources.node({ ...options, idleTimeoutMs: 32_000 })
     const link = startLink(resources)
     const peer = await resources.client()
     const address = await link.relay(node.multiaddrs[1]!)
@@ -165,10 +165,12 @@ describe('relay between two nodes [slow]', () => {
       const signal = AbortSignal.timeout(50_000) // libp2p's own limit is too short for a busy machine.
       await lpStream(await connection.newStream(RELAY_PROTOCOL, { signal })).write(hello)
     }
-    await sleep(3000)
+    await sleep(18_000) // A limit that counted from the start of the connection would now have 14 s left.
     await link.die()
+    const diedAtMs = performance.now()
     await waitFor('the warning', () => warnings.some((text) => text.includes('gone silent')))
     await waitFor('their end', async () => (await metric(node, 'waku_connections')) === 0)
+    expect(performance.now() - diedAtMs).to.be.above(22_000)
   })
 
   it('does not break again when a half-open connection times out', async (resources) => {

@@ -4,7 +4,7 @@ import type { Connection } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
 
 /** The slowest link that the default time limits allow for: 3 kB/s, or 24 kbit/s. */
-const MIN_BYTES_PER_MS = 3
+export const MIN_BYTES_PER_MS = 3
 
 /** A client with yamux sends a window update before it has read this much. */
 const YAMUX_SILENT_BYTES = 256 * 1024
@@ -72,10 +72,10 @@ export class Link {
     return this.#connection.muxer.ping ? YAMUX_SILENT_BYTES : MPLEX_SILENT_BYTES
   }
 
-  /** Pings the other side, unless a ping is still waiting for its turn. */
-  ping(): void {
+  /** Pings the other side, unless a ping is still waiting for its turn. `onEnd` is called after the answer, or if the connection ends. */
+  ping(onEnd: () => void): void {
     if (this.#nextPing === undefined) {
-      this.#ping().catch(() => {})
+      this.#ping().then(onEnd, onEnd)
     }
   }
 

@@ -46,7 +46,7 @@ export class MetadataGuard {
   /**
    * Checks the peer of a connection, once.
    *
-   * @throws {@link ClusterMismatchError} or {@link ConnectionError}, after disconnecting the peer
+   * @throws {@link ClusterMismatchError} or {@link ConnectionError}, after closing the connection
    */
   check(connection: Connection): Promise<void> {
     let check = this.#checks.get(connection)
@@ -75,7 +75,9 @@ export class MetadataGuard {
           cause
         })
       }
-      await hangUp(peerId).catch((error: Error) => connection.abort(error))
+      // The peer's other connection may work, and may hold relayed messages.
+      const closing = cause instanceof ClusterMismatchError ? hangUp(peerId) : connection.close()
+      await closing.catch((error: Error) => connection.abort(error))
       throw cause instanceof ClusterMismatchError
         ? cause
         : new ConnectionError(`peer ${peerId.toString()} did not answer the metadata request`, {

@@ -15,6 +15,9 @@ interface WithConnect extends Transport {
 /** The code with which libp2p closes aborted connections. `ws` refuses to send it. */
 const ABNORMAL_CLOSURE = 1006
 
+/** A socket that is closing is cut when nothing has arrived for this long. `ws` would keep the process running for 30 s. */
+const CLOSING_MS = 3_000
+
 /**
  * Makes the websocket transport open the URL that a client would open. The original (10.1.21) refuses an address with a path, and
  * leaves the socket open if a dial or a connection is aborted. Other transports stay as they are.
@@ -51,8 +54,18 @@ async function openSocket(address: Multiaddr, signal: AbortSignal | undefined): 
     socket.pause()
     setImmediate(() => socket.resume())
   })
+  let closing: NodeJS.Timeout | undefined
+  socket.on('message', () => closing?.refresh()) // On a slow link, the peer may still be reading.
+  socket.once('close', () => clearTimeout(closing))
   const close = socket.close.bind(socket)
-  socket.close = (code) => (code === ABNORMAL_CLOSURE ? socket.terminate() : close(code))
+  socket.close = (code) => {
+    if (code === ABNORMAL_CLOSURE) {
+      socket.terminate()
+    } else {
+      close(code)
+      closing ??= setTimeout(() => socket.terminate(), CLOSING_MS).unref()
+    }
+  }
   try {
     await once(socket, 'open', { signal })
     return socket

@@ -3,6 +3,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { type Access, findPeerId } from '../access/access.ts'
 import { toPeerAddress } from '../input/addresses.ts'
 import type { ResolvedOptions } from '../options.ts'
+import type { PeerWatch } from './peer-watch.ts'
 import { Reconnector } from './reconnector.ts'
 import type { RelayNode } from './relay-node.ts'
 
@@ -12,6 +13,7 @@ export interface PeerDialerInit {
     'peers' | 'pubsubTopics' | 'metadataTimeoutMs' | 'logger' | 'now'
   >
   readonly node: RelayNode
+  readonly watch: PeerWatch
   readonly access: Pick<Access, 'isTrusted' | 'addNamedPeer'>
   /** Resolves for a connection to a peer of the same cluster. */
   check(connection: Connection): Promise<void>
@@ -21,10 +23,12 @@ export interface PeerDialerInit {
 /** A peer that relays names its pubsub topics within this time. */
 const JOIN_MS = 10_000
 
-/** Connects to the peers that the operator names, with `peers` or `connect()`. */
+/** Connects to the peers that the operator names, with `peers` or `connect()`. A silent peer gets a second connection. */
 export class PeerDialer {
   readonly #init: PeerDialerInit
   readonly #reconnector: Reconnector
+  /** The peer that each address has last led to, while it is connected. */
+  readonly #peers = new Map<string, PeerId>()
 
   constructor(init: PeerDialerInit) {
     this.#init = init
@@ -32,8 +36,19 @@ export class PeerDialer {
       logger: init.options.logger,
       now: init.options.now,
       connect: async (address, signal) => {
-        const { remotePeer } = await this.dial(address, signal)
-        return { disconnected: this.#waitForDisconnect(remotePeer) }
+        const peer = await this.#reach(address, signal)
+        return { disconnected: this.#waitForLoss(peer) }
+      }
+    })
+    init.node.addEventListener('peer:disconnect', ({ detail }) => {
+      this.#addressesOf(detail).forEach((address) => this.#peers.delete(address))
+    })
+    // The reconnector does this for `peers`. An address of `connect()` gets one attempt.
+    init.watch.on('silent', (peer) => {
+      for (const address of this.#addressesOf(peer)) {
+        if (!init.options.peers.includes(address)) {
+          this.#reach(address).catch(() => {})
+        }
       }
     })
   }
@@ -51,8 +66,11 @@ export class PeerDialer {
 
   /** Dials a peer once, and checks its cluster. */
   async dial(address: string, signal?: AbortSignal): Promise<Connection> {
-    const { options, node, access, check, onConnected } = this.#init
-    const connection = await node.dial(multiaddr(toPeerAddress('address', address)), { signal })
+    const { options, node, watch, access, check, onConnected } = this.#init
+    const target = multiaddr(toPeerAddress('address', address))
+    const known = this.#peers.get(address) ?? findPeerId(address)
+    const force = known !== undefined && watch.isSilent(known)
+    const connection = await node.dial(target, { signal, force })
     const peer = connection.remotePeer
     const wasTrusted = access.isTrusted(peer)
     access.addNamedPeer(peer)
@@ -62,6 +80,9 @@ export class PeerDialer {
       return await this.dial(address, signal)
     }
     await check(connection)
+    if (connection.status === 'open') {
+      this.#peers.set(address, peer)
+    }
     onConnected(peer.toString())
     const joinMs = Math.min(JOIN_MS, options.metadataTimeoutMs)
     setTimeout(() => this.#warnUnlessRelaying(connection, address), joinMs).unref()
@@ -70,6 +91,44 @@ export class PeerDialer {
 
   close(): Promise<void> {
     return this.#reconnector.close()
+  }
+
+  /** Resolves when a connection to the peer at an address works: a new one, or the one that was silent. */
+  async #reach(address: string, signal?: AbortSignal): Promise<PeerId> {
+    const { watch } = this.#init
+    const known = this.#peers.get(address)
+    if (known !== undefined && !watch.isSilent(known)) {
+      return known
+    }
+    const needless = new AbortController()
+    const ended = Promise.withResolvers<PeerId>()
+    const onBack = (peer: PeerId): void => {
+      if (known?.equals(peer)) {
+        ended.resolve(peer)
+        needless.abort()
+      }
+    }
+    // The check of the cluster has no signal, and would hold up `close()` if the peer is silent.
+    const onAbort = (): void => {
+      ended.reject(signal?.reason)
+      needless.abort()
+    }
+    watch.on('back', onBack)
+    signal?.addEventListener('abort', onAbort)
+    this.dial(address, needless.signal).then(
+      ({ remotePeer }) => ended.resolve(remotePeer),
+      ended.reject
+    )
+    try {
+      return await ended.promise
+    } finally {
+      watch.off('back', onBack)
+      signal?.removeEventListener('abort', onAbort)
+    }
+  }
+
+  #addressesOf(peer: PeerId): string[] {
+    return [...this.#peers].filter(([, one]) => one.equals(peer)).map(([address]) => address)
   }
 
   /** A restricted peer that does not name this node keeps the connection, so nothing else would show the fault here. */
@@ -86,18 +145,22 @@ export class PeerDialer {
     }
   }
 
-  #waitForDisconnect(peerId: PeerId): Promise<void> {
-    const { node } = this.#init
+  /** Resolves when a peer has disconnected or gone silent. */
+  #waitForLoss(peer: PeerId): Promise<void> {
+    const { node, watch } = this.#init
     return new Promise((resolve) => {
-      const onDisconnect = ({ detail }: CustomEvent<PeerId>): void => {
-        if (detail.equals(peerId)) {
+      const onDisconnect = ({ detail }: CustomEvent<PeerId>): void => onLoss(detail)
+      const onLoss = (lost: PeerId): void => {
+        if (lost.equals(peer)) {
           node.removeEventListener('peer:disconnect', onDisconnect)
+          watch.off('silent', onLoss)
           resolve()
         }
       }
       node.addEventListener('peer:disconnect', onDisconnect)
-      if (node.getConnections(peerId).length === 0) {
-        onDisconnect(new CustomEvent('peer:disconnect', { detail: peerId }))
+      watch.on('silent', onLoss)
+      if (node.getConnections(peer).length === 0 || watch.isSilent(peer)) {
+        onLoss(peer)
       }
     })
   }

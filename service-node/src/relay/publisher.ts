@@ -1,3 +1,4 @@
+import type { PeerId } from '@libp2p/interface'
 import { toHex, type WakuMessage } from 'waku-light/message'
 import type { Access } from '../access/access.ts'
 import { isOfApplications } from '../access/applications.ts'
@@ -13,9 +14,10 @@ import {
 import type { Dropped } from '../archive/dropped.ts'
 import type { Clock } from '../clock.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
+import type { Backlog, Outgoing } from './backlog.ts'
 import type { Fleet } from './fleet.ts'
 import type { Relay } from './relay.ts'
-import { Unrelayed } from './unrelayed.ts'
+import type { Resender } from './resender.ts'
 
 /** The result of a push. */
 export type PublishOutcome =
@@ -35,11 +37,15 @@ export interface PublisherComponents {
   /** Messages of other applications are relayed between named peers, but not archived. */
   readonly applications: readonly string[] | undefined
   readonly archive: Pick<Archive, 'insert' | 'pages'>
+  readonly backlog: Backlog
   readonly dropped: Pick<Dropped, 'add'>
   readonly fleet: Pick<Fleet, 'stateOf'>
   readonly relay: Pick<Relay, 'publish'>
+  readonly resender: Resender
   readonly subscriptions: Pick<FilterSubscriptions, 'push' | 'hasPushed'>
   readonly now: Clock
+  /** Called for each pushed message that gossipsub has sent to a peer. */
+  onRelayed(): void
 }
 
 // Clients may retry after gossipsub has forgotten a message, which it does after two minutes.
@@ -52,13 +58,11 @@ export class Publisher {
   /** Hashes of relayed messages, oldest first, with the number of peers if it is known. */
   readonly #relayed = new Map<string, number | undefined>()
   readonly #inFlight = new Map<string, Promise<PublishOutcome>>()
-  readonly #unrelayed: Unrelayed
 
   /** @param isStandalone - whether a message counts as published without a relay peer */
   constructor(components: PublisherComponents, isStandalone: boolean) {
     this.#components = components
     this.#isStandalone = isStandalone
-    this.#unrelayed = new Unrelayed(components.now)
   }
 
   /**
@@ -79,7 +83,9 @@ export class Publisher {
     await this.#components.access.check(caller, 'push', [message.contentTopic])
     const row = this.#toRow(pubsubTopic, message, encoded)
     await this.#accept(row, isKept, caller, message.ephemeral)
-    const outcome = await this.#relayOnce(row)
+    const { backlog, resender } = this.#components
+    const outgoing = toOutgoing(row)
+    const outcome = await this.#relayOnce(outgoing)
     if (outcome.status === 'published') {
       const isUntimely = isStorable(message) && !isArchivable(message, now)
       // An earlier attempt may have come in time.
@@ -87,16 +93,32 @@ export class Publisher {
         ? { ...outcome, lead: row.timestamp - now }
         : outcome
     }
-    if (isKept) {
-      this.#unrelayed.add(toHex(row.hash), row)
-    }
+    // Clients find an archived message and stop pushing, so readers at other nodes would miss it. That is common after a restart, when
+    // waiting clients are back before the peers.
+    const isWaiting = isKept && backlog.hold(outgoing)
     // While the database fails, nothing is known about the other nodes.
-    return await this.#judgeUnrelayed(row, message, isKept).catch(() => outcome)
+    const verdict = await this.#judgeUnrelayed(row, message, isKept).catch(() => outcome)
+    if (verdict.status === 'published' && !isWaiting) {
+      resender.sendToAbsent(outgoing)
+    }
+    return verdict
   }
 
-  /** Relays the archived messages that have found no peer so far. */
-  async relayLate(): Promise<void> {
-    await this.#unrelayed.retry(async (row) => (await this.#relayOnce(row)).status === 'published')
+  /** Sends the peers what they may lack, oldest first. Call it about once a second. */
+  async relayBacklog(): Promise<void> {
+    const { backlog, resender, now } = this.#components
+    // No archive would take these any more, but the subscribers of a silent peer still expect them.
+    for (const late of backlog.waiting().filter((one) => !isArchivable(one, now()))) {
+      resender.sendToAbsent(late)
+    }
+    resender.resend()
+    const blocked = new Set<string>()
+    for (const waiting of backlog.waiting()) {
+      const { pubsubTopic } = waiting
+      if (!blocked.has(pubsubTopic) && (await this.#relayOnce(waiting)).status !== 'published') {
+        blocked.add(pubsubTopic)
+      }
+    }
   }
 
   /**
@@ -104,15 +126,25 @@ export class Publisher {
    *
    * @throws {@link ServiceNodeError} if the archive failed
    */
-  async receive(pubsubTopic: string, message: WakuMessage, encoded: Uint8Array): Promise<void> {
+  async receive(
+    pubsubTopic: string,
+    message: WakuMessage,
+    encoded: Uint8Array,
+    source: PeerId
+  ): Promise<void> {
     const row = this.#toRow(pubsubTopic, message, encoded)
+    const outgoing = { ...toOutgoing(row), source }
+    // Those of other applications would hold up this node's own messages.
+    if (isOfApplications(message.contentTopic, this.#components.applications)) {
+      this.#components.backlog.add(outgoing)
+    }
     this.#components.subscriptions.push(row)
     if (this.#isKept(message)) {
       await this.#components.archive.insert(row)
     } else if (isArchivable(message, this.#components.now())) {
       this.#components.dropped.add(row) // It is of another application, and the peers' stores will list it.
     }
-    this.#remember(toHex(row.hash), undefined)
+    this.#remember(outgoing.key, undefined)
   }
 
   #toRow(pubsubTopic: string, message: WakuMessage, encoded: Uint8Array): ArchivedMessage {
@@ -171,26 +203,35 @@ export class Publisher {
     return { status: 'published', ...(state === 'others-running' && { isCutOff: true }) }
   }
 
-  async #relayOnce({ hash, pubsubTopic, encoded }: ArchivedMessage): Promise<PublishOutcome> {
-    const key = toHex(hash)
+  async #relayOnce(message: Outgoing): Promise<PublishOutcome> {
+    const { key } = message
     if (this.#relayed.has(key)) {
       return { status: 'published', relayPeerCount: this.#relayed.get(key) }
     }
     let outcome = this.#inFlight.get(key)
     if (outcome === undefined) {
-      outcome = this.#relay(pubsubTopic, encoded, key).finally(() => this.#inFlight.delete(key))
+      outcome = this.#relay(message).finally(() => this.#inFlight.delete(key))
       this.#inFlight.set(key, outcome)
     }
     return outcome
   }
 
-  async #relay(pubsubTopic: string, encoded: Uint8Array, key: string): Promise<PublishOutcome> {
-    const result = await this.#components.relay.publish(pubsubTopic, encoded)
+  async #relay(message: Outgoing): Promise<PublishOutcome> {
+    const { relay, backlog, resender, onRelayed } = this.#components
+    const result = await relay.publish(message.pubsubTopic, message.encoded)
     if (result.status === 'no-peers') {
-      return { status: this.#isStandalone ? 'published' : 'not-relayed' }
+      if (!this.#isStandalone) {
+        return { status: 'not-relayed' }
+      }
+      resender.sendToAbsent(message)
+      return { status: 'published' }
     }
+    backlog.add(message)
     const relayPeerCount = result.status === 'relayed' ? result.relayPeerCount : undefined
-    this.#remember(key, relayPeerCount)
+    if (relayPeerCount !== undefined) {
+      onRelayed()
+    }
+    this.#remember(message.key, relayPeerCount)
     return { status: 'published', relayPeerCount }
   }
 
@@ -203,4 +244,8 @@ export class Publisher {
       this.#relayed.delete(oldest)
     }
   }
+}
+
+function toOutgoing({ hash, pubsubTopic, encoded, timestamp }: ArchivedMessage): Outgoing {
+  return { key: toHex(hash), pubsubTopic, encoded, timestamp }
 }

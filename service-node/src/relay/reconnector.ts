@@ -7,7 +7,7 @@ import type { Logger } from '../logger.ts'
 export interface ReconnectorInit {
   readonly logger: Logger
   readonly now: Clock
-  /** Connects to a peer. `disconnected` resolves when the peer disconnects. */
+  /** Connects to a peer. `disconnected` resolves when the peer disconnects or goes silent. */
   connect(address: string, signal: AbortSignal): Promise<{ disconnected: Promise<void> }>
 }
 

@@ -1,6 +1,7 @@
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { ResolvedOptions } from '../options.ts'
+import { RELAY_PROTOCOL } from './relay.ts'
 
 /** How this node introduces itself in identify. */
 export const USER_AGENT = 'waku-light-service-node'
@@ -52,6 +53,13 @@ export function delayRejoining(
   node.addEventListener('peer:disconnect', ({ detail }) => {
     ownPeers.delete(detail.toString())
     noteLeaving(detail.toString())
+  })
+  // If a relay peer gets a second connection, it may have closed the first without our noticing.
+  node.addEventListener('connection:open', ({ detail: { remotePeer } }) => {
+    const streams = node.getConnections(remotePeer).flatMap((connection) => connection.streams)
+    if (streams.some(({ protocol }) => protocol === RELAY_PROTOCOL)) {
+      noteLeaving(remotePeer.toString())
+    }
   })
 
   // logos-delivery resets its stream after ten quiet minutes, and keeps the connection.

@@ -23,6 +23,7 @@ import { linkOf, type TimeLimit } from '../limits/link.ts'
 import { createTransports } from '../limits/transports.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { dialLikeClients } from './dial-websockets.ts'
+import { noticePings } from './frequent-pings.ts'
 import { delayRejoining, USER_AGENT } from './rejoin-delay.ts'
 import { wakuGossipsub } from './relay.ts'
 
@@ -66,11 +67,13 @@ export async function createRelayNode(
     connectionEncrypters: [createNoise()],
     streamMuxers: [
       adaptWindows(
-        yamux({
-          maxInboundStreams: maxStreams,
-          maxEarlyStreams: maxStreams,
-          keepAliveInterval: MAX_TIMER_MS // `closeWhenIdle` sends all pings but the first.
-        })
+        noticePings(
+          yamux({
+            maxInboundStreams: maxStreams,
+            maxEarlyStreams: maxStreams,
+            keepAliveInterval: MAX_TIMER_MS // `closeWhenIdle` sends all pings but the first.
+          })
+        )
       ),
       // By default, mplex closes a connection that opens more than five streams per second.
       mplex({ disconnectThreshold: MAX_NEW_STREAMS_PER_SECOND })
@@ -115,11 +118,18 @@ function createSharedLogger(): ComponentLogger {
   }
 }
 
-/** Pings a connection at an interval, and closes it if the other side does not answer. */
+/** Pings a connection that has not answered a ping for a while, and closes it if the other side does not answer this one either. */
 function closeWhenIdle(connection: Connection, limit: TimeLimit, onIdle: () => void): void {
   const link = linkOf(connection)
   // Ping rarely: pings are the main cost of an idle client.
-  const timer = setInterval(() => {
+  const pauseMs = limit.ms * 0.75
+  const check = (): void => {
+    // Relay peers are pinged all the time, and their limit counts from their last answer.
+    const leftMs = pauseMs - link.unconfirmedMs
+    timer = setTimeout(check, leftMs > 0 ? Math.ceil(leftMs) : pauseMs)
+    if (leftMs > 0) {
+      return
+    }
     link
       .isAlive({ ...limit, ms: limit.ms / 4 })
       .then((isAlive) => {
@@ -129,8 +139,9 @@ function closeWhenIdle(connection: Connection, limit: TimeLimit, onIdle: () => v
         }
       })
       .catch((error: Error) => connection.abort(error))
-  }, limit.ms * 0.75)
-  connection.addEventListener('close', () => clearInterval(timer))
+  }
+  let timer = setTimeout(check, pauseMs)
+  connection.addEventListener('close', () => clearTimeout(timer))
 }
 
 /**

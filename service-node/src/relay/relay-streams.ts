@@ -27,8 +27,33 @@ export function canSend({ direction, writeStatus }: Stream): boolean {
   return direction === 'outbound' && writeStatus === 'writable'
 }
 
-/** Writes a frame between those of gossipsub. */
+/** Internals of gossipsub. */
+interface Internals {
+  readonly streamsOutbound: Map<string, unknown>
+  readonly mesh: Map<string, Set<string>>
+}
+
+/** Stops sending on a connection, so that gossipsub can open a stream on another. What the peer has relayed on it is still read. */
+export function leaveConnection(node: RelayNode, connection: Connection): void {
+  const { streamsOutbound, mesh } = node.services.pubsub as unknown as Internals
+  const peerId = connection.remotePeer.toString()
+  for (const stream of [...connection.streams]) {
+    if (stream.protocol !== RELAY_PROTOCOL) {
+      stream.abort(new Error('the connection has gone silent')) // Resume and sync then try again.
+    } else if (canSend(stream)) {
+      streamsOutbound.delete(peerId)
+      mesh.forEach((peers) => peers.delete(peerId)) // The peer may have restarted, so we ask to join again.
+      // If a reset reached a node of 0.3.0 later, it would drop the new stream too.
+      stream.close().catch((error: Error) => stream.abort(error))
+    }
+  }
+}
+
+/** Writes a frame between those of gossipsub, unless the stream is full. */
 export function trySend(stream: Stream, frame: Uint8Array): void {
+  if (stream.writeBufferLength + frame.length > (stream.maxWriteBufferLength ?? Infinity)) {
+    return
+  }
   try {
     stream.send(frame)
   } catch {

@@ -75,8 +75,16 @@ export class Relay {
   readonly #gossipsub: GossipSub
   readonly #pubsubTopics: ReadonlySet<string>
   readonly #maxMessageBytes: number
+  readonly #isSilent: (peer: PeerId | string) => boolean
 
-  constructor(gossipsub: GossipSub, pubsubTopics: readonly string[], maxMessageBytes: number) {
+  /** @param isSilent - tells the peers that do not count, although they are connected */
+  constructor(
+    gossipsub: GossipSub,
+    pubsubTopics: readonly string[],
+    maxMessageBytes: number,
+    isSilent: (peer: PeerId | string) => boolean = () => false
+  ) {
+    this.#isSilent = isSilent
     this.#gossipsub = gossipsub
     this.#pubsubTopics = new Set(pubsubTopics)
     this.#maxMessageBytes = maxMessageBytes
@@ -105,7 +113,7 @@ export class Relay {
 
   /** The number of connected peers that relay a pubsub topic. */
   peerCount(pubsubTopic: string): number {
-    return this.#gossipsub.getSubscribers(pubsubTopic).length
+    return this.#count(this.#gossipsub.getSubscribers(pubsubTopic))
   }
 
   /** {@link Relay.peerCount} of each pubsub topic. */
@@ -119,16 +127,20 @@ export class Relay {
   meshPeerCounts(): Record<string, number> {
     const { mesh } = this.#gossipsub as unknown as { mesh: Map<string, Set<string>> }
     return Object.fromEntries(
-      [...this.#pubsubTopics].map((topic) => [topic, mesh.get(topic)?.size ?? 0])
+      [...this.#pubsubTopics].map((topic) => [topic, this.#count(mesh.get(topic) ?? [])])
     )
   }
 
   /** Sends a message to the relay peers of a pubsub topic. */
   async publish(pubsubTopic: string, encoded: Uint8Array): Promise<RelayResult> {
+    if (this.peerCount(pubsubTopic) === 0) {
+      return { status: 'no-peers' }
+    }
     try {
       const { recipients } = await this.#gossipsub.publish(pubsubTopic, encoded)
-      if (recipients.length > 0) {
-        return { status: 'relayed', relayPeerCount: recipients.length }
+      const relayPeerCount = this.#count(recipients)
+      if (relayPeerCount > 0) {
+        return { status: 'relayed', relayPeerCount }
       }
       // No peer's stream took it. Otherwise the next attempt would pass for a duplicate, and so for a success.
       const seen = this.#gossipsub as unknown as Seen
@@ -144,6 +156,10 @@ export class Relay {
       }
       throw error
     }
+  }
+
+  #count(peers: Iterable<PeerId | string>): number {
+    return [...peers].filter((peer) => !this.#isSilent(peer)).length
   }
 
   readonly #validate: TopicValidatorFn = (_peerId, { data }) => {

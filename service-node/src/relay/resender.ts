@@ -1,31 +1,19 @@
 import type { SubscriptionChangeData } from '@libp2p/gossipsub'
 import { RPC } from '@libp2p/gossipsub/message'
 import type { PeerId, Stream } from '@libp2p/interface'
+import { decodeWakuMessage } from 'waku-light/wire'
 import type { Clock } from '../clock.ts'
-import { CHUNK_BYTES } from '../limits/chunks.ts'
 import { type Link, linkOf } from '../limits/link.ts'
 import { toFrame } from '../streams.ts'
+import type { Backlog, Entry, Outgoing } from './backlog.ts'
 import type { RelayNode } from './relay-node.ts'
 import { canSend, relayStreamsOf, trySend } from './relay-streams.ts'
 
-/** Stores refuse older messages. In nanoseconds. */
-const MAX_AGE = 20_000_000_000n
+/** A node that checks rate limit proofs penalises a peer for an older one. In nanoseconds. */
+const MAX_PROOF_AGE = 20_000_000_000n
 
-/** A peer that has not relayed for this long is forgotten. It allows for a reconnect and a repair of the relay. */
-const MAX_ABSENCE = 3n * MAX_AGE
-
-/** A peer may get all of them at once, so this stays well below what its stream holds. */
-const MAX_BYTES = 4 * 1024 * 1024
-
-interface Relayed {
-  /** Counts the messages, from 1. */
-  readonly number: number
-  readonly pubsubTopic: string
-  readonly frame: Uint8Array
-  /** The peer that it came from. */
-  readonly source: PeerId | undefined
-  readonly at: bigint
-}
+/** A peer that has not relayed for this long is forgotten. It allows for a reconnect and a repair of the relay. In nanoseconds. */
+const MAX_ABSENCE = 60_000_000_000n
 
 /** A peer that relays, or did so a moment ago. */
 interface Receiver {
@@ -52,34 +40,31 @@ export class Resender {
   readonly #node: RelayNode
   readonly #now: Clock
   readonly #receivers = new Map<string, Receiver>()
-  /** Oldest first. */
-  #messages: Relayed[] = []
-  #bytes = 0
-  #lastNumber = 0
+  readonly #backlog: Backlog
 
-  constructor(node: RelayNode, now: Clock) {
+  constructor(node: RelayNode, backlog: Backlog, now: Clock) {
     this.#node = node
+    this.#backlog = backlog
     this.#now = now
     node.services.pubsub.addEventListener('subscription-change', ({ detail }) =>
       this.#noteTopics(detail)
     )
   }
 
-  /** Keeps a message that this node has published, or has passed on from a `source`. */
-  add(pubsubTopic: string, encoded: Uint8Array, source?: PeerId): void {
-    const messages = [{ topic: pubsubTopic, data: encoded }]
-    const frame = toFrame(RPC.encode({ subscriptions: [], messages }))
-    const message = { number: ++this.#lastNumber, pubsubTopic, frame, source, at: this.#now() }
-    this.#messages.push(message)
-    this.#bytes += weigh(message)
-    if (this.#bytes > 2 * MAX_BYTES) {
-      this.#prune()
+  /** Sends a message that gossipsub has not taken to the peers that are silent or have just left, with the next `resend`. */
+  sendToAbsent(message: Outgoing): void {
+    for (const receiver of this.#receivers.values()) {
+      if (receiver.pubsubTopics.has(message.pubsubTopic)) {
+        receiver.sent ??= this.#backlog.lastNumber
+      }
     }
+    this.#backlog.add(message)
   }
 
   /** Sends each peer what it may have missed. Call it about once a second. */
   resend(): void {
-    this.#prune()
+    const numbers = [...this.#receivers.values()].map(({ confirmed }) => confirmed)
+    this.#backlog.prune(Math.min(...numbers))
     const { pubsub } = this.#node.services
     const listed = new Set(
       pubsub.getTopics().flatMap((topic) => pubsub.getSubscribers(topic).map(String))
@@ -88,7 +73,7 @@ export class Resender {
       const found = this.#findStream(receiver.peer)
       if (found !== undefined) {
         this.#update(receiver, found.stream, found.link)
-        receiver.sent = listed.has(peerId) ? undefined : this.#lastNumber
+        receiver.sent = listed.has(peerId) ? undefined : this.#backlog.lastNumber
       }
       if (listed.has(peerId)) {
         receiver.listedAt = this.#now()
@@ -103,7 +88,7 @@ export class Resender {
       peer,
       pubsubTopics: new Set<string>(),
       listedAt: this.#now(),
-      confirmed: this.#lastNumber
+      confirmed: this.#backlog.lastNumber
     }
     this.#receivers.set(peer.toString(), receiver)
     for (const { topic, subscribe } of subscriptions) {
@@ -129,16 +114,23 @@ export class Resender {
       this.#sendAfter(receiver.sent, receiver, stream)
     }
     if (stream.writeBufferLength === 0) {
-      receiver.written ??= { number: this.#lastNumber, atMs: performance.now() }
+      receiver.written ??= { number: this.#backlog.lastNumber, atMs: performance.now() }
     }
   }
 
   #sendAfter(last: number, { peer, pubsubTopics }: Receiver, stream: Stream): void {
-    for (const { number, pubsubTopic, source, frame } of this.#messages) {
-      if (number > last && pubsubTopics.has(pubsubTopic) && !source?.equals(peer)) {
-        trySend(stream, frame)
+    for (const entry of this.#backlog.sentAfter(last)) {
+      const { pubsubTopic, encoded, source } = entry
+      if (pubsubTopics.has(pubsubTopic) && !source?.equals(peer) && !this.#hasOldProof(entry)) {
+        const messages = [{ topic: pubsubTopic, data: encoded }]
+        trySend(stream, toFrame(RPC.encode({ subscriptions: [], messages })))
       }
     }
+  }
+
+  #hasOldProof({ timestamp, at, encoded }: Entry): boolean {
+    const isOld = this.#now() - (timestamp || at) > MAX_PROOF_AGE
+    return isOld && Boolean(decodeWakuMessage(encoded).rateLimitProof?.length)
   }
 
   #findStream(peer: PeerId): { stream: Stream; link: Link } | undefined {
@@ -150,22 +142,4 @@ export class Resender {
     }
     return undefined
   }
-
-  /** Drops the oldest messages. It copies the list, so `add` calls it rarely. */
-  #prune(): void {
-    const oldest = this.#now() - MAX_AGE
-    let count = 0
-    for (const message of this.#messages) {
-      if (message.at >= oldest && this.#bytes <= MAX_BYTES) {
-        break
-      }
-      this.#bytes -= weigh(message)
-      count++
-    }
-    this.#messages = this.#messages.slice(count)
-  }
-}
-
-function weigh({ frame }: Relayed): number {
-  return frame.length + CHUNK_BYTES
 }

@@ -5,11 +5,13 @@ import { ConnectionError } from 'waku-light/errors'
 import type { StaticSharding } from 'waku-light/message'
 import { STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { ask } from '../protocols/exchange.ts'
+import type { PeerWatch } from '../relay/peer-watch.ts'
 import { RELAY_PROTOCOL } from '../relay/relay.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
 
 export interface StorePeersInit {
   readonly node: RelayNode
+  readonly watch: PeerWatch
   readonly network: StaticSharding
   readonly maxMessageBytes: number
   /** True if the options name peers to connect to. */
@@ -60,6 +62,11 @@ export class StorePeers implements ServicePeers {
     node.addEventListener('peer:disconnect', ({ detail }: CustomEvent<PeerId>) => {
       this.#stores.delete(detail.toString())
       this.#update(detail)
+    })
+    init.watch.on('silent', (peer) => this.#update(peer))
+    init.watch.on('back', (peer) => {
+      this.#update(peer, false) // Resume then fetches what has arrived too late for the archive, or not at all.
+      this.#update(peer)
     })
   }
 
@@ -113,9 +120,9 @@ export class StorePeers implements ServicePeers {
     }
   }
 
-  #update(peer: PeerId): void {
+  #update(peer: PeerId, isRelaying = this.#relays(peer)): void {
     const peerId = peer.toString()
-    const connected = this.#stores.has(peerId) && this.#relays(peer)
+    const connected = this.#stores.has(peerId) && isRelaying
     if (connected === this.#ready.has(peerId)) {
       return
     }
@@ -144,6 +151,7 @@ export class StorePeers implements ServicePeers {
   }
 
   #connection(peer: PeerId): Connection | undefined {
-    return this.#init.node.getConnections(peer).find(({ status }) => status === 'open')
+    const { node, watch } = this.#init
+    return node.getConnections(peer).find((connection) => watch.isUsable(connection))
   }
 }

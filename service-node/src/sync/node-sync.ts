@@ -10,6 +10,7 @@ import { type Dropped, MAX_DROPPED } from '../archive/dropped.ts'
 import { errorMessage } from '../errors.ts'
 import { afterLeavingTime } from '../leaving.ts'
 import { DEFAULT_OPTIONS, type ResolvedOptions } from '../options.ts'
+import type { PeerWatch } from '../relay/peer-watch.ts'
 import type { RelayNode } from '../relay/relay-node.ts'
 import { toSyncArchive } from './sync-archive.ts'
 
@@ -25,6 +26,7 @@ export interface NodeSyncInit {
   readonly archive: Archive
   readonly dropped: Dropped
   readonly node: RelayNode
+  readonly watch: PeerWatch
   /** Fetches messages that are too large to transfer. */
   readonly store: StoreClient
   readonly metrics: Metrics
@@ -61,7 +63,7 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
 }
 
 /** Reports only peers that support sync, and only those that this node dialed, because the dialing side starts the first session. */
-function toSyncNode({ node, access }: NodeSyncInit): SyncNode {
+function toSyncNode({ node, access, watch }: NodeSyncInit): SyncNode {
   return {
     // A restricted node neither answers strangers nor starts a session with them.
     streamHost: {
@@ -76,7 +78,9 @@ function toSyncNode({ node, access }: NodeSyncInit): SyncNode {
         ),
       unhandle: (protocols) => node.unhandle(protocols),
       getConnections: (peerId) =>
-        node.getConnections(peerId).filter(({ remotePeer }) => access.isTrusted(remotePeer)),
+        node
+          .getConnections(peerId)
+          .filter((one) => access.isTrusted(one.remotePeer) && watch.isUsable(one)),
       peerStore: node.peerStore
     },
     onConnectionChange(listener) {
