@@ -106,11 +106,7 @@ export class Publisher {
 
   /** Sends the peers what they may lack, oldest first. Call it about once a second. */
   async relayBacklog(): Promise<void> {
-    const { backlog, resender, now } = this.#components
-    // No archive would take these any more, but the subscribers of a silent peer still expect them.
-    for (const late of backlog.waiting().filter((one) => !isArchivable(one, now()))) {
-      resender.sendToAbsent(late)
-    }
+    const { backlog, resender } = this.#components
     resender.resend()
     const blocked = new Set<string>()
     for (const waiting of backlog.waiting()) {

@@ -118,20 +118,15 @@ function createSharedLogger(): ComponentLogger {
   }
 }
 
-/** Pings a connection that has not answered a ping for a while, and closes it if the other side does not answer this one either. */
+/** Pings a connection at an interval, and closes it if the other side does not answer. */
 function closeWhenIdle(connection: Connection, limit: TimeLimit, onIdle: () => void): void {
   const link = linkOf(connection)
   // Ping rarely: pings are the main cost of an idle client.
-  const pauseMs = limit.ms * 0.75
-  const check = (): void => {
-    // Relay peers are pinged all the time, and their limit counts from their last answer.
-    const leftMs = pauseMs - link.unconfirmedMs
-    timer = setTimeout(check, leftMs > 0 ? Math.ceil(leftMs) : pauseMs)
-    if (leftMs > 0) {
-      return
-    }
+  const timer = setInterval(() => {
+    // The limit counts from the last answer, which a relay peer may have given a moment ago.
+    const ms = Math.max(limit.ms / 4, limit.ms - link.unconfirmedMs)
     link
-      .isAlive({ ...limit, ms: limit.ms / 4 })
+      .isAlive({ ...limit, ms: Math.min(ms, MAX_TIMER_MS) })
       .then((isAlive) => {
         if (!isAlive && connection.status === 'open') {
           onIdle()
@@ -139,9 +134,8 @@ function closeWhenIdle(connection: Connection, limit: TimeLimit, onIdle: () => v
         }
       })
       .catch((error: Error) => connection.abort(error))
-  }
-  let timer = setTimeout(check, pauseMs)
-  connection.addEventListener('close', () => clearTimeout(timer))
+  }, limit.ms * 0.75)
+  connection.addEventListener('close', () => clearInterval(timer))
 }
 
 /**

@@ -2,6 +2,7 @@ import type { SubscriptionChangeData } from '@libp2p/gossipsub'
 import { RPC } from '@libp2p/gossipsub/message'
 import type { PeerId, Stream } from '@libp2p/interface'
 import { decodeWakuMessage } from 'waku-light/wire'
+import { isArchivable } from '../archive/archived-message.ts'
 import type { Clock } from '../clock.ts'
 import { type Link, linkOf } from '../limits/link.ts'
 import { toFrame } from '../streams.ts'
@@ -63,6 +64,7 @@ export class Resender {
 
   /** Sends each peer what it may have missed. Call it about once a second. */
   resend(): void {
+    this.#endWaiting()
     const numbers = [...this.#receivers.values()].map(({ confirmed }) => confirmed)
     this.#backlog.prune(Math.min(...numbers))
     const { pubsub } = this.#node.services
@@ -83,14 +85,17 @@ export class Resender {
     }
   }
 
-  #noteTopics({ peerId: peer, subscriptions }: SubscriptionChangeData): void {
-    const receiver = this.#receivers.get(peer.toString()) ?? {
-      peer,
-      pubsubTopics: new Set<string>(),
-      listedAt: this.#now(),
-      confirmed: this.#backlog.lastNumber
+  /** A message stops waiting for a new peer when no archive would take it. The subscribers of a silent peer still expect it. */
+  #endWaiting(): void {
+    for (const message of this.#backlog.waiting()) {
+      if (!isArchivable(message, this.#now())) {
+        this.sendToAbsent(message)
+      }
     }
-    this.#receivers.set(peer.toString(), receiver)
+  }
+
+  #noteTopics({ peerId: peer, subscriptions }: SubscriptionChangeData): void {
+    const receiver = this.#receivers.get(peer.toString()) ?? this.#addReceiver(peer)
     for (const { topic, subscribe } of subscriptions) {
       if (subscribe) {
         receiver.pubsubTopics.add(topic)
@@ -98,6 +103,14 @@ export class Resender {
         receiver.pubsubTopics.delete(topic)
       }
     }
+  }
+
+  #addReceiver(peer: PeerId): Receiver {
+    this.#endWaiting() // Those messages are not for a new peer.
+    const confirmed = this.#backlog.lastNumber
+    const receiver = { peer, pubsubTopics: new Set<string>(), listedAt: this.#now(), confirmed }
+    this.#receivers.set(peer.toString(), receiver)
+    return receiver
   }
 
   #update(receiver: Receiver, stream: Stream, link: Link): void {
