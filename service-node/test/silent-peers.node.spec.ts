@@ -131,7 +131,7 @@ describe('a silent relay peer [slow]', () => {
     })
   }
 
-  it('is not sent a proof that it would find too old', async (resources) => {
+  it('is not sent an old proof or an old ephemeral message again', async (resources) => {
     let now = NOW
     const link = startLink(resources)
     const far = await start(resources)
@@ -141,11 +141,31 @@ describe('a silent relay peer [slow]', () => {
     link.switchNetwork()
     const rateLimitProof = new Uint8Array(300).fill(1)
     await near.say('old proof', { rateLimitProof })
+    await near.say('old typing', { ephemeral: true })
     await near.say('old')
     now += 21_000_000_000n
     await near.say('new proof', { rateLimitProof })
     await waitFor('the last message', () => far.texts.includes('new proof'))
     expect(far.texts).to.deep.equal(['old', 'new proof'])
+  })
+
+  it('gets new messages ahead of many old ones on a slow link', async (resources) => {
+    let now = NOW
+    const link = startLink(resources)
+    const far = await start(resources)
+    const near = await start(resources, { now: () => now, peers: [await link.relay(far.address)] })
+    await waitForPeers(1, near, far)
+    await sleep(5000)
+    link.switchNetwork()
+    await link.die()
+    await Promise.all([...Array(40).keys()].map((mark) => near.say(`${mark}`.padEnd(20_000))))
+    now += 21_000_000_000n
+    await near.say('recent')
+    link.kbitPerSecond = 300
+    await waitFor('the first old message', () => far.texts.some(({ length }) => length === 20_000))
+    await near.say('new')
+    await waitFor('all messages', () => far.texts.length === 42)
+    expect(far.texts.slice(0, 30)).to.include.members(['recent', 'new'])
   })
 
   it('is left alone while it reads large messages at 64 kbit/s', async (resources) => {

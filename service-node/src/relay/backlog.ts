@@ -3,7 +3,7 @@ import type { Clock } from '../clock.ts'
 import { CHUNK_BYTES, compact } from '../limits/chunks.ts'
 
 /** Peers recognise a duplicate for two minutes. In nanoseconds. */
-const MAX_AGE = 100_000_000_000n
+export const MAX_AGE = 100_000_000_000n
 
 /** A peer may get all of them at once, so this stays well below what its stream holds. */
 const MAX_BYTES = 8 * 1024 * 1024
@@ -23,6 +23,7 @@ export interface Outgoing {
 }
 
 export interface Entry extends Outgoing {
+  /** When this node got it. */
   readonly at: bigint
   /** Counts the messages in the order of sending, from 1. Undefined while the message waits for a peer. */
   readonly number: number | undefined
@@ -61,6 +62,10 @@ export class Backlog {
     return this.#entries.has(message.key)
   }
 
+  get(key: string): Entry | undefined {
+    return this.#entries.get(key)
+  }
+
   waiting(): Entry[] {
     return [...this.#entries.values()].filter(({ number }) => number === undefined)
   }
@@ -81,8 +86,10 @@ export class Backlog {
 
   #set(message: Outgoing, number: number | undefined): void {
     const { key, encoded } = message
+    const known = this.#entries.get(key)
+    const at = known !== undefined && known.number === undefined ? known.at : this.#now()
     this.#delete(key)
-    this.#entries.set(key, { ...message, encoded: compact(encoded), at: this.#now(), number })
+    this.#entries.set(key, { ...message, encoded: compact(encoded), at, number })
     this.#bytes += weigh(message)
     this.#waitingBytes += number === undefined ? weigh(message) : 0
     // Rarely, because pruning looks at every message.

@@ -6,15 +6,15 @@ import { isArchivable } from '../archive/archived-message.ts'
 import type { Clock } from '../clock.ts'
 import { type Link, linkOf } from '../limits/link.ts'
 import { toFrame } from '../streams.ts'
-import type { Backlog, Entry, Outgoing } from './backlog.ts'
+import { type Backlog, type Entry, MAX_AGE, type Outgoing } from './backlog.ts'
 import type { RelayNode } from './relay-node.ts'
 import { canSend, relayStreamsOf, trySend } from './relay-streams.ts'
 
-/** A node that checks rate limit proofs penalises a peer for an older one. In nanoseconds. */
-const MAX_PROOF_AGE = 20_000_000_000n
+/** Stores refuse an older message, and a node that checks rate limit proofs penalises a peer for an older proof. In nanoseconds. */
+const MAX_FRESH_AGE = 20_000_000_000n
 
-/** A peer that has not relayed for this long is forgotten. It allows for a reconnect and a repair of the relay. In nanoseconds. */
-const MAX_ABSENCE = 60_000_000_000n
+/** Older messages go out in portions of about this size, one for each round trip. On a slow link, more would make new ones too old. */
+const PORTION_BYTES = 16 * 1024
 
 /** A peer that relays, or did so a moment ago. */
 interface Receiver {
@@ -27,6 +27,8 @@ interface Receiver {
   listedAt: bigint
   /** Set while gossipsub sends it nothing: the messages after this number are not in the stream yet. */
   sent?: number | undefined
+  /** The keys of the old messages that are not in the stream yet, with the next one last. */
+  old?: string[]
   /** It has got the messages up to this number. */
   confirmed: number
   /** The messages up to this number had left the stream at this time, so the answer to a later ping confirms them. */
@@ -79,7 +81,7 @@ export class Resender {
       }
       if (listed.has(peerId)) {
         receiver.listedAt = this.#now()
-      } else if (this.#now() - receiver.listedAt > MAX_ABSENCE) {
+      } else if (this.#now() - receiver.listedAt > MAX_AGE) {
         this.#receivers.delete(peerId)
       }
     }
@@ -114,36 +116,74 @@ export class Resender {
   }
 
   #update(receiver: Receiver, stream: Stream, link: Link): void {
-    const { written } = receiver
     if (receiver.stream !== undefined && receiver.stream !== stream) {
-      receiver.sent = receiver.confirmed
-      receiver.written = undefined
-    } else if (written !== undefined && link.unconfirmedMs < performance.now() - written.atMs) {
+      this.#startAgain(receiver, stream)
+    } else if (receiver.sent !== undefined) {
+      this.#listAfter(receiver.sent, receiver).forEach((entry) => this.#send(entry, stream))
+    }
+    receiver.stream = stream
+    this.#advance(receiver, stream, link)
+  }
+
+  /** Sends what the old stream may have lost. An old ephemeral message would only mislead. */
+  #startAgain(receiver: Receiver, stream: Stream): void {
+    const oldest = this.#now() - MAX_FRESH_AGE
+    const missed = this.#listAfter(receiver.confirmed, receiver)
+    const old = missed.filter(
+      ({ at, encoded }) => at < oldest && !decodeWakuMessage(encoded).ephemeral
+    )
+    receiver.old = old.map(({ key }) => key).reverse()
+    receiver.written = undefined
+    if (old.reduce((sum, { encoded }) => sum + encoded.length, 0) <= PORTION_BYTES) {
+      this.#sendPortion(receiver, stream) // That keeps the order.
+    }
+    missed.filter(({ at }) => at >= oldest).forEach((entry) => this.#send(entry, stream))
+  }
+
+  /** Notes what the peer has confirmed, and then sends the next portion of old messages, if there is one. */
+  #advance(receiver: Receiver, stream: Stream, link: Link): void {
+    const { written, old = [] } = receiver
+    if (written !== undefined && link.unconfirmedMs < performance.now() - written.atMs) {
       receiver.confirmed = written.number
       receiver.written = undefined
     }
-    receiver.stream = stream
-    if (receiver.sent !== undefined) {
-      this.#sendAfter(receiver.sent, receiver, stream)
+    if (receiver.written !== undefined || stream.writeBufferLength > 0) {
+      return
     }
-    if (stream.writeBufferLength === 0) {
-      receiver.written ??= { number: this.#backlog.lastNumber, atMs: performance.now() }
+    const number = old.length > 0 ? receiver.confirmed : this.#backlog.lastNumber
+    receiver.written = { number, atMs: performance.now() }
+    if (old.length > 0) {
+      this.#sendPortion(receiver, stream)
+      link.ping(() => {
+        if (receiver.stream === stream && canSend(stream) && old.length > 0) {
+          this.#advance(receiver, stream, link)
+        }
+      })
     }
   }
 
-  #sendAfter(last: number, { peer, pubsubTopics }: Receiver, stream: Stream): void {
-    for (const entry of this.#backlog.sentAfter(last)) {
-      const { pubsubTopic, encoded, source } = entry
-      if (pubsubTopics.has(pubsubTopic) && !source?.equals(peer) && !this.#hasOldProof(entry)) {
-        const messages = [{ topic: pubsubTopic, data: encoded }]
-        trySend(stream, toFrame(RPC.encode({ subscriptions: [], messages })))
+  #sendPortion({ old = [] }: Receiver, stream: Stream): void {
+    for (let bytes = 0; bytes < PORTION_BYTES && old.length > 0; ) {
+      const entry = this.#backlog.get(old.pop() ?? '')
+      if (entry !== undefined) {
+        this.#send(entry, stream)
+        bytes += entry.encoded.length
       }
     }
   }
 
-  #hasOldProof({ timestamp, at, encoded }: Entry): boolean {
-    const isOld = this.#now() - (timestamp || at) > MAX_PROOF_AGE
-    return isOld && Boolean(decodeWakuMessage(encoded).rateLimitProof?.length)
+  #listAfter(last: number, { peer, pubsubTopics }: Receiver): Entry[] {
+    return this.#backlog
+      .sentAfter(last)
+      .filter(({ pubsubTopic, source }) => pubsubTopics.has(pubsubTopic) && !source?.equals(peer))
+  }
+
+  #send({ pubsubTopic, encoded, timestamp, at }: Entry, stream: Stream): void {
+    const isOld = this.#now() - (timestamp || at) > MAX_FRESH_AGE
+    if (!(isOld && decodeWakuMessage(encoded).rateLimitProof?.length)) {
+      const messages = [{ topic: pubsubTopic, data: encoded }]
+      trySend(stream, toFrame(RPC.encode({ subscriptions: [], messages })))
+    }
   }
 
   #findStream(peer: PeerId): { stream: Stream; link: Link } | undefined {
