@@ -8,23 +8,23 @@ import { type Plan, runOutage } from './helpers/outage.ts'
 
 const PEERS = ['this version', '0.3.0', 'model'] as const
 
-/** Each kind of peer meets each of these. A node does nothing about the first eight seconds, so one outage lasts just longer. */
+/** Each kind of peer meets each of these. A node does nothing about the first eight seconds, so one outage lasts longer, and TCP is slow to end it. */
 const FAULTS = [
-  { faults: ['outage'], min: 10, max: 15 },
-  { faults: ['outage'], min: 1, max: 60 },
-  { faults: ['dead link'], min: 1, max: 60 },
-  { faults: ['stall of the dialer', 'stall of the listener'], min: 1, max: 60 }
+  { faults: ['outage'], min: 13, max: 15, minLateness: 13 },
+  { faults: ['outage'], min: 1, max: 60, minLateness: 0 },
+  { faults: ['dead link'], min: 1, max: 60, minLateness: 0 },
+  { faults: ['stall of the dialer', 'stall of the listener'], min: 1, max: 60, minLateness: 0 }
 ] as const
 
 const draws = PEERS.flatMap((peer) =>
-  FAULTS.map(({ faults, min, max }) =>
+  FAULTS.map(({ faults, min, max, minLateness }) =>
     fc.record({
       peer: fc.constant(peer),
       // The model does not dial again.
       peerDials: peer === 'model' ? fc.constant(false) : fc.boolean(),
       fault: fc.constantFrom<Plan['fault']>(...faults),
       seconds: fc.integer({ min, max }),
-      lateness: fc.integer({ min: 0, max: 12 }),
+      lateness: fc.integer({ min: minLateness, max: 14 }),
       standalone: fc.boolean()
     })
   )

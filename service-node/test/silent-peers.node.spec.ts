@@ -1,12 +1,14 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { RPC } from '@libp2p/gossipsub/message'
 import { expect } from 'chai'
 import type { WakuMessage } from 'waku-light/message'
 import { METADATA_PROTOCOL } from 'waku-light/wire'
-import type { ServiceNode, ServiceNodeOptions } from 'waku-light-service-node'
+import { RELAY_PROTOCOL, type ServiceNode, type ServiceNodeOptions } from 'waku-light-service-node'
 import { sideBySide } from '../../test/helpers/side-by-side.ts'
 import { SlowLink } from '../../test/helpers/slow-link.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
+import { toFrame } from '../src/streams.ts'
 import { askFilter, takePushes } from './helpers/filter.ts'
 import { recordLog } from './helpers/log.ts'
 import { CLUSTER, encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
@@ -114,9 +116,12 @@ describe('a silent relay peer [slow]', () => {
       }
       await waitForPeers(1, near, far)
       await sleep(5000)
-      link.switchNetwork()
-      const diedAtMs = performance.now()
+      link.kbitPerSecond = 100
       await Promise.all(['a', 'b'].map((letter) => near.say(letter.repeat(140_000))))
+      await sleep(1000)
+      link.switchNetwork()
+      link.kbitPerSecond = 1e6
+      const diedAtMs = performance.now()
       await far.say('c')
       await waitFor('the messages', () => near.texts.length + far.texts.length === 6)
       // It takes ten seconds. A peer that does not ping would get 85 s to read that much.
@@ -168,18 +173,57 @@ describe('a silent relay peer [slow]', () => {
     expect(far.texts.slice(0, 30)).to.include.members(['recent', 'new'])
   })
 
-  it('is left alone while it reads large messages at 64 kbit/s', async (resources) => {
+  /** Connects a node to the model of logos-delivery, which does not ping, and sends a large message at full speed. */
+  async function startGateway(resources: Resources) {
     const link = startLink(resources)
     const far = await ReferenceNode.start({ clusterId: CLUSTER, shards: [0] })
     resources.add(() => far.stop())
     let count = 0
     far.libp2p.services.pubsub.addEventListener('message', () => count++)
-    const near = await start(resources, { peers: [await link.relay(far.address)] })
+    const near = await start(resources, {
+      peers: [await link.relay(far.address)],
+      idleTimeoutMs: 600_000
+    })
     await waitForPeers(1, near)
+    const sayLarge = (...letters: string[]) =>
+      Promise.all(letters.map((letter) => near.say(letter.repeat(120_000))))
+    await sayLarge('a')
+    await sleep(6000)
+    return { link, near, far, sayLarge, count: () => count }
+  }
+
+  it('is left alone while it reads large messages at 64 kbit/s', async (resources) => {
+    const { link, near, far, sayLarge, count } = await startGateway(resources)
     link.kbitPerSecond = 64
-    await Promise.all(['a', 'b'].map((letter) => near.say(letter.repeat(120_000))))
-    await waitFor('the messages', () => count === 2)
+    await sayLarge('b', 'c')
+    await waitFor('the messages', () => count() === 3)
     expect([near.wasSilent(), far.counts.turnedAway]).to.deep.equal([false, 0])
+  })
+
+  it('is not excused by large messages that were sent after its link had died', async (resources) => {
+    const { link, near, sayLarge } = await startGateway(resources)
+    await link.die()
+    const diedAtMs = performance.now()
+    await sayLarge('b', 'c')
+    await waitForPeers(0, near)
+    expect(performance.now() - diedAtMs).to.be.below(60_000)
+  })
+
+  it('has its messages read although they arrive together with a reset', async (resources) => {
+    const link = startLink(resources)
+    const near = await start(resources)
+    const peer = await resources.client()
+    const stream = await peer.open(await link.relay(near.address), RELAY_PROTOCOL)
+    await sleep(3000)
+    await link.die()
+    for (const _ of Array(5)) {
+      const messages = [{ topic: TOPIC, data: encodeMessage() }]
+      stream.send(toFrame(RPC.encode({ subscriptions: [], messages })))
+    }
+    stream.abort(new Error('the relay is set up anew'))
+    await sleep(1000)
+    link.kbitPerSecond = 1e6
+    await waitFor('the messages', () => near.texts.length === 5)
   })
 
   it('keeps its first connection if the second does not answer', async (resources) => {

@@ -12,6 +12,9 @@ const YAMUX_SILENT_BYTES = 256 * 1024
 /** A client with mplex may read the largest page without sending anything. */
 const MPLEX_SILENT_BYTES = 4 * 1024 * 1024
 
+/** Once a socket is full, libp2p holds further bytes back, and they are not counted. This much always fits. */
+const MAX_COUNTED_BYTES = 32 * 1024
+
 export const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 const PING_BYTES = 32
 
@@ -45,6 +48,8 @@ export class Link {
   readonly #connection: Connection & ConnectionInternals
   /** The bytes written and the time, when the last answered ping was sent. */
   #confirmed = { bytes: 0, atMs: performance.now() }
+  /** The same for the ping that is under way. */
+  #sent: { readonly bytes: number; readonly atMs: number } | undefined
   #lastPing = Promise.resolve()
   /** A ping that waits for the answer to an earlier one. */
   #nextPing: Promise<void> | undefined
@@ -58,6 +63,11 @@ export class Link {
     return performance.now() - this.#confirmed.atMs
   }
 
+  /** When the last answered ping was sent. */
+  get confirmedAtMs(): number {
+    return this.#confirmed.atMs
+  }
+
   /** All that has arrived on the connection so far. */
   get readBytes(): number {
     return this.#countBytes().read
@@ -65,7 +75,15 @@ export class Link {
 
   /** How much the other side may still have to read before it sends anything. */
   get silentBytes(): number {
-    return Math.min(this.#countBytes().written - this.#confirmed.bytes, this.#maxSilentBytes)
+    const aheadOfPing = (this.#sent?.bytes ?? Infinity) - this.#confirmed.bytes
+    // A ping over mplex has two steps, and more data may have come between them.
+    return this.hasCheapPings && aheadOfPing < MAX_COUNTED_BYTES
+      ? aheadOfPing
+      : Math.min(this.#countBytes().written - this.#confirmed.bytes, this.#maxSilentBytes)
+  }
+
+  get hasCheapPings(): boolean {
+    return this.#connection.muxer.ping !== undefined
   }
 
   get #maxSilentBytes(): number {
@@ -73,9 +91,10 @@ export class Link {
   }
 
   /** Pings the other side, unless a ping is still waiting for its turn. `onEnd` is called after the answer, or if the connection ends. */
-  ping(onEnd: () => void): void {
-    if (this.#nextPing === undefined) {
-      this.#ping().then(onEnd, onEnd)
+  ping(onEnd?: () => void): void {
+    const ping = this.#nextPing ?? this.#ping()
+    if (onEnd !== undefined) {
+      ping.then(onEnd, onEnd)
     }
   }
 
@@ -132,16 +151,23 @@ export class Link {
 
   /** Sends one ping at a time, because yamux would give a second one the answer to the first. Never rejects. */
   #ping(): Promise<void> {
-    this.#lastPing = this.#lastPing.then(async () => {
+    const send = async (): Promise<void> => {
       this.#nextPing = undefined
       const sent = { bytes: this.#countBytes().written, atMs: performance.now() }
+      this.#sent = sent
       // A peer that resets the stream or does not support the protocol is still alive.
       await sendPing(this.#connection).catch(() => undefined)
+      this.#sent = undefined
       if (this.#connection.status === 'open') {
         this.#confirmed = sent
       }
-    })
-    this.#nextPing = this.#lastPing
+    }
+    if (this.#sent === undefined && this.#nextPing === undefined) {
+      this.#lastPing = send() // At once, so that it is ahead of what the caller writes next.
+    } else {
+      this.#lastPing = this.#lastPing.then(send)
+      this.#nextPing = this.#lastPing
+    }
     return this.#lastPing
   }
 

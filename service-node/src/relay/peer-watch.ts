@@ -3,8 +3,8 @@ import type { Connection, PeerId } from '@libp2p/interface'
 import { linkOf, PING_PROTOCOL } from '../limits/link.ts'
 import type { Logger } from '../logger.ts'
 import type { RelayNode } from './relay-node.ts'
-import { findRelayPeers, leaveConnection } from './relay-streams.ts'
-import { CHECK_MS, MIN_SILENT_CHECKS, Silence } from './silence.ts'
+import { canSend, findRelayPeers, leaveConnection, relayStreamsOf } from './relay-streams.ts'
+import { CHECK_MS, MIN_SILENT_CHECKS, pingAroundData, Silence } from './silence.ts'
 
 /** A message that was held up for longer is too old for the archive when it arrives. */
 const MAX_DELAY_MS = 20_000
@@ -135,6 +135,9 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
   }
 
   #ping({ connection, checks, isPingLate }: Silence): void {
+    for (const stream of relayStreamsOf(connection).filter(canSend)) {
+      pingAroundData(stream, connection)
+    }
     // On a slow link, the peer's data holds up its pings and its answers to ours, so it would hear nothing from us. Opening a stream
     // needs neither an answer nor room in a flow-control window.
     if (isPingLate && checks === 0) {

@@ -24,6 +24,7 @@ import { createTransports } from '../limits/transports.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { dialLikeClients } from './dial-websockets.ts'
 import { noticePings } from './frequent-pings.ts'
+import { readBeforeReset } from './read-before-reset.ts'
 import { delayRejoining, USER_AGENT } from './rejoin-delay.ts'
 import { wakuGossipsub } from './relay.ts'
 
@@ -100,6 +101,7 @@ export async function createRelayNode(
   })
   prepareForManyClients(node)
   limitGossipsub(node.services.pubsub, options.pubsubTopics.length)
+  readBeforeReset(node.services.pubsub)
   delayRejoining(node, options)
   node.addEventListener('connection:open', ({ detail }: CustomEvent<Connection>) => {
     closeWhenIdle(detail, options.timeLimits.idle, () => limits.recordHit('idle'))

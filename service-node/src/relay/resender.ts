@@ -16,6 +16,9 @@ const MAX_FRESH_AGE = 20_000_000_000n
 /** Older messages go out in portions of about this size, one for each round trip. On a slow link, more would make new ones too old. */
 const PORTION_BYTES = 16 * 1024
 
+/** A link on which a ping takes longer has no room for old messages. */
+const MAX_ROUND_TRIP_MS = 3_000
+
 /** A peer that relays, or did so a moment ago. */
 interface Receiver {
   readonly peer: PeerId
@@ -143,7 +146,8 @@ export class Resender {
   /** Notes what the peer has confirmed, and then sends the next portion of old messages, if there is one. */
   #advance(receiver: Receiver, stream: Stream, link: Link): void {
     const { written, old = [] } = receiver
-    if (written !== undefined && link.unconfirmedMs < performance.now() - written.atMs) {
+    const isConfirmed = written !== undefined && link.confirmedAtMs > written.atMs
+    if (isConfirmed) {
       receiver.confirmed = written.number
       receiver.written = undefined
     }
@@ -151,9 +155,11 @@ export class Resender {
       return
     }
     const number = old.length > 0 ? receiver.confirmed : this.#backlog.lastNumber
+    if (isConfirmed && performance.now() - written.atMs < MAX_ROUND_TRIP_MS) {
+      this.#sendPortion(receiver, stream)
+    }
     receiver.written = { number, atMs: performance.now() }
     if (old.length > 0) {
-      this.#sendPortion(receiver, stream)
       link.ping(() => {
         if (receiver.stream === stream && canSend(stream) && old.length > 0) {
           this.#advance(receiver, stream, link)

@@ -1,4 +1,4 @@
-import type { Connection } from '@libp2p/interface'
+import type { Connection, Stream } from '@libp2p/interface'
 import { linkOf, MIN_BYTES_PER_MS } from '../limits/link.ts'
 import { pingsOften } from './frequent-pings.ts'
 
@@ -7,6 +7,9 @@ export const CHECK_MS = 2_000
 
 /** Eight to ten seconds. Stores refuse a message after 20 s, and the rest of that time is needed to connect and to send it again. */
 export const MIN_SILENT_CHECKS = 4
+
+/** What the slowest link that we allow for carries between two checks. */
+const BYTES_PER_CHECK = MIN_BYTES_PER_MS * CHECK_MS
 
 /** Measures how long nothing has arrived on a connection. It counts checks, so that a stall of this node is not blamed on the peer. */
 export class Silence {
@@ -19,10 +22,7 @@ export class Silence {
   #checks = 0
   /** What the peer has to read before it can answer. Later bytes are behind the ping, so they explain nothing. */
   #bytesAhead = 0
-  /** The same if they were all written since the check before, otherwise 0. A prompt answer shows that they took two checks at most. */
-  #bytesInTime = 0
-  /** The slowest rate that we allow for, until the link has shown a better one. */
-  #bytesPerCheck = MIN_BYTES_PER_MS * CHECK_MS
+  #confirmedAtMs = 0
 
   constructor(connection: Connection) {
     this.connection = connection
@@ -30,13 +30,13 @@ export class Silence {
 
   /** The number of checks since something last arrived. */
   get checks(): number {
-    return linkOf(this.connection).readBytes === this.#readBytes ? this.#checks : 0
+    return this.#isOver ? 0 : this.#checks
   }
 
   /** Whether it has lasted longer than a slow link can explain. */
   get isUnexplained(): boolean {
     const mayBeReading = this.replacedAfter === undefined && !pingsOften(this.connection)
-    const explained = mayBeReading ? this.#bytesAhead / this.#bytesPerCheck : 0
+    const explained = mayBeReading ? this.#bytesAhead / BYTES_PER_CHECK : 0
     return this.checks >= Math.max(MIN_SILENT_CHECKS, explained + 1)
   }
 
@@ -45,20 +45,47 @@ export class Silence {
     return linkOf(this.connection).unconfirmedMs > 1.5 * CHECK_MS
   }
 
+  /** TCP can come back in one direction only. A peer that pings also sends messages again, so a new connection is the quicker way then. */
+  get #isOver(): boolean {
+    const { readBytes, confirmedAtMs } = linkOf(this.connection)
+    return this.#checks >= MIN_SILENT_CHECKS && pingsOften(this.connection)
+      ? confirmedAtMs !== this.#confirmedAtMs
+      : readBytes !== this.#readBytes
+  }
+
   check(): void {
-    const { readBytes, silentBytes } = linkOf(this.connection)
-    if (readBytes === this.#readBytes) {
+    if (!this.#isOver) {
       this.#checks++
       return
     }
-    if (!this.isPingLate) {
-      this.#bytesPerCheck = Math.max(this.#bytesPerCheck, this.#bytesInTime / 2)
-    }
-    this.#bytesInTime = this.isPingLate ? 0 : silentBytes
+    const { readBytes, silentBytes, confirmedAtMs } = linkOf(this.connection)
+    this.#confirmedAtMs = confirmedAtMs
     this.#bytesAhead = silentBytes
     this.#readBytes = readBytes
     this.#checks = 0
     this.heardAtMs = performance.now()
     this.replacedAfter = undefined
+  }
+}
+
+const wrapped = new WeakSet<Stream>()
+
+/**
+ * Makes a stream ping before and after it sends much data. If the link is dead already, the first ping shows that the data does not
+ * explain the silence. If the link is fast, the second one confirms the data at once.
+ */
+export function pingAroundData(stream: Stream, connection: Connection): void {
+  const link = linkOf(connection)
+  if (wrapped.has(stream) || !link.hasCheapPings) {
+    return
+  }
+  wrapped.add(stream)
+  const send = stream.send.bind(stream)
+  stream.send = (data) => {
+    if (!pingsOften(connection) && link.silentBytes + data.byteLength > 2 * BYTES_PER_CHECK) {
+      link.ping()
+      link.ping() // It waits for the answer to the first.
+    }
+    return send(data)
   }
 }
