@@ -136,23 +136,30 @@ describe('a silent relay peer [slow]', () => {
     })
   }
 
-  it('is not sent an old proof or an old ephemeral message again', async (resources) => {
-    let now = NOW
-    const link = startLink(resources)
-    const far = await start(resources)
-    const near = await start(resources, { now: () => now, peers: [await link.relay(far.address)] })
-    await waitForPeers(1, near, far)
-    await sleep(3000)
-    link.switchNetwork()
-    const rateLimitProof = new Uint8Array(300).fill(1)
-    await near.say('old proof', { rateLimitProof })
-    await near.say('old typing', { ephemeral: true })
-    await near.say('old')
-    now += 21_000_000_000n
-    await near.say('new proof', { rateLimitProof })
-    await waitFor('the last message', () => far.texts.includes('new proof'))
-    expect(far.texts).to.deep.equal(['old', 'new proof'])
-  })
+  for (const wasGone of [false, true]) {
+    it(`is not sent an old proof again${wasGone ? ', nor an old ephemeral message if it was disconnected' : ''}`, async (resources) => {
+      let now = NOW
+      const link = startLink(resources)
+      const far = await start(resources)
+      const peers = [await link.relay(far.address)]
+      const near = await start(resources, { now: () => now, peers, standalone: true })
+      await waitForPeers(1, near, far)
+      await sleep(3000)
+      link.switchNetwork(wasGone ? 'reset' : 'silence')
+      await link.die()
+      await waitForPeers(0, near)
+      const rateLimitProof = new Uint8Array(300).fill(1)
+      await near.say('old proof', { rateLimitProof })
+      await near.say('old typing', { ephemeral: true })
+      await near.say('old')
+      now += 21_000_000_000n
+      await near.say('new proof', { rateLimitProof })
+      await sleep(2500) // The node looks at its peers once a second.
+      link.kbitPerSecond = 1e6
+      await waitFor('the last message', () => far.texts.includes('new proof'))
+      expect(far.texts).to.deep.equal([...(wasGone ? [] : ['old typing']), 'old', 'new proof'])
+    })
+  }
 
   it('gets new messages ahead of many old ones on a slow link', async (resources) => {
     let now = NOW
@@ -188,7 +195,7 @@ describe('a silent relay peer [slow]', () => {
     const sayLarge = (...letters: string[]) =>
       Promise.all(letters.map((letter) => near.say(letter.repeat(120_000))))
     await sayLarge('a')
-    await sleep(6000)
+    await sleep(12_000)
     return { link, near, far, sayLarge, count: () => count }
   }
 
@@ -202,11 +209,60 @@ describe('a silent relay peer [slow]', () => {
 
   it('is not excused by large messages that were sent after its link had died', async (resources) => {
     const { link, near, sayLarge } = await startGateway(resources)
+    // The next regular ping must be behind the messages.
+    const { down } = link.bytes
+    await waitFor('the answer to a ping', () => link.bytes.down > down)
     await link.die()
     const diedAtMs = performance.now()
     await sayLarge('b', 'c')
     await waitForPeers(0, near)
     expect(performance.now() - diedAtMs).to.be.below(60_000)
+  })
+
+  it('is not left with a connection that carries nothing', async (resources) => {
+    const link = startLink(resources)
+    const far = await start(resources)
+    const near = await start(resources, { peers: [far.address] })
+    await waitForPeers(1, near, far)
+    await near.node.connect((await link.relay(far.address)).replace(/\/p2p\/.*/, ''))
+    expect(await metric(far.node, 'waku_connections')).to.equal(3)
+    await waitFor('its end', async () => (await metric(far.node, 'waku_connections')) === 2)
+    expect(await near.say('still there')).to.equal(200)
+  })
+
+  it('is asked to relay again, without a penalty, if it has closed the dead connection', async (resources) => {
+    let now = NOW
+    const link = startLink(resources)
+    const far = await ReferenceNode.start({
+      clusterId: CLUSTER,
+      shards: [0],
+      limits: { quietRelayMs: Infinity },
+      now: () => Number(now / 1_000_000n)
+    })
+    resources.add(() => far.stop())
+    const { mesh, opts } = far.libp2p.services.pubsub as unknown as {
+      mesh: Map<string, Set<string>>
+      opts: { Dlo: number }
+    }
+    opts.Dlo = 0 // It invites nobody, like a node with many peers.
+    const near = await start(resources, { now: () => now, peers: [await link.relay(far.address)] })
+    now += 70_000_000_000n
+    await waitFor('the mesh', () => mesh.get(TOPIC)?.size === 1)
+    link.switchNetwork()
+    link.endAbandoned()
+    await waitFor('the silence', near.wasSilent)
+    await waitForPeers(1, near)
+    await sleep(3000)
+    expect(far.counts.penalties).to.equal(0)
+    await waitFor(
+      'the end of the first connection',
+      async () => (await metric(near.node, 'waku_connections')) === 2
+    )
+    await waitFor('the mesh again', async () => {
+      now += 70_000_000_000n
+      await sleep(2000)
+      return mesh.get(TOPIC)?.size === 1
+    })
   })
 
   it('has its messages read although they arrive together with a reset', async (resources) => {

@@ -62,10 +62,6 @@ export class Backlog {
     return this.#entries.has(message.key)
   }
 
-  get(key: string): Entry | undefined {
-    return this.#entries.get(key)
-  }
-
   waiting(): Entry[] {
     return [...this.#entries.values()].filter(({ number }) => number === undefined)
   }

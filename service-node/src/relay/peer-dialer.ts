@@ -3,6 +3,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { type Access, findPeerId } from '../access/access.ts'
 import { toPeerAddress } from '../input/addresses.ts'
 import type { ResolvedOptions } from '../options.ts'
+import { pingsOften } from './frequent-pings.ts'
 import type { PeerWatch } from './peer-watch.ts'
 import { Reconnector } from './reconnector.ts'
 import type { RelayNode } from './relay-node.ts'
@@ -95,7 +96,7 @@ export class PeerDialer {
 
   /** Resolves when a connection to the peer at an address works: a new one, or the one that was silent. */
   async #reach(address: string, signal?: AbortSignal): Promise<PeerId> {
-    const { watch } = this.#init
+    const { node, watch } = this.#init
     const known = this.#peers.get(address)
     if (known !== undefined && !watch.isSilent(known)) {
       return known
@@ -105,7 +106,10 @@ export class PeerDialer {
     const onBack = (peer: PeerId): void => {
       if (known?.equals(peer)) {
         ended.resolve(peer)
-        needless.abort()
+        // TCP may be back in one direction only. Then a node that watches its peers, as this one does, still needs the new connection.
+        if (!node.getConnections(peer).some(pingsOften)) {
+          needless.abort()
+        }
       }
     }
     // The check of the cluster has no signal, and would hold up `close()` if the peer is silent.

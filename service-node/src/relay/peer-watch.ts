@@ -2,6 +2,7 @@ import { EventEmitter } from 'node:events'
 import type { Connection, PeerId } from '@libp2p/interface'
 import { linkOf, PING_PROTOCOL } from '../limits/link.ts'
 import type { Logger } from '../logger.ts'
+import { pingsOften } from './frequent-pings.ts'
 import type { RelayNode } from './relay-node.ts'
 import { canSend, findRelayPeers, leaveConnection, relayStreamsOf } from './relay-streams.ts'
 import { CHECK_MS, MIN_SILENT_CHECKS, pingAroundData, Silence } from './silence.ts'
@@ -11,6 +12,8 @@ const MAX_DELAY_MS = 20_000
 
 /** By then, a peer that wants to relay on a new connection has opened its stream there. */
 const SETTLING_MS = 10_000
+
+const REPLACED = 'another connection has replaced this one'
 
 export interface PeerWatchEvents {
   /** No connection to the peer works. */
@@ -42,6 +45,13 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
       timer = setInterval(checkAll, CHECK_MS).unref()
     })
     node.addEventListener('stop', () => clearInterval(timer))
+    // The peer may have replaced a connection before this node found it silent.
+    node.addEventListener('connection:close', ({ detail }) => {
+      const silence = this.#silences.get(detail)
+      if (silence !== undefined && silence.replacedAfter === undefined) {
+        this.#silencesOf(detail.remotePeer).forEach(({ connection }) => this.#identify(connection))
+      }
+    })
     node.addEventListener('peer:disconnect', ({ detail }) => {
       this.#silentPeers.delete(detail.toString())
     })
@@ -71,9 +81,8 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
     all.forEach((silence) => silence.check())
     // Before anything else, because yamux throws an uncaught error if a connection is aborted right after it has opened a stream.
     this.#closeSpare(all)
-    const open = this.#silencesOf(peer)
-    this.#report(peer, this.#replaceSilent(open) || wasHeldUp)
-    open.forEach((silence) => this.#ping(silence))
+    this.#report(peer, this.#replaceSilent(this.#silencesOf(peer)) || wasHeldUp)
+    this.#silencesOf(peer).forEach((silence) => this.#ping(silence))
   }
 
   /** Returns whether the relay has left a connection. */
@@ -93,6 +102,10 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
     for (const silence of replaced) {
       silence.replacedAfter = silence.checks
       leaveConnection(this.#node, silence.connection)
+      // Such a peer sends its messages again too, so this connection would only carry duplicates.
+      if (pingsOften(silence.connection)) {
+        silence.connection.abort(new Error(REPLACED))
+      }
     }
     return replaced.length > 0
   }
@@ -108,7 +121,7 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
       // TCP doubles the pause between its attempts. So a connection can come back twice as late as a new one, with messages that the
       // peer will not send again.
       if (checks > 2 * (replacedAfter + 1)) {
-        connection.abort(new Error('another connection has replaced this one'))
+        connection.abort(new Error(REPLACED))
       } else if (isUnused && connection.direction === 'outbound') {
         connection.close().catch((error: Error) => connection.abort(error))
         return
@@ -124,14 +137,21 @@ export class PeerWatch extends EventEmitter<PeerWatchEvents> {
       if (this.#silentPeers.delete(peerId)) {
         this.#logger.info({ peerId }, 'a silent relay peer is back')
       }
-      // The answer makes gossipsub open a stream if it has none, and starts a sync.
-      this.#node.services.identify.identify(working).catch(() => {})
+      this.#identify(working)
       this.emit('back', peer)
     } else if (!this.isSilent(peer) && all.every(({ isUnexplained }) => isUnexplained)) {
       this.#silentPeers.add(peerId)
       this.#logger.warn({ peerId }, 'a relay peer has gone silent')
       this.emit('silent', peer)
     }
+  }
+
+  /** The answer makes gossipsub open a stream if it has none, and starts a sync. */
+  #identify(connection: Connection): void {
+    // In a later turn, because this one may abort that connection too.
+    setImmediate(() => {
+      this.#node.services.identify.identify(connection).catch(() => {})
+    })
   }
 
   #ping({ connection, checks, isPingLate }: Silence): void {

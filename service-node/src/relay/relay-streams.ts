@@ -1,5 +1,4 @@
 import type { Connection, Stream } from '@libp2p/interface'
-import { pingsOften } from './frequent-pings.ts'
 import { RELAY_PROTOCOL } from './relay.ts'
 import type { RelayNode } from './relay-node.ts'
 
@@ -38,19 +37,14 @@ interface Internals {
 export function leaveConnection(node: RelayNode, connection: Connection): void {
   const { streamsOutbound, mesh } = node.services.pubsub as unknown as Internals
   const peerId = connection.remotePeer.toString()
-  const silent = new Error('the connection has gone silent')
   for (const stream of [...connection.streams]) {
     if (stream.protocol !== RELAY_PROTOCOL) {
-      stream.abort(silent) // Resume and sync then try again.
+      stream.abort(new Error('the connection has gone silent')) // Resume and sync then try again.
     } else if (canSend(stream)) {
       streamsOutbound.delete(peerId)
       mesh.forEach((peers) => peers.delete(peerId)) // The peer may have restarted, so we ask to join again.
-      // A reset drops the unsent data, which is sent again anyway. But a node of 0.3.0 would drop the new stream with it.
-      if (stream.writeBufferLength > 0 && pingsOften(connection)) {
-        stream.abort(silent)
-      } else {
-        stream.close().catch((error: Error) => stream.abort(error))
-      }
+      // No reset: the stream delivers the rest of its data if the connection comes back.
+      stream.close().catch((error: Error) => stream.abort(error))
     }
   }
 }

@@ -13,11 +13,18 @@ import { canSend, relayStreamsOf, trySend } from './relay-streams.ts'
 /** Stores refuse an older message, and a node that checks rate limit proofs penalises a peer for an older proof. In nanoseconds. */
 const MAX_FRESH_AGE = 20_000_000_000n
 
-/** Older messages go out in portions of about this size, one for each round trip. On a slow link, more would make new ones too old. */
-const PORTION_BYTES = 16 * 1024
+/** Older messages go out in portions, one for each round trip. On a slow link, all at once would make the new ones too old. */
+const MIN_PORTION_BYTES = 16 * 1024
+const MAX_PORTION_BYTES = 192 * 1024
+
+/** Portions double while a round trip takes less than this. */
+const QUICK_ROUND_TRIP_MS = 1_000
 
 /** A link on which a ping takes longer has no room for old messages. */
 const MAX_ROUND_TRIP_MS = 3_000
+
+/** How long an old message may wait for room on a slow link. A late duplicate does less harm than a loss. In nanoseconds. */
+const MAX_QUEUED_AGE = 300_000_000_000n
 
 /** A peer that relays, or did so a moment ago. */
 interface Receiver {
@@ -30,8 +37,9 @@ interface Receiver {
   listedAt: bigint
   /** Set while gossipsub sends it nothing: the messages after this number are not in the stream yet. */
   sent?: number | undefined
-  /** The keys of the old messages that are not in the stream yet, with the next one last. */
-  old?: string[]
+  /** The old messages that are not in the stream yet, with the next one last. */
+  old: Entry[]
+  portionBytes: number
   /** It has got the messages up to this number. */
   confirmed: number
   /** The messages up to this number had left the stream at this time, so the answer to a later ping confirms them. */
@@ -112,8 +120,14 @@ export class Resender {
 
   #addReceiver(peer: PeerId): Receiver {
     this.#endWaiting() // Those messages are not for a new peer.
-    const confirmed = this.#backlog.lastNumber
-    const receiver = { peer, pubsubTopics: new Set<string>(), listedAt: this.#now(), confirmed }
+    const receiver: Receiver = {
+      peer,
+      pubsubTopics: new Set(),
+      listedAt: this.#now(),
+      confirmed: this.#backlog.lastNumber,
+      old: [],
+      portionBytes: MIN_PORTION_BYTES
+    }
     this.#receivers.set(peer.toString(), receiver)
     return receiver
   }
@@ -128,16 +142,18 @@ export class Resender {
     this.#advance(receiver, stream, link)
   }
 
-  /** Sends what the old stream may have lost. An old ephemeral message would only mislead. */
+  /** Sends what the old stream may have lost. A peer that was gone for long has no use for old ephemeral messages. */
   #startAgain(receiver: Receiver, stream: Stream): void {
     const oldest = this.#now() - MAX_FRESH_AGE
+    const wasGone = receiver.listedAt < oldest
     const missed = this.#listAfter(receiver.confirmed, receiver)
     const old = missed.filter(
-      ({ at, encoded }) => at < oldest && !decodeWakuMessage(encoded).ephemeral
+      ({ at, encoded }) => at < oldest && !(wasGone && decodeWakuMessage(encoded).ephemeral)
     )
-    receiver.old = old.map(({ key }) => key).reverse()
+    receiver.old = old.toReversed()
+    receiver.portionBytes = MIN_PORTION_BYTES
     receiver.written = undefined
-    if (old.reduce((sum, { encoded }) => sum + encoded.length, 0) <= PORTION_BYTES) {
+    if (old.reduce((sum, { encoded }) => sum + encoded.length, 0) <= MIN_PORTION_BYTES) {
       this.#sendPortion(receiver, stream) // That keeps the order.
     }
     missed.filter(({ at }) => at >= oldest).forEach((entry) => this.#send(entry, stream))
@@ -145,7 +161,7 @@ export class Resender {
 
   /** Notes what the peer has confirmed, and then sends the next portion of old messages, if there is one. */
   #advance(receiver: Receiver, stream: Stream, link: Link): void {
-    const { written, old = [] } = receiver
+    const { written, old, portionBytes } = receiver
     const isConfirmed = written !== undefined && link.confirmedAtMs > written.atMs
     if (isConfirmed) {
       receiver.confirmed = written.number
@@ -155,7 +171,10 @@ export class Resender {
       return
     }
     const number = old.length > 0 ? receiver.confirmed : this.#backlog.lastNumber
-    if (isConfirmed && performance.now() - written.atMs < MAX_ROUND_TRIP_MS) {
+    const roundTripMs = isConfirmed ? performance.now() - written.atMs : Infinity
+    const bytes = roundTripMs < QUICK_ROUND_TRIP_MS ? 2 * portionBytes : MIN_PORTION_BYTES
+    receiver.portionBytes = Math.min(bytes, MAX_PORTION_BYTES)
+    if (roundTripMs < MAX_ROUND_TRIP_MS) {
       this.#sendPortion(receiver, stream)
     }
     receiver.written = { number, atMs: performance.now() }
@@ -168,10 +187,10 @@ export class Resender {
     }
   }
 
-  #sendPortion({ old = [] }: Receiver, stream: Stream): void {
-    for (let bytes = 0; bytes < PORTION_BYTES && old.length > 0; ) {
-      const entry = this.#backlog.get(old.pop() ?? '')
-      if (entry !== undefined) {
+  #sendPortion({ old, portionBytes }: Receiver, stream: Stream): void {
+    for (let bytes = 0; bytes < portionBytes && old.length > 0; ) {
+      const entry = old.pop()
+      if (entry !== undefined && this.#now() - entry.at <= MAX_QUEUED_AGE) {
         this.#send(entry, stream)
         bytes += entry.encoded.length
       }

@@ -22,7 +22,6 @@ export class Silence {
   #checks = 0
   /** What the peer has to read before it can answer. Later bytes are behind the ping, so they explain nothing. */
   #bytesAhead = 0
-  #confirmedAtMs = 0
 
   constructor(connection: Connection) {
     this.connection = connection
@@ -30,7 +29,7 @@ export class Silence {
 
   /** The number of checks since something last arrived. */
   get checks(): number {
-    return this.#isOver ? 0 : this.#checks
+    return linkOf(this.connection).readBytes === this.#readBytes ? this.#checks : 0
   }
 
   /** Whether it has lasted longer than a slow link can explain. */
@@ -45,21 +44,12 @@ export class Silence {
     return linkOf(this.connection).unconfirmedMs > 1.5 * CHECK_MS
   }
 
-  /** TCP can come back in one direction only. A peer that pings also sends messages again, so a new connection is the quicker way then. */
-  get #isOver(): boolean {
-    const { readBytes, confirmedAtMs } = linkOf(this.connection)
-    return this.#checks >= MIN_SILENT_CHECKS && pingsOften(this.connection)
-      ? confirmedAtMs !== this.#confirmedAtMs
-      : readBytes !== this.#readBytes
-  }
-
   check(): void {
-    if (!this.#isOver) {
+    const { readBytes, silentBytes } = linkOf(this.connection)
+    if (readBytes === this.#readBytes) {
       this.#checks++
       return
     }
-    const { readBytes, silentBytes, confirmedAtMs } = linkOf(this.connection)
-    this.#confirmedAtMs = confirmedAtMs
     this.#bytesAhead = silentBytes
     this.#readBytes = readBytes
     this.#checks = 0
