@@ -92,6 +92,16 @@ const TABLES = {
       pagesPerSecond: 'pages of history a second'
     }
   },
+  outages: {
+    columns: {
+      peer: 'peer',
+      seconds: 'outage (s)',
+      to: 'lost on the way to the peer',
+      oldTo: 'with 0.3.0',
+      from: 'lost on the way from the peer',
+      oldFrom: 'with 0.3.0'
+    }
+  },
   rln: {
     isTurned: true,
     columns: {
