@@ -193,7 +193,7 @@ describe('a silent relay peer [slow]', () => {
     })
     await waitForPeers(1, near)
     const sayLarge = (...letters: string[]) =>
-      Promise.all(letters.map((letter) => near.say(letter.repeat(120_000))))
+      Promise.all(letters.map((letter) => near.say(letter.repeat(129_000))))
     await sayLarge('a')
     await sleep(12_000)
     return { link, near, far, sayLarge, count: () => count }
