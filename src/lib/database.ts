@@ -1,6 +1,7 @@
 import { hasErrorCode, StorageError, TimeoutError } from '../errors.ts'
 import { after } from './clock.ts'
 import { delay } from './deadline.ts'
+import { announceDeletion, watchDeletion } from './deletion-notice.ts'
 import { FreezeGuard } from './freeze-guard.ts'
 import { abort, resultOf, toStorageError } from './indexed-db.ts'
 import { deleteLeftover, isMissing, startWaiting, withSharedLock } from './leftover-database.ts'
@@ -92,6 +93,7 @@ export class Database {
     }
     const database = await connect(this.#name, {
       ...this.#options,
+      onDeleted: () => this.#lose('deleted'),
       upgrade: (request, oldVersion) => {
         if (this.#shouldExist && oldVersion === 0) {
           this.#lose('cleared')
@@ -102,6 +104,10 @@ export class Database {
         return this.#options.upgrade(request, oldVersion)
       }
     })
+    if (this.#lost !== undefined) {
+      database.close() // It may belong to the next login.
+      throw this.#lost
+    }
     this.#shouldExist = true
     this.#mayCreate = true
     this.#guard.watch(database)
@@ -163,12 +169,15 @@ export async function visitDatabase<T>(
 }
 
 /**
- * Deletes a database. Every {@link Database} that has it open, in any tab, reports it as `deleted`.
+ * Deletes a database. Every {@link Database} that has it open, or is opening it in another tab, reports it as `deleted`.
  *
  * @throws {@link StorageError}; if the reason is `blocked`, the browser still deletes it once the other tab lets go
  */
 export async function deleteDatabase(name: string, timeoutMs = OPEN_TIMEOUT_MS): Promise<void> {
-  const start = async (): Promise<unknown> => await resultOf(indexedDB.deleteDatabase(name))
+  const start = async (): Promise<unknown> => {
+    announceDeletion(name)
+    return await resultOf(indexedDB.deleteDatabase(name))
+  }
   try {
     startWaiting(name)
     await waitFor(start, timeoutMs)
@@ -179,7 +188,12 @@ export async function deleteDatabase(name: string, timeoutMs = OPEN_TIMEOUT_MS):
 
 async function connect(
   name: string,
-  { version, upgrade, timeoutMs = OPEN_TIMEOUT_MS }: DatabaseOptions
+  {
+    version,
+    upgrade,
+    onDeleted,
+    timeoutMs = OPEN_TIMEOUT_MS
+  }: DatabaseOptions & { onDeleted: () => void }
 ): Promise<IDBDatabase> {
   let failure: unknown
   let isNew = false
@@ -215,7 +229,10 @@ async function connect(
   }
   try {
     return await waitFor(
-      (stopTimer) => withSharedLock(name, () => start(stopTimer)).catch(cleanUp),
+      (stopTimer) =>
+        watchDeletion(name, onDeleted, () => withSharedLock(name, () => start(stopTimer))).catch(
+          cleanUp
+        ),
       timeoutMs
     )
   } catch (error) {

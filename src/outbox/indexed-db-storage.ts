@@ -38,10 +38,21 @@ export function indexedDbStorage(
   options: IndexedDbStorageOptions = {}
 ): OutboxStorage {
   assertText('name', name)
-  const { onLost } = options
+  return createIndexedDbStorage(name, options)
+}
+
+/** @param ended - once it is aborted, operations reject with its reason instead of creating the database */
+export function createIndexedDbStorage(
+  name: string,
+  { onLost }: IndexedDbStorageOptions,
+  ended?: AbortSignal
+): OutboxStorage {
   const database = new Database(name, {
     version: VERSION,
-    upgrade,
+    upgrade(...args) {
+      ended?.throwIfAborted()
+      upgrade(...args)
+    },
     survives: onLost ? ['cleared'] : ['cleared', 'deleted', 'upgraded'],
     onLost
   })

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { expect } from 'chai'
-import type { BrowserContext, Page } from 'playwright-core'
+import type { BrowserContext, Page, Route } from 'playwright-core'
 import { type Channel, openChannel, text } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient } from 'waku-light/store'
@@ -134,6 +134,35 @@ describe('channels in the tabs of a Chromium that misbehaves [slow]', () => {
         )
       )
       await open(first) // The next login.
+    })
+  }
+
+  for (const hasLogin of [false, true]) {
+    it(`fail to open in a tab that was busy during a logout${hasLogin ? ' and the next login' : ''}`, async () => {
+      const [first, busy] = [await newTab(), await newTab()]
+      const blocked = Promise.withResolvers<Route>()
+      await open(first)
+      await busy.route('**/block', blocked.resolve)
+      const reasons = busy.evaluate(
+        ([one, addresses]) => {
+          const calls = [page.open(one, addresses), page.loadKeyPair('chat/keys')]
+          const request = new XMLHttpRequest()
+          request.open('GET', '/block', false) // Blocks the tab until the test answers.
+          request.send()
+          return Promise.all(
+            calls.map((call) => call.then(() => 'opened').catch(({ reason }) => reason))
+          )
+        },
+        [topic, nodes.addresses.flat()] as const
+      )
+      const route = await blocked.promise
+      await first.evaluate(() => page.deleteStorage('chat'))
+      await (hasLogin && open(first))
+      await route.fulfill()
+      expect(await reasons).to.deep.equal(['lost', 'lost'])
+      expect(await first.evaluate(() => indexedDB.databases())).to.have.length(hasLogin ? 2 : 0)
+      await open(busy)
+      await talk(busy)
     })
   }
 

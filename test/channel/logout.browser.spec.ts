@@ -14,6 +14,7 @@ const TOPIC = '/logout/1/lobby/plain'
 describe('the name of a storage', () => {
   const databases = new Databases()
   const { open, databases: list } = IDBFactory.prototype
+  const { request } = LockManager.prototype
   let name: string
 
   beforeEach(() => {
@@ -21,8 +22,12 @@ describe('the name of a storage', () => {
   })
   afterEach(async () => {
     Object.assign(IDBFactory.prototype, { open, databases: list })
+    LockManager.prototype.request = request
     await databases.clear()
   })
+
+  const connect = () => Promise.reject(new Error('offline'))
+  const options = () => ({ codec: text(), storage: name, connect })
 
   const listNames = async (): Promise<unknown[]> =>
     (await list.call(indexedDB)).map((one) => one.name).filter((one) => one?.startsWith(name))
@@ -82,9 +87,6 @@ describe('the name of a storage', () => {
   })
 
   describe('if a logout comes between the check of a late send and its opening', () => {
-    const connect = () => Promise.reject(new Error('offline'))
-    const options = () => ({ codec: text(), storage: name, connect })
-
     async function failToReopen(afterLogout = (): void => {}): Promise<void> {
       const last = await openChannel(TOPIC, options())
       await openedAtOf(last)
@@ -116,6 +118,34 @@ describe('the name of a storage', () => {
       expect(await listTopics(name)).to.have.length(1)
       await deleteStorage(name)
     })
+  })
+
+  it('is gone if another tab logs out between the opening of the archive and of the outbox', async () => {
+    const otherTab = new BroadcastChannel(`waku-light/deleted/${name}`)
+    let deleted: Promise<unknown> | undefined
+    LockManager.prototype.request = (...args: unknown[]) => {
+      if (args[0] === `waku-light/database/${name}/outbox`) {
+        LockManager.prototype.request = request
+        otherTab.postMessage('') // The notice for the outbox comes too early to be heard.
+        deleted = Promise.all(
+          [name, `${name}/outbox`].map((one) => settled(indexedDB.deleteDatabase(one)))
+        )
+      }
+      return Reflect.apply(request, navigator.locks, args)
+    }
+    const error = await failureOf('ERR_STORAGE', () => openChannel(TOPIC, options()))
+    await deleted
+    otherTab.close()
+    expect([error.reason, await listNames()]).to.deep.equal(['lost', []])
+  })
+
+  it('can be used by a login that does not wait for the logout', async () => {
+    const logout = deleteStorage(name)
+    await Promise.resolve() // The deletion starts.
+    await (await openChannel(TOPIC, options())).close()
+    await logout
+    expect(await listNames()).to.have.length(2)
+    await deleteStorage(name)
   })
 
   it('is gone if a logout follows the first write at once', async () => {

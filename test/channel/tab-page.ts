@@ -2,6 +2,7 @@ import { type Channel, openChannel, text } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
 
 export { deleteConsumer, deleteStorage, forgetTopic, listTopics } from 'waku-light/channel'
+export { loadKeyPair } from 'waku-light/encryption'
 export { dumpDatabases } from '../releases/indexed-db-dump.ts'
 
 /** The channels of this tab, in the order of opening. */

@@ -1,5 +1,6 @@
 import { ClosedError, StorageError } from '../../errors.ts'
 import type { Semaphore } from '../../lib/concurrency.ts'
+import { watchDeletion } from '../../lib/deletion-notice.ts'
 import { warnOnce } from '../../lib/input.ts'
 import type { Resolvers } from '../../lib/resolvers.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
@@ -120,7 +121,11 @@ function startSession(
     if (last !== undefined && typeof init.storage !== 'string') {
       await last.closed.promise
     }
-    const opened = await openSession(init, ending, isNodeAwaited)
+    const start = (): Promise<Parts> => openSession(init, ending, isNodeAwaited)
+    // The outbox opens after the archive, and would miss a logout in between.
+    const opened = await (typeof init.storage === 'string'
+      ? watchDeletion(init.storage, () => ending.abort(createDeletedError()), start)
+      : start())
     session.connection = opened.connection
     return opened
   }

@@ -11,7 +11,7 @@ import { Listeners } from '../../lib/listeners.ts'
 import { keepLock, type TabLocks } from '../../lib/locks.ts'
 import { replayId } from '../../message/identity.ts'
 import type { StoredMessage } from '../../message/message.ts'
-import { indexedDbStorage } from '../../outbox/indexed-db-storage.ts'
+import { createIndexedDbStorage } from '../../outbox/indexed-db-storage.ts'
 import { memoryStorage, type OutboxStorage } from '../../outbox/storage.ts'
 import type { Limits } from './limits.ts'
 import { Reserve } from './reserve.ts'
@@ -56,12 +56,13 @@ export interface StorageContents {
 export async function openStorage(
   storage: string | ChannelStorage | undefined,
   init: ChannelArchiveInit,
-  mustExist?: boolean
+  mustExist?: boolean,
+  ended?: AbortSignal
 ): ReturnType<ChannelStorage['open']> {
   if (typeof storage === 'string') {
     return {
       archive: await openChannelArchive(storage, init, mustExist),
-      outbox: indexedDbStorage(`${storage}/outbox`, { onLost: init.onLost })
+      outbox: createIndexedDbStorage(`${storage}/outbox`, init, ended)
     }
   }
   return (
@@ -209,7 +210,8 @@ export async function openStores(init: StoresInit, ending: AbortController): Pro
       identify: replayId,
       onLost: (error, loss) => (loss === 'cleared' ? clearings.emit(error) : ending.abort(error))
     },
-    init.mustExist
+    init.mustExist,
+    ending.signal
   )
   const stores = new Stores(opened, init, ending.signal)
   clearings.add((error) => {
