@@ -11,7 +11,7 @@ import {
   signerOf,
   slow
 } from './related-texts.ts'
-import { keep, shown, storedTexts } from './related-world.ts'
+import { keep, prepare, shown, storedTexts } from './related-world.ts'
 import { Browser } from './simulated-browser.ts'
 import { DAY, HOUR, inBothRoles, MINUTE, SECOND, type World } from './simulated-world.ts'
 
@@ -69,7 +69,52 @@ inBothRoles('deleting for everyone', (test) => {
     expect(await world.finish(channel.get(id))).to.deep.include(placeholder)
     await world.finish(channel.loadOlder())
     expect(channel.messages[0]).to.deep.include(placeholder)
-    expect(channel.status).to.include({ unread: 2, undecodable: 0 })
+    expect(channel.status).to.include({ unread: 1, undecodable: 0 })
+  })
+
+  test('takes only unread messages out of the count, in all tabs and after a reload', async (world, open) => {
+    const read = keep(world, 'ben-read', HOUR)
+    const small = { ...obeying, pageSize: 1 }
+    const first = await open(obeying)
+    await world.finish(first.synced())
+    await world.finish(first.markRead())
+    const { id, replay } = await postSecret(world)
+    await replay()
+    const own = await world.finish(first.send('ann-own'))
+    await world.publish('cat-1')
+    await world.publish('cat-2')
+    const tabs = [first, await open({ ...small, codec: slow(50) })]
+    async function expectUnread(count: number): Promise<void> {
+      await world.pass(5 * SECOND)
+      tabs.push(await open(small))
+      expect(tabs.map(({ status }) => status.unread)).to.eql(tabs.map(() => count))
+    }
+    await world.publish(`ben-gone deletes ${read}`)
+    await world.publish(`ann-gone deletes ${own}`)
+    await world.publish(`eve-gone deletes ${id}`)
+    await expectUnread(3)
+    await world.publish(`ben-gone deletes ${id}`)
+    await expectUnread(2)
+    await world.publish(`ben-again deletes ${id}`)
+    await replay()
+    await expectUnread(2)
+    await world.finish(first.remove(id))
+    await expectUnread(2)
+    await world.finish(first.markRead())
+    await world.publish('cat-3')
+    await expectUnread(1)
+  })
+
+  test('never counts a message that arrives after its deletion, nor when it counts again', async (world, open) => {
+    const channel = await open(obeying)
+    await world.finish(channel.synced())
+    const counts = new Set<number>()
+    channel.onChange(() => counts.add(channel.status.unread))
+    const { id, ...post } = prepare(world, 'ben-secret')
+    await world.publish(`ben-gone deletes ${id}`)
+    await world.publish('', post)
+    expect([shown(channel), [...counts]]).to.eql([[GONE], [0]])
+    expect((await open({ ...obeying, ownSigner: signerOf('ann-x') })).status.unread).to.equal(0)
   })
 
   test('never shows a message that arrives after its deletion, not even to a consumer', async (world, open) => {

@@ -36,7 +36,7 @@ export function toStatus<T>(
       .reduce(addRange, gaps)
       .map(({ from, to }) => ({ from: toDate(from), to: toDate(to) })),
     clockSkewMs: state.clockSkewMs,
-    unread: unread.tally.count,
+    unread: unread.count,
     undecodable: decoder.undecodable.size,
     error: stores.error ?? loss ?? state.error ?? ownError ?? error ?? networkError ?? decodeError
   }

@@ -52,13 +52,17 @@ export class Eraser<T> {
       const copies = await findCopies(stores.archive, topic.contentTopic, target)
       await this.#eraseStored(copies, target, signed)
       await this.#eraseEdits(target, signed) // There may be edits without their target.
+      await this.#parts.feed.unread.subtractErased(copies.map(({ id }) => id))
     })
   }
 
   /** Erases all copies of a message and its edits, and notes for good that its signer has deleted the target. */
   erase({ id, replayId, alias }: Ids, content: Content<T>, target: string): void {
     const rest = toRest(content)
-    this.#add(replayId, () => this.#erase({ id, replayId, alias }, rest, target))
+    this.#add(replayId, async () => {
+      await this.#erase({ id, replayId, alias }, rest, target)
+      await this.#parts.feed.unread.subtractErased([replayId])
+    })
   }
 
   /** When a message was last erased. */

@@ -185,7 +185,7 @@ export class Feed<T> {
           archive.lastSeq(topic.contentTopic),
           settings.history && archive.getMark(OVERFLOW + topic.contentTopic),
           readForgotten(archive, key),
-          this.#applyRemovals().then(() => unread.load(this.arrival, this.#removals))
+          this.#applyRemovals().then(() => unread.load(this.arrival, this.#removals, this.removed))
         ])
       : [this.#fresh.at(-1)?.seq]
     let isWhole = true

@@ -5,7 +5,7 @@ import { addRange, isWithin, type TimeRange } from '../../lib/ranges.ts'
 export const MAX_SKIPPED = 1_000
 const MAX_MISSED_RANGES = 1_000
 
-/** Of the arrivals after `read` and up to `until`, `count` are unread. Saved, so that a reload does not decode them again. */
+/** Of the arrivals after `read` and up to `until`, `count` are unread, deleted or not. Saved, so that a reload does not decode them again. */
 export interface Tally {
   readonly read: number
   readonly until: number
@@ -32,7 +32,12 @@ export function missUntil(tally: Tally, until: number): Tally {
   return { ...tally, until, missed: addRange(tally.missed ?? [], range).slice(-MAX_MISSED_RANGES) }
 }
 
-export function wasMissed({ missed = [] }: Tally, seq: number): boolean {
+/** Whether a tally has seen the content of an arrival, provided that is after its read mark. */
+export function hasDecoded(tally: Tally, seq: number): boolean {
+  return seq <= tally.until && !wasMissed(tally, seq) && !tally.skipped?.includes(seq)
+}
+
+function wasMissed({ missed = [] }: Tally, seq: number): boolean {
   return missed.some((range) => isWithin(range, BigInt(seq)))
 }
 
@@ -44,6 +49,6 @@ export function wasMissed({ missed = [] }: Tally, seq: number): boolean {
 export function isFirstCopy(tally: Tally, message: Arrival, since: bigint): boolean {
   return message.copies.every(
     ({ seq, isDecoded, timestamp }) =>
-      seq > message.arrival || isDecoded === false || (timestamp >= since && wasMissed(tally, seq))
+      seq >= message.arrival || isDecoded === false || (timestamp >= since && wasMissed(tally, seq))
   )
 }

@@ -12,13 +12,18 @@ import { type ReadMark, ReadMarks, toOpenedAt } from '../session/read-marks.ts'
 import { isOnTopic } from '../topics.ts'
 import type { Content, Copy } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
-import { isFirstCopy, MAX_SKIPPED, missUntil, type Tally, wasMissed } from './tally.ts'
+import { readDeletedArrivals } from './deleted-arrivals.ts'
+import { hasDecoded, isFirstCopy, MAX_SKIPPED, missUntil, type Tally } from './tally.ts'
 
 const TALLY = 'waku-light/channel/unread/'
+
+type Decoded = readonly [Arrival, Content<unknown> | undefined]
 
 /**
  * Counts unread messages. All tabs with the same keys count the same arrivals, so it does not matter whose tally is saved last. Other
  * keys read other messages of the topic, and have marks of their own.
+ *
+ * The tally includes deleted messages, because tabs learn of a deletion at different times. Each channel subtracts them itself.
  */
 export class Unread {
   tally: Tally = { read: -1, until: 0, count: 0 }
@@ -29,6 +34,8 @@ export class Unread {
   readonly #context: ChannelContext<unknown>
   readonly #marks: ReadMarks
   readonly #tallyKey: string
+  /** The replay ids of the deleted arrivals that would otherwise be unread, by their number. The tally may not have reached them. */
+  readonly #deleted = new Map<number, string>()
   #mark: ReadMark = { arrival: 0, since: 0n }
   #creating: Promise<ReadMark | void> | undefined
 
@@ -38,6 +45,13 @@ export class Unread {
     this.cleared = stores.cleared
     this.#marks = new ReadMarks(stores.archive, key, decoder.reader)
     this.#tallyKey = TALLY + key + decoder.reader
+  }
+
+  /** How many messages are unread. */
+  get count(): number {
+    const { tally } = this
+    const deleted = [...this.#deleted.keys()].filter((seq) => hasDecoded(tally, seq))
+    return Math.max(0, tally.count - deleted.length)
   }
 
   /** Returns when the topic was first opened in this storage, in nanoseconds. */
@@ -50,13 +64,15 @@ export class Unread {
    *
    * @param arrival - where to start if there is no mark yet
    * @param removals - how many ids the topic has lost so far
+   * @param removed - those ids
    */
-  async load(arrival: number, removals: number): Promise<void> {
+  async load(arrival: number, removals: number, removed: ReadonlySet<string>): Promise<void> {
     const { stores, topic, decoder, settings } = this.#context
     const mark = (await this.#marks.read()) ?? (await this.#createMark(arrival))
     if (mark !== undefined && !fits(this.tally, mark, removals)) {
       const { arrival: read, round } = mark
       const saved = (await stores.archive.getMark(this.#tallyKey)) as Tally | undefined
+      const deleted = saved && fits(saved, mark, removals) ? await this.#findDeleted(saved) : []
       // Those after the mark stay too, in case the user moves it before they have had their turn.
       const skipped = saved?.skipped ?? this.tally.skipped ?? mark.skipped
       const options = { owner: decoder.owner, hasAbout: settings.about && (true as const) }
@@ -64,6 +80,12 @@ export class Unread {
       this.version++
       this.tally = { ...options, read, round, removals, until: read, count: 0, skipped }
       this.tally = this.#isCurrent(saved) ? saved : this.tally
+      this.#noteDeleted(deleted)
+    }
+    for (const [seq, id] of this.#deleted) {
+      if (seq <= this.tally.read || removed.has(id)) {
+        this.#deleted.delete(seq)
+      }
     }
     if (this.tally.skipped === undefined) {
       const { until } = this.tally
@@ -83,8 +105,20 @@ export class Unread {
   /** Continues from the saved tally if another channel has got further. That one may have counted messages that are gone by now. */
   async adoptSaved(): Promise<void> {
     const saved = (await this.#context.stores.archive.getMark(this.#tallyKey)) as Tally | undefined
+    const deleted = this.#isCurrent(saved) ? await this.#findDeleted(saved) : []
     if (this.#isCurrent(saved) && saved.until > this.tally.until) {
       this.tally = saved
+      this.#noteDeleted(deleted)
+    }
+  }
+
+  /** Takes messages out of the count, if this or another channel has erased them. */
+  async subtractErased(replayIds: readonly string[]): Promise<void> {
+    const deleted = await readDeletedArrivals(this.#context, replayIds)
+    const { size } = this.#deleted
+    this.#noteDeleted(deleted)
+    if (this.#deleted.size > size) {
+      this.#context.notify()
     }
   }
 
@@ -98,8 +132,11 @@ export class Unread {
       if (message !== undefined && content === undefined) {
         continue
       }
-      const { until, count, skipped = [] } = this.tally
-      const isUnread = seq <= until && skipped.includes(seq) && this.#counts(message, content)
+      const { read, until, count, skipped = [] } = this.tally
+      const mayCount = seq > read || !content?.isDeleted // Only those after the mark are subtracted.
+      const isUnread =
+        mayCount && seq <= until && skipped.includes(seq) && this.#counts(message, content)
+      this.#noteDeleted(message ? [[message, content]] : [])
       this.tally = {
         ...this.tally,
         count: count + Number(isUnread),
@@ -120,6 +157,7 @@ export class Unread {
   add(previous: number, message: Arrival, copy: Copy, content: Content<unknown> | undefined): void {
     const { arrival } = message
     this.miss(previous, arrival - 1)
+    this.#noteDeleted([[message, content]])
     const { until, count, skipped = [] } = this.tally
     if (arrival === until + 1) {
       const isSkipped = content === undefined && isOnTopic(this.#context.topic, message)
@@ -149,12 +187,7 @@ export class Unread {
       topic.contentTopic,
       ids
     )) {
-      if (
-        (seq > tally.read || isDecodedLate) &&
-        seq <= tally.until &&
-        !wasMissed(tally, seq) &&
-        !tally.skipped?.includes(seq)
-      ) {
+      if ((seq > tally.read || isDecodedLate) && hasDecoded(tally, seq)) {
         const [message] = await readArrival(stores.archive, topic.contentTopic, seq)
         if (message === undefined || isDecodedLate) {
           return undefined
@@ -197,6 +230,36 @@ export class Unread {
     const [mark, saving] = await this.#marks.create(arrival, now())
     this.#creating = saving.catch(stores.report)
     return mark
+  }
+
+  /** Returns the erased arrivals by which a saved tally is ahead of this one. */
+  async #findDeleted(saved: Tally): Promise<Decoded[]> {
+    const {
+      stores,
+      topic: { contentTopic },
+      settings
+    } = this.#context
+    const afterSeq = Math.max(saved.read, this.tally.until)
+    if (!settings.deletion || saved.count === 0 || saved.until <= afterSeq) {
+      return []
+    }
+    const receipts = await stores.archive.receipts({ contentTopic, afterSeq })
+    const ids = receipts
+      .filter(({ erased, seq }) => erased && hasDecoded(saved, seq))
+      .map(({ id }) => id)
+    return await readDeletedArrivals(this.#context, ids)
+  }
+
+  #noteDeleted(arrivals: readonly Decoded[]): void {
+    for (const [message, content] of arrivals) {
+      if (
+        content?.isDeleted &&
+        message.arrival > this.tally.read &&
+        this.#counts(message, content)
+      ) {
+        this.#deleted.set(message.arrival, message.receipt.id)
+      }
+    }
   }
 
   /** Whether a saved tally counts the same as this one. */
