@@ -18,6 +18,15 @@ import { DAY, HOUR, inBothRoles, MINUTE, SECOND, type World } from './simulated-
 const obeying = { codec: signed, about, deletion }
 const GONE = `${DELETED} ben-gone`
 
+/** The options of a conversation, whose keys read the messages of one author. */
+function from(author: string): typeof obeying {
+  const decode: typeof signed.decode = async (message) => {
+    const content = await signed.decode(message)
+    return content.data.startsWith(author) ? content : expect.fail()
+  }
+  return { ...obeying, codec: { ...signed, keyId: author, decode } }
+}
+
 /** Ben has posted and edited a secret, an hour ago. Returns its id. */
 function keepSecret(world: World): string {
   const id = keep(world, 'ben-secret', HOUR)
@@ -115,6 +124,21 @@ inBothRoles('deleting for everyone', (test) => {
     await world.publish('', post)
     expect([shown(channel), [...counts]]).to.eql([[GONE], [0]])
     expect((await open({ ...obeying, ownSigner: signerOf('ann-x') })).status.unread).to.equal(0)
+  })
+
+  test('takes a message out of the count of each key that has read it, and of no other', async (world, open) => {
+    const id = keepSecret(world)
+    keep(world, 'cat-after', MINUTE)
+    const openAll = async () => [
+      await open(obeying),
+      await open(from('ben')),
+      await open(from('cat'))
+    ]
+    const channels = await openAll()
+    await world.pass(5 * SECOND)
+    await world.publish(`ben-gone deletes ${id}`)
+    channels.push(...(await openAll()))
+    expect(channels.map(({ status }) => status.unread)).to.eql([1, 0, 1, 1, 0, 1])
   })
 
   test('never shows a message that arrives after its deletion, not even to a consumer', async (world, open) => {
@@ -506,6 +530,19 @@ inBothRoles('deleting for everyone', (test) => {
       'ben-secret ben-secret2 ben-third …',
       GONE
     ])
+  })
+
+  test('shows the placeholder to a channel whose other keys read the deletion', async (world, open) => {
+    const id = keepSecret(world)
+    const inbox = await open(obeying)
+    await world.finish(inbox.synced())
+    const edit = inbox.messages[0]!.related![0]!
+    await world.publish(`cat-gone deletes ${id}`)
+    await world.publish(`ben-gone deletes ${id}`)
+    await expectErased(world)
+    const [ben, cat] = [await open(from('ben')), await open(from('cat'))]
+    expect([shown(ben), shown(cat)]).to.eql([[GONE], []])
+    expect(await world.finish(ben.get(edit.id))).to.include({ isDeleted: true })
   })
 
   test('shows no placeholder to a channel with other keys', async (world, open) => {

@@ -1,5 +1,6 @@
 import { addName } from '../../archive/aliases.ts'
 import type { MarkUpdates, Receipt } from '../../archive/channel-archive.ts'
+import { hasPayload } from '../../archive/receipts.ts'
 import type { ChannelContext } from '../context.ts'
 import { haveSameSigner, type Signed } from '../view/signers.ts'
 import { namesWholeSigner, toName, toShortName } from './names.ts'
@@ -9,6 +10,8 @@ import { decodeAny } from './stored.ts'
 /** Prefix of the marks that say that a signer has deleted a message. They outlast the receipts, and so any flood. */
 const DELETED = 'waku-light/channel/deleted/'
 const MAX_SEEN = 10_000
+/** Anybody can make copies of a deletion, so only the earliest ones are decoded. */
+const MAX_TRIED = 10
 
 /**
  * Knows which signer has deleted which message.
@@ -79,6 +82,18 @@ export class DeletionIndex<T> {
       }
     }
     return undefined
+  }
+
+  /** Whether this channel can decode a stored deletion of one of the targets by the signer of a message. */
+  async canRead(targets: readonly string[], signed: Signed): Promise<boolean> {
+    const { stores, topic } = this.#context
+    const names = targets.flatMap((target) => [
+      toName('deletion', target, signed),
+      toShortName('deletion', target, signed)
+    ])
+    const receipts = await stores.archive.findReceipts(topic.contentTopic, names)
+    const found = await decodeAny(this.#context, receipts.filter(hasPayload).slice(0, MAX_TRIED))
+    return found !== undefined && haveSameSigner(found[1], signed)
   }
 
   /** A deletion that was saved under a short name holds, unless the storage shows that it has another signer. */

@@ -43,7 +43,7 @@ export class Reviewer<T> {
     const erased = message.erased as Erased | undefined
     // The decoder pauses between slices, but erased and known messages skip it. A flood of them would block the page.
     return await this.#slices.run(async () => {
-      if (erased?.reader === context.decoder.reader) {
+      if (erased !== undefined && (await this.#canRead(erased))) {
         const placeholder = this.#toPlaceholder(erased.content)
         const listed = view.list.contentOf(erased.replayId)
         if (listed !== undefined && !listed.isDeleted) {
@@ -90,6 +90,17 @@ export class Reviewer<T> {
     this.#hide(ids, content)
     this.eraser.erase(ids, content, target)
     return this.#toPlaceholder(content)
+  }
+
+  /** Whether an erased message was for this channel. If other keys have erased it, only its deletion is left to show that. */
+  async #canRead(erased: Erased): Promise<boolean | undefined> {
+    const { reader, content } = erased
+    const targets = idsOf(erased).concat(content.about ?? [])
+    return (
+      reader === this.#parts.context.decoder.reader ||
+      this.#index.findSeen(targets, content) !== undefined ||
+      (await this.#attempt(() => this.#index.canRead(targets, content)))
+    )
   }
 
   /** Live messages are shown even while the storage fails. It reports that itself. */

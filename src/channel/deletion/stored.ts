@@ -8,7 +8,7 @@ export type Found<T> = readonly [Ids, Content<T>]
 
 /** What the storage keeps of an erased message. Part of the format. */
 export interface Erased extends Identity {
-  /** Channels with other keys cannot read the placeholder either; see {@link Decoder.reader}. */
+  /** Channels with other keys show the placeholder only if they can read the deletion; see {@link Decoder.reader}. */
   readonly reader: string
   readonly content: Pick<Content<unknown>, 'signer' | 'writtenAt' | 'about'>
 }
