@@ -106,6 +106,8 @@ export class FilterNode {
   #isIdle = true
   /** True until the next answer or failure, if `held` may be out of date. */
   #isUnsure = false
+  /** True from a check until its ping. An answer about another topic does not tell whether the node still has the earlier ones. */
+  #mustPing = false
   #pingMs = PING_MS
   #maxTopics: number = FILTER_LIMITS.contentTopics
   #sentAtMs = -Infinity
@@ -237,6 +239,7 @@ export class FilterNode {
   /** Schedules a ping to check that the subscription survived a broken connection or a suspended page. */
   check(): void {
     this.#isUnsure = true
+    this.#mustPing = this.held.size > 0
     this.#answeredAtMs = -Infinity
     this.#retryAtMs = this.#sentAtMs + REQUEST_INTERVAL_MS // a node may disconnect after each answer
     this.#pauses.wake()
@@ -282,7 +285,7 @@ export class FilterNode {
 
   #nextRequestAtMs(): number {
     const allowedAtMs = this.#retryAtMs
-    if (this.#nextChange() !== undefined) {
+    if ((this.#mustPing && this.held.size > 0) || this.#nextChange() !== undefined) {
       return allowedAtMs
     }
     const pingAtMs = this.held.size > 0 ? this.#answeredAtMs + this.#pingMs : Infinity
@@ -294,7 +297,9 @@ export class FilterNode {
 
   async #sendNext(): Promise<void> {
     const turn = await this.#pace.enter({ gapMs: REQUEST_INTERVAL_MS }, this.#init.signal)
-    const { type, topics } = this.#nextChange() ?? { type: 'ping', topics: [] }
+    this.#mustPing &&= this.held.size > 0 && this.#wanted.size > 0
+    const change = this.#mustPing ? undefined : this.#nextChange()
+    const { type, topics } = change ?? { type: 'ping', topics: [] }
     this.#isUnsure ||= type.startsWith('unsubscribe')
     const sinceAnswerMs = this.#init.now() - this.#answeredAtMs
     const error = await this.#request(type, topics, turn).finally(() => turn.cancel())
@@ -305,6 +310,7 @@ export class FilterNode {
       throw error
     }
     const wasUnsure = this.#isUnsure
+    this.#mustPing &&= type !== 'ping'
     this.#isUnsure = false
     this.#rateLimits = 0
     this.#failures = 0

@@ -167,6 +167,20 @@ describe('FilterClient, with scripted nodes', () => {
       await closing
     })
 
+    it('finds out that a node has restarted, although another topic is due first', async () => {
+      const world = new FilterWorld('a')
+      const [a] = world.nodes
+      const client = world.createClient()
+      const topics = makeTopics(2)
+      const first = await client.subscribe({ contentTopics: topics.slice(0, 1) }, ignore)
+      a!.topics.clear()
+      world.disconnect('a')
+      const subscribing = client.subscribe({ contentTopics: topics.slice(1) }, ignore)
+      await world.clock.pass(5_000)
+      expect(a?.topics.size).to.equal(2)
+      await Promise.all([first.close(), (await subscribing).close()])
+    })
+
     it('asks a node that was disconnected at once, but not more than once a second', async () => {
       const world = new FilterWorld('a')
       const [a] = world.nodes
