@@ -91,6 +91,20 @@ export class PushHost {
     return (this.#opened ??= this.#open())
   }
 
+  /** Closes connections once their requests have ended, so that they are dialed again. */
+  async replaceConnections(
+    connections = this.#libp2p.getConnections().filter(this.#ownerOf)
+  ): Promise<void> {
+    const replace = async (connection: Connection): Promise<void> => {
+      for (let ms = 0; ms < FINISH_MS && this.#ownerOf(connection)?.isBusy; ms += POLL_MS) {
+        await delay(POLL_MS)
+      }
+      hooksOf(connection).isReplaced = true
+      await connection.close().catch((error: Error) => connection.abort(error))
+    }
+    await Promise.all(connections.map(replace))
+  }
+
   async close(): Promise<void> {
     if (await (this.#opened ??= Promise.resolve(false))) {
       await this.#libp2p.unhandle(FILTER_PUSH_PROTOCOL)
@@ -106,14 +120,7 @@ export class PushHost {
       return false
     }
     // logos-delivery drops the subscriptions of a client that did not list the protocol when it connected.
-    const replace = async (connection: Connection): Promise<void> => {
-      for (let ms = 0; ms < FINISH_MS && this.#ownerOf(connection)?.isBusy; ms += POLL_MS) {
-        await delay(POLL_MS)
-      }
-      hooksOf(connection).isReplaced = true
-      await connection.close().catch((error: Error) => connection.abort(error))
-    }
-    await Promise.all(earlier.map(replace))
+    await this.replaceConnections(earlier)
     return true
   }
 

@@ -2,7 +2,16 @@ import { expect } from 'chai'
 import type { Channel } from 'waku-light/channel'
 import type { Random } from '../fuzz/random.ts'
 import type { Tab } from './simulated-browser.ts'
-import { ACTIONS, App, ROOMS, SECRET, type Setup, statesOf } from './simulated-login.ts'
+import {
+  ACTIONS,
+  App,
+  NEWS,
+  nodeInUse,
+  ROOMS,
+  SECRET,
+  type Setup,
+  statesOf
+} from './simulated-login.ts'
 import { MINUTE, SECOND, type World } from './simulated-world.ts'
 
 /** Plays a user's days with some tabs: sessions end, nodes go down, and tabs come and go. Checks the promises of docs/access.md. */
@@ -24,6 +33,7 @@ class Days {
   readonly #guests = new Set<Tab>()
   #isLoggedIn = true
   #texts = 0
+  #news: Channel<string> | undefined
 
   constructor(world: World, random: Random) {
     this.#world = world
@@ -33,7 +43,7 @@ class Days {
       replaces: random.chance(0.5),
       isCareless: random.chance(0.4),
       isShared: random.chance(0.2),
-      hasFixedKey: random.chance(0.15),
+      hasFixedKey: random.chance(0.3),
       connectMs: random.pick([0, 0, 0, 1_000, 4_000, 12_000])
     }
     this.#app = new App(world, this.#setup)
@@ -57,14 +67,15 @@ class Days {
       await run()
       await this.#expectToWork()
     }
-    await this.#expectSilence()
+    await this.#expectCalm(secret.length > 0)
     expect(app.unused, 'unused nodes').to.deep.equal([])
     expect(statesOf([...this.#rooms.values()]).filter((one) => one !== 'live')).to.deep.equal([])
 
     app.sessions.clear()
     app.startOutage(0)
     await world.pass(random.int(3 * SECOND))
-    await world.finish(Promise.all([...this.#rooms.values(), ...secret].map((one) => one.close())))
+    const all = [...this.#rooms.values(), ...secret, this.#news]
+    await world.finish(Promise.all(all.map(async (one) => await one?.close())))
     const { connects } = app
     await world.pass(MINUTE)
     const left = [...this.#rooms.keys()].flatMap((tab) => app.openIn(tab))
@@ -80,6 +91,38 @@ class Days {
       this.#app.sessions.clear()
       this.#app.failsUntilMs = this.#world.time.nowMs + this.#random.int(20 * SECOND)
       this.#app.startOutage(0)
+    },
+    'the server is down for minutes': async () => {
+      const ms = this.#random.int(10 * MINUTE)
+      this.#app.sessions.clear()
+      this.#app.failsUntilMs = this.#world.time.nowMs + ms
+      this.#app.startOutage(0)
+      await this.#world.pass(ms + this.#connectMs)
+      // If `connect` hides its failures, only a message can tell that the server is back.
+      if (this.#setup.isCareless || this.#random.chance(0.3)) await this.#expectToSend()
+      else await this.#world.pass(Math.ceil(ms / 2))
+    },
+    'she writes where she may only read': async () => {
+      const [world, app] = [this.#world, this.#app]
+      const news = (this.#news ??= await app.join(NEWS, this.#members[0]!))
+      const leader = () => [...this.#rooms.keys()].findIndex(nodeInUse)
+      const before = leader()
+      const pushes = () => app.requests.filter(({ action }) => action === 'push').length
+      const pushesBefore = pushes()
+      const stop = answerEach403(news)
+      const id = await this.#send(news)
+      await world.pass(MINUTE + 4 * this.#connectMs)
+      const pushesAfter = pushes()
+      await world.pass(MINUTE)
+      stop()
+      expect(statusOf(news, id), 'a forbidden message').to.equal('failed')
+      expect(news.status.error, 'its error').to.equal(undefined)
+      expect(pushes(), 'further pushes').to.equal(pushesAfter)
+      // Each push goes to two nodes. If `connect` displaces the node in use, the app sees more 403s.
+      const limit = 2 * (this.#setup.replaces ? 40 : 20) * this.#rooms.size
+      expect(pushesAfter - pushesBefore, 'pushes').to.be.at.most(limit)
+      if (this.#setup.hasFixedKey) expect(leader(), 'the leader').to.equal(before)
+      await world.finish(news.cancel(id))
     },
     'the session ends unnoticed': async () => {
       this.#app.sessions.clear()
@@ -106,7 +149,7 @@ class Days {
       const [world, app] = [this.#world, this.#app]
       const chat = this.#random.pick([...this.#rooms.values()])
       await world.pass(this.#connectMs) // A call that has begun would still register.
-      const { connects } = app
+      const { returns } = app
       this.#isLoggedIn = false
       await world.pass(this.#connectMs)
       app.sessions.clear()
@@ -114,11 +157,14 @@ class Days {
       await world.pass(2 * SECOND)
       const id = await this.#send(chat)
       await world.pass(1.5 * SECOND)
-      expect(chat.status.error, 'the error').to.include({ statusCode: 403 })
+      if (this.#setup.guarded!.includes('subscribe')) {
+        expect(chat.status.error, 'the error').to.include({ statusCode: 403 })
+      }
       await world.pass(10 * SECOND)
       expect(statusOf(chat, id), 'a refused message').to.equal('failed')
-      await this.#expectSilence()
-      expect(app.connects - connects, 'calls').to.be.at.most(6 * this.#rooms.size)
+      expect(chat.messages.find((one) => one.id === id)?.reason).to.include('403')
+      await this.#expectCalm(true)
+      expect(app.returns - returns, 'calls').to.be.at.most(6 * this.#rooms.size)
 
       this.#isLoggedIn = true
       const syncing = this.#random.pick([...this.#rooms.values()]).synced()
@@ -151,6 +197,7 @@ class Days {
   async #expectToWork(): Promise<void> {
     await this.#world.pass(30 * SECOND + 3 * this.#connectMs)
     await this.#expectLive(3 * SECOND)
+    await this.#expectToReceive()
     await this.#expectToSend()
   }
 
@@ -158,6 +205,16 @@ class Days {
     const others = () => statesOf([...this.#rooms.values()]).filter((one) => one !== 'live')
     for (let ms = 0; ms < withinMs && others().length > 0; ms += 100) await this.#world.pass(100)
     expect(others().join(), `not live after ${withinMs} ms`).to.equal('')
+  }
+
+  /** No store node has an ephemeral message, so only a subscription can bring it. */
+  async #expectToReceive(): Promise<void> {
+    const heard: string[] = []
+    const stop = this.#rooms.get(this.#members[0]!)!.onEphemeral(({ data }) => heard.push(data))
+    const fields = ROOMS.map((contentTopic) => ({ contentTopic, ephemeral: true }))
+    for (const one of fields) await this.#world.publish('typing', one)
+    stop()
+    expect(heard, 'live messages').to.deep.equal(['typing'])
   }
 
   async #expectToSend(): Promise<void> {
@@ -180,12 +237,32 @@ class Days {
     expect(copies.length, 'copies').to.equal(1)
   }
 
-  async #expectSilence(): Promise<void> {
-    await this.#world.pass(MINUTE + 4 * this.#connectMs)
-    const { connects } = this.#app
-    await this.#world.pass(6 * MINUTE)
-    expect(this.#app.connects - connects, 'further calls').to.equal(0)
+  /** Only a `connect` that throws is called again, ever more rarely, and only while reading is refused. */
+  async #expectCalm(isReadingRefused: boolean): Promise<void> {
+    const [world, app] = [this.#world, this.#app]
+    await world.pass(MINUTE + 4 * this.#connectMs)
+    const { connects, returns } = app
+    await world.pass(6 * MINUTE)
+    const retries = isReadingRefused ? 7 * this.#rooms.size : 0
+    expect(app.returns - returns, 'further nodes').to.equal(0)
+    expect(app.connects - connects, 'further calls').to.be.at.most(retries)
+    await app.idle()
   }
+}
+
+/** What the guide of 0.3.0 told apps to do. Returns a function that ends it. */
+function answerEach403(chat: Channel<string>): () => void {
+  let isBusy = false
+  return chat.onChange(() => {
+    if (chat.status.error?.statusCode === 403 && !isBusy) {
+      isBusy = true
+      const end = () => (isBusy = false)
+      chat
+        .synced()
+        .then(() => chat.retry())
+        .then(end, end)
+    }
+  })
 }
 
 function statusOf({ messages }: Channel<string>, id: string): string | undefined {

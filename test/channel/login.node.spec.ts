@@ -56,7 +56,7 @@ async function runHistory(world: World, random: Random): Promise<void> {
   await world.pass(3 * SECOND)
   expect(chat.messages[0]?.status, about).to.be.oneOf(['published', 'stored'])
 
-  const { connects } = app
+  const { connects, returns } = app
   await world.publish('after', { contentTopic: ROOMS[0]! })
   await world.pass(6 * MINUTE)
   expect(
@@ -68,8 +68,10 @@ async function runHistory(world: World, random: Random): Promise<void> {
     about
   ).to.deep.equal(['stored'])
   expect(statesOf(rooms), about).to.deep.equal(['live', 'live', 'live'])
-  // A forbidden room has up to three attempts, in both tabs.
-  expect(app.connects - connects, about).to.be.at.most(6 * secret.length)
+  // A forbidden room has up to three attempts, in both tabs. A `connect` that throws is retried beyond those.
+  expect(app.returns - returns, about).to.be.at.most(6 * secret.length)
+  expect(app.connects - connects, about).to.be.at.most((isOwnSecret ? 20 : 6) * secret.length)
+  await app.idle()
   expect(app.unused, about).to.deep.equal([])
   await world.finish(Promise.all([...rooms, ...secret].map((room) => room.close())))
   await world.pass(10 * SECOND)
@@ -124,11 +126,11 @@ describe('a login', () => {
   it('works while the user keeps writing, however slow each step is [long]', () =>
     runSeeds(40, runRace))
 
-  it('comes back by itself while any tab has it, and is not polled for while none has [long]', () =>
+  it('comes back by itself while any tab has it, and is asked for ever more rarely while none has [long]', () =>
     runSeeds(30, runDays))
 
-  test('is not polled for', async (world) => {
-    const app = new App(world)
+  test('is not polled for if connect succeeds without it', async (world) => {
+    const app = new App(world, { isCareless: true })
     const chat = await app.join(ROOMS[0]!, world.browser.openTab())
     await world.finish(chat.synced())
     app.endSession()
@@ -138,7 +140,7 @@ describe('a login', () => {
       await world.failure(chat.send('typing', { ephemeral: true }))
       await world.pass(MINUTE)
     }
-    expect([app.connects, app.open.size]).to.deep.equal([1 + ATTEMPTS, 1])
+    expect([app.connects, app.unused]).to.deep.equal([1 + ATTEMPTS, []])
   })
 
   test('does not call connect if the app has registered the node in use', async (world) => {
@@ -261,17 +263,18 @@ describe('a login', () => {
     })
   }
 
-  test('moves the lead to a tab whose node has the same peer id, since only that gets the pushes', async (world) => {
+  test('does not move the lead to a tab whose node has the same peer id', async (world) => {
     const app = new App(world, { hasFixedKey: true })
     const lead = await app.join(ROOMS[0]!, world.browser.openTab())
     const own = world.browser.openTab()
     const secret = await app.join(SECRET, own)
     await world.pass(5 * SECOND)
     app.loggedIn = (tab) => tab === own
+    app.sessions.clear()
     await world.failure(secret.synced())
     await world.pass(3 * SECOND)
     const { connection } = own.sessions.get(own.browser.name)!
-    expect([connection?.hasNode, statesOf([lead])]).to.deep.equal([true, ['live']])
+    expect([connection?.hasNode, statesOf([lead])]).to.deep.equal([false, ['live']])
   })
 
   test('takes one call of connect for all rooms that ask at once', async (world) => {
@@ -283,8 +286,9 @@ describe('a login', () => {
     app.endSession()
     await world.pass(MINUTE)
     app.loggedIn = () => true
+    const { connects } = app
     await world.finish(Promise.all(rooms.map((room) => room.synced())))
-    expect([app.connects, app.open.size]).to.deep.equal([2 + ATTEMPTS, 1])
+    expect([app.connects, app.open.size]).to.deep.equal([connects + 1, 1])
   })
 
   for (const leads of [true, false]) {

@@ -69,13 +69,13 @@ describe('a refused message', () => {
     expect(publishedIn(world)).to.deep.equal(['hello'])
   })
 
-  test('waits for the second attempt if the first has failed just before', async (world) => {
+  test('waits for the next call of a connect that has just begun to throw', async (world) => {
     const { app, chat } = await start(world)
     app.endSession()
     await world.pass(3 * SECOND)
-    app.loggedIn = () => true
+    setTimeout(() => (app.loggedIn = () => true), 3 * SECOND)
     await world.finish(chat.send('hello').then(() => chat.flush()))
-    expect(app.connects).to.equal(3)
+    expect(app.returns).to.equal(2)
   })
 
   for (const ephemeral of [false, true]) {
@@ -110,17 +110,58 @@ describe('a refused message', () => {
     expect(publishedIn(world)).to.deep.equal(['hello'])
   })
 
-  test('keeps its 403 in the status until a message is admitted', async (world) => {
-    const { app, chat } = await start(world, { guarded: ['push'], isCareless: true })
-    await world.finish(chat.send('before').then(() => chat.flush()))
+  test('shows its 403 only until a fresh node is refused too, and again after one was admitted', async (world) => {
+    const { app, chat } = await start(world, { guarded: ['push'], isCareless: true }, 2)
+    let hasShown = false
+    chat.onChange(() => (hasShown ||= chat.status.error?.statusCode === 403))
+    const isShownBy = async (call: () => Promise<unknown>) => {
+      hasShown = false
+      await world.finish(call())
+      await world.pass(3 * SECOND)
+      expect(statesOf([chat])).to.deep.equal(['live'])
+      await world.pass(5 * MINUTE)
+      return hasShown
+    }
     app.endSession(false)
-    await world.finish(chat.send('hello'))
-    await world.pass(10 * MINUTE)
-    expect(chat.status.error).to.include({ statusCode: 403 })
+    expect(await isShownBy(() => chat.send('hello'))).to.equal(true)
+    expect(await isShownBy(() => chat.synced().then(() => chat.retry()))).to.equal(false)
+    expect(chat.messages[0]?.reason).to.include('403')
+    const { connects } = app
     app.sessions.add(app.last!.peerId)
     await world.finish(chat.retry().then(() => chat.flush()))
-    expect([statesOf([chat]), app.connects]).to.deep.equal([['live'], 4])
+    expect(app.connects).to.equal(connects)
+    app.endSession(false)
+    expect(await isShownBy(() => chat.send('again'))).to.equal(true)
   })
+
+  test('gets a call of connect long after the last, which those behind it share', async (world) => {
+    const { app, chat } = await start(world, { isCareless: true })
+    app.endSession()
+    await world.pass(5 * MINUTE)
+    const { connects } = app
+    await world.finish(Promise.all(numbered('text', 10).map((one) => chat.send(one))))
+    while (statusesOf(chat).includes('sending')) await world.pass(100)
+    expect(app.connects).to.equal(connects + 1)
+    app.loggedIn = () => true
+    await world.finish(chat.retry().then(() => chat.flush()))
+  })
+
+  for (const count of [1, 2]) {
+    for (const afterMs of [0, 9_000, 14_000, 17_000]) {
+      test(`goes ahead of slow queries, ${afterMs} ms after the session has ended in ${count} tabs`, async (world) => {
+        const { app, tabs, chat } = await start(world, { isCareless: true }, count)
+        await app.join(ROOMS[1]!, tabs[0]!)
+        await world.pass(5 * SECOND)
+        app.queryMs = 8 * SECOND
+        app.endSession()
+        app.loggedIn = (tab) => tab === tabs.at(-1)
+        await world.pass(afterMs)
+        await world.finish(Promise.all([chat.send('one'), chat.send('two')]))
+        await world.pass(3 * SECOND)
+        expect(publishedIn(world)).to.deep.equal(['one', 'two'])
+      })
+    }
+  }
 })
 
 describe('a refused channel', () => {
@@ -130,12 +171,94 @@ describe('a refused channel', () => {
     await world.pass(MINUTE)
     expect(chat.status.error).to.include({ code: 'ERR_REMOTE_STATUS', statusCode: 403 })
     expect(chat.status.error?.cause).to.include({ message: 'not logged in' })
-    app.loggedIn = () => true
     await world.pass(10 * MINUTE)
-    expect(app.connects).to.equal(1 + 2 * 3)
+    app.loggedIn = () => true
+    const { connects } = app
     app.startOutage(0)
     await world.pass(3 * SECOND)
-    expect([statesOf([chat]), app.connects]).to.deep.equal([['live'], 8])
+    expect([statesOf([chat]), app.connects]).to.deep.equal([['live'], connects + 1])
+  })
+
+  test('calls a connect that throws after at most half of the time so far, and ten minutes', async (world) => {
+    const { app } = await start(world)
+    const times: number[] = []
+    app.endSession()
+    app.loggedIn = () => times.push(world.time.nowMs) < 0
+    await world.pass(90 * MINUTE)
+    const shares = times.slice(8).map((ms, index) => {
+      const before = times[index + 7]!
+      return (ms - before - SECOND / 2) / Math.min((before - times[0]!) / 2, 10 * MINUTE)
+    })
+    expect(times.length).to.be.within(22, 32)
+    expect(Math.max(...shares)).to.be.within(0.9, 1)
+    expect(Math.min(...shares.slice(-8)), 'jitter').to.be.within(0.7, 0.9)
+  })
+
+  test('retries only the tab whose connect throws, and only while the room is open', async (world) => {
+    const { app, tabs } = await start(world, {}, 2)
+    app.loggedIn = (tab) => tab === tabs[0]
+    const secret = await app.join(SECRET, tabs[0]!)
+    await world.pass(5 * MINUTE)
+    await world.finish(secret.close())
+    const { returns, throws } = app
+    await world.pass(10 * MINUTE)
+    expect([returns, throws > 10, app.throws]).to.deep.equal([2, true, throws])
+  })
+
+  test('does not take a retry that began before the login for the call after it', async (world) => {
+    const { app, tabs, chat } = await start(world, { connectMs: 4 * SECOND }, 2)
+    app.hangs = tabs[0]!
+    app.endSession()
+    await world.pass(10 * MINUTE)
+    let isCalled = false
+    app.loggedIn = () => !(isCalled = true)
+    while (!isCalled) await world.pass(500)
+    app.loggedIn = () => true
+    await world.finish(chat.synced({ timeoutMs: 8 * SECOND }))
+  })
+
+  test('tries a new node with one of many rooms', async (world) => {
+    const { app, tabs } = await start(world)
+    for (let room = 0; room < 20; room++) await app.join(`/app/1/${room}/text`, tabs[0]!)
+    await world.pass(10 * SECOND)
+    app.endSession()
+    await world.pass(MINUTE)
+    const first = nodeInUse(tabs[0]!)
+    const tried = new Set<string>()
+    app.forbids = ({ topic }) => nodeInUse(tabs[0]!) === first && !tried.add(topic)
+    app.loggedIn = () => true
+    await world.pass(MINUTE)
+    expect([tried.size, nodeInUse(tabs[0]!)]).to.deep.equal([1, app.last])
+  })
+
+  for (const kept of [0, 3, 7]) {
+    test(`finds room ${kept} of eight, if the next session allows only that`, async (world) => {
+      const { app, tabs } = await start(world)
+      const rooms = []
+      for (let room = 0; room < 8; room++)
+        rooms.push(await app.join(`/app/1/${room}/text`, tabs[0]!))
+      await world.pass(10 * SECOND)
+      app.endSession()
+      app.forbids = ({ topic }) => topic !== `/app/1/${kept}/text`
+      await world.pass(MINUTE)
+      app.loggedIn = () => true
+      await world.pass(40 * SECOND)
+      expect(statesOf(rooms)[kept]).to.equal('live')
+    })
+  }
+
+  test("keeps its own room if another tab's user shares all its other rooms", async (world) => {
+    const { app, tabs } = await start(world, {}, 2)
+    const own = ['/app/1/y/text', '/app/1/z/text']
+    app.forbids = ({ tab, topic }) => topic === own[1 - tabs.indexOf(tab)]
+    for (let room = 0; room < 12; room++) await app.join(`/app/1/${room}/text`, tabs[0]!)
+    const chat = await app.join(own[0]!, tabs[0]!)
+    await world.pass(10 * SECOND)
+    const seen = new Set(statesOf([chat]))
+    chat.onChange(() => seen.add(statesOf([chat])[0]!))
+    await app.join(own[1]!, tabs[1]!)
+    await world.pass(MINUTE)
+    expect([...seen]).to.deep.equal(['live'])
   })
 
   test('shows the 403 while it polls, if only subscribing is refused', async (world) => {
@@ -200,6 +323,16 @@ describe('a refused channel', () => {
     await app.join(SECRET, tabs[0]!)
     await world.pass(MINUTE)
     expect([statesOf([chat]), app.open.size]).to.deep.equal([['live'], 1])
+  })
+
+  test('dials anew, once, if the app keeps such a node open', async (world) => {
+    const { app, tabs, chat } = await start(world, { hasFixedKey: true, isShared: true }, 2)
+    await app.join(SECRET, tabs[0]!)
+    await world.pass(5 * MINUTE)
+    expect([statesOf([chat]), app.redials.map((tab) => tabs.indexOf(tab))]).to.deep.equal([
+      ['live'],
+      [0]
+    ])
   })
 
   for (const isBusy of [false, true]) {

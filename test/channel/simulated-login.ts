@@ -10,7 +10,8 @@ import {
   encodeLightPushResponse,
   encodeStoreQueryResponse,
   FILTER_SUBSCRIBE_PROTOCOL,
-  LIGHT_PUSH_3_PROTOCOL
+  LIGHT_PUSH_3_PROTOCOL,
+  STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import { Listeners } from '../../src/lib/listeners.ts'
 import type { NodeState, NodeStatus } from '../../src/node/light-node.ts'
@@ -21,6 +22,8 @@ import type { Options, World } from './simulated-world.ts'
 
 export const ROOMS = ['/app/1/a/text', '/app/1/b/text', '/app/1/c/text']
 export const SECRET = '/app/1/secret/text'
+/** Nobody may write here. */
+export const NEWS = '/app/1/news/text'
 export const ACTIONS = ['push', 'subscribe', 'query']
 
 export interface Setup {
@@ -42,11 +45,29 @@ export interface Setup {
   connectMs?: number
 }
 
+interface Request {
+  peerId: string
+  tab: Tab
+  action: string
+  topic: string
+}
+
 /** An app with a login, and its server. */
 export class App {
   /** The tabs that know the credentials. */
   loggedIn: (tab: Tab) => boolean = () => true
   connects = 0
+  /** The calls of `connect` that have returned a node, and those that have thrown. */
+  returns = 0
+  throws = 0
+  /** The tab of each node that has replaced its connections. */
+  readonly redials: Tab[] = []
+  /** What is refused whatever the session. */
+  forbids: (request: Request) => boolean = () => false
+  /** Each request about a topic, admitted or not. */
+  readonly requests: Request[] = []
+  /** How long a query waits, as under a rate limit. */
+  queryMs = 0
   /** While set, `connect` never settles: in all tabs, or in this one. */
   hangs: boolean | Tab = false
   /** Until then, the server registers nobody. */
@@ -66,6 +87,7 @@ export class App {
   readonly #tabs = new Map<LightNode, Tab>()
   readonly #outages = new Listeners<void>()
   #nodes = 0
+  #busyUntilMs = 0
 
   constructor(world: World, setup: Setup = {}) {
     this.#world = world
@@ -109,6 +131,11 @@ export class App {
     return [...this.open].filter((node) => this.#tabs.get(node) === tab && !isAppsOwn)
   }
 
+  /** Waits until no `connect` is running. */
+  async idle(): Promise<void> {
+    while (this.#world.time.nowMs < this.#busyUntilMs + 200) await this.#world.pass(100)
+  }
+
   cutOff(node: LightNode): void {
     Object.assign(node, { state: { status: 'connecting', services: [] } })
     this.#cutOff.add(node.peerId)
@@ -122,15 +149,19 @@ export class App {
     if (isShared) this.#shared.set(tab, node)
     this.last = node
     const isLoggedIn = this.loggedIn(tab) && this.#world.time.nowMs >= this.failsUntilMs
-    await new Promise((resolve) => setTimeout(resolve, 100 + connectMs + lagMs()))
+    const ms = 100 + connectMs + lagMs()
+    this.#busyUntilMs = this.#world.time.nowMs + ms
+    await new Promise((resolve) => setTimeout(resolve, ms))
     if (isLoggedIn) {
       if (replaces) this.sessions.clear()
       this.sessions.add(node.peerId)
     } else if (!isCareless) {
       if (!isShared) await node.close()
+      this.throws++
       throw new Error('not logged in')
     }
     this.returned.set(tab, node)
+    this.returns++
     return node
   }
 
@@ -146,8 +177,18 @@ export class App {
       answer: async (node, link, request) => {
         await dialed
         if (this.#cutOff.has(peerId)) throw new ConnectionError('the connection was lost')
-        const refusal = this.#refuse(peerId, request)
+        if (this.queryMs > 0 && request.protocol === STORE_QUERY_3_PROTOCOL) {
+          await new Promise((resolve) => setTimeout(resolve, this.queryMs))
+        }
+        const refusal = this.#refuse(peerId, tab, request)
         await new Promise((resolve) => setTimeout(resolve, refusal ? 50 + (lagMs?.() ?? 0) : 0))
+        if (request.protocol === FILTER_SUBSCRIBE_PROTOCOL) {
+          const { type, requestId } = decodeFilterSubscribeRequest(request.bytes)
+          // The network knows subscribers, but not their topics. And a subscription belongs to the peer id.
+          if (type === 'unsubscribe')
+            return encodeFilterSubscribeResponse({ requestId, statusCode: 200 })
+          if (type === 'unsubscribe-all' && this.#setup.hasFixedKey) node.subscribers.clear()
+        }
         return refusal ?? (await network.answer(node, link, request))
       }
     }
@@ -179,6 +220,12 @@ export class App {
         await inner.close()
       }
     }
+    const replaceConnections = async (): Promise<void> => {
+      this.redials.push(tab)
+      set('connecting')
+      dial(100)
+    }
+    Object.assign(inner.servicePeers, { pushHost: { replaceConnections, open: async () => true } })
     inner.onConnectionChange((change) => connections.emit(change))
     this.#outages.add(() =>
       tab.queue(() => {
@@ -192,9 +239,13 @@ export class App {
     return node
   }
 
-  #refuse(peerId: string, { protocol, bytes }: FakeRequest): Uint8Array | undefined {
+  #refuse(peerId: string, tab: Tab, { protocol, bytes }: FakeRequest): Uint8Array | undefined {
     const { guarded = ACTIONS, throws } = this.#setup
     const judge = (action: string, topics: readonly string[], temporary: number) => {
+      const requests = topics.map((topic) => ({ peerId, tab, action, topic }))
+      this.requests.push(...requests)
+      if (requests.some(this.forbids)) return { statusCode: 403 }
+      if (action === 'push' && topics.includes(NEWS)) return { statusCode: 403 }
       if (topics.includes(SECRET) && !this.members.has(peerId)) return { statusCode: 403 }
       if (topics.join() === SECRET) return undefined
       if (this.sessions.has(peerId) || !guarded.includes(action)) return undefined

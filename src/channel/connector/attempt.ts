@@ -1,27 +1,37 @@
+import { type Changing, Deadline, until } from '../../lib/deadline.ts'
 import { isDenied } from '../../lib/verdict.ts'
 import type { Access, TabMethods } from '../tabs/tab-messages.ts'
 import type { Topic } from '../topics.ts'
 import { isReady, type Nodes } from './nodes.ts'
-import { type Failure, type Refusal, type Refusals, toAccess } from './refusals.ts'
+import { type Cause, type Refusal, type Refusals, toAccess } from './refusals.ts'
 import type { RefusedPush, RefusedPushes } from './refused-pushes.ts'
+import type { Outcome, Schedule } from './schedule.ts'
 import { tryReading } from './trials.ts'
 
-/** How many of the topics that are not refused are tried, to see whether a node can be used for them. */
-const SAMPLE_SIZE = 10
+/** What the service nodes have said to some requests. Those without an answer are in neither list. */
+interface Answers {
+  readonly admitted: Access[]
+  readonly denied: Access[]
+}
 
-export interface AttemptInit {
+export interface AttemptInit extends Changing {
   readonly nodes: Nodes
   readonly refusals: Refusals
+  readonly schedule: Schedule
   readonly pushes: RefusedPushes
   /** The open topics of all tabs. */
   readonly topics: () => readonly Topic[]
-  /** Ends the pauses of a topic for which the node in use is now admitted. */
+  /** Ends the pauses of topics for which the node in use may be admitted now. */
   readonly resume: (topic: Topic) => void
-  /** The leading tab. */
+  /** The leading tab, with its latest node. */
   readonly own: TabMethods
+  /** The same with the node in use. */
+  readonly inUse: TabMethods
   /** The topics for which the app has just called `synced`. */
   readonly asked: readonly Topic[]
   readonly signal: AbortSignal
+  /** Aborted when the session ends. */
+  readonly ended: AbortSignal
 }
 
 /**
@@ -31,194 +41,228 @@ export interface AttemptInit {
 export class Attempt {
   /** Another tab that should lead. */
   successor: TabMethods | undefined
-  /** Whether a node was admitted for something that had been refused. */
-  hasHelped = false
   readonly #init: AttemptInit
-  /** Whether a new node was admitted for anything, which shows that `connect` has done its job. */
-  #isLoginWorking = false
-  /** Whether a tab has given no node, or a node has got no answer. */
-  #isIncomplete = false
-  /** The refusals that the last new node could not be tried against, because no message was waiting. */
-  #untried: readonly Refusal[] = []
-  /** The last tab whose new node is a twin: it has the peer id of the one in use. */
-  #twin: TabMethods | undefined
+  /** The nodes that `connect` has returned in this attempt, and what they were refused. */
+  readonly #fresh = new Map<TabMethods, Access[]>()
+  #hasHelped = false
 
   constructor(init: AttemptInit) {
     this.#init = init
   }
 
-  /** Finds out what the node in use is refused by now. The app may have registered it, or a `connect` may have displaced it. */
+  get isOver(): boolean {
+    const { refusals, nodes } = this.#init
+    const isFine = refusals.standing.length === 0 && nodes.current !== undefined
+    return isFine || this.successor !== undefined
+  }
+
+  /** The app may have registered the node in use, or a `connect` may have displaced it. A waiting message goes ahead of this. */
   async checkNodeInUse(): Promise<void> {
-    const { refusals, resume } = this.#init
-    const accesses = [...toReads(refusals.standing), ...this.#sampleWorking()]
-    for (const [index, error] of (await this.#tryNodeInUse(accesses)).entries()) {
-      const access = accesses[index] as Access
-      // One node's denial ends the trial of a subscription, which another node may accept.
-      if (error !== undefined && isDenied(error) && access.action === 'query') {
-        refusals.note(access, error)
-      } else if (error === undefined && refusals.isStanding(access)) {
-        refusals.admit(access)
-        resume(access)
-        this.hasHelped = true
+    const { refusals, pushes, inUse } = this.#init
+    const picked = this.#pickRefused()
+    const accesses = [...picked, ...this.#working.slice(0, 1)]
+    const checking = this.#tryNodeInUse(accesses).then((answers) => {
+      if (answers.admitted.some((access) => picked.includes(access))) {
+        this.#move(inUse, answers)
       }
-    }
+      answers.admitted.forEach((access) => refusals.admit(access))
+    })
+    await this.#unless(() => pushes.waiting.size > 0, checking)
   }
 
   /** Tries the nodes that the tabs have already. */
-  async trySpares(tabs: readonly TabMethods[], wanted: readonly Refusal[]): Promise<void> {
+  async trySpares(tabs: readonly TabMethods[]): Promise<void> {
     for (const tab of tabs) {
-      const standing = wanted.filter(({ access }) => this.#init.refusals.isStanding(access))
-      if (this.#isOver(standing)) {
-        return
+      const spare = this.isOver ? undefined : await this.#tolerate(tab.spare())
+      if (spare !== undefined && spare.peerId !== this.#init.nodes.current?.peerId) {
+        await this.#tolerate(this.#judge(tab, this.#pickRefused(), false))
       }
-      await this.#tolerate(async () => {
-        const spare = await tab.spare()
-        if (spare !== undefined && !this.#isTwin(spare)) {
-          await this.#judge(tab, toReads(standing), [], false)
-        }
-      })
     }
   }
 
   /** Lets the tabs call `connect`, until a node is admitted. */
-  async tryConnecting(tabs: Iterable<TabMethods>): Promise<void> {
-    const { refusals, own } = this.#init
-    const isForAll = refusals.takeReconnection()
-    let tried: readonly Refusal[] | undefined
-    let hasNode = false
-    this.#untried = []
+  async tryConnecting(tabs: Iterable<TabMethods>, isRetry: boolean): Promise<Outcome> {
+    const { nodes, refusals, inUse } = this.#init
+    // A retry leaves some tabs out, so what is refused meanwhile still gets an attempt of its own.
+    let causes = isRetry ? new Set<Cause>() : undefined
+    let hasThrown = false
+    let picked: Access[] = []
+    this.#hasHelped = false
     for (const tab of tabs) {
-      if (this.#isOver(refusals.standing.filter(({ attempts }) => isForAll || attempts > 0))) {
+      const node = await this.#tolerate(tab.connect())
+      causes ??= refusals.takeCauses()
+      hasThrown ||= node === undefined
+      if (node !== undefined) {
+        // Permissions and subscriptions belong to the peer id. So a twin does no better, and its trials would end ours.
+        const candidate = node.peerId === nodes.current?.peerId ? inUse : tab
+        this.#fresh.set(candidate, [])
+        picked = picked.some((one) => refusals.isStanding(one)) ? picked : this.#pickRefused()
+        await this.#tolerate(this.#judge(candidate, picked, true))
+      }
+      if (this.isOver) {
         break
       }
-      await this.#tolerate(async () => {
-        const node = await tab.connect().finally(() => {
-          tried ??= refusals.standing
-        })
-        hasNode = true
-        const isTwin = this.#isTwin(node)
-        this.#twin = isTwin ? tab : this.#twin
-        const control = this.#sampleWorking().slice(0, 1)
-        await this.#judge(tab, toReads(refusals.standing), control, isTwin)
-        for (const refusal of refusals.standing) {
-          refusal.isConfirmed ||= !this.#untried.includes(refusal)
-        }
-      })
     }
-    const left = refusals.standing.filter((refusal) => tried?.includes(refusal))
-    refusals.charge(left, hasNode ? this.#failure : 'no-node')
-    refusals.suspend(this.#untried.filter(({ isNew, isConfirmed }) => !isNew && !isConfirmed))
-    // Service nodes prefer the newest connection of a peer id.
-    this.successor ??= this.#twin === own ? undefined : this.#twin
-  }
-
-  get #failure(): Failure {
-    if (!this.#isLoginWorking) {
-      return 'all-refused'
+    // The topic that was picked may be forbidden while others are not. So each of those gets one try.
+    const untried = refusals.reads.filter(this.#isUntried).map(({ access }) => access)
+    const rest = new Set([...picked, ...untried])
+    for (const [candidate, denied] of this.#fresh) {
+      const reads = [...rest].filter((access) => !denied.includes(access))
+      if (reads.length > 0 && !this.#hasHelped) {
+        await this.#tolerate(this.#judge(candidate, reads, false))
+      }
     }
-    return this.#isIncomplete || this.successor !== undefined ? 'unclear' : 'forbidden'
+    causes ??= new Set()
+    return { causes, hasThrown, hasReturned: this.#fresh.size > 0, hasHelped: this.#hasHelped }
   }
 
   /**
-   * Tries the latest node of a tab, and moves to it if it does better than the one in use.
+   * Tries a node with the waiting messages and then with some reads, and moves to it if it does better than the one in use.
    *
-   * @param control - requests that should pass. They also wait for the node's first connection
+   * @param hasNextTab - whether a message that this node is refused too goes on to the `connect` of another tab
    */
-  async #judge(
-    tab: TabMethods,
-    reads: readonly Access[],
-    control: readonly Access[],
-    isTwin: boolean
-  ): Promise<void> {
-    const { nodes, refusals, pushes, asked, own } = this.#init
-    const { errors, isReady } = await tab.read([...reads, ...control])
-    const admitted = reads.filter((_, index) => errors[index] === undefined)
-    // Messages can wait for a move within this tab, but ephemeral ones would not survive one to another.
-    const mayPush = isReady && (admitted.length === 0 || tab !== own)
-    const pushed = await this.#tryPushes(tab, mayPush ? [...pushes.waiting] : [])
-    this.#isLoginWorking ||= errors.includes(undefined)
-    this.#isIncomplete ||= errors.some((error) => error !== undefined && !isDenied(error))
-
-    const isAsked = admitted.some((one) => asked.some((topic) => isSameTopic(topic, one)))
-    const helps = nodes.current === undefined ? isReady : admitted.length + pushed.length > 0
-    if (helps && (isTwin || isAsked || !(await this.#wouldLoseRooms(tab)))) {
-      admitted.forEach((access) => refusals.admit(access))
-      refusals.suspend(this.#untried)
-      this.#move(tab, admitted)
+  async #judge(node: TabMethods, reads: readonly Access[], hasNextTab: boolean): Promise<void> {
+    const { nodes, refusals, schedule, pushes, asked, signal } = this.#init
+    const { isReady } = await node.read([])
+    const { admitted, denied }: Answers = { admitted: [], denied: this.#fresh.get(node) ?? [] }
+    const record = (answers: Answers): void => {
+      admitted.push(...answers.admitted.filter((access) => refusals.get(access)))
+      denied.push(...answers.denied)
+      refusals.isLockedOut &&= answers.admitted.length === 0
+      refusals.confirm(this.#fresh.has(node) ? answers.denied : [])
     }
-    pushed.forEach(({ access }) => refusals.admit(access))
-  }
-
-  /** Returns the messages for which the node was admitted. */
-  async #tryPushes(tab: TabMethods, waiting: readonly RefusedPush[]): Promise<RefusedPush[]> {
-    const verdicts = await Promise.all(waiting.map((push) => push.tryAt(tab)))
-    this.#isIncomplete ||= verdicts.includes(undefined)
-    this.#untried = this.#init.refusals.standing.filter(
-      ({ access }) =>
-        access.action === 'push' && !waiting.some((push) => isSameTopic(push.access, access))
-    )
-    return waiting.filter((_, index) => verdicts[index])
-  }
-
-  #move(tab: TabMethods, admitted: readonly Access[]): void {
-    const { nodes, refusals, resume, own, signal } = this.#init
+    const trials = new Map<RefusedPush, Promise<void>>()
+    const sendWaiting = (): void => {
+      for (const push of [...pushes.waiting].filter((one) => isReady && !trials.has(one))) {
+        trials.set(
+          push,
+          push.tryAt(node).then((errors) => record(toAnswers([push.access], errors)))
+        )
+      }
+    }
+    // A rate limit can hold reads up for longer than a message waits.
+    const isHeldUp = ({ isWritten, access }: RefusedPush): boolean => {
+      const isOwed = schedule.isDue && refusals.get(access)?.causes.has('message') === true
+      return isWritten && denied.includes(access) && (hasNextTab || isOwed)
+    }
+    const isDecided = (): boolean => admitted.length > 0 || [...pushes.waiting].some(isHeldUp)
+    const stopSending = this.#init.onChange(sendWaiting)
+    let isBetter = isReady && nodes.current === undefined
+    try {
+      sendWaiting()
+      await Promise.all(trials.values())
+      if (reads.length > 0 && !isDecided()) {
+        const accesses = [...reads, ...this.#working.slice(0, this.#fresh.has(node) ? 1 : 0)]
+        record(toAnswers(accesses, (await this.#unless(isDecided, node.read(accesses)))?.errors))
+        await Promise.all(trials.values())
+      }
+      const isAsked = admitted.some((one) => one.action !== 'push' && isAmong(one, asked))
+      isBetter ||= isAsked || (admitted.length > 0 && !(await this.#wouldLoseRooms(node)))
+    } finally {
+      stopSending()
+      await Promise.all(trials.values())
+    }
     signal.throwIfAborted()
-    refusals.takeReconnection()
-    this.hasHelped = true
-    if (tab !== own) {
-      this.successor = tab
-    } else if (nodes.spare !== undefined) {
+    if (isBetter) {
+      this.#move(node, { admitted, denied })
+    }
+    admitted.forEach((access) => (isBetter || access.action === 'push') && refusals.admit(access))
+  }
+
+  /** Puts a node into use. The follower finds out about the topics that were not tried. */
+  #move(node: TabMethods, { denied }: Answers): void {
+    const { nodes, refusals, resume, own, inUse } = this.#init
+    const hopeful = refusals.reads.filter(({ access }) => !denied.includes(access))
+    this.#hasHelped = true
+    refusals.suspend(hopeful)
+    refusals.confirm(this.#fresh.has(node) ? hopeful.map(({ access }) => access) : [])
+    if (node === inUse) {
+      hopeful.forEach(({ access }) => resume(access))
+    } else if (node === own) {
       nodes.useLatest()
     } else {
-      admitted.forEach(resume) // `connect` has registered the node in use.
+      this.successor = node
     }
   }
 
-  /** Tabs may be logged in as different users. They must not take each other's rooms away in turn. */
-  async #wouldLoseRooms(tab: TabMethods): Promise<boolean> {
-    const sample = this.#sampleWorking()
-    const { errors } = await tab.read(sample)
-    const lost = sample.filter((_, index) => isDenied(errors[index]))
-    return (await this.#tryNodeInUse(lost)).includes(undefined)
+  /** Tabs may be logged in as different users, who share some rooms. They must not take each other's other rooms away in turn. */
+  async #wouldLoseRooms(node: TabMethods): Promise<boolean> {
+    const { own, inUse } = this.#init
+    const rooms = node === inUse ? [] : this.#working.slice(0, node === own ? 1 : Infinity)
+    if (rooms.length > 1 && (await this.#tryNodeInUse(rooms.slice(0, 1))).denied.length > 0) {
+      return false // The session of the node in use has ended.
+    }
+    const { denied } = toAnswers(rooms, (await node.read(rooms)).errors)
+    return (await this.#tryNodeInUse(denied)).admitted.length > 0
   }
 
-  /** Returns no results if there is no connection. */
-  async #tryNodeInUse(accesses: readonly Access[]): Promise<readonly (Error | undefined)[]> {
-    const { nodes, signal } = this.#init
+  /** Returns no answers if there is no connection, or if the node is replaced meanwhile. */
+  async #tryNodeInUse(accesses: readonly Access[]): Promise<Answers> {
+    const { nodes, refusals, ended } = this.#init
     const node = nodes.current
-    return node && isReady(node) ? (await tryReading(node, accesses, signal, true)).errors : []
+    const result = node && isReady(node) ? await tryReading(node, accesses, ended, true) : undefined
+    const errors = result && node === nodes.current ? result.errors : []
+    for (const [index, access] of accesses.entries()) {
+      // One node's denial ends the trial of a subscription, which another node may accept.
+      if (isDenied(errors[index]) && access.action === 'query' && refusals.isOver(access)) {
+        refusals.note(access, errors[index] as Error)
+      }
+    }
+    return toAnswers(accesses, errors)
   }
 
-  #sampleWorking(): Access[] {
+  /** Returns the refused read that is most likely to work again, and the same among those that the app has asked for. */
+  #pickRefused(): Access[] {
+    const { refusals, asked } = this.#init
+    const reads = refusals.reads.sort(
+      (a, b) =>
+        Number(this.#isUntried(b)) - Number(this.#isUntried(a)) ||
+        Number(b.hasWorked) - Number(a.hasWorked) ||
+        a.confirmedAtMs - b.confirmedAtMs ||
+        Number(b.access.action === 'query') - Number(a.access.action === 'query')
+    )
+    const awaited = reads.find(({ access }) => isAmong(access, asked))
+    return reads
+      .filter((refusal, index) => index === 0 || refusal === awaited)
+      .map(({ access }) => access)
+  }
+
+  /** The queries that the node in use is not known to be refused. */
+  get #working(): Access[] {
     const { topics, asked, refusals } = this.#init
     return (topics().length > 0 ? topics() : asked)
       .map((topic) => toAccess('query', topic))
-      .filter((access) => !refusals.isStanding(access))
-      .slice(0, SAMPLE_SIZE)
+      .filter((access) => refusals.get(access) === undefined)
   }
 
-  #isTwin({ peerId }: { readonly peerId: string }): boolean {
-    return peerId === this.#init.nodes.current?.peerId
-  }
+  readonly #isUntried = ({ confirmedAtMs }: Refusal): boolean =>
+    confirmedAtMs <= this.#init.refusals.changedAtMs
 
-  #isOver(standing: readonly Refusal[]): boolean {
-    const isFine = standing.length === 0 && this.#init.nodes.current !== undefined
-    return isFine || this.successor !== undefined
+  /** Waits for a step, but only until a condition holds. */
+  async #unless<T>(condition: () => boolean, step: Promise<T>): Promise<T | undefined> {
+    const waiting = new Deadline([this.#init.signal])
+    const holding = until(this.#init, condition, waiting).then(() => undefined)
+    return await Promise.race([step, holding]).finally(() => waiting.abort())
   }
 
   /** Goes on if `connect` fails in a tab, or the tab has gone. */
-  async #tolerate(step: () => Promise<void>): Promise<void> {
-    await step().catch(() => {
-      this.#isIncomplete = true
-    })
+  async #tolerate<T>(step: Promise<T>): Promise<T | undefined> {
+    const result = await step.catch(() => undefined)
     this.#init.signal.throwIfAborted()
+    return result
   }
 }
 
-function toReads(refusals: readonly Refusal[]): Access[] {
-  return refusals.map(({ access }) => access).filter(({ action }) => action !== 'push')
+function toAnswers(
+  accesses: readonly Access[],
+  errors: readonly (Error | undefined)[] = []
+): Answers {
+  return {
+    admitted: accesses.filter((_, index) => index < errors.length && errors[index] === undefined),
+    denied: accesses.filter((_, index) => isDenied(errors[index]))
+  }
 }
 
-function isSameTopic(a: Topic, b: Topic): boolean {
-  return a.contentTopic === b.contentTopic
+function isAmong({ contentTopic }: Topic, topics: readonly Topic[]): boolean {
+  return topics.some((topic) => topic.contentTopic === contentTopic)
 }

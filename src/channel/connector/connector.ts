@@ -12,6 +12,7 @@ import { isReady, Nodes, type NodesInit, STALLED_MS } from './nodes.ts'
 import { Refusals } from './refusals.ts'
 import { RefusedPushes, type RefusedPushesInit } from './refused-pushes.ts'
 import { Renewing, type RenewingInit } from './renewing.ts'
+import { Schedule } from './schedule.ts'
 import { tryPushing, tryReading } from './trials.ts'
 
 /** How long the leading tab may be without a connection before other tabs connect too. */
@@ -44,7 +45,7 @@ type State =
 export interface ConnectorInit
   extends NodesInit,
     Pick<RenewingInit, 'topics' | 'resume'>,
-    Pick<RefusedPushesInit, 'clients'> {
+    Pick<RefusedPushesInit, 'clients' | 'countUnsent'> {
   readonly tabs: TabGroup
   readonly proof: RateLimitProver | undefined
 }
@@ -53,6 +54,7 @@ export interface ConnectorInit
 export class Connector {
   readonly nodes: Nodes
   readonly refusals: Refusals
+  readonly schedule: Schedule
   readonly pushes: RefusedPushes
   readonly others: OtherTabs
   readonly renewing: Renewing
@@ -66,19 +68,23 @@ export class Connector {
   #backoff = { failures: 0, waking: this.#pauses.waking }
   /** Whether `retiring` asks `connect` before it closes a node. A tab that has only ever lost the lead by being frozen does not. */
   #mustAskFirst = false
+  /** Whether the last call of `connect` for an attempt has followed `synced`. */
+  #wasAfterLogin = true
 
   constructor(init: ConnectorInit) {
-    const { tabs, clients, ended } = init
+    const { tabs, ended } = init
     const { notify, onChange } = this
     const own = this.#toMethods(ended)
     this.#init = init
     this.nodes = new Nodes(init, { onNode: () => this.#onOwnNode(), onChange: notify })
     this.refusals = new Refusals(notify)
+    this.schedule = new Schedule(this.refusals)
     this.pushes = new RefusedPushes({
+      ...init,
+      schedule: this.schedule,
       refusals: this.refusals,
       isRenewing: () => this.isRenewing,
       stopTrial: (id) => tabs.emit({ type: 'stop-trial', id }),
-      clients,
       notify,
       onChange
     })
@@ -88,8 +94,10 @@ export class Connector {
       hasSpare: () => this.nodes.latest !== undefined,
       onNode: () => this.#onNewNode()
     })
-    const { nodes, refusals, pushes, others } = this
-    this.renewing = new Renewing({ ...init, nodes, refusals, pushes, others, notify, onChange })
+    const { nodes, refusals, schedule, pushes, others } = this
+    const parts = { nodes, refusals, schedule, pushes, others }
+    this.renewing = new Renewing({ ...init, ...parts, notify, onChange })
+    tabs.messages.add(({ type }) => type === 'twin' && this.#overtakeTwin())
     onOnline(() => this.wake(), ended)
     ended.addEventListener('abort', () => this.#enter('closed'))
     this.#enter(ended.aborted ? 'closed' : 'following')
@@ -171,7 +179,7 @@ export class Connector {
       case 'using':
         return await this.#use(signal)
       case 'renewing':
-        await this.renewing.run(this.#toMethods(signal), signal)
+        await this.renewing.run(this.#toMethods(signal), this.#toMethods(signal, 'current'), signal)
         return this.nodes.current === undefined ? 'pausing' : 'using'
       case 'closed':
         return 'closed'
@@ -205,10 +213,22 @@ export class Connector {
       tabs.state.isRenewing === false &&
       tabs.state.peerId !== undefined &&
       tabs.state.peerId === nodes.latest?.peerId &&
-      !this.#mustKeepLatest
+      (!this.#mustKeepLatest || (nodes.hasNewConnection && isReady(nodes.latest)))
     await until(tabs, isInTheWay, signal)
+    if (this.#mustKeepLatest) {
+      nodes.hasNewConnection = false
+      tabs.emit({ type: 'twin' })
+      return 'following'
+    }
     this.#mustAskFirst = true
     return 'retiring'
+  }
+
+  /** Service nodes before 0.4.0 push to the newest connection of a peer id, whichever has pinged. */
+  #overtakeTwin(): void {
+    if (this.#init.tabs.isLeading && this.refusals.refusedAtMs > -Infinity) {
+      this.nodes.current?.servicePeers.pushHost?.replaceConnections().catch(() => {})
+    }
   }
 
   /** Ends when this tab is connected, and the leader has had time to try again: it may only have been pausing between two dials. */
@@ -274,12 +294,12 @@ export class Connector {
   }
 
   async #use(signal: AbortSignal): Promise<State> {
-    const { nodes, refusals } = this
+    const { nodes, schedule } = this
     while (nodes.current !== undefined && !this.renewing.isDue) {
-      const { dueAtMs } = refusals
+      const { dueAtMs } = schedule
       const isChanged = (): boolean =>
-        nodes.current === undefined || this.renewing.isDue || refusals.dueAtMs !== dueAtMs
-      await holdsWithin(this, isChanged, Math.max(1, refusals.dueInMs), signal)
+        nodes.current === undefined || this.renewing.isDue || schedule.dueAtMs !== dueAtMs
+      await holdsWithin(this, isChanged, Math.max(1, dueAtMs - monotonicNow()), signal)
     }
     this.#backoff = { failures: 0, waking: this.#pauses.waking }
     return nodes.current === undefined ? 'pausing' : 'renewing'
@@ -315,26 +335,36 @@ export class Connector {
   }
 
   /** Returns what this tab does for an attempt, its own or that of the leading tab. */
-  #toMethods(signal: AbortSignal): TabMethods {
-    const latest = (): LightNode => {
-      if (this.nodes.latest === undefined) {
+  #toMethods(signal: AbortSignal, which: 'latest' | 'current' = 'latest'): TabMethods {
+    const getNode = (): LightNode => {
+      const node = this.nodes[which]
+      if (node === undefined) {
         throw new ConnectionError('the node has been closed')
       }
-      return this.nodes.latest
+      return node
     }
     return {
       spare: async () =>
         this.#state !== 'retiring' && isReady(this.nodes.latest)
-          ? { peerId: latest().peerId }
+          ? { peerId: getNode().peerId }
           : undefined,
-      connect: async () => {
+      connect: async (isAfterLogin = false) => {
+        if (isAfterLogin && !this.#wasAfterLogin) {
+          this.nodes.noteStall() // A retry that is still running has no credentials.
+        }
+        this.#wasAfterLogin = isAfterLogin
         if (this.#state === 'retiring') {
           this.#enter('following')
         }
         await this.nodes.connect(signal)
-        return { peerId: latest().peerId }
+        return { peerId: getNode().peerId }
       },
-      read: async (accesses) => await tryReading(latest(), accesses, signal),
+      read: async (accesses) => {
+        if (accesses.length === 0) {
+          await holdsWithin(this, () => isReady(this.nodes[which]), STALLED_MS, signal)
+        }
+        return await tryReading(getNode(), accesses, signal)
+      },
       push: async (push) => {
         const { tabs, proof } = this.#init
         const trial = new Deadline([signal])
@@ -344,7 +374,7 @@ export class Connector {
           }
         })
         try {
-          return await tryPushing(latest(), push, proof, trial.signal)
+          return await tryPushing(getNode(), push, proof, trial.signal)
         } finally {
           remove()
           trial.close()

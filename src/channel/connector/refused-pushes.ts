@@ -8,14 +8,15 @@ import type { PushAttempt, PushResult } from '../../light-push/result.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import type { Access, TabMethods, TrialPush } from '../tabs/tab-messages.ts'
 import type { Clients } from './clients.ts'
-import { type Refusals, toAccess } from './refusals.ts'
+import { isRead, type Refusals, toAccess } from './refusals.ts'
+import type { Schedule } from './schedule.ts'
 import { findPushDenial, pushUntil } from './trials.ts'
 
 /** How long a refused message waits for a node that is admitted. It has to fail within ten seconds, and saving that takes time. */
 const WAIT_MS = 9_500
 /** An ephemeral message stops waiting this long before its own limit, so that its caller gets the 403. */
 const MARGIN_MS = 300
-/** A push that starts this soon after one has waited in vain has been waiting behind it. */
+/** The outbox starts the next message of its queue within this time. */
 const QUEUED_MS = 1_000
 
 type Message = Parameters<Pusher['push']>[0]
@@ -23,6 +24,9 @@ type Options = NonNullable<Parameters<Pusher['push']>[1]>
 
 export interface RefusedPushesInit extends Changing {
   readonly refusals: Refusals
+  readonly schedule: Schedule
+  /** Counts the messages of a content topic that the outbox has yet to send. */
+  readonly countUnsent: (contentTopic: string) => number
   /** Those of the node in use. */
   readonly clients: () => Clients | undefined
   /** Whether an attempt is running, or is about to. */
@@ -37,8 +41,8 @@ export class RefusedPushes {
   /** The messages with which an attempt can try a node. */
   readonly waiting = new Set<RefusedPush>()
   readonly #init: RefusedPushesInit
-  /** By content topic, when a message has last waited in vain. */
-  readonly #gaveUpAtMs = new Map<string, number>()
+  /** By content topic, the messages that were queued behind the last one that failed. They have shared its attempt and its wait. */
+  readonly #queues = new Map<string, { count: number; untilMs: number; endMs: number }>()
   /** Counts the calls of {@link RefusedPushes.repeat}. */
   #repeats = 0
 
@@ -49,8 +53,21 @@ export class RefusedPushes {
   /** Lets refused messages try the node in use again, because it may have been admitted. */
   repeat(): void {
     this.#repeats++
-    this.#gaveUpAtMs.clear()
+    this.#queues.clear()
     this.#init.notify()
+  }
+
+  /** Notes that the unsent messages of a topic have had their attempt, in the tab that has led before. */
+  inherit({ contentTopic }: Access): void {
+    const count = this.#init.countUnsent(contentTopic)
+    this.#queues.set(contentTopic, { count, untilMs: monotonicNow() + WAIT_MS, endMs: Infinity })
+  }
+
+  /** Ends the refusals of topics that have no waiting message. Only the next message can tell whether they are over. */
+  suspendIdle(): void {
+    const { refusals } = this.#init
+    const busy = new Set([...this.waiting].map(({ access }) => refusals.get(access)))
+    refusals.suspend(refusals.standing.filter((one) => !isRead(one) && !busy.has(one)))
   }
 
   /** @throws the reason of either signal while the message waits. No node has it then */
@@ -60,13 +77,13 @@ export class RefusedPushes {
     options: Options,
     term: AbortSignal
   ): Promise<PushResult> {
-    const { refusals, clients, isRenewing } = this.#init
+    const { refusals, schedule, clients, isRenewing, countUnsent } = this.#init
     const push = new RefusedPush(message, options, this.#init)
     const { access } = push
-    const gaveUpAtMs = this.#gaveUpAtMs.get(access.contentTopic) ?? -Infinity
-    const waitMs = !message.ephemeral && monotonicNow() - gaveUpAtMs < QUEUED_MS ? 0 : WAIT_MS
-    let endMs = push.endMs - MARGIN_MS
-    let awaitedAtMs: number | undefined
+    const last = push.isWritten ? this.#queues.get(access.contentTopic) : undefined
+    const queue = last?.count && monotonicNow() < last.untilMs ? last : undefined
+    let endMs = queue?.endMs ?? push.endMs - MARGIN_MS
+    let isOwed = push.isWritten && queue === undefined
     for (let using = first; ; using = clients() ?? using) {
       const repeats = this.#repeats
       const isOutdated = (): boolean => repeats !== this.#repeats || using !== clients()
@@ -80,27 +97,35 @@ export class RefusedPushes {
         }
         return result
       }
-      endMs = Math.min(endMs, monotonicNow() + waitMs)
+      endMs = Math.min(endMs, monotonicNow() + WAIT_MS)
       await options.sender?.afterRefusal?.(result)
       if (!isOutdated()) {
-        refusals.note(access, denial, !message.ephemeral)
-        // An earlier refusal may have had its attempt. The message waits for the next one, if that comes in time.
-        awaitedAtMs ??= refusals.dueAtMs < endMs ? refusals.dueAtMs : -Infinity
+        refusals.note(access, denial, isOwed ? ['message'] : [])
+        isOwed = false
       }
-      const isHopeless = (): boolean => !isRenewing() && refusals.dueAtMs !== awaitedAtMs
+      const isHopeless = (): boolean => !isRenewing() && schedule.dueAtMs >= endMs
       const isOver = (): boolean =>
         term.aborted || (isOutdated() ? clients() !== undefined : isHopeless())
       await this.#wait(push, isOver, endMs - monotonicNow())
+      const isLate = monotonicNow() >= endMs - 1 // Timers round.
+      // A slow attempt goes on without the message, so that the next one finds a node.
+      if (!isLate || !isRenewing()) {
+        this.suspendIdle()
+      }
       if (push.result !== undefined) {
         return push.result
       }
       options.signal?.throwIfAborted()
       term.throwIfAborted()
-      const isLate = monotonicNow() >= endMs - 1 // Timers round.
-      if (isLate && !message.ephemeral) {
-        this.#gaveUpAtMs.set(access.contentTopic, monotonicNow())
-      }
       if (isLate || !isOutdated()) {
+        if (push.isWritten) {
+          const count = (queue?.count ?? countUnsent(access.contentTopic)) - 1
+          this.#queues.set(access.contentTopic, {
+            count,
+            untilMs: monotonicNow() + QUEUED_MS,
+            endMs
+          })
+        }
         return result
       }
     }
@@ -109,6 +134,7 @@ export class RefusedPushes {
   async #wait(push: RefusedPush, isOver: () => boolean, timeoutMs: number): Promise<void> {
     if (timeoutMs > 0) {
       this.waiting.add(push)
+      this.#init.notify()
       await withDeadline('push', { signal: push.signal }, timeoutMs, (deadline) =>
         until(this.#init, () => push.result !== undefined || isOver(), deadline)
       ).catch(() => {})
@@ -121,6 +147,8 @@ export class RefusedPushes {
 /** One message, which may go to the service nodes through several light nodes. */
 export class RefusedPush {
   readonly access: Access
+  /** Whether the user has written it. Ephemeral messages may come from a timer. */
+  readonly isWritten: boolean
   readonly signal: AbortSignal | undefined
   /** After this time, it must not be sent. */
   readonly endMs: number
@@ -137,6 +165,7 @@ export class RefusedPush {
   constructor(message: Message, options: Options, init: RefusedPushesInit) {
     const { pubsubTopic, timeoutMs = Infinity } = options
     this.access = toAccess('push', { contentTopic: message.contentTopic, pubsubTopic })
+    this.isWritten = !message.ephemeral
     this.signal = options.signal
     this.endMs = message.ephemeral ? monotonicNow() + timeoutMs : Infinity
     this.#message = message
@@ -158,9 +187,9 @@ export class RefusedPush {
     })
   }
 
-  /** Sends it through the latest node of a tab. Results in whether that node is admitted, or undefined without an answer. */
-  tryAt(tab: Pick<TabMethods, 'push'>): Promise<boolean | undefined> {
-    const trial = this.#tryAt(tab).catch(() => undefined) // It was cancelled, or cannot be saved.
+  /** Sends it through the latest node of a tab. Results in its denial as `read` does, or in nothing without an answer. */
+  tryAt(tab: Pick<TabMethods, 'push'>): Promise<(Error | undefined)[]> {
+    const trial = this.#tryAt(tab).catch(() => []) // It was cancelled, or cannot be saved.
     this.trial = trial
     return trial
   }
@@ -170,7 +199,7 @@ export class RefusedPush {
     return Math.max(1, Math.min(timeoutMs, this.endMs - monotonicNow()))
   }
 
-  async #tryAt(tab: Pick<TabMethods, 'push'>): Promise<boolean | undefined> {
+  async #tryAt(tab: Pick<TabMethods, 'push'>): Promise<(Error | undefined)[]> {
     const push = { ...(await this.#prepare()), id: createRequestId() }
     const stop = (): void => this.#init.stopTrial(push.id)
     this.signal?.throwIfAborted()
@@ -179,17 +208,17 @@ export class RefusedPush {
       .push(push)
       .catch((error: unknown): PushResult => ({ status: 'unknown', attempts: [], error }))
     this.signal?.removeEventListener('abort', stop)
-    const isDenied = findPushDenial(result) !== undefined
+    const denial = findPushDenial(result)
     const isAnswered = result.attempts.some(
       ({ reason }) => reason !== 'not-sent' && reason !== 'no-answer'
     )
-    if (isDenied || (result.status === 'failed' && !isAnswered)) {
+    if (denial !== undefined || (result.status === 'failed' && !isAnswered)) {
       await this.#options.sender?.afterRefusal?.(result)
     } else {
       this.result = result
       this.#init.notify()
     }
-    return isAnswered ? !isDenied : undefined
+    return isAnswered ? [denial] : []
   }
 
   /** Lets the outbox save that the message leaves. One with a proof keeps its timestamp, since another proof would use up quota. */

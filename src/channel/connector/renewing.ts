@@ -1,12 +1,13 @@
 import { ConnectionError, TimeoutError } from '../../errors.ts'
 import { after, monotonicNow } from '../../lib/clock.ts'
-import { type Changing, Deadline, delay, until } from '../../lib/deadline.ts'
+import { Deadline, delay, until } from '../../lib/deadline.ts'
 import type { Asking, OtherTabs } from '../tabs/other-tabs.ts'
 import type { Call, Handover, TabMethods } from '../tabs/tab-messages.ts'
 import { type Topic, toKey } from '../topics.ts'
 import { Attempt, type AttemptInit } from './attempt.ts'
 import { pingSubscriptions } from './clients.ts'
 import { CONNECT_TIMEOUT_MS, STALLED_MS } from './nodes.ts'
+import { isRead } from './refusals.ts'
 
 /** How long an attempt waits for other refusals and calls of `synced` that can share it. */
 const GATHER_MS = 100
@@ -19,11 +20,13 @@ type Connecting = ReturnType<TabMethods['connect']>
 type SyncCall = Call & { readonly name: 'sync' }
 
 interface Round extends Asking {
+  /** Whether it follows a call of `synced`. */
+  readonly isAsked: boolean
   /** Set if a login has ended the wait for a `connect`. The next attempt then starts with the first tab. */
   isOutdated: boolean
 }
 
-export interface RenewingInit extends Changing, Omit<AttemptInit, 'own' | 'asked' | 'signal'> {
+export interface RenewingInit extends Omit<AttemptInit, 'own' | 'inUse' | 'asked' | 'signal'> {
   readonly others: OtherTabs
   readonly notify: () => void
 }
@@ -32,6 +35,8 @@ export interface RenewingInit extends Changing, Omit<AttemptInit, 'own' | 'asked
 export class Renewing {
   /** Whether some tab has got a node since the last attempt. It may be admitted, and may have displaced the one in use. */
   hasNewNode = false
+  /** Whether the running attempt may call `connect`. */
+  mayConnect = false
   /** Set while the `connect` of another tab is overdue. */
   stall: Error | undefined
   readonly #init: RenewingInit
@@ -41,14 +46,19 @@ export class Renewing {
   #lastSync: SyncCall | undefined
   /** The calls of `synced` that are running. Tabs repeat them for a new leader, but each stands for one login. */
   #callIds = new Set<string>()
+  /** The tabs whose `connect` has returned a node. A retry leaves them out, since each call may displace the node in use. */
+  readonly #returned = new Set<string>()
 
   constructor(init: RenewingInit) {
     this.#init = init
   }
 
   get isDue(): boolean {
-    const { refusals } = this.#init
-    return this.hasNewNode || refusals.dueInMs <= 0 || refusals.standing.some(({ isNew }) => isNew)
+    const { refusals, schedule } = this.#init
+    const hasNews = refusals.standing.some(
+      (refusal) => refusals.news.has(refusal) && !(isRead(refusal) && schedule.isContested)
+    )
+    return this.hasNewNode || hasNews || schedule.isDue
   }
 
   /** Whether the app has called `synced` since the last attempt. */
@@ -58,7 +68,7 @@ export class Renewing {
 
   /** Notes a call of `synced` in any tab, which may follow a login. Returns a function to call when it has been answered. */
   noteSynced(call: SyncCall, id: string): () => void {
-    const { nodes, refusals } = this.#init
+    const { nodes, schedule } = this.#init
     if (!this.#callIds.has(id)) {
       this.#callIds.add(id)
       this.#lastSync = call
@@ -67,7 +77,7 @@ export class Renewing {
     }
     return () => {
       this.#callIds.delete(id)
-      if (nodes.current !== undefined && refusals.dueAtMs === Infinity) {
+      if (nodes.current !== undefined && schedule.dueAtMs === Infinity) {
         this.#asked.delete(toKey(call.topic))
       }
     }
@@ -75,42 +85,55 @@ export class Renewing {
 
   /** Goes on where the last leading tab has stopped. Without an argument, starts anew. */
   reset(handover: Partial<Handover> = {}): void {
-    this.#init.refusals.restore(handover)
+    const { refusals, schedule, pushes } = this.#init
+    refusals.restore(handover)
+    for (const { access, attempts } of handover.allowances ?? []) {
+      if (access.action === 'push' && attempts === 0) {
+        pushes.inherit(access)
+      }
+    }
+    schedule.restore(handover)
     this.#callIds = new Set(handover.callIds)
     this.#asked.clear()
     this.hasNewNode = false
   }
 
   /**
-   * Makes one attempt. If no refusal has a call of `connect` left, it tries only the nodes that exist.
+   * Makes one attempt. If no call of `connect` is due, it tries only the nodes that exist.
    *
    * @throws the signal's own reason, also when another tab has taken the lead
    */
-  async run(thisTab: TabMethods, signal: AbortSignal): Promise<void> {
-    const { nodes, refusals, others } = this.#init
-    const round: Round = { signal, startedAtMs: monotonicNow(), isOutdated: false }
-    const mayConnect = nodes.current === undefined || refusals.dueInMs <= 0
-    if (mayConnect) {
+  async run(own: TabMethods, inUse: TabMethods, signal: AbortSignal): Promise<void> {
+    const { nodes, refusals, schedule, pushes, others } = this.#init
+    const startedAtMs = monotonicNow()
+    const isDue = (): boolean => nodes.current === undefined || schedule.isDue
+    this.mayConnect = isDue()
+    if (this.mayConnect) {
       others.callRoll()
       await delay(GATHER_MS, signal)
     }
-    const isThorough = mayConnect || this.hasNewNode
+    const isThorough = this.mayConnect || this.hasNewNode
     this.hasNewNode = false
     const asked = [...this.#asked.values()]
-    const own = { ...thisTab, connect: () => this.#connectHere(thisTab, round, asked.length > 0) }
-    const attempt = new Attempt({ ...this.#init, own, asked, signal })
+    const round: Round = { signal, startedAtMs, isAsked: this.isAsked, isOutdated: false }
+    const here = { ...own, connect: () => this.#connect(others.id, own, round) }
+    const attempt = new Attempt({ ...this.#init, own: here, inUse, asked, signal })
     if (isThorough) {
       await attempt.checkNodeInUse()
     }
-    await attempt.trySpares([own, ...this.#reachOthers(true, round)], refusals.takeNew(isThorough))
-    if (mayConnect) {
+    refusals.news.clear()
+    await attempt.trySpares([here, ...this.#reachOthers(others.list(true), round)])
+    if (this.mayConnect && isDue() && !attempt.isOver) {
       this.#asked.clear()
-      await attempt.tryConnecting(this.#takeTurns(own, round))
+      if (!schedule.isRetry) {
+        this.#returned.clear()
+      }
+      const end = schedule.begin()
+      end(await attempt.tryConnecting(this.#takeTurns(here, round), this.#returned.size > 0))
       this.#asked.forEach((topic) => this.#allow(topic)) // A login in the meantime has earned an attempt of its own.
     }
-    if (attempt.hasHelped) {
-      refusals.noteRenewal()
-    }
+    this.mayConnect = false
+    pushes.suspendIdle()
     if (isThorough && attempt.successor === undefined && others.list(false).length > 0) {
       pingSubscriptions(nodes.current)
     }
@@ -122,16 +145,18 @@ export class Renewing {
   }
 
   #allow(topic: Topic): void {
+    this.#init.schedule.endContest()
+    this.#init.refusals.noteChange('synced', topic)
     this.#init.pushes.repeat()
-    this.#init.refusals.noteSynced(topic)
   }
 
   /** The leading tab comes first, so that the lead stays where it is. Without a node, its `connect` has just failed. */
   *#takeTurns(own: TabMethods, round: Round): Generator<TabMethods> {
-    const { current, stall } = this.#init.nodes
-    const others = this.#reachOthers(false, round)
-    const all = stall === undefined ? [own, ...others] : [...others, own]
-    for (const tab of current === undefined ? others : all) {
+    const { nodes, others } = this.#init
+    const isDue = (id: string): boolean => !this.#returned.has(id)
+    const there = this.#reachOthers(others.list(false).filter(isDue), round)
+    const here = nodes.current !== undefined && isDue(others.id) ? [own] : []
+    for (const tab of nodes.stall === undefined ? [...here, ...there] : [...there, ...here]) {
       if (!round.isOutdated) {
         yield tab
       }
@@ -139,63 +164,52 @@ export class Renewing {
   }
 
   /** The tab that has called `synced` comes first. */
-  #reachOthers(mustHaveSpare: boolean, round: Round): TabMethods[] {
+  #reachOthers(ids: string[], round: Round): TabMethods[] {
     const { others } = this.#init
     const rank = (id: string): number => (id === this.#lastSync?.tab ? 0 : 1)
-    return others
-      .list(mustHaveSpare)
+    return ids
       .sort((a, b) => rank(a) - rank(b))
-      .map((id) => others.reach(id, round))
-      .map((tab) => ({ ...tab, connect: () => this.#connectThere(tab, round) }))
+      .map((id) => {
+        const tab = others.reach(id, round)
+        return { ...tab, connect: () => this.#connect(id, tab, round) }
+      })
   }
 
-  /** An app may call `synced` more often than its `connect` returns. So a call that follows one is not replaced soon. */
-  async #connectHere(tab: TabMethods, round: Round, isAsked: boolean): Connecting {
-    try {
-      return await this.#connect(tab, round, isAsked ? STALLED_MS : 0)
-    } finally {
-      if (round.isOutdated) {
-        this.#init.nodes.noteStall()
-      }
+  /** Waits for the `connect` of a tab, but not for long once the app has called `synced`. */
+  async #connect(id: string, tab: TabMethods, round: Round): Connecting {
+    const { nodes, refusals, others, notify } = this.#init
+    const isHere = id === others.id
+    const { syncedAtMs } = refusals
+    const waiting = Deadline.start('connect', { signal: round.signal }, CONNECT_TIMEOUT_MS)
+    const endAfterLogin = async (): Promise<void> => {
+      // An app may call `synced` more often than its `connect` returns. So a call that follows one is not replaced soon.
+      await delay(isHere && round.isAsked ? STALLED_MS : 0, waiting)
+      await until(this.#init, () => refusals.syncedAtMs !== syncedAtMs, waiting)
+      await delay(AFTER_LOGIN_MS, waiting)
+      round.isOutdated = true
+      nodes.noteStall()
+      waiting.abort(new TimeoutError('connect', AFTER_LOGIN_MS))
     }
-  }
-
-  async #connectThere(tab: TabMethods, round: Round): Connecting {
-    const cancel = after(STALLED_MS, () => {
+    endAfterLogin().catch(() => {}) // The wait is over.
+    const cancel = after(isHere ? Infinity : STALLED_MS, () => {
       this.stall = new ConnectionError('the channel is still waiting for connect() in another tab')
-      this.#init.notify()
+      notify()
     })
     try {
-      return await this.#connect(tab, round, 0)
+      const node = await waiting.run(() => tab.connect(round.isAsked))
+      this.#returned.add(id)
+      return node
     } finally {
+      waiting.abort()
       cancel()
       this.stall = undefined
     }
   }
 
-  /** @param minMs - how long to wait even if the app calls `synced` meanwhile */
-  async #connect(tab: TabMethods, round: Round, minMs: number): Connecting {
-    const { refusals } = this.#init
-    const { syncedAtMs } = refusals
-    const waiting = Deadline.start('connect', { signal: round.signal }, CONNECT_TIMEOUT_MS)
-    const endAfterLogin = async (): Promise<void> => {
-      await delay(minMs, waiting)
-      await until(this.#init, () => refusals.syncedAtMs !== syncedAtMs, waiting)
-      await delay(AFTER_LOGIN_MS, waiting)
-      round.isOutdated = true
-      waiting.abort(new TimeoutError('connect', AFTER_LOGIN_MS))
-    }
-    endAfterLogin().catch(() => {}) // The wait is over.
-    return await waiting.run(() => tab.connect()).finally(() => waiting.abort())
-  }
-
   /** Resolves only if the other tab has not taken the lead. */
   async #handOver(successor: TabMethods, signal: AbortSignal): Promise<void> {
-    const { refusals } = this.#init
-    const handover = {
-      ...refusals.save(),
-      callIds: [...this.#callIds]
-    }
+    const { refusals, schedule } = this.#init
+    const handover = { ...refusals.save(), ...schedule.save(), callIds: [...this.#callIds] }
     await successor.lead(handover).then(
       () => delay(HANDOVER_MS, signal),
       () => signal.throwIfAborted()

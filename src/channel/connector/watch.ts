@@ -7,6 +7,7 @@ import type { LightNode } from '../../node/light-node.ts'
 import type { LeaderState } from '../tabs/tab-messages.ts'
 import { fromKey } from '../topics.ts'
 import { type Refusals, toAccess } from './refusals.ts'
+import type { Schedule } from './schedule.ts'
 import { findFilterDenial } from './trials.ts'
 
 /** How long other service nodes have to accept a subscription that one has refused. */
@@ -29,8 +30,7 @@ export function noteQueries(
     }
   }
   if (Object.keys(before).some((key) => !(key in after))) {
-    const open = new Set(Object.keys(after).map((key) => fromKey(key).contentTopic))
-    refusals.suspend(refusals.standing.filter(({ access }) => !open.has(access.contentTopic)))
+    refusals.forgetClosed(new Set(Object.keys(after).map((key) => fromKey(key).contentTopic)))
   }
 }
 
@@ -70,7 +70,11 @@ export function watchSubscriptions(subscribe: Subscribe, refusals: Refusals): Su
 }
 
 /** Notes when a service node is connected again. Returns a function that ends this. */
-export function watchReconnections(node: LightNode, refusals: Refusals): () => void {
+export function watchReconnections(
+  node: LightNode,
+  refusals: Refusals,
+  schedule: Schedule
+): () => void {
   const lostAtMs = new Map<string, number>()
   const remove = node.onConnectionChange?.(({ peerId, connected }) => {
     const sinceMs = lostAtMs.get(peerId)
@@ -78,7 +82,10 @@ export function watchReconnections(node: LightNode, refusals: Refusals): () => v
       lostAtMs.set(peerId, sinceMs ?? monotonicNowWithSleep())
     } else if (sinceMs !== undefined) {
       lostAtMs.delete(peerId)
-      refusals.noteReconnection(monotonicNowWithSleep() - sinceMs > OUTAGE_MS)
+      if (monotonicNowWithSleep() - sinceMs > OUTAGE_MS) {
+        schedule.endContest()
+      }
+      refusals.noteChange('reconnection')
     }
   })
   return () => remove?.()

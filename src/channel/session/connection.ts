@@ -7,6 +7,7 @@ import { isDenied, judge } from '../../lib/verdict.ts'
 import type { Pusher } from '../../light-push/pusher.ts'
 import type { LightNode, NodeState } from '../../node/light-node.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
+import { kindOf } from '../../outbox/limits.ts'
 import type { OutboxOptions } from '../../outbox/options.ts'
 import type { Follower } from '../../resume/follower.ts'
 import type { StoreReader } from '../../store/store-reader.ts'
@@ -33,7 +34,7 @@ export interface ConnectionSettings extends FollowingSettings, Pick<OutboxOption
 interface ConnectionComponents
   extends FollowingComponents,
     Pick<ConnectorInit, 'isNodeAwaited' | 'ended' | 'tabs'> {
-  readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard' | 'retryNow'>
+  readonly outbox: () => Pick<DurableOutbox, 'refresh' | 'discard' | 'retryNow' | 'list'>
 }
 
 /** The work of the leading tab: it runs the follower and retention for the channels of all tabs, with the node of its connector. */
@@ -62,6 +63,11 @@ export class Connection implements LeaderWork {
       proof: settings.proof,
       maxMessageBytes: () => components.topics.maxMessageBytes,
       clients: () => this.#clients,
+      countUnsent: (topic) =>
+        components
+          .outbox()
+          .list()
+          .filter((entry) => entry.contentTopic === topic && kindOf(entry) === 'unsent').length,
       topics: () => this.#following.topics,
       resume: (topic) => this.#resume(topic)
     })
@@ -190,7 +196,7 @@ export class Connection implements LeaderWork {
     const { refusals, nodes, renewing } = this.connector
     const error =
       ofFollower ??
-      refusals.errorOf(toAccess('push', topic)) ??
+      (renewing.mayConnect ? refusals.errorOf(toAccess('push', topic)) : undefined) ??
       refusals.errorOf(toAccess('subscribe', topic))
     const stall = renewing.stall ?? nodes.stall
     const cause = stall ?? nodes.failure
@@ -284,10 +290,10 @@ export class Connection implements LeaderWork {
           throw error
         }
         if (!refusals.isStanding(access)) {
-          refusals.note(access, error as Error)
           follower.wake() // Shows the error.
         }
-        refusals.hurry(access)
+        const isNew = refusals.get(access)?.causes.has('new') ?? true
+        refusals.note(access, error as Error, isNew ? ['awaited'] : [])
         const isOver = (): boolean =>
           !connector.isRenewing || (isReplaced() && !refusals.isStanding(access))
         await until(this, isOver, signal)
@@ -345,14 +351,14 @@ export class Connection implements LeaderWork {
   }
 
   async #use(node: LightNode, term: AbortSignal): Promise<void> {
-    const { nodes, refusals, notify } = this.connector
+    const { nodes, refusals, schedule, notify } = this.connector
     const clients = createClients(node)
     const filter = { subscribe: watchSubscriptions(clients.filter.subscribe, refusals) }
     const replaced = new AbortController()
     const removers = [
       node.onStateChange((state) => this.#nodeStates.emit(state)),
       this.onChange(() => nodes.current === node || replaced.abort()),
-      watchReconnections(node, refusals)
+      watchReconnections(node, refusals, schedule)
     ]
     try {
       this.#followed = clients

@@ -1,12 +1,9 @@
 import { byTopic } from '../../archive/receipts.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
-import type { OutboxEntry } from '../../outbox/entry.ts'
-import { kindOf } from '../../outbox/limits.ts'
 import { checkClock, createSettings, type OutboxComponents } from '../../outbox/options.ts'
 import { type Outbox, openOutbox } from '../../outbox/outbox.ts'
 import { isDeletion } from '../../outbox/withdrawals.ts'
 import type { TabGroup } from '../tabs/tab-group.ts'
-import type { Topic } from '../topics.ts'
 import type { Connection, ConnectionSettings } from './connection.ts'
 import { noteForgotten } from './forgotten.ts'
 import type { Stores } from './stores.ts'
@@ -60,7 +57,6 @@ export async function startSending(
   )
   const outbox = await openOutbox(components, settings)
   keepOutboxCurrent(outbox, tabs, stores)
-  endRefusalsOnCancel(outbox, connection)
   scrubWithdrawn(outbox, stores)
   return outbox
 }
@@ -70,19 +66,6 @@ function scrubWithdrawn(outbox: Outbox, { archive }: Stores): void {
   outbox.onChange(({ entry }) => {
     if (entry.isCancelled && outbox.list().some(isDeletion)) {
       archive.scrub?.().catch(() => {}) // Retention tries again.
-    }
-  })
-}
-
-/** Takes the 403 of a room's pushes out of its status once the user has withdrawn all that was refused. */
-function endRefusalsOnCancel(outbox: Outbox, { connector: { refusals } }: Connection): void {
-  const isOwed = (entry: OutboxEntry): boolean => ['unsent', 'failed'].includes(kindOf(entry))
-  outbox.onChange(({ entry: { isCancelled, contentTopic } }) => {
-    const isInRoom = (one: Topic): boolean => one.contentTopic === contentTopic
-    if (isCancelled && !outbox.list().filter(isInRoom).some(isOwed)) {
-      refusals.suspend(
-        refusals.standing.filter(({ access }) => access.action === 'push' && isInRoom(access))
-      )
     }
   })
 }

@@ -44,9 +44,10 @@ export interface Access extends Topic {
   readonly action: 'push' | 'query' | 'subscribe'
 }
 
-/** How many more attempts a refusal may cause, and when. */
-export interface Allowance {
+/** A refusal that is not new to the next leading tab. Tabs of 0.4.0 need these fields too. */
+export interface KnownRefusal {
   readonly access: Access
+  /** Above zero if it is still owed a call of `connect`. */
   readonly attempts: number
   readonly dueInMs: number
   readonly wasAdmitted: boolean
@@ -54,7 +55,11 @@ export interface Allowance {
 
 /** What a tab that takes the lead has to know, so that the tabs do not start the same attempts again and again. */
 export interface Handover {
-  readonly allowances: readonly Allowance[]
+  readonly allowances: readonly KnownRefusal[]
+  /** What has been admitted at some time. */
+  readonly admitted: readonly string[]
+  /** How often a `connect` that does not help has been called. */
+  readonly repeats: number
   /** The attempts in a row that have helped. */
   readonly renewals: number
   /** The time since the last call of `synced`, and the calls that are still running. */
@@ -78,8 +83,8 @@ export interface TabMethods {
   /** Describes the node, if there is one and it is connected. */
   spare(): Promise<{ readonly peerId: string } | undefined>
   /** Calls the app's `connect`. */
-  connect(): Promise<{ readonly peerId: string }>
-  /** Tries to query or subscribe, and returns the error of each try. */
+  connect(isAfterLogin?: boolean): Promise<{ readonly peerId: string }>
+  /** Tries to query or subscribe, and returns the error of each try. Without any, waits a while for a connection. */
   read(accesses: readonly Access[]): Promise<{
     readonly errors: readonly (Error | undefined)[]
     readonly isReady: boolean
@@ -117,6 +122,8 @@ export type TabMessage =
   | { readonly type: 'ping' }
   /** Another tab is connected, and takes the lead unless the leading one connects soon. */
   | { readonly type: 'redial' }
+  /** A node that has to stay open has connected with the leader's peer id. */
+  | { readonly type: 'twin' }
   /** Asks each tab for a message of the type `tab`. */
   | { readonly type: 'roll-call' }
   | {
