@@ -1,7 +1,7 @@
 import { hasErrorCode, StorageError, TimeoutError } from '../errors.ts'
 import { after } from './clock.ts'
 import { delay } from './deadline.ts'
-import { announceDeletion, watchDeletion } from './deletion-notice.ts'
+import { watchDeletion } from './deletion-notice.ts'
 import { FreezeGuard } from './freeze-guard.ts'
 import { abort, resultOf, toStorageError } from './indexed-db.ts'
 import { deleteLeftover, isMissing, startWaiting, withSharedLock } from './leftover-database.ts'
@@ -169,15 +169,12 @@ export async function visitDatabase<T>(
 }
 
 /**
- * Deletes a database. Every {@link Database} that has it open, or is opening it in another tab, reports it as `deleted`.
+ * Deletes a database. Every {@link Database} that has it open, in any tab, reports it as `deleted`.
  *
  * @throws {@link StorageError}; if the reason is `blocked`, the browser still deletes it once the other tab lets go
  */
 export async function deleteDatabase(name: string, timeoutMs = OPEN_TIMEOUT_MS): Promise<void> {
-  const start = async (): Promise<unknown> => {
-    announceDeletion(name)
-    return await resultOf(indexedDB.deleteDatabase(name))
-  }
+  const start = async (): Promise<unknown> => await resultOf(indexedDB.deleteDatabase(name))
   try {
     startWaiting(name)
     await waitFor(start, timeoutMs)

@@ -148,6 +148,21 @@ describe('the name of a storage', () => {
     await deleteStorage(name)
   })
 
+  it('is not reported as deleted to another tab whose login starts just after the logout', async () => {
+    const logout = deleteStorage(name)
+    const otherTab = new BroadcastChannel(`waku-light/deleted/${name}`)
+    const first = new Promise((resolve) => {
+      otherTab.onmessage = ({ data }) => resolve(data)
+    })
+    await logout
+    const sender = new BroadcastChannel(otherTab.name)
+    sender.postMessage('end')
+    const heard = await first
+    sender.close()
+    otherTab.close()
+    expect(heard).to.equal('end')
+  })
+
   it('is gone if a logout follows the first write at once', async () => {
     const database = new Database(name, { version: 1, upgrade: () => {} })
     await Promise.all([database.use(async () => {}), deleteStorage(name)])

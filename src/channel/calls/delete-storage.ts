@@ -1,5 +1,6 @@
 import { assertText } from '../../lib/checks.ts'
 import { deleteDatabase } from '../../lib/database.ts'
+import { announceDeletion } from '../../lib/deletion-notice.ts'
 import { createDeletedError, tabSessions } from '../session/session.ts'
 import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
 
@@ -17,6 +18,9 @@ import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
  */
 export async function deleteStorage(name: string): Promise<void> {
   assertText('name', name)
+  const databases = [name, `${name}/outbox`, `${name}/keys`]
+  // This comes first. A later notice would end the login with which another tab reacts to this logout.
+  databases.forEach(announceDeletion)
   // A tab notices the deletion itself only while its connection to the database is open.
   const tabs = new BroadcastChannel(toScope(name))
   tabs.postMessage({ type: 'delete' } satisfies TabEvent)
@@ -24,7 +28,5 @@ export async function deleteStorage(name: string): Promise<void> {
   const session = tabSessions.get(name)
   session?.ending.abort(createDeletedError())
   await session?.opening.catch(() => {}) // It could still create a database.
-  await Promise.all(
-    [name, `${name}/outbox`, `${name}/keys`].map((database) => deleteDatabase(database))
-  )
+  await Promise.all(databases.map((database) => deleteDatabase(database)))
 }
