@@ -141,6 +141,26 @@ inBothRoles('deleting for everyone', (test) => {
     expect(channels.map(({ status }) => status.unread)).to.eql([1, 0, 1, 1, 0, 1])
   })
 
+  test('opens without waiting to subtract many messages that other keys have erased', async (world, open) => {
+    for (let index = 0; index < 60; index++) {
+      keep(world, `ben-gone deletes ${keep(world, `ben-${index}`, HOUR)}`, HOUR - SECOND)
+    }
+    keep(world, 'ben-before', 2 * MINUTE)
+    keep(world, 'ben-after', MINUTE)
+    await world.finish((await open({ ...obeying, history: 'all' })).synced())
+    const first = await open(from('ben'))
+    await world.finish(first.synced())
+    const startMs = Date.now()
+    const channel = await open({
+      ...obeying,
+      pageSize: 1,
+      codec: { ...slow(SECOND), keyId: 'ben' }
+    })
+    expect(Date.now() - startMs).to.be.below(30 * SECOND)
+    await world.pass(2 * MINUTE)
+    expect(channel.status.unread).to.equal(2)
+  })
+
   test('never shows a message that arrives after its deletion, not even to a consumer', async (world, open) => {
     const id = keep(world, 'ben-secret', 2 * DAY)
     keep(world, `ben-secret2 edits ${id}`, 2 * DAY - SECOND)

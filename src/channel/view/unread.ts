@@ -4,8 +4,9 @@ import {
   selectReceipts,
   wasUndecodable
 } from '../../archive/arrivals.ts'
-import type { MarkUpdates } from '../../archive/channel-archive.ts'
+import type { MarkUpdates, Receipt } from '../../archive/channel-archive.ts'
 import { reportDecoding } from '../../archive/retention.ts'
+import { delay } from '../../lib/deadline.ts'
 import { later } from '../../lib/ranges.ts'
 import type { ChannelContext } from '../context.ts'
 import { type ReadMark, ReadMarks, toOpenedAt } from '../session/read-marks.ts'
@@ -16,6 +17,9 @@ import { readDeletedArrivals } from './deleted-arrivals.ts'
 import { hasDecoded, isFirstCopy, MAX_SKIPPED, missUntil, type Tally } from './tally.ts'
 
 const TALLY = 'waku-light/channel/unread/'
+/** Opening waits for this much of the search for deleted messages. Each one that other keys have erased needs its deletion decoded. */
+const MAX_AWAITED_RECEIPTS = 1_000
+const MAX_AWAITED_ERASED = 50
 
 type Decoded = readonly [Arrival, Content<unknown> | undefined]
 
@@ -36,6 +40,7 @@ export class Unread {
   readonly #tallyKey: string
   /** The replay ids of the deleted arrivals that would otherwise be unread, by their number. The tally may not have reached them. */
   readonly #deleted = new Map<number, string>()
+  #removed: ReadonlySet<string> | undefined
   #mark: ReadMark = { arrival: 0, since: 0n }
   #creating: Promise<ReadMark | void> | undefined
 
@@ -68,6 +73,7 @@ export class Unread {
    */
   async load(arrival: number, removals: number, removed: ReadonlySet<string>): Promise<void> {
     const { stores, topic, decoder, settings } = this.#context
+    this.#removed = removed
     const mark = (await this.#marks.read()) ?? (await this.#createMark(arrival))
     if (mark !== undefined && !fits(this.tally, mark, removals)) {
       const { arrival: read, round } = mark
@@ -232,22 +238,34 @@ export class Unread {
     return mark
   }
 
-  /** Returns the erased arrivals by which a saved tally is ahead of this one. */
+  /** Returns the erased arrivals by which a saved tally is ahead of this one. If that is much work, they are subtracted later instead. */
   async #findDeleted(saved: Tally): Promise<Decoded[]> {
-    const {
-      stores,
-      topic: { contentTopic },
-      settings
-    } = this.#context
+    const { stores, topic, settings } = this.#context
     const afterSeq = Math.max(saved.read, this.tally.until)
     if (!settings.deletion || saved.count === 0 || saved.until <= afterSeq) {
       return []
     }
-    const receipts = await stores.archive.receipts({ contentTopic, afterSeq })
-    const ids = receipts
-      .filter(({ erased, seq }) => erased && hasDecoded(saved, seq))
-      .map(({ id }) => id)
+    const findErased = async (): Promise<Receipt[]> =>
+      (await stores.archive.receipts({ contentTopic: topic.contentTopic, afterSeq })).filter(
+        ({ erased, seq }) => erased && hasDecoded(saved, seq)
+      )
+    const erased = saved.until - afterSeq > MAX_AWAITED_RECEIPTS ? undefined : await findErased()
+    if (erased === undefined || erased.length > MAX_AWAITED_ERASED) {
+      this.#subtractLater(findErased).catch(stores.report)
+      return []
+    }
+    const ids = erased.map(({ id }) => id)
     return await readDeletedArrivals(this.#context, ids)
+  }
+
+  async #subtractLater(findErased: () => Promise<Receipt[]>): Promise<void> {
+    const { signal } = this.#context
+    await delay(0, signal) // The caller has yet to adopt the tally and its mark.
+    const erased = await findErased()
+    while (erased.length > 0 && !signal.aborted) {
+      const unread = erased.splice(-MAX_AWAITED_ERASED).filter(({ seq }) => seq > this.tally.read)
+      await this.subtractErased(unread.map(({ id }) => id))
+    }
   }
 
   #noteDeleted(arrivals: readonly Decoded[]): void {
@@ -255,6 +273,7 @@ export class Unread {
       if (
         content?.isDeleted &&
         message.arrival > this.tally.read &&
+        !this.#removed?.has(message.receipt.id) && // It may have been removed since it was read.
         this.#counts(message, content)
       ) {
         this.#deleted.set(message.arrival, message.receipt.id)
