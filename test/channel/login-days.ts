@@ -10,6 +10,7 @@ import {
   ROOMS,
   SECRET,
   type Setup,
+  shows403,
   statesOf
 } from './simulated-login.ts'
 import { MINUTE, SECOND, type World } from './simulated-world.ts'
@@ -254,7 +255,7 @@ class Days {
 function answerEach403(chat: Channel<string>): () => void {
   let isBusy = false
   return chat.onChange(() => {
-    if (chat.status.error?.statusCode === 403 && !isBusy) {
+    if (shows403(chat) && !isBusy) {
       isBusy = true
       const end = () => (isBusy = false)
       chat

@@ -5,7 +5,7 @@ import { keepStores, openWith, test } from './owed-world.ts'
 import { about, DELETED, deletion, signed } from './related-texts.ts'
 import { shown } from './related-world.ts'
 import { Browser } from './simulated-browser.ts'
-import { App, nodeInUse, ROOMS, SECRET, type Setup, statesOf } from './simulated-login.ts'
+import { App, nodeInUse, ROOMS, SECRET, type Setup, shows403, statesOf } from './simulated-login.ts'
 import { MINUTE, numbered, type Options, SECOND, type World } from './simulated-world.ts'
 
 const statusesOf = ({ messages }: Channel<string>) => messages.map(({ status }) => status)
@@ -113,7 +113,7 @@ describe('a refused message', () => {
   test('shows its 403 only until a fresh node is refused too, and again after one was admitted', async (world) => {
     const { app, chat } = await start(world, { guarded: ['push'], isCareless: true }, 2)
     let hasShown = false
-    chat.onChange(() => (hasShown ||= chat.status.error?.statusCode === 403))
+    chat.onChange(() => (hasShown ||= shows403(chat)))
     const isShownBy = async (call: () => Promise<unknown>) => {
       hasShown = false
       await world.finish(call())
@@ -145,6 +145,20 @@ describe('a refused message', () => {
     app.loggedIn = () => true
     await world.finish(chat.retry().then(() => chat.flush()))
   })
+
+  for (const isCareless of [false, true]) {
+    test(`does not lose the repeats of a connect that ${isCareless ? 'does not help' : 'throws'} to the messages before it`, async (world) => {
+      const { app, chat } = await start(world, { guarded: ['push'], isCareless })
+      await world.finish(chat.send('before').then(() => chat.flush()))
+      app.sessions.clear()
+      app.failsUntilMs = world.time.nowMs + 4 * SECOND
+      for (const text of numbered('text', 8)) {
+        await world.finish(chat.send(text))
+        await world.pass(1.5 * SECOND)
+      }
+      expect(publishedIn(world).slice(1)).to.deep.equal(numbered('text', 8).slice(1))
+    })
+  }
 
   for (const count of [1, 2]) {
     for (const afterMs of [0, 9_000, 14_000, 17_000]) {
@@ -259,6 +273,49 @@ describe('a refused channel', () => {
     await app.join(own[1]!, tabs[1]!)
     await world.pass(MINUTE)
     expect([...seen]).to.deep.equal(['live'])
+  })
+
+  for (const [guarded, queryMs] of [
+    [['subscribe'], 0],
+    [['query', 'subscribe'], 1_500]
+  ] as [string[], number][]) {
+    test(`does not pass the lead back and forth between two users, if a login is needed to ${guarded.join(' and ')}`, async (world) => {
+      const { app, tabs } = await start(world, {}, 2)
+      app.forbids = ({ tab, action, topic }) =>
+        guarded.includes(action) && topic === ROOMS[2 - tabs.indexOf(tab)]
+      await app.join(ROOMS[1]!, tabs[0]!)
+      await world.pass(10 * SECOND)
+      const chat = await app.join(ROOMS[2]!, tabs[1]!)
+      await world.pass(30 * SECOND)
+      app.queryMs = queryMs
+      await world.finish(chat.synced())
+      await world.pass(5 * SECOND)
+      for (let second = 0; second < 60; second++) {
+        expect(tabs.findIndex(nodeInUse)).to.equal(1)
+        await world.pass(SECOND)
+      }
+    })
+  }
+
+  test('does not keep calling a connect that succeeds very slowly', async (world) => {
+    const { app, tabs } = await start(world, { connectMs: 35 * SECOND })
+    await app.join(SECRET, tabs[0]!)
+    await world.pass(10 * MINUTE)
+    const { connects } = app
+    await world.pass(20 * MINUTE)
+    expect(app.connects).to.equal(connects)
+  })
+
+  test('enters any number of rooms that each need a new login', async (world) => {
+    const { app, tabs } = await start(world)
+    for (let room = 1; room <= 12; room++) {
+      const name = `/app/1/${room}/text`
+      const stale = new Set(app.sessions)
+      app.forbids = ({ topic, peerId }) => topic === name && stale.has(peerId)
+      const chat = await app.join(name, tabs[0]!)
+      await world.pass(5 * SECOND)
+      expect(statesOf([chat])).to.deep.equal(['live'])
+    }
   })
 
   test('shows the 403 while it polls, if only subscribing is refused', async (world) => {

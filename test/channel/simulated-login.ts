@@ -1,5 +1,5 @@
 import type { Channel } from 'waku-light/channel'
-import { ConnectionError } from 'waku-light/errors'
+import { ConnectionError, hasErrorCode } from 'waku-light/errors'
 import type { ConnectionChange, LightNode } from 'waku-light/node'
 import {
   decodeFilterSubscribeRequest,
@@ -277,6 +277,9 @@ export function nodeInUse({ sessions, browser }: Tab): LightNode | undefined {
     return undefined
   }
 }
+
+export const shows403 = ({ status: { error } }: Channel<string>) =>
+  hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 403
 
 export const statesOf = (rooms: Channel<string>[]) =>
   rooms.map(({ status }) => status.error?.message ?? status.connection)

@@ -60,7 +60,7 @@ export class Attempt {
   async checkNodeInUse(): Promise<void> {
     const { refusals, pushes, inUse } = this.#init
     const picked = this.#pickRefused()
-    const accesses = [...picked, ...this.#working.slice(0, 1)]
+    const accesses = [...picked, ...this.#listWorking().slice(0, 1)]
     const checking = this.#tryNodeInUse(accesses).then((answers) => {
       if (answers.admitted.some((access) => picked.includes(access))) {
         this.#move(inUse, answers)
@@ -126,7 +126,9 @@ export class Attempt {
     const { isReady } = await node.read([])
     const { admitted, denied }: Answers = { admitted: [], denied: this.#fresh.get(node) ?? [] }
     const record = (answers: Answers): void => {
-      admitted.push(...answers.admitted.filter((access) => refusals.get(access)))
+      admitted.push(
+        ...answers.admitted.filter((one) => one.action === 'push' || reads.includes(one))
+      )
       denied.push(...answers.denied)
       refusals.isLockedOut &&= answers.admitted.length === 0
       refusals.confirm(this.#fresh.has(node) ? answers.denied : [])
@@ -152,12 +154,12 @@ export class Attempt {
       sendWaiting()
       await Promise.all(trials.values())
       if (reads.length > 0 && !isDecided()) {
-        const accesses = [...reads, ...this.#working.slice(0, this.#fresh.has(node) ? 1 : 0)]
+        const accesses = [...reads, ...this.#listWorking().slice(0, this.#fresh.has(node) ? 1 : 0)]
         record(toAnswers(accesses, (await this.#unless(isDecided, node.read(accesses)))?.errors))
         await Promise.all(trials.values())
       }
       const isAsked = admitted.some((one) => one.action !== 'push' && isAmong(one, asked))
-      isBetter ||= isAsked || (admitted.length > 0 && !(await this.#wouldLoseRooms(node)))
+      isBetter ||= isAsked || (admitted.length > 0 && !(await this.#wouldLoseRooms(node, admitted)))
     } finally {
       stopSending()
       await Promise.all(trials.values())
@@ -186,9 +188,11 @@ export class Attempt {
   }
 
   /** Tabs may be logged in as different users, who share some rooms. They must not take each other's other rooms away in turn. */
-  async #wouldLoseRooms(node: TabMethods): Promise<boolean> {
+  async #wouldLoseRooms(node: TabMethods, [won]: readonly Access[]): Promise<boolean> {
+    const action = won?.action === 'subscribe' ? 'subscribe' : 'query'
     const { own, inUse } = this.#init
-    const rooms = node === inUse ? [] : this.#working.slice(0, node === own ? 1 : Infinity)
+    const rooms =
+      node === inUse ? [] : this.#listWorking(action).slice(0, node === own ? 1 : Infinity)
     if (rooms.length > 1 && (await this.#tryNodeInUse(rooms.slice(0, 1))).denied.length > 0) {
       return false // The session of the node in use has ended.
     }
@@ -227,12 +231,14 @@ export class Attempt {
       .map(({ access }) => access)
   }
 
-  /** The queries that the node in use is not known to be refused. */
-  get #working(): Access[] {
+  /** Returns the reads that the node in use is not refused now. Those that may still be come last. */
+  #listWorking(action: Access['action'] = 'query'): Access[] {
     const { topics, asked, refusals } = this.#init
+    const rank = (access: Access): number => (refusals.get(access) ? 1 : 0)
     return (topics().length > 0 ? topics() : asked)
-      .map((topic) => toAccess('query', topic))
-      .filter((access) => refusals.get(access) === undefined)
+      .map((topic) => toAccess(action, topic))
+      .filter((access) => !refusals.isStanding(access))
+      .sort((a, b) => rank(a) - rank(b))
   }
 
   readonly #isUntried = ({ confirmedAtMs }: Refusal): boolean =>

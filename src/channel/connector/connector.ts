@@ -76,7 +76,10 @@ export class Connector {
     const { notify, onChange } = this
     const own = this.#toMethods(ended)
     this.#init = init
-    this.nodes = new Nodes(init, { onNode: () => this.#onOwnNode(), onChange: notify })
+    this.nodes = new Nodes(init, {
+      onNode: (hasReturned) => this.#onOwnNode(hasReturned),
+      onChange: notify
+    })
     this.refusals = new Refusals(notify)
     this.schedule = new Schedule(this.refusals)
     this.pushes = new RefusedPushes({
@@ -97,7 +100,13 @@ export class Connector {
     const { nodes, refusals, schedule, pushes, others } = this
     const parts = { nodes, refusals, schedule, pushes, others }
     this.renewing = new Renewing({ ...init, ...parts, notify, onChange })
-    tabs.messages.add(({ type }) => type === 'twin' && this.#overtakeTwin())
+    tabs.messages.add((message) => {
+      if (message.type === 'twin') {
+        this.#overtakeTwin()
+      } else if (message.type === 'returned') {
+        this.renewing.returned.add(message.tab)
+      }
+    })
     onOnline(() => this.wake(), ended)
     ended.addEventListener('abort', () => this.#enter('closed'))
     this.#enter(ended.aborted ? 'closed' : 'following')
@@ -313,7 +322,10 @@ export class Connector {
     nodes.stopUsing()
   }
 
-  #onOwnNode(): void {
+  #onOwnNode(hasReturned: boolean): void {
+    if (hasReturned) {
+      this.#init.tabs.emit({ type: 'returned', tab: this.others.id })
+    }
     const state = this.#state
     const isIdle = state === 'following' || state === 'retiring'
     if (state === 'standing-by' || (!isIdle && this.nodes.current === undefined)) {

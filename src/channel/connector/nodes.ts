@@ -20,7 +20,7 @@ export interface NodesInit extends NodeUser {
 
 interface NodesListener {
   /** `connect` has returned a node, however late, or the spare node has got a connection. */
-  readonly onNode: () => void
+  readonly onNode: (hasReturned: boolean) => void
   readonly onChange: () => void
 }
 
@@ -164,7 +164,7 @@ export class Nodes {
     this.#latest?.release().catch(() => {})
     this.#latest = lease
     this.failure = undefined
-    this.#listener.onNode()
+    this.#listener.onNode(true)
     this.#listener.onChange()
   }
 
@@ -181,7 +181,7 @@ export class Nodes {
     const removeListener = node.onStateChange(({ status }) => {
       if (status === 'ready' && before !== 'ready' && node === this.spare) {
         this.hasNewConnection = true
-        this.#listener.onNode()
+        this.#listener.onNode(false)
       }
       before = status
       this.#listener.onChange()

@@ -84,6 +84,8 @@ export class RefusedPushes {
     const queue = last?.count && monotonicNow() < last.untilMs ? last : undefined
     let endMs = queue?.endMs ?? push.endMs - MARGIN_MS
     let isOwed = push.isWritten && queue === undefined
+    // If only writing is refused, the first message tells the user at once. Later ones also wait for a repeat.
+    const isFirst = push.isWritten && refusals.get(access) === undefined
     for (let using = first; ; using = clients() ?? using) {
       const repeats = this.#repeats
       const isOutdated = (): boolean => repeats !== this.#repeats || using !== clients()
@@ -103,7 +105,8 @@ export class RefusedPushes {
         refusals.note(access, denial, isOwed ? ['message'] : [])
         isOwed = false
       }
-      const isHopeless = (): boolean => !isRenewing() && schedule.dueAtMs >= endMs
+      const isHopeless = (): boolean =>
+        !isRenewing() && (schedule.dueAtMs >= endMs || (isFirst && refusals.reads.length === 0))
       const isOver = (): boolean =>
         term.aborted || (isOutdated() ? clients() !== undefined : isHopeless())
       await this.#wait(push, isOver, endMs - monotonicNow())

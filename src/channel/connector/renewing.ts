@@ -8,6 +8,7 @@ import { Attempt, type AttemptInit } from './attempt.ts'
 import { pingSubscriptions } from './clients.ts'
 import { CONNECT_TIMEOUT_MS, STALLED_MS } from './nodes.ts'
 import { isRead } from './refusals.ts'
+import type { Outcome } from './schedule.ts'
 
 /** How long an attempt waits for other refusals and calls of `synced` that can share it. */
 const GATHER_MS = 100
@@ -46,8 +47,8 @@ export class Renewing {
   #lastSync: SyncCall | undefined
   /** The calls of `synced` that are running. Tabs repeat them for a new leader, but each stands for one login. */
   #callIds = new Set<string>()
-  /** The tabs whose `connect` has returned a node. A retry leaves them out, since each call may displace the node in use. */
-  readonly #returned = new Set<string>()
+  /** The tabs whose `connect` has returned, however late. A retry leaves them out, since each call may displace the node in use. */
+  readonly returned = new Set<string>()
 
   constructor(init: RenewingInit) {
     this.#init = init
@@ -123,14 +124,19 @@ export class Renewing {
     }
     refusals.news.clear()
     await attempt.trySpares([here, ...this.#reachOthers(others.list(true), round)])
+    let outcome: Outcome | undefined
     if (this.mayConnect && isDue() && !attempt.isOver) {
       this.#asked.clear()
       if (!schedule.isRetry) {
-        this.#returned.clear()
+        this.returned.clear()
       }
       const end = schedule.begin()
-      end(await attempt.tryConnecting(this.#takeTurns(here, round), this.#returned.size > 0))
+      outcome = await attempt.tryConnecting(this.#takeTurns(here, round), this.returned.size > 0)
+      end(outcome)
       this.#asked.forEach((topic) => this.#allow(topic)) // A login in the meantime has earned an attempt of its own.
+    }
+    if (outcome?.hasHelped || attempt.successor !== undefined) {
+      schedule.noteRenewal()
     }
     this.mayConnect = false
     pushes.suspendIdle()
@@ -153,7 +159,7 @@ export class Renewing {
   /** The leading tab comes first, so that the lead stays where it is. Without a node, its `connect` has just failed. */
   *#takeTurns(own: TabMethods, round: Round): Generator<TabMethods> {
     const { nodes, others } = this.#init
-    const isDue = (id: string): boolean => !this.#returned.has(id)
+    const isDue = (id: string): boolean => !this.returned.has(id)
     const there = this.#reachOthers(others.list(false).filter(isDue), round)
     const here = nodes.current !== undefined && isDue(others.id) ? [own] : []
     for (const tab of nodes.stall === undefined ? [...here, ...there] : [...there, ...here]) {
@@ -197,7 +203,7 @@ export class Renewing {
     })
     try {
       const node = await waiting.run(() => tab.connect(round.isAsked))
-      this.#returned.add(id)
+      this.returned.add(id)
       return node
     } finally {
       waiting.abort()

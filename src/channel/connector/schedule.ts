@@ -1,6 +1,6 @@
 import { monotonicNow } from '../../lib/clock.ts'
 import type { Handover } from '../tabs/tab-messages.ts'
-import { type Cause, isConfirmed, isRead, type Refusal, type Refusals } from './refusals.ts'
+import { type Cause, isConfirmed, type Refusal, type Refusals } from './refusals.ts'
 
 /** The limits of the pause before a `connect` that has thrown is called again. */
 const RETRY = { minMs: 1_000, maxMs: 600_000 }
@@ -49,10 +49,17 @@ export class Schedule {
     return this.isDue && this.#allTabsAtMs > monotonicNow()
   }
 
-  /** If so, only a message that the user writes gets an attempt. */
+  /** If so, only a message that the user writes or a new room gets an attempt. */
   get isContested(): boolean {
     const { count, atMs } = this.#renewals
     return count >= CONTEST.count && this.#refusals.refusedAtMs - atMs <= CONTEST.ms
+  }
+
+  /** Notes that an attempt has helped. */
+  noteRenewal(): void {
+    const { count, atMs } = this.#renewals
+    const nowMs = monotonicNow()
+    this.#renewals = { count: nowMs - atMs > CONTEST.ms ? 1 : count + 1, atMs: nowMs }
   }
 
   endContest(): void {
@@ -64,8 +71,8 @@ export class Schedule {
     const refusals = this.#refusals
     const wasLockedOut = refusals.isLockedOut
     refusals.isLockedOut ||= !this.isRetry
-    if (this.#repeat.atMs <= monotonicNow() || refusals.reads.length === 0) {
-      this.#repeat.atMs = Infinity // This attempt counts as the repeat.
+    if (this.#repeat.atMs <= monotonicNow()) {
+      this.#repeat.atMs = Infinity // This attempt is the repeat.
     }
     return (outcome) => this.#end(outcome, wasLockedOut)
   }
@@ -91,15 +98,11 @@ export class Schedule {
     const jitter = 1 - Math.random() / 4
     this.#retry = hasThrown ? { sinceMs, atMs: nowMs + pauseMs * jitter } : undefined
     // While retries go on, they leave the repeats for the time when `connect` works again.
-    if (this.#repeat.atMs === Infinity && (hasReturned || this.#refusals.reads.length === 0)) {
+    const isDown = hasThrown && !hasReturned && this.#refusals.reads.length > 0
+    if (!isDown && (this.#repeat.atMs === Infinity || causes.has('synced'))) {
       this.#repeat.atMs = nowMs + (REPEATS_MS[this.#repeat.count++] ?? Infinity)
     }
-    if (hasHelped) {
-      const { count, atMs } = this.#renewals
-      this.#renewals = { count: nowMs - atMs > CONTEST.ms ? 1 : count + 1, atMs: nowMs }
-      return
-    }
-    for (const cause of causes) {
+    for (const cause of hasHelped ? [] : causes) {
       const times = [...(this.#inVainAtMs.get(cause) ?? []), nowMs]
       this.#inVainAtMs.set(cause, times.slice(-PACE.count))
     }
@@ -107,7 +110,10 @@ export class Schedule {
 
   get #allTabsAtMs(): number {
     const times = this.#refusals.standing
-      .filter(({ causes }) => causes.has('message') || !this.isContested)
+      .filter(
+        ({ causes, hasWorked }) =>
+          !this.isContested || causes.has('message') || (causes.has('new') && !hasWorked)
+      )
       .map((refusal) => Math.min(this.#causedAtMs(refusal), this.#repeatedAtMs(refusal)))
     return Math.min(...times)
   }
@@ -131,9 +137,7 @@ export class Schedule {
   }
 
   #repeatedAtMs(refusal: Refusal): number {
-    const { atMs } = this.#repeat
     const isForbidden = isConfirmed(refusal) && !refusal.hasWorked && !this.#refusals.isLockedOut
-    // A message may use a repeat that is due, but does not wait for one.
-    return !isForbidden && (isRead(refusal) || atMs <= monotonicNow()) ? atMs : Infinity
+    return isForbidden ? Infinity : this.#repeat.atMs
   }
 }
