@@ -5,7 +5,16 @@ import { keepStores, openWith, test } from './owed-world.ts'
 import { about, DELETED, deletion, signed } from './related-texts.ts'
 import { shown } from './related-world.ts'
 import { Browser } from './simulated-browser.ts'
-import { App, nodeInUse, ROOMS, SECRET, type Setup, shows403, statesOf } from './simulated-login.ts'
+import {
+  App,
+  NEWS,
+  nodeInUse,
+  ROOMS,
+  SECRET,
+  type Setup,
+  shows403,
+  statesOf
+} from './simulated-login.ts'
 import { MINUTE, numbered, type Options, SECOND, type World } from './simulated-world.ts'
 
 const statusesOf = ({ messages }: Channel<string>) => messages.map(({ status }) => status)
@@ -143,7 +152,29 @@ describe('a refused message', () => {
     while (statusesOf(chat).includes('sending')) await world.pass(100)
     expect(app.connects).to.equal(connects + 1)
     app.loggedIn = () => true
-    await world.finish(chat.retry().then(() => chat.flush()))
+    await world.finish(chat.send('later'))
+    await world.pass(3 * SECOND)
+    expect(publishedIn(world)).to.deep.equal(['later'])
+  })
+
+  test('gets a call of connect at a retry, unless a working login has been refused too', async (world) => {
+    const { app, tabs, chat } = await start(world, { guarded: ['push'] })
+    const news = await app.join(NEWS, tabs[0]!)
+    await world.finish(news.send('hello'))
+    for (let round = 0; round < 10; round++) {
+      await world.pass(10 * SECOND)
+      await world.finish(news.retry())
+    }
+    expect(app.connects).to.equal(2)
+    await world.pass(SECOND)
+    app.endSession(false)
+    await world.finish(chat.send('hello'))
+    for (let round = 0; round < 4; round++) {
+      await world.pass(30 * SECOND)
+      app.loggedIn = () => round === 3
+      await world.finish(chat.retry())
+    }
+    await world.finish(chat.flush())
   })
 
   for (const isCareless of [false, true]) {
@@ -298,7 +329,7 @@ describe('a refused channel', () => {
   }
 
   test('does not keep calling a connect that succeeds very slowly', async (world) => {
-    const { app, tabs } = await start(world, { connectMs: 35 * SECOND })
+    const { app, tabs } = await start(world, { connectMs: 35 * SECOND, replaces: true })
     await app.join(SECRET, tabs[0]!)
     await world.pass(10 * MINUTE)
     const { connects } = app

@@ -45,7 +45,7 @@ type State =
 export interface ConnectorInit
   extends NodesInit,
     Pick<RenewingInit, 'topics' | 'resume'>,
-    Pick<RefusedPushesInit, 'clients' | 'countUnsent'> {
+    Pick<RefusedPushesInit, 'clients' | 'listUnsent'> {
   readonly tabs: TabGroup
   readonly proof: RateLimitProver | undefined
 }

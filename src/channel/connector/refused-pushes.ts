@@ -8,7 +8,7 @@ import type { PushAttempt, PushResult } from '../../light-push/result.ts'
 import type { WakuMessage } from '../../message/message.ts'
 import type { Access, TabMethods, TrialPush } from '../tabs/tab-messages.ts'
 import type { Clients } from './clients.ts'
-import { isRead, type Refusals, toAccess } from './refusals.ts'
+import { isConfirmed, isRead, type Refusals, toAccess } from './refusals.ts'
 import type { Schedule } from './schedule.ts'
 import { findPushDenial, pushUntil } from './trials.ts'
 
@@ -18,6 +18,7 @@ const WAIT_MS = 9_500
 const MARGIN_MS = 300
 /** The outbox starts the next message of its queue within this time. */
 const QUEUED_MS = 1_000
+const MAX_SERVED = 10_000
 
 type Message = Parameters<Pusher['push']>[0]
 type Options = NonNullable<Parameters<Pusher['push']>[1]>
@@ -25,8 +26,8 @@ type Options = NonNullable<Parameters<Pusher['push']>[1]>
 export interface RefusedPushesInit extends Changing {
   readonly refusals: Refusals
   readonly schedule: Schedule
-  /** Counts the messages of a content topic that the outbox has yet to send. */
-  readonly countUnsent: (contentTopic: string) => number
+  /** Returns the ids of a content topic's messages that the outbox has yet to send. */
+  readonly listUnsent: (contentTopic: string) => string[]
   /** Those of the node in use. */
   readonly clients: () => Clients | undefined
   /** Whether an attempt is running, or is about to. */
@@ -41,8 +42,10 @@ export class RefusedPushes {
   /** The messages with which an attempt can try a node. */
   readonly waiting = new Set<RefusedPush>()
   readonly #init: RefusedPushesInit
-  /** By content topic, the messages that were queued behind the last one that failed. They have shared its attempt and its wait. */
-  readonly #queues = new Map<string, { count: number; untilMs: number; endMs: number }>()
+  /** The ids of the messages that have had an attempt, or were queued behind one that has. */
+  readonly #served = new Set<string>()
+  /** By content topic, the end of the last failed message's wait. Those queued behind it do not wait longer. */
+  readonly #queues = new Map<string, { readonly failedAtMs: number; readonly endMs: number }>()
   /** Counts the calls of {@link RefusedPushes.repeat}. */
   #repeats = 0
 
@@ -57,10 +60,12 @@ export class RefusedPushes {
     this.#init.notify()
   }
 
-  /** Notes that the unsent messages of a topic have had their attempt, in the tab that has led before. */
-  inherit({ contentTopic }: Access): void {
-    const count = this.#init.countUnsent(contentTopic)
-    this.#queues.set(contentTopic, { count, untilMs: monotonicNow() + WAIT_MS, endMs: Infinity })
+  /** Notes that the unsent messages of a topic have had their attempt. */
+  noteServed({ contentTopic }: Access): void {
+    if (this.#served.size > MAX_SERVED) {
+      this.#served.clear()
+    }
+    this.#init.listUnsent(contentTopic).forEach((id) => this.#served.add(id))
   }
 
   /** Ends the refusals of topics that have no waiting message. Only the next message can tell whether they are over. */
@@ -77,15 +82,23 @@ export class RefusedPushes {
     options: Options,
     term: AbortSignal
   ): Promise<PushResult> {
-    const { refusals, schedule, clients, isRenewing, countUnsent } = this.#init
+    const { refusals, schedule, clients, isRenewing, listUnsent } = this.#init
     const push = new RefusedPush(message, options, this.#init)
     const { access } = push
-    const last = push.isWritten ? this.#queues.get(access.contentTopic) : undefined
-    const queue = last?.count && monotonicNow() < last.untilMs ? last : undefined
+    const known = push.isWritten ? refusals.get(access) : undefined
+    const isServed =
+      known !== undefined && listUnsent(access.contentTopic).every((id) => this.#served.has(id))
+    const last = isServed ? this.#queues.get(access.contentTopic) : undefined
+    const queue = last && monotonicNow() - last.failedAtMs < QUEUED_MS ? last : undefined
+    // Apps retry by themselves. That is worth no login if the last one has worked, and did not allow writing.
+    const isFutile =
+      isServed &&
+      isConfirmed(known) &&
+      !refusals.reads.some(({ hasWorked }) => hasWorked && refusals.isLockedOut)
+    let isOwed = push.isWritten && queue === undefined && !isFutile
     let endMs = queue?.endMs ?? push.endMs - MARGIN_MS
-    let isOwed = push.isWritten && queue === undefined
     // If only writing is refused, the first message tells the user at once. Later ones also wait for a repeat.
-    const isFirst = push.isWritten && refusals.get(access) === undefined
+    const isFirst = push.isWritten && known === undefined
     for (let using = first; ; using = clients() ?? using) {
       const repeats = this.#repeats
       const isOutdated = (): boolean => repeats !== this.#repeats || using !== clients()
@@ -122,12 +135,8 @@ export class RefusedPushes {
       term.throwIfAborted()
       if (isLate || !isOutdated()) {
         if (push.isWritten) {
-          const count = (queue?.count ?? countUnsent(access.contentTopic)) - 1
-          this.#queues.set(access.contentTopic, {
-            count,
-            untilMs: monotonicNow() + QUEUED_MS,
-            endMs
-          })
+          this.noteServed(access)
+          this.#queues.set(access.contentTopic, { failedAtMs: monotonicNow(), endMs })
         }
         return result
       }

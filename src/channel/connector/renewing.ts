@@ -90,7 +90,7 @@ export class Renewing {
     refusals.restore(handover)
     for (const { access, attempts } of handover.allowances ?? []) {
       if (access.action === 'push' && attempts === 0) {
-        pushes.inherit(access)
+        pushes.noteServed(access)
       }
     }
     schedule.restore(handover)

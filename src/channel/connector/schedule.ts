@@ -69,12 +69,13 @@ export class Schedule {
   /** Notes that an attempt begins to call `connect`. Returns a function to call at its end. */
   begin(): (outcome: Outcome) => void {
     const refusals = this.#refusals
+    const startMs = monotonicNow()
     const wasLockedOut = refusals.isLockedOut
     refusals.isLockedOut ||= !this.isRetry
     if (this.#repeat.atMs <= monotonicNow()) {
       this.#repeat.atMs = Infinity // This attempt is the repeat.
     }
-    return (outcome) => this.#end(outcome, wasLockedOut)
+    return (outcome) => this.#end(outcome, wasLockedOut, startMs)
   }
 
   save(): Pick<Handover, 'renewals' | 'repeats'> {
@@ -87,13 +88,17 @@ export class Schedule {
     this.#retry = undefined
   }
 
-  #end({ causes, hasThrown, hasReturned, hasHelped }: Outcome, wasLockedOut: boolean): void {
+  #end(
+    { causes, hasThrown, hasReturned, hasHelped }: Outcome,
+    wasLockedOut: boolean,
+    startMs: number
+  ): void {
     if (causes.has('new') && !wasLockedOut) {
       this.#repeat = { count: 0, atMs: Infinity }
       this.#retry = undefined
     }
     const nowMs = monotonicNow()
-    const sinceMs = this.#retry?.sinceMs ?? nowMs
+    const sinceMs = this.#retry?.sinceMs ?? startMs
     const pauseMs = Math.min(RETRY.maxMs, Math.max(RETRY.minMs, (nowMs - sinceMs) / 2))
     const jitter = 1 - Math.random() / 4
     this.#retry = hasThrown ? { sinceMs, atMs: nowMs + pauseMs * jitter } : undefined

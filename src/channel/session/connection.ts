@@ -63,11 +63,12 @@ export class Connection implements LeaderWork {
       proof: settings.proof,
       maxMessageBytes: () => components.topics.maxMessageBytes,
       clients: () => this.#clients,
-      countUnsent: (topic) =>
+      listUnsent: (topic) =>
         components
           .outbox()
           .list()
-          .filter((entry) => entry.contentTopic === topic && kindOf(entry) === 'unsent').length,
+          .filter((entry) => entry.contentTopic === topic && kindOf(entry) === 'unsent')
+          .map(({ id }) => id),
       topics: () => this.#following.topics,
       resume: (topic) => this.#resume(topic)
     })
