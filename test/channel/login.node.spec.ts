@@ -277,6 +277,21 @@ describe('a login', () => {
     expect([connection?.hasNode, statesOf([lead])]).to.deep.equal([false, ['live']])
   })
 
+  test('makes all rooms of a shared node live while a service node is down', async (world) => {
+    const app = new App(world, { isShared: true, isCareless: true })
+    app.endSession()
+    world.network.restart(world.network.nodes[0]!, 60 * MINUTE)
+    const tab = world.browser.openTab()
+    const rooms = []
+    for (const room of ROOMS) rooms.push(await app.join(room, tab))
+    await world.pass(2 * SECOND)
+    app.loggedIn = () => true
+    const syncing = rooms[0]!.synced()
+    await world.pass(3 * SECOND)
+    expect(statesOf(rooms)).to.deep.equal(['live', 'live', 'live'])
+    await world.finish(syncing)
+  })
+
   test('takes one call of connect for all rooms that ask at once', async (world) => {
     const app = new App(world)
     const tab = world.browser.openTab()

@@ -168,6 +168,7 @@ describe('a refused message', () => {
     expect(app.connects).to.equal(2)
     await world.pass(SECOND)
     app.endSession(false)
+    chat.onChange(() => shows403(chat) && chat.synced())
     await world.finish(chat.send('hello'))
     for (let round = 0; round < 4; round++) {
       await world.pass(30 * SECOND)
@@ -175,6 +176,25 @@ describe('a refused message', () => {
       await world.finish(chat.retry())
     }
     await world.finish(chat.flush())
+  })
+
+  test('does not take those behind it along if it fails during an outage', async (world) => {
+    const { app, chat } = await start(world, { guarded: ['push'], connectMs: SECOND })
+    app.sessions.clear()
+    await world.finish(Promise.all(numbered('text', 3).map((one) => chat.send(one))))
+    await world.pass(0.5 * SECOND)
+    app.startOutage(12 * SECOND)
+    await world.pass(MINUTE)
+    expect(publishedIn(world)).to.deep.equal(['text 1', 'text 2'])
+  })
+
+  test('does not take those behind it along if the new node is slow to connect', async (world) => {
+    const { app, chat } = await start(world, { guarded: ['push'], lagMs: () => 0 })
+    app.sessions.clear()
+    app.dialMs = 12 * SECOND
+    await world.finish(Promise.all(numbered('text', 3).map((one) => chat.send(one))))
+    await world.pass(MINUTE)
+    expect(publishedIn(world)).to.deep.equal(['text 1', 'text 2'])
   })
 
   for (const isCareless of [false, true]) {

@@ -68,6 +68,8 @@ export class App {
   readonly requests: Request[] = []
   /** How long a query waits, as under a rate limit. */
   queryMs = 0
+  /** Replaces `lagMs` for the first connection of new nodes. */
+  dialMs: number | undefined
   /** While set, `connect` never settles: in all tabs, or in this one. */
   hangs: boolean | Tab = false
   /** Until then, the server registers nobody. */
@@ -169,7 +171,7 @@ export class App {
     const { network } = this.#world
     const peerId = `light-${this.#setup.hasFixedKey ? 0 : this.#nodes++}`
     const { lagMs } = this.#setup
-    const dialMs = lagMs?.()
+    const dialMs = this.dialMs ?? lagMs?.()
     const dialed = lagMs && new Promise((resolve) => setTimeout(resolve, dialMs))
     const guarded: Pick<Network, 'nodes' | 'isUp' | 'answer'> = {
       nodes: network.nodes,

@@ -297,6 +297,9 @@ export class Link {
   push(node: ServiceNode, frame: Uint8Array): void {
     this.#tab.queue(() => {
       this.#openStream(node)
+        .then((stream) =>
+          stream.status !== 'open' && this.#streams.delete(node) ? this.#openStream(node) : stream
+        )
         .then((stream) => stream.send(frame))
         .catch(() => this.#streams.delete(node)) // The tab has closed the stream.
     })

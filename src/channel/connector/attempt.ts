@@ -82,7 +82,7 @@ export class Attempt {
 
   /** Lets the tabs call `connect`, until a node is admitted. */
   async tryConnecting(tabs: Iterable<TabMethods>, isRetry: boolean): Promise<Outcome> {
-    const { nodes, refusals, inUse } = this.#init
+    const { nodes, refusals, own, inUse } = this.#init
     // A retry leaves some tabs out, so what is refused meanwhile still gets an attempt of its own.
     let causes = isRetry ? new Set<Cause>() : undefined
     let hasThrown = false
@@ -93,8 +93,9 @@ export class Attempt {
       causes ??= refusals.takeCauses()
       hasThrown ||= node === undefined
       if (node !== undefined) {
-        // Permissions and subscriptions belong to the peer id. So a twin does no better, and its trials would end ours.
-        const candidate = node.peerId === nodes.current?.peerId ? inUse : tab
+        // Permissions and subscriptions belong to the peer id. So another tab's twin does no better, and its trials would end ours.
+        const isOwnSpare = tab === own && nodes.spare !== undefined
+        const candidate = node.peerId === nodes.current?.peerId && !isOwnSpare ? inUse : tab
         this.#fresh.set(candidate, [])
         picked = picked.some((one) => refusals.isStanding(one)) ? picked : this.#pickRefused()
         await this.#tolerate(this.#judge(candidate, picked, true))
@@ -175,11 +176,14 @@ export class Attempt {
   #move(node: TabMethods, { denied }: Answers): void {
     const { nodes, refusals, resume, own, inUse } = this.#init
     const hopeful = refusals.reads.filter(({ access }) => !denied.includes(access))
+    const accesses = hopeful.map(({ access }) => access)
     this.#hasHelped = true
     refusals.suspend(hopeful)
-    refusals.confirm(this.#fresh.has(node) ? hopeful.map(({ access }) => access) : [])
+    refusals.confirm(this.#fresh.has(node) ? accesses : [])
     if (node === inUse) {
-      hopeful.forEach(({ access }) => resume(access))
+      accesses.forEach(resume)
+      // A subscription that still waits for a service node that is down asks the others again only if another one joins it.
+      this.#tryNodeInUse(accesses.filter(({ action }) => action === 'subscribe')).catch(() => {})
     } else if (node === own) {
       nodes.useLatest()
     } else {

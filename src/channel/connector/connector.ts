@@ -87,6 +87,7 @@ export class Connector {
       schedule: this.schedule,
       refusals: this.refusals,
       isRenewing: () => this.isRenewing,
+      isDialing: () => this.nodes.spare !== undefined && !isReady(this.nodes.spare),
       stopTrial: (id) => tabs.emit({ type: 'stop-trial', id }),
       notify,
       onChange

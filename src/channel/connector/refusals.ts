@@ -20,6 +20,8 @@ export interface Refusal {
   error?: Error | undefined
   /** When a fresh light node was last refused too. */
   confirmedAtMs: number
+  /** Whether the app has answered it with `synced`. Showing a push's 403 again would make that app loop. */
+  isAnswered?: boolean
 }
 
 /** Remembers what the node in use is refused. */
@@ -72,7 +74,8 @@ export class Refusals {
   /** Returns the 403 that an action on a topic has got. That of a push counts only while a login might help. */
   errorOf(access: Access): Error | undefined {
     const refusal = this.get(access)
-    const isShown = refusal !== undefined && (isRead(refusal) || !isConfirmed(refusal))
+    const isShown =
+      refusal !== undefined && (isRead(refusal) || !(isConfirmed(refusal) || refusal.isAnswered))
     return isShown && isForbiddenSomewhere(refusal.error) ? refusal.error : undefined
   }
 
@@ -126,10 +129,7 @@ export class Refusals {
     for (const refusal of this.#all.values()) {
       const isAwaited = isRead(refusal) && refusal.access.contentTopic === awaited?.contentTopic
       refusal.causes.add(isAwaited ? 'awaited' : cause)
-      // An app that answers the 403 of a push with `synced` would loop for as long as `connect` is slow or fails.
-      if (cause === 'synced' && !isRead(refusal) && refusal.error !== undefined) {
-        refusal.confirmedAtMs = monotonicNow()
-      }
+      refusal.isAnswered ||= cause === 'synced' && refusal.error !== undefined
     }
     this.#onChange()
   }

@@ -16,7 +16,7 @@ import { findPushDenial, pushUntil } from './trials.ts'
 const WAIT_MS = 9_500
 /** An ephemeral message stops waiting this long before its own limit, so that its caller gets the 403. */
 const MARGIN_MS = 300
-/** The outbox starts the next message of its queue within this time. */
+/** A message that is refused this soon after another one has failed was queued behind it. */
 const QUEUED_MS = 1_000
 const MAX_SERVED = 10_000
 
@@ -32,6 +32,8 @@ export interface RefusedPushesInit extends Changing {
   readonly clients: () => Clients | undefined
   /** Whether an attempt is running, or is about to. */
   readonly isRenewing: () => boolean
+  /** Whether a new node is still without a connection, so that no message could be tried with it. */
+  readonly isDialing: () => boolean
   /** Ends a {@link TrialPush}, in whichever tab. */
   readonly stopTrial: (id: string) => void
   readonly notify: () => void
@@ -82,23 +84,13 @@ export class RefusedPushes {
     options: Options,
     term: AbortSignal
   ): Promise<PushResult> {
-    const { refusals, schedule, clients, isRenewing, listUnsent } = this.#init
+    const { refusals, schedule, clients, isRenewing } = this.#init
     const push = new RefusedPush(message, options, this.#init)
     const { access } = push
-    const known = push.isWritten ? refusals.get(access) : undefined
-    const isServed =
-      known !== undefined && listUnsent(access.contentTopic).every((id) => this.#served.has(id))
-    const last = isServed ? this.#queues.get(access.contentTopic) : undefined
-    const queue = last && monotonicNow() - last.failedAtMs < QUEUED_MS ? last : undefined
-    // Apps retry by themselves. That is worth no login if the last one has worked, and did not allow writing.
-    const isFutile =
-      isServed &&
-      isConfirmed(known) &&
-      !refusals.reads.some(({ hasWorked }) => hasWorked && refusals.isLockedOut)
-    let isOwed = push.isWritten && queue === undefined && !isFutile
-    let endMs = queue?.endMs ?? push.endMs - MARGIN_MS
+    let endMs = push.endMs - MARGIN_MS
+    let isNoted = false
     // If only writing is refused, the first message tells the user at once. Later ones also wait for a repeat.
-    const isFirst = push.isWritten && known === undefined
+    const isFirst = push.isWritten && refusals.get(access) === undefined
     for (let using = first; ; using = clients() ?? using) {
       const repeats = this.#repeats
       const isOutdated = (): boolean => repeats !== this.#repeats || using !== clients()
@@ -115,8 +107,10 @@ export class RefusedPushes {
       endMs = Math.min(endMs, monotonicNow() + WAIT_MS)
       await options.sender?.afterRefusal?.(result)
       if (!isOutdated()) {
-        refusals.note(access, denial, isOwed ? ['message'] : [])
-        isOwed = false
+        const claim = push.isWritten && !isNoted ? this.#claimOf(access) : undefined
+        isNoted = true
+        endMs = Math.min(endMs, claim?.endMs ?? Infinity)
+        refusals.note(access, denial, claim?.isOwed ? ['message'] : [])
       }
       const isHopeless = (): boolean =>
         !isRenewing() && (schedule.dueAtMs >= endMs || (isFirst && refusals.reads.length === 0))
@@ -134,13 +128,32 @@ export class RefusedPushes {
       options.signal?.throwIfAborted()
       term.throwIfAborted()
       if (isLate || !isOutdated()) {
-        if (push.isWritten) {
+        if (push.isWritten && !this.#init.isDialing()) {
           this.noteServed(access)
           this.#queues.set(access.contentTopic, { failedAtMs: monotonicNow(), endMs })
         }
         return result
       }
     }
+  }
+
+  /** Returns whether a written message that has just been refused is owed a call of `connect`, and until when it may wait. */
+  #claimOf(access: Access): { readonly isOwed: boolean; readonly endMs?: number } {
+    const { refusals, listUnsent } = this.#init
+    const known = refusals.get(access)
+    if (
+      known === undefined ||
+      listUnsent(access.contentTopic).some((id) => !this.#served.has(id))
+    ) {
+      return { isOwed: true }
+    }
+    const queue = this.#queues.get(access.contentTopic)
+    if (queue !== undefined && monotonicNow() - queue.failedAtMs < QUEUED_MS) {
+      return { isOwed: false, endMs: queue.endMs }
+    }
+    // Apps retry by themselves. That is worth no login if the last one has worked, and did not allow writing.
+    const isLoggedOut = refusals.isLockedOut && refusals.reads.some(({ hasWorked }) => hasWorked)
+    return { isOwed: isLoggedOut || !isConfirmed(known) }
   }
 
   async #wait(push: RefusedPush, isOver: () => boolean, timeoutMs: number): Promise<void> {

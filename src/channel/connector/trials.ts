@@ -14,6 +14,11 @@ import type { Topic } from '../topics.ts'
 import { type Clients, createClients } from './clients.ts'
 import { isReady } from './nodes.ts'
 
+/** The content topics that every store node takes in one query. */
+const BATCH_SIZE = 10
+
+type Batch = [Access, ...Access[]]
+
 /**
  * Finds out whether the service nodes let a node query or subscribe.
  *
@@ -26,14 +31,24 @@ export async function tryReading(
   isInUse = false
 ): ReturnType<TabMethods['read']> {
   const clients = createClients(node)
-  const errors = await Promise.all(
-    accesses.map((access) => {
-      const trial = access.action === 'query' ? tryQuery : trySubscription
-      return trial(clients, access, signal, isInUse).then(() => undefined, toError)
-    })
-  )
+  const errors = new Map<Access, Error>()
+  const tryBatch = async (batch: Batch): Promise<void> => {
+    const [first] = batch
+    try {
+      await (first.action === 'query'
+        ? tryQuery(clients, batch, signal, isInUse)
+        : trySubscription(clients, first, signal))
+    } catch (error) {
+      if (batch.length > 1) {
+        await Promise.all(batch.map((access) => tryBatch([access])))
+      } else {
+        errors.set(first, toError(error))
+      }
+    }
+  }
+  await Promise.all(toBatches(accesses).map(tryBatch))
   signal.throwIfAborted()
-  return { errors, isReady: isReady(node) }
+  return { errors: accesses.map((access) => errors.get(access)), isReady: isReady(node) }
 }
 
 /** Sends a refused message through another node. No other request tells whether a node may push. */
@@ -112,14 +127,32 @@ export function findFilterDenial(
   return isRefused && isDenied(detail.error) ? detail.error : undefined
 }
 
+/** Lets many queries share requests, which counts under a rate limit. */
+function toBatches(accesses: readonly Access[]): Batch[] {
+  const size = accesses.length > BATCH_SIZE ? BATCH_SIZE : 1
+  const batches: Batch[] = []
+  for (const access of accesses) {
+    const last = batches.at(-1)
+    const fits = ({ action, pubsubTopic }: Access): boolean =>
+      action === 'query' && pubsubTopic === access.pubsubTopic
+    if (last !== undefined && last.length < size && fits(last[0]) && fits(access)) {
+      last.push(access)
+    } else {
+      batches.push([access])
+    }
+  }
+  return batches
+}
+
 async function tryQuery(
   { node, store }: Clients,
-  { contentTopic, pubsubTopic }: Topic,
+  batch: Batch,
   signal: AbortSignal,
   isInUse: boolean
 ): Promise<void> {
   const timeStart = fromMilliseconds(wallNow())
-  const criteria = { contentTopics: [contentTopic], pubsubTopic, timeStart }
+  const contentTopics = batch.map(({ contentTopic }) => contentTopic)
+  const criteria = { contentTopics, pubsubTopic: batch[0].pubsubTopic, timeStart }
   const denied = new AbortController()
   const denying = new Set<string>()
   const hashes = store.queryHashes(criteria, {
