@@ -277,7 +277,8 @@ describe('a refused channel', () => {
     await world.pass(10 * MINUTE)
     let isCalled = false
     app.loggedIn = () => !(isCalled = true)
-    while (!isCalled) await world.pass(500)
+    for (let ms = 0; !isCalled && ms < 10 * MINUTE; ms += 500) await world.pass(500)
+    expect(isCalled).to.equal(true)
     app.loggedIn = () => true
     await world.finish(chat.synced({ timeoutMs: 8 * SECOND }))
   })
@@ -334,11 +335,11 @@ describe('a refused channel', () => {
       const { app, tabs } = await start(world, {}, 2)
       app.forbids = ({ tab, action, topic }) =>
         guarded.includes(action) && topic === ROOMS[2 - tabs.indexOf(tab)]
+      app.queryMs = queryMs
       await app.join(ROOMS[1]!, tabs[0]!)
       await world.pass(10 * SECOND)
       const chat = await app.join(ROOMS[2]!, tabs[1]!)
       await world.pass(30 * SECOND)
-      app.queryMs = queryMs
       await world.finish(chat.synced())
       await world.pass(5 * SECOND)
       for (let second = 0; second < 60; second++) {

@@ -124,7 +124,9 @@ export class Attempt {
    */
   async #judge(node: TabMethods, reads: readonly Access[], hasNextTab: boolean): Promise<void> {
     const { nodes, refusals, schedule, pushes, asked, signal } = this.#init
-    const { isReady } = await node.read([])
+    // A request also waits for a slow first connection. The next attempt would only replace the node with an equally slow one.
+    const request = [...this.#listWorking(), ...reads].slice(0, 1)
+    const isReady = (await node.read([])).isReady || (await node.read(request)).isReady
     const { admitted, denied }: Answers = { admitted: [], denied: this.#fresh.get(node) ?? [] }
     const record = (answers: Answers): void => {
       admitted.push(
