@@ -168,7 +168,9 @@ describe('a refused message', () => {
     expect(app.connects).to.equal(2)
     await world.pass(SECOND)
     app.endSession(false)
-    chat.onChange(() => shows403(chat) && chat.synced())
+    chat.onChange(() => {
+      if (shows403(chat)) chat.synced().catch(() => {})
+    })
     await world.finish(chat.send('hello'))
     for (let round = 0; round < 4; round++) {
       await world.pass(30 * SECOND)
