@@ -351,6 +351,16 @@ describe('a refused channel', () => {
     })
   }
 
+  test('does not give up a room for a new one if its own connect logs in as another user', async (world) => {
+    const { app, tabs } = await start(world)
+    app.forbids = ({ peerId, topic }) => topic === ROOMS[peerId === 'light-0' ? 2 : 1]
+    const chat = await app.join(ROOMS[1]!, tabs[0]!)
+    await world.pass(10 * SECOND)
+    await app.join(ROOMS[2]!, tabs[0]!)
+    await world.pass(MINUTE)
+    expect(statesOf([chat])).to.deep.equal(['live'])
+  })
+
   test('does not keep calling a connect that succeeds very slowly', async (world) => {
     const { app, tabs } = await start(world, { connectMs: 35 * SECOND, replaces: true })
     await app.join(SECRET, tabs[0]!)

@@ -196,9 +196,12 @@ export class Attempt {
   /** Tabs may be logged in as different users, who share some rooms. They must not take each other's other rooms away in turn. */
   async #wouldLoseRooms(node: TabMethods, [won]: readonly Access[]): Promise<boolean> {
     const action = won?.action === 'subscribe' ? 'subscribe' : 'query'
-    const { own, inUse } = this.#init
+    const { refusals, own, inUse } = this.#init
+    // If this tab's own node wins a room that has never worked, its user may have changed too.
+    const isSameUser =
+      node === own && won !== undefined && (won.action === 'push' || refusals.get(won)?.hasWorked)
     const rooms =
-      node === inUse ? [] : this.#listWorking(action).slice(0, node === own ? 1 : Infinity)
+      node === inUse ? [] : this.#listWorking(action).slice(0, isSameUser ? 1 : Infinity)
     if (rooms.length > 1 && (await this.#tryNodeInUse(rooms.slice(0, 1))).denied.length > 0) {
       return false // The session of the node in use has ended.
     }
