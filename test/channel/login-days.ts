@@ -116,7 +116,10 @@ class Days {
       const pushesAfter = pushes()
       await world.pass(MINUTE)
       stop()
-      expect(statusOf(news, id), 'a forbidden message').to.equal('failed')
+      // If another tab's `connect` displaces the leader while a push is on its way, nobody hears the answer.
+      const isCutShort = this.#setup.replaces && !this.#setup.hasFixedKey && this.#rooms.size > 1
+      const outcomes = isCutShort ? ['failed', 'unknown'] : ['failed']
+      expect(statusOf(news, id), 'a forbidden message').to.be.oneOf(outcomes)
       expect(news.status.error, 'its error').to.equal(undefined)
       expect(pushes(), 'further pushes').to.equal(pushesAfter)
       // Each push goes to two nodes. If `connect` displaces the node in use, the app sees more 403s.

@@ -129,6 +129,9 @@ describe('a login', () => {
   it('comes back by itself while any tab has it, and is asked for ever more rarely while none has [long]', () =>
     runSeeds(30, runDays))
 
+  test('is not hidden by the late denial of a subscription from before it [slow]', (world) =>
+    runDays(world, new Random(5310)))
+
   test('is not polled for if connect succeeds without it', async (world) => {
     const app = new App(world, { isCareless: true })
     const chat = await app.join(ROOMS[0]!, world.browser.openTab())

@@ -158,7 +158,9 @@ export class Attempt {
       await Promise.all(trials.values())
       if (reads.length > 0 && !isDecided()) {
         const accesses = [...reads, ...this.#listWorking().slice(0, this.#fresh.has(node) ? 1 : 0)]
-        record(toAnswers(accesses, (await this.#unless(isDecided, node.read(accesses)))?.errors))
+        record(
+          toAnswers(accesses, (await this.#unless(isDecided, this.#read(node, accesses)))?.errors)
+        )
         await Promise.all(trials.values())
       }
       const isAsked = admitted.some((one) => one.action !== 'push' && isAmong(one, asked))
@@ -172,6 +174,18 @@ export class Attempt {
       this.#move(node, { admitted, denied })
     }
     admitted.forEach((access) => (isBetter || access.action === 'push') && refusals.admit(access))
+  }
+
+  /** A subscription of the node in use may get the denial of a request from before `connect`, so that one is asked twice. */
+  async #read(node: TabMethods, accesses: readonly Access[]): ReturnType<TabMethods['read']> {
+    const result = await node.read(accesses)
+    const { denied } = toAnswers(accesses, result.errors)
+    const again = denied.filter(({ action }) => action === 'subscribe' && node === this.#init.inUse)
+    const second = again.length > 0 ? (await node.read(again)).errors : []
+    const errors = accesses.map((access, index) =>
+      again.includes(access) ? second[again.indexOf(access)] : result.errors[index]
+    )
+    return { ...result, errors }
   }
 
   /** Puts a node into use. The follower finds out about the topics that were not tried. */
