@@ -446,6 +446,16 @@ describe('a refused channel', () => {
     expect([statesOf([chat]), app.open.size]).to.deep.equal([['live'], 1])
   })
 
+  test('asks the other tabs at once if the lead falls to one that could not log in before', async (world) => {
+    const { app, tabs, chat } = await start(world, { hasFixedKey: true }, 3)
+    app.endSession()
+    app.loggedIn = (tab) => tab === tabs[2]
+    await world.pass(15 * SECOND)
+    tabs[0]!.crash()
+    await world.pass(3 * SECOND)
+    expect([statesOf([chat]), tabs.findLastIndex(nodeInUse)]).to.deep.equal([['live'], 2])
+  })
+
   test('dials anew, once, if the app keeps such a node open', async (world) => {
     const { app, tabs, chat } = await start(world, { hasFixedKey: true, isShared: true }, 2)
     await app.join(SECRET, tabs[0]!)

@@ -295,13 +295,16 @@ export class Connector {
   async #connect(signal: AbortSignal): Promise<State> {
     const waking = this.#pauses.waking
     this.#backoff.waking = waking
+    const hasFailedAsFollower = this.#backoff.failures === 0 && this.nodes.failure !== undefined
     const stalledAtMs = monotonicNow() + STALLED_MS
     await Promise.race([
       this.nodes.connect(signal).catch(() => {}),
       until(this, () => this.refusals.syncedAtMs > stalledAtMs, signal) // It may hang, so call it again.
     ])
-    // Other tabs are asked once this one has failed after the login.
-    return this.renewing.isAsked && !waking.aborted ? 'renewing' : 'pausing'
+    // Other tabs are asked once this one has failed after the login, or has inherited the lead without one.
+    return hasFailedAsFollower || (this.renewing.isAsked && !waking.aborted)
+      ? 'renewing'
+      : 'pausing'
   }
 
   async #pause(maxMs: number, signal: AbortSignal): Promise<void> {
