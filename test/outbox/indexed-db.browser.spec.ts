@@ -33,7 +33,12 @@ class Pushes implements LightPush {
       throw new ConnectionError('offline')
     }
     await options?.proof?.(
-      { ...message, payload: new Uint8Array(message.payload), timestamp: 1n, meta: undefined },
+      {
+        ...message,
+        payload: new Uint8Array(message.payload),
+        timestamp: message.timestamp as bigint,
+        meta: undefined
+      },
       '/waku/2/rs/1/0'
     )
     this.texts.push(new TextDecoder().decode(message.payload))
@@ -63,6 +68,17 @@ function changed(outbox: Outbox, id: string, reason: string): Promise<void> {
       }
     })
   })
+}
+
+/** A browser tells the holder of a stolen lock some time later. So this waits until the outbox has asked for its lock again. */
+async function stealLock(name: string, until: Promise<void>): Promise<{ thief: Promise<void> }> {
+  const lock = `waku-light/outbox/${indexedDbStorage(name).scope}`
+  const thief = navigator.locks.request(lock, { steal: true }, () => until)
+  await waitFor('the outbox waits for its lock', async () => {
+    const { pending = [] } = await navigator.locks.query()
+    return pending.some((one) => one.name === lock)
+  })
+  return { thief }
 }
 
 describe('indexedDbStorage in a browser', () => {
@@ -232,14 +248,32 @@ describe('createOutbox in a browser', () => {
     const outbox = await createOutbox({ lightPush, storage: indexedDbStorage(name) }, options)
     await finished(outbox, (await outbox.enqueue(text('a'))).id)
     const { promise, resolve } = Promise.withResolvers<void>()
-    const lock = `waku-light/outbox/${indexedDbStorage(name).scope}`
-    const thief = navigator.locks.request(lock, { steal: true }, () => promise)
+    const { thief } = await stealLock(name, promise)
     const { id } = await outbox.enqueue(text('b'))
     expect(lightPush.texts).to.deep.equal(['a'])
     resolve()
     await thief
     await finished(outbox, id)
     expect(lightPush.texts).to.deep.equal(['a', 'b'])
+    await outbox.close()
+  })
+
+  it('sends a message once if its lock is stolen between saving an attempt and making it', async () => {
+    const name = newName()
+    const lightPush = new Pushes()
+    const storage = indexedDbStorage(name)
+    const { promise, resolve } = Promise.withResolvers<void>()
+    let stolen: Promise<unknown> | undefined
+    const put: typeof storage.put = async (...args) => {
+      const result = await storage.put(...args)
+      stolen ??= stealLock(name, promise).then(() => resolve())
+      await stolen
+      return result
+    }
+    const outbox = await createOutbox({ lightPush, storage: { ...storage, put } })
+    const { id } = await outbox.enqueue(text('a'))
+    await finished(outbox, id)
+    expect([lightPush.texts, outbox.get(id)?.attempts]).to.deep.equal([['a'], 2])
     await outbox.close()
   })
 })
