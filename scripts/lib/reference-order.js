@@ -17,6 +17,7 @@ export const MAIN_NAMES = {
   'node/mini': ['createLightNode'],
   outbox: ['createOutbox', 'Outbox'],
   react: ['useChannel'],
+  'react/lazy': ['useChannel'],
   resume: ['createResume', 'Resume', 'createReceiver', 'Receiver'],
   sqlite: ['sqliteStorage'],
   store: ['StoreClient'],

@@ -18,12 +18,15 @@ import { parseContentTopic, warnAboutTopic } from '../message/topics.ts'
 import type { LightNode } from '../node/light-node.ts'
 import type { OutboxOptions } from '../outbox/options.ts'
 import type { ResumeOptions } from '../resume/options.ts'
+import type { DecodedPage } from '../store/decoded-page.ts'
 import { LIMITS, type Limits } from './session/limits.ts'
 import { type SessionInit, type Sessions, tabSessions } from './session/session.ts'
 import { type ChannelStorage, openStorage } from './session/stores.ts'
 import { createBroadcastLocks } from './tabs/broadcast-locks.ts'
 import { toScope } from './tabs/tab-messages.ts'
 import type { SendOptions, WaitOptions } from './types.ts'
+import type { ChannelMessage } from './view/channel-message.ts'
+import { newestPosts, type Rows, readInitialPage } from './view/initial-page.ts'
 
 const PATIENCE_MS = 60_000
 
@@ -49,6 +52,15 @@ export interface Deletion<T> {
    * @internal
    */
   changeOf(data: T): 'edit' | 'deletion' | undefined
+  /**
+   * Applies the rules to a message and its related ones.
+   *
+   * @internal
+   */
+  present(
+    message: ChannelMessage<T>,
+    relatedTo: (message: ChannelMessage<T>) => readonly ChannelMessage<T>[]
+  ): ChannelMessage<T>
   /**
    * Starts to work in a channel, given its context, view and feed. They depend on this file, so their types cannot be named here.
    *
@@ -110,9 +122,19 @@ export interface ChannelOptions<T, Input = T> {
   readonly about?: About<T> | undefined
   /** Lets only authors edit and delete their messages: {@link deleteForEveryone}. Needs `about`. */
   readonly deletion?: Deletion<T> | undefined
+  /**
+   * The newest page of the topic, as `store.page` has returned it with the same codec, for example on your server. Its messages are
+   * listed at once, until the channel has read them itself or has found that the nodes lack them. Messages of other topics are ignored.
+   *
+   * The page is only shown. It is not checked or saved, is never unread, and does not reach consumers or `for await`.
+   */
+  readonly initialPage?:
+    | Pick<DecodedPage<NoInfer<T>>, 'messages' | 'older' | 'newer'>
+    | null
+    | undefined
   /** @default derived from the content topic */
   readonly pubsubTopic?: string | undefined
-  /** How many messages {@link Channel.messages} has at first. @default 50 */
+  /** How many messages {@link Channel.messages} has at first. @default 50, or as many as a larger `initialPage` lists */
   readonly pageSize?: number | undefined
   /**
    * `'all'` loads and keeps the whole history. While it loads, `messages` grows and `status.completeSince` moves back. Past 100,000
@@ -165,14 +187,17 @@ export interface ChannelPlatform {
 
 /** {@link ChannelOptions} with defaults. */
 export type ChannelSettings<T> = ChannelPlatform &
-  Omit<ChannelOptions<T>, 'platform'> & {
+  Omit<ChannelOptions<T>, 'platform' | 'initialPage'> & {
     readonly [Name in keyof typeof CHANNEL_DEFAULTS]: number
-  } & Pick<SessionInit, 'name' | 'mustExist'>
+  } & Pick<SessionInit, 'name' | 'mustExist'> & {
+    /** The messages of `initialPage`. */
+    readonly rows: Rows<T>
+  }
 
 /** Checks the arguments of {@link openChannel}, and fills in defaults. */
 export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): ChannelSettings<T> {
   assertObject('options', given)
-  const { platform, ...options } = given
+  const { platform, initialPage, ...options } = given
   const {
     codec,
     connect,
@@ -211,7 +236,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   assertKnownKeys(options, [
     ...names,
     ...['codec', 'connect', 'storage', 'pubsubTopic', 'clock', 'history', 'ordered', 'proof'],
-    ...['ownSigner', 'about', 'deletion']
+    ...['ownSigner', 'about', 'deletion', 'initialPage']
   ])
   const settings = {
     ...CHANNEL_DEFAULTS,
@@ -225,7 +250,9 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     ...platform
   } as ChannelSettings<T>
   assertPositive({ ...settings, maxMessageBytes }, names)
-  return { ...settings, pageSize: Math.ceil(settings.pageSize) }
+  const rows = readInitialPage(contentTopic, { ...options, initialPage })
+  const pageSize = options.pageSize ?? Math.max(settings.pageSize, newestPosts(rows).length)
+  return { ...settings, rows, pageSize: Math.ceil(pageSize) }
 }
 
 /** Checks the options of `send`. Ignores a number, which `texts.map(send)` passes. */

@@ -95,6 +95,7 @@ export function encrypted<T, Input = T>(
       hash([toReaderId(codec.keyId), readingKey, authors]),
       hash([codec.keyId, writingKeys])
     ),
+    isUnsigned: isRoom && keys.signingKey === undefined,
     async encode(data, context) {
       if (writingKeys === undefined) {
         throw new UnsupportedError(

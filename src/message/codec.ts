@@ -46,6 +46,12 @@ export interface Codec<T, Input = T> {
    * topic count their unread messages separately if it differs.
    */
   readonly keyId?: string | undefined
+  /**
+   * Set if the codec could have a signing key, and has none.
+   *
+   * @internal
+   */
+  readonly isUnsigned?: boolean | undefined
   /** Throws if the data cannot be sent. Read the data before the first `await`. A codec that wraps another one should pass `context` on. */
   encode(data: Input, context?: EncodeContext): EncodedContent | Promise<EncodedContent>
   /**

@@ -91,10 +91,13 @@ export function identify(message: IdentifiedFields, secret: Uint8Array): Identit
     replayId: idOfTwin(message) ?? id,
     alias,
     isOwn: isSame(meta.subarray(MARK_START), createMark(hash, secret)),
-    writtenAt: isEncrypted
-      ? 0n
-      : new DataView(meta.buffer, meta.byteOffset).getBigInt64(PREFIX_BYTES)
+    writtenAt: isEncrypted ? 0n : readWrittenAt(meta)
   }
+}
+
+/** Returns the time of writing in a `meta` from {@link createIdentity}, in nanoseconds, and 0 for any other. */
+export function readWrittenAt(meta: Uint8Array): bigint {
+  return isOurs(meta) ? new DataView(meta.buffer, meta.byteOffset).getBigInt64(PREFIX_BYTES) : 0n
 }
 
 /** Returns an id that a message shares with every copy that somebody without its key can make. */

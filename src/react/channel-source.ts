@@ -1,18 +1,19 @@
-import { isSending, openChannel } from '../channel/calls/channel.ts'
-import { reopenChannel } from '../channel/calls/reopen.ts'
-import { isLost } from '../channel/calls/visit-storage.ts'
 import type { ChannelOptions } from '../channel/options.ts'
 import type { Channel, ChannelStatus, SendOptions } from '../channel/types.ts'
 import type { ChannelMessage } from '../channel/view/channel-message.ts'
-import { hasErrorCode, InvalidArgumentError } from '../errors.ts'
+import { hasErrorCode, InvalidArgumentError, StorageError } from '../errors.ts'
 import { backoffMs } from '../lib/backoff.ts'
 import { after, type Cancel, timeoutSignal } from '../lib/clock.ts'
 import { until } from '../lib/deadline.ts'
+import { isLost } from '../lib/is-lost.ts'
 import { Listeners } from '../lib/listeners.ts'
+import type * as channelCalls from './channel-calls.ts'
+import { type Preview, Previews } from './previews.ts'
+import { watchLogout } from './watch-logout.ts'
 
 /** What {@link useChannel} returns. All of it belongs to the topic and the options of that render. */
 export interface ChannelState<T, Input = T> {
-  /** The newest messages, oldest first. Empty until the channel is open. */
+  /** The newest messages, oldest first. Until the channel is open, those of `initialPage`, or none. */
   readonly messages: readonly ChannelMessage<T>[]
   /** `offline` until the channel is open. */
   readonly status: ChannelStatus
@@ -31,8 +32,13 @@ export interface ChannelState<T, Input = T> {
 export interface ChannelSource<T> {
   readonly subscribe: (listener: () => void) => () => void
   readonly getState: () => ChannelState<T>
-  readonly getClosedState: () => ChannelState<T>
+  readonly getFirstState: () => ChannelState<T>
 }
+
+export type ChannelCalls = typeof channelCalls
+
+/** Returns a promise only while the code has to be downloaded. A topic that opens at once takes over the connection of the last one. */
+export type LoadCalls = () => ChannelCalls | Promise<ChannelCalls>
 
 /** How long a channel outlives its component to send what is left. */
 const FLUSH_MS = 5_000
@@ -52,7 +58,9 @@ const CLOSED_STATUS: ChannelStatus = {
 /** Keeps a channel open while it has a subscriber or a call of `send`. Does nothing before that, because React may discard a render. */
 export function createChannelSource<T>(
   contentTopic: string | undefined,
-  options: ChannelOptions<T> | undefined
+  options: ChannelOptions<T> | undefined,
+  load: LoadCalls,
+  previews: Previews<T> = new Previews()
 ): ChannelSource<T> {
   const listeners = new Listeners<void>()
   const closed: ChannelState<T> = {
@@ -62,7 +70,14 @@ export function createChannelSource<T>(
     send,
     channel: undefined
   }
-  let state = closed
+  let preview =
+    contentTopic !== undefined && options ? previews.choose(contentTopic, options) : undefined
+  const first = { ...closed, messages: preview?.messages ?? closed.messages }
+  let state = first
+  let calls: ChannelCalls | undefined
+  /** Set by a logout during the download. Opening would then create the storage again. */
+  let loss: Error | undefined
+  let stopWatching: Cancel | undefined
   let opening: Promise<Channel<T>> | undefined
   /** The channel that was last closed. A later `send` belongs to the same data. */
   let last: Promise<Channel<T>> | undefined
@@ -71,8 +86,18 @@ export function createChannelSource<T>(
   let failures = 0
   let cancelRetry: Cancel | undefined
 
-  async function openNext(topic: string, settings: ChannelOptions<T>): Promise<Channel<T>> {
+  async function openNext(topic: string, given: ChannelOptions<T>): Promise<Channel<T>> {
     const before = listeners.size === 0 ? last : undefined
+    const loading = load()
+    const isDownload = 'then' in loading
+    if ((isDownload || preview) && typeof given?.storage === 'string') {
+      stopWatching ??= watchLogout(given.storage, topic, onLogout)
+    }
+    calls = isDownload ? await loading.finally(assertNoLoss) : loading
+    assertNoLoss()
+    const { openChannel, reopenChannel } = calls
+    const hasOtherPage = given?.initialPage !== preview?.page
+    const settings = hasOtherPage ? { ...given, initialPage: preview?.page } : given
     if (before === undefined) {
       return await openChannel(topic, settings)
     }
@@ -84,31 +109,69 @@ export function createChannelSource<T>(
     return await (channel ? reopenChannel(topic, settings, channel) : openChannel(topic, settings))
   }
 
+  function assertNoLoss(): void {
+    if (loss !== undefined) {
+      throw loss
+    }
+  }
+
+  function onLogout(): void {
+    if (calls === undefined) {
+      loss ??= new StorageError('lost', 'the storage or the topic was deleted')
+    }
+    dropPreview()
+    showFailure(loss ?? state.error)
+  }
+
+  function dropPreview(): void {
+    preview = undefined
+    previews.logOut()
+  }
+
+  function handOver(): Preview<T> | undefined {
+    const { messages, channel } = state
+    const isReplaced = channel !== undefined && !calls?.showsInitialPage(channel)
+    return preview && { messages, page: isReplaced ? undefined : preview.page }
+  }
+
+  function show(changes: Partial<ChannelState<T>>): void {
+    if (isLost(changes.error)) {
+      dropPreview()
+    }
+    state = { ...(preview ? first : closed), ...changes }
+    listeners.emit()
+  }
+
+  function showFailure(error: Error | undefined): void {
+    show({ error, status: { ...CLOSED_STATUS, error } })
+  }
+
   function open(): void {
     if (opening !== undefined || contentTopic === undefined || options === undefined) {
       return
     }
     const attempt = openNext(contentTopic, options)
-    const show = (changes: Partial<ChannelState<T>>): void => {
-      if (opening === attempt) {
-        state = { ...closed, ...changes }
-        listeners.emit()
-      }
-    }
     opening = attempt
     cancelRetry?.()
     attempt.then(
       (channel) => {
         const update = (): void => {
           const { messages, status } = channel
-          show({ messages, status, error: status.error, channel })
+          if (opening === attempt) {
+            show({ messages, status, error: status.error, channel })
+          }
         }
         failures = 0
+        if (opening === attempt) {
+          stopWatching?.()
+        }
         channel.onChange(update)
         update()
       },
       (error: Error) => {
-        show({ error, status: { ...CLOSED_STATUS, error } })
+        if (opening === attempt) {
+          showFailure(error)
+        }
         if (opening === attempt && mayPass(error)) {
           opening = undefined
           cancelRetry = after(backoffMs(RETRIES, failures++), open)
@@ -127,9 +190,13 @@ export function createChannelSource<T>(
     queueMicrotask(() => {
       if (--users === 0) {
         cancelRetry?.()
-        opening?.then(close).catch(() => {}) // It was never open.
+        Promise.resolve(opening?.then(close))
+          .finally(stopWatching)
+          .catch(() => {}) // It was never open.
+        stopWatching = undefined
         last = opening ?? last
         opening = undefined
+        preview = undefined // Nothing watches for a logout any more.
         state = closed
       }
     })
@@ -138,7 +205,7 @@ export function createChannelSource<T>(
   /** Without a storage, `close` waits for unsent messages itself. With one, they would wait for the next visit. */
   async function close(channel: Channel<T>): Promise<void> {
     if (options?.storage !== undefined) {
-      const isSent = (): boolean => !isSending(channel)
+      const isSent = (): boolean => !calls?.isSending(channel)
       await until(channel, isSent, timeoutSignal(FLUSH_MS)).catch(() => {}) // The storage keeps them.
     }
     await channel.close()
@@ -169,6 +236,7 @@ export function createChannelSource<T>(
   return {
     subscribe(listener) {
       const remove = listeners.add(listener)
+      previews.note(contentTopic, options, handOver)
       acquire()
       return () => {
         remove()
@@ -176,13 +244,14 @@ export function createChannelSource<T>(
       }
     },
     getState: () => state,
-    getClosedState: () => closed
+    getFirstState: () => first
   }
 }
 
 /** Whether opening may work later. After a logout, it must not. */
 function mayPass(error: Error): boolean {
   return (
+    hasErrorCode(error, 'ERR_CONNECTION') ||
     hasErrorCode(error, 'ERR_STORAGE_FULL') ||
     (hasErrorCode(error, 'ERR_STORAGE') && ['blocked', 'failed'].includes(error.reason))
   )

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { createLightNode } from 'waku-light/node'
 import { createServiceNode } from 'waku-light-service-node'
 import { openStorage } from '../../src/channel/session/stores.ts'
+import * as calls from '../../src/react/channel-calls.ts'
 import { createChannelSource } from '../../src/react/channel-source.ts'
 import { about, signed } from '../channel/related-texts.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -17,12 +18,16 @@ describe('a component that is gone', () => {
     })
     const node = await createLightNode({ serviceNodes: server.multiaddrs })
     const connection = Promise.withResolvers<typeof node>()
-    const source = createChannelSource('/app/1/leaving/text', {
-      codec: signed,
-      about,
-      storage: { name: 'leaving', open: (init) => openStorage(undefined, init) },
-      connect: () => connection.promise
-    })
+    const source = createChannelSource(
+      '/app/1/leaving/text',
+      {
+        codec: signed,
+        about,
+        storage: { name: 'leaving', open: (init) => openStorage(undefined, init) },
+        connect: () => connection.promise
+      },
+      () => calls
+    )
     try {
       await source.getState().send(`ann-1 likes ${'f'.repeat(32)}`)
       await new Promise((resolve) => setTimeout(resolve, 50))

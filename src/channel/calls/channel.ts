@@ -33,6 +33,7 @@ import type {
 import type { ChannelMessage } from '../view/channel-message.ts'
 import { Decoder } from '../view/decoder.ts'
 import { Feed } from '../view/feed.ts'
+import { PageOverlay } from '../view/page-overlay.ts'
 import { View } from '../view/view.ts'
 import { consume } from './consumer.ts'
 import { receiveEphemeral } from './ephemeral.ts'
@@ -107,6 +108,11 @@ export function isSending(channel: Channel<unknown>): boolean {
   )
 }
 
+/** Whether a channel has yet to replace some message of its initial page. */
+export function showsInitialPage(channel: Channel<unknown>): boolean {
+  return !OpenChannel.partsOf(channel as OpenChannel<unknown>).overlay.isEmpty
+}
+
 /** The public face of a channel: checks arguments, passes each call to the part that does the work, and ends them all. */
 class OpenChannel<T> implements Channel<T> {
   readonly onEphemeral: Channel<T>['onEphemeral']
@@ -114,6 +120,7 @@ class OpenChannel<T> implements Channel<T> {
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
   readonly #feed: Feed<T>
+  readonly #overlay: PageOverlay<T>
   readonly #history: History<T>
   readonly #relations: Relations<T>
   readonly #sender: Sender<T>
@@ -142,7 +149,7 @@ class OpenChannel<T> implements Channel<T> {
           this.#show(this.#messages, { ...this.#status, connection, error })
         } else {
           this.#view.list.setUnloaded(toUnloaded(this.#view, this.#feed))
-          this.#show(this.#view.list.messages, status)
+          this.#show(this.#overlay.merge(), status)
         }
       }
     }
@@ -150,7 +157,8 @@ class OpenChannel<T> implements Channel<T> {
     this.#context = context
     this.#view = new View(context)
     this.#feed = new Feed(context, this.#view)
-    this.#history = new History(context, this.#view, this.#feed)
+    this.#overlay = new PageOverlay(context, this.#view)
+    this.#history = new History(context, this.#view, this.#feed, this.#overlay)
     this.#relations = new Relations(context, this.#view)
     this.#sender = new Sender(context, this.#view, this.#relations)
     this.#status = toStatus(context, this.#view, this.#feed, undefined)
@@ -158,8 +166,13 @@ class OpenChannel<T> implements Channel<T> {
     this.onEphemeral = (listener) => ephemeral.add(listener)
   }
 
-  static partsOf<T>(channel: OpenChannel<T>): Parts<T> {
-    return { context: channel.#context, view: channel.#view, feed: channel.#feed }
+  static partsOf<T>(channel: OpenChannel<T>): Parts<T> & { readonly overlay: PageOverlay<T> } {
+    return {
+      context: channel.#context,
+      view: channel.#view,
+      feed: channel.#feed,
+      overlay: channel.#overlay
+    }
   }
 
   /** Keeps Vue from wrapping the channel in a proxy, through which private fields cannot be read. */
@@ -215,7 +228,8 @@ class OpenChannel<T> implements Channel<T> {
   }
 
   async get(id: string): Promise<ChannelMessage<T> | undefined> {
-    return await getMessage(this.#context, this.#view, id)
+    const own = await getMessage(this.#context, this.#view, id)
+    return this.#overlay.get(id) ?? own
   }
 
   async retry(...ids: string[]): Promise<void> {
@@ -314,7 +328,7 @@ class OpenChannel<T> implements Channel<T> {
     if (error !== undefined) {
       warnOnce(error.message)
     }
-    this.#end(this.#view.list.messages, { ...this.#status, error })
+    this.#end(this.#overlay.merge(), { ...this.#status, error })
     // Other tabs have to hear of a message that is being saved.
     await withDeadline('close', {}, SAVING_MS, async (ended) => {
       await this.#sender.queued(ended)

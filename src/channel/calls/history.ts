@@ -10,12 +10,15 @@ import type { ChannelContext } from '../context.ts'
 import { loadScope } from '../session/needs.ts'
 import { NEEDS } from '../topics.ts'
 import type { Feed } from '../view/feed.ts'
+import type { PageOverlay } from '../view/page-overlay.ts'
 import { RELATED_EACH, type View } from '../view/view.ts'
 import { Patience } from './patience.ts'
 
 /** Limit of requests per `loadOlder` call that add nothing, in case the messages that arrive cannot be decoded. */
 const MAX_EMPTY_REQUESTS = 5
 const MAX_REQUEST_MESSAGES = 1_000
+/** The search for the messages of the initial page ends after this many undecodable ones, as `store.page` does. */
+const MAX_SKIPPED = 1_000
 const LOAD_TIMEOUT_MS = 30_000
 const MAX_BACKOFF_MS = 10_000
 
@@ -27,14 +30,16 @@ export class History<T> {
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
   readonly #feed: Feed<T>
+  readonly #overlay: PageOverlay<T>
   readonly #loads = new Semaphore(1, Infinity)
   /** How many of the newest messages retention spares for this channel. */
   #spared = 0
 
-  constructor(context: ChannelContext<T>, view: View<T>, feed: Feed<T>) {
+  constructor(context: ChannelContext<T>, view: View<T>, feed: Feed<T>, overlay: PageOverlay<T>) {
     this.#context = context
     this.#view = view
     this.#feed = feed
+    this.#overlay = overlay
   }
 
   /** Set if the channel should have the whole history, and that is too large. */
@@ -55,15 +60,16 @@ export class History<T> {
     const { history, pageSize } = this.#context.settings
     this.#spare(history === 'all' ? Infinity : pageSize)
     this.#feed.onChange(() => this.#spareList(pageSize, RELATED_EACH * pageSize))
-    await this.#feed.open()
+    await this.#overlay.open(() => this.#feed.open())
     const loading = history === 'all' ? this.#keepWhole() : this.#fillPage()
-    loading.catch(() => {}) // The channel is closed.
+    Promise.all([loading, this.#replaceInitialPage()]).catch(() => {}) // The channel is closed.
   }
 
-  async loadOlder(count: number): Promise<Loaded> {
+  async loadOlder(wanted: number): Promise<Loaded> {
     const { settings, signal } = this.#context
     return await this.#loads.run(async () => {
       const view = this.#view
+      const count = wanted + this.#overlay.countOlder()
       const load = (): Promise<Loaded> => this.#load(view.list.size + count)
       const result = await (settings.history && view.since === 0n
         ? load()
@@ -89,6 +95,7 @@ export class History<T> {
     await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
     await withSignals([signal], async () => {
+      await this.#overlay.end()
       await this.#feed.recount.finish(signal)
       await this.#view.indexed
       await this.#view.erased?.()
@@ -111,7 +118,7 @@ export class History<T> {
     return this.#context.tabs.state.topics[this.#context.key]
   }
 
-  /** Whether older messages are wanted: for the whole history, or for a first page that the first fill has left short. */
+  /** Whether older messages are wanted: for the whole history, for a first page that the first fill has left short, or to replace the initial page. */
   get #isLacking(): boolean {
     const { settings, decoder, now } = this.#context
     const { history, pageSize, maxAgeMs } = settings
@@ -122,9 +129,11 @@ export class History<T> {
     const isShort =
       relatedCount > decoder.undecodable.size &&
       Number(readSince) / 1e6 > Math.max(0, now() - maxAgeMs)
-    return history
-      ? completeSince !== 0n
-      : (isShort || skippedUntil > 0n) && since === 0n && list.size < pageSize && relatedRoom > 0
+    const hasRoom = (isShort || skippedUntil > 0n) && since === 0n && list.size < pageSize
+    const isShown =
+      decoder.undecodable.size < MAX_SKIPPED &&
+      this.#overlay.posts.some(({ copy }) => copy.timestamp < readSince)
+    return history ? completeSince !== 0n : (hasRoom || isShown) && relatedRoom > 0
   }
 
   #spare(count: number): void {
@@ -188,6 +197,21 @@ export class History<T> {
     )
     await this.#feed.update()
     await this.#loadLacking(signal, Infinity)
+  }
+
+  /** Usually the first fill replaces the whole page. If not, the nodes are asked again, because their last answer may be older than it. */
+  async #replaceInitialPage(): Promise<void> {
+    const { tabs, topic, stores, signal } = this.#context
+    const overlay = this.#overlay
+    if (!overlay.isEmpty) {
+      await until(this.#changes, () => this.#state?.checkedAtMs !== undefined, signal)
+      await this.#feed.update().catch(stores.report)
+      const sync: Request = async (ended) =>
+        overlay.isEmpty || (await tabs.call({ name: 'sync', topic, isRepeat: true }, ended))
+      await this.#repeat(sync, signal, Infinity)
+      await this.#loadLacking(signal, Infinity)
+      await overlay.end()
+    }
   }
 
   /** Loads the whole history, and again whenever a part of it is missing. */

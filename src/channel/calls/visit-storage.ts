@@ -1,6 +1,7 @@
 import { forgetMessages } from '../../archive/forget-chunks.ts'
 import { openChannelArchive } from '../../archive/indexed-db-channel-archive.ts'
-import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { isLost } from '../../lib/is-lost.ts'
 import { assertPlatform } from '../../lib/platform.ts'
 import { replayId } from '../../message/identity.ts'
 import { forgetEntries, readEntries } from '../../outbox/indexed-db-storage.ts'
@@ -43,9 +44,4 @@ export async function visitStorage<T>(
   } finally {
     await archive.close()
   }
-}
-
-/** Whether an error says that the data is gone. */
-export function isLost(error: unknown): boolean {
-  return hasErrorCode(error, 'ERR_STORAGE') && error.reason === 'lost'
 }

@@ -1,8 +1,7 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { assertKnownKeys, assertMethod, assertObject, definedOnly } from '../../lib/checks.ts'
 import type { Deletion } from '../options.ts'
-import { type ChannelMessage, idsOf } from '../view/channel-message.ts'
-import type { MessageList } from '../view/message-list.ts'
+import type { ChannelMessage } from '../view/channel-message.ts'
 import { haveSameSigner } from '../view/signers.ts'
 import { addEdits } from './add-edits.ts'
 import { catchUp } from './catch-up.ts'
@@ -74,11 +73,14 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
   return {
     placeholder,
     changeOf,
+    present: (message, relatedTo) => present(relatedTo, rules, message),
     start(parts: Parts<T>) {
       const { list } = parts.view
       const reviewer = new Reviewer(parts, rules)
       parts.context.decoder.review = (message, content) => reviewer.review(message, content)
-      list.present = (message) => present(list, rules, message)
+      list.present = (message) =>
+        present(({ id }) => list.relatedTo(id).map((item) => item.message), rules, message)
+      parts.view.findPlaceholder = (facts) => reviewer.findPlaceholder(facts)
       parts.view.complete = (message, ids) => addEdits(parts, message, ids)
       parts.view.erased = (deadline) => {
         deadline?.follow(reviewer.eraser)
@@ -93,7 +95,7 @@ export function deleteForEveryone<T>(options: DeletionOptions<T>): Deletion<T> {
 
 /** Applies the rules to a message and its related ones. That includes deletions that the storage does not have, such as unsent ones. */
 function present<T>(
-  list: MessageList<T>,
+  relatedTo: (message: ChannelMessage<T>) => readonly ChannelMessage<T>[],
   { placeholder, changeOf }: Rules<T>,
   message: ChannelMessage<T>
 ): ChannelMessage<T> {
@@ -101,8 +103,6 @@ function present<T>(
     !one.isDeleted && changeOf(one.data) === 'deletion' && haveSameSigner(one, target)
   const isDeleted = (target: ChannelMessage<T>, others: readonly ChannelMessage<T>[]): boolean =>
     target.isDeleted ?? others.some((one) => one.status !== 'failed' && deletes(one, target))
-  const relatedTo = ({ id }: ChannelMessage<T>): ChannelMessage<T>[] =>
-    list.related.list(idsOf(list.factsOf(id) ?? { id, replayId: id })).map((item) => item.message)
   const { id, sentAt, isOwn, isLate, signer, related = [] } = message
   if (isDeleted(message, related)) {
     const rest = {

@@ -2,7 +2,7 @@ import type { ArchivedMessage } from '../../archive/archive.ts'
 import type { Arrival } from '../../archive/arrivals.ts'
 import { TimeSlices } from '../../lib/time-slices.ts'
 import { identify } from '../../message/identity.ts'
-import { type Content, idsOf, toMessage } from '../view/channel-message.ts'
+import { type Content, type Facts, idsOf, toMessage } from '../view/channel-message.ts'
 import { type Signed, toKeyName } from '../view/signers.ts'
 import { DeletionIndex } from './deletion-index.ts'
 import { Eraser, isErasedBy } from './eraser.ts'
@@ -90,6 +90,15 @@ export class Reviewer<T> {
     this.#hide(ids, content)
     this.eraser.erase(ids, content, target)
     return this.#toPlaceholder(content)
+  }
+
+  /** See {@link View.findPlaceholder}. Nobody has checked such a message, so it changes nothing here. */
+  async findPlaceholder({ id, content }: Facts<T>): Promise<Content<T> | undefined> {
+    const target =
+      content.signer &&
+      changeOf(this.rules, content) !== 'deletion' &&
+      (await this.#attempt(() => this.#index.findStored([id], content)))
+    return target ? this.#toPlaceholder(content) : undefined
   }
 
   /** Whether an erased message was for this channel. If other keys have erased it, only its deletion is left to show that. */

@@ -174,6 +174,11 @@ export function toOrder(facts: Facts<unknown>): bigint {
   )
 }
 
+/** Compares by {@link toOrder}, and then by id; for `sort()`. */
+export function compareItems<Item extends { id: string; order: bigint }>(a: Item, b: Item): number {
+  return (a.order === b.order ? a.id < b.id : a.order < b.order) ? -1 : 1
+}
+
 export function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
   const { id, content, copy, entry } = facts
   const isOwn = content.isOwn || facts.isOwn

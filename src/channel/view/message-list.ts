@@ -6,6 +6,7 @@ import {
   type ChannelMessage,
   type Content,
   type Copy,
+  compareItems,
   END,
   type Facts,
   idsOf,
@@ -25,7 +26,7 @@ const MAX_RELATED = 1_000
 /** Related messages are dropped down to this share of a limit, because that has to sort them. */
 const SHRINK = 0.9
 
-interface Item<T> extends Facts<T> {
+export interface Item<T> extends Facts<T> {
   /** The sort key, in nanoseconds. */
   readonly order: bigint
   readonly message: ChannelMessage<T>
@@ -66,6 +67,11 @@ export class MessageList<T> {
     return this.#snapshot
   }
 
+  /** The items of {@link MessageList.messages}. */
+  get posts(): Item<T>[] {
+    return this.#shown.toArray()
+  }
+
   get size(): number {
     return this.#shown.size
   }
@@ -95,6 +101,11 @@ export class MessageList<T> {
   /** Returns what is known about a message, by any of its ids. */
   factsOf(id: string): Facts<T> | undefined {
     return this.#items.get(id)
+  }
+
+  /** Returns the items that are about a message, under any of its ids. */
+  relatedTo(id: string): Item<T>[] {
+    return this.related.list(idsOf(this.factsOf(id) ?? { id, replayId: id }))
   }
 
   /** Gives a message the related ones that the list has for its ids. */
@@ -325,10 +336,6 @@ export class MessageList<T> {
         this.#noteChange(item)
       }
     }
-    return this.#shown.toArray().map((item) => this.#toFull(item))
+    return this.posts.map((item) => this.#toFull(item))
   }
-}
-
-function compareItems(a: Item<unknown>, b: Item<unknown>): number {
-  return (a.order === b.order ? a.id < b.id : a.order < b.order) ? -1 : 1
 }

@@ -15,6 +15,7 @@ import {
   type ChannelMessage,
   type Content,
   type Copy,
+  type Facts,
   toDistance,
   USUAL_DELAY
 } from './channel-message.ts'
@@ -75,6 +76,15 @@ export class View<T> {
 
   /** Resolves when the messages that were found to be deleted so far are erased, or that has failed. Each renews the deadline. */
   erased?(deadline?: Deadline): Promise<void>
+
+  /** Returns the placeholder of a message from outside the storage, if the storage knows that it is deleted. */
+  findPlaceholder?(facts: Facts<T>): Promise<Content<T> | undefined>
+
+  /** How many more messages from before `end` the list would take. */
+  get vacancy(): { readonly end: bigint; readonly count: number } {
+    const { end, count } = this.#page
+    return { end, count: count - this.list.countBefore(end) }
+  }
 
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */
   async open(): Promise<void> {
