@@ -177,9 +177,13 @@ function checkSamples() {
       : /^```([jt]sx?)\n([^]*?)^```/gm
     for (const { 1: type, 2: code, index } of text.matchAll(fence)) {
       const line = text.slice(0, index).split('\n').length
-      const name = `${document.replace(/[/\\]/g, '-')}-${line}.${type.replace('j', 't')}`
+      const prefix = document.replace(/[/\\]/g, '-')
+      // Samples that start with `// app/NAME` are the files of one app, and import each other.
+      const [, file] = /^\/\/ app\/(\w+)/.exec(code) ?? []
+      const name = `${prefix}-${file ?? line}.${type.replace('j', 't')}`
+      const linked = file ? code.replace(/from '\.\/(\w+)'/g, `from './${prefix}-$1.js'`) : code
       const head = type === 'tsx' && document.includes('3108709') ? LOOSE_JSX : ''
-      const switched = code.replaceAll("from '@waku/sdk'", "from 'waku-light-sdk'")
+      const switched = linked.replaceAll("from '@waku/sdk'", "from 'waku-light-sdk'")
       writeFileSync(`${folder}/${name}`, `${head}${'\n'.repeat(line)}${switched}export {}\n`) // keeps the line numbers
     }
   }

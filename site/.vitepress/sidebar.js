@@ -13,7 +13,14 @@ const docs = (...names) => names.map((name) => `docs/${name}`)
 /** The pages that explain how to do something, by the titles of their groups. */
 export const GUIDES = {
   Start: ['start', 'docs/concepts', 'live', ...docs('from-waku-sdk', 'porting')],
-  'The two clients': docs('publishing', 'history', 'your-data', 'live-messages', 'encryption'),
+  'The two clients': docs(
+    'publishing',
+    'history',
+    'feed',
+    'your-data',
+    'live-messages',
+    'encryption'
+  ),
   Channels: docs(
     'channel',
     'related',

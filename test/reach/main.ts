@@ -110,6 +110,10 @@ const OTHERS: readonly Setup[] = [
   { name: 'React in strict mode', command: REACT, page: 'out/react/page.js' },
   { name: 'Next, in a server component', command: NEXT },
   { name: 'Next, in a client component', page: 'next/out/index.html' }, // built with the one above
+  {
+    name: 'Next, with the feed of the guide',
+    command: `"${process.execPath}" ../../test/reach/next-feed.ts`
+  },
   inVitest('Vitest', ''),
   inVitest('Vitest, with happy-dom', '--environment happy-dom'),
   inVitest('Vitest, with jsdom and a set-up file', '--config vitest.jsdom.js'),

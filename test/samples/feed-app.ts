@@ -1,0 +1,16 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { readSample } from './recipes.ts'
+
+export const FEED_GUIDE = 'docs/feed.md'
+
+/** Writes the three files of the guide's feed into a folder, with another service node and topic. */
+export function writeFeedApp(folder: string, address: string, topic: string): void {
+  mkdirSync(folder, { recursive: true })
+  for (const name of ['room.ts', 'page.tsx', 'feed.tsx']) {
+    const code = readSample(FEED_GUIDE, `// app/${name}`)
+      .replace('/ip4/127.0.0.1/tcp/8100/ws', address)
+      .replace('/team-chat/1/feed/json', topic)
+    writeFileSync(join(folder, name), code)
+  }
+}
