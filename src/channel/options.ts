@@ -69,6 +69,15 @@ export interface Deletion<T> {
   start(parts: object): void
 }
 
+/** Lets TypeScript check that {@link ChannelOptions.initialPage} has the data of the channel's codec. */
+export interface InitialPageOption<T> {
+  /** See {@link ChannelOptions.initialPage}. */
+  readonly initialPage?:
+    | Pick<DecodedPage<NoInfer<T>>, 'messages' | 'older' | 'newer'>
+    | null
+    | undefined
+}
+
 /** Options of {@link openChannel}. */
 export interface ChannelOptions<T, Input = T> {
   /** Turns the app's data into payloads, and back: {@link json}, {@link text}, {@link bytes}, or one of your own. */
@@ -128,10 +137,8 @@ export interface ChannelOptions<T, Input = T> {
    *
    * The page is only shown. It is not checked or saved, is never unread, and does not reach consumers or `for await`.
    */
-  readonly initialPage?:
-    | Pick<DecodedPage<NoInfer<T>>, 'messages' | 'older' | 'newer'>
-    | null
-    | undefined
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- options without a codec have to fit every codec, so only the calls check this type
+  readonly initialPage?: InitialPageOption<any>['initialPage']
   /** @default derived from the content topic */
   readonly pubsubTopic?: string | undefined
   /** How many messages {@link Channel.messages} has at first. @default 50, or as many as a larger `initialPage` lists */
@@ -173,6 +180,12 @@ export interface ChannelOptions<T, Input = T> {
   readonly clock?: (() => number) | undefined
   /** @internal */
   readonly platform?: Partial<ChannelPlatform> | undefined
+  /**
+   * Stands in for `initialPage`. The hook has read that already, or passes on what its last channel has shown.
+   *
+   * @internal
+   */
+  readonly rows?: ReadonlyMap<string, unknown> | undefined
 }
 
 /** Dependencies that tests replace. */
@@ -187,7 +200,7 @@ export interface ChannelPlatform {
 
 /** {@link ChannelOptions} with defaults. */
 export type ChannelSettings<T> = ChannelPlatform &
-  Omit<ChannelOptions<T>, 'platform' | 'initialPage'> & {
+  Omit<ChannelOptions<T>, 'platform' | 'initialPage' | 'rows'> & {
     readonly [Name in keyof typeof CHANNEL_DEFAULTS]: number
   } & Pick<SessionInit, 'name' | 'mustExist'> & {
     /** The messages of `initialPage`. */
@@ -197,7 +210,7 @@ export type ChannelSettings<T> = ChannelPlatform &
 /** Checks the arguments of {@link openChannel}, and fills in defaults. */
 export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): ChannelSettings<T> {
   assertObject('options', given)
-  const { platform, initialPage, ...options } = given
+  const { platform, initialPage, rows: readRows, ...options } = given
   const {
     codec,
     connect,
@@ -250,7 +263,9 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
     ...platform
   } as ChannelSettings<T>
   assertPositive({ ...settings, maxMessageBytes }, names)
-  const rows = readInitialPage(contentTopic, { ...options, initialPage })
+  const rows = readRows
+    ? new Map(readRows as Rows<T>)
+    : readInitialPage<T>(contentTopic, { ...options, initialPage })
   const pageSize = options.pageSize ?? Math.max(settings.pageSize, newestPosts(rows).length)
   return { ...settings, rows, pageSize: Math.ceil(pageSize) }
 }

@@ -96,8 +96,8 @@ export function createChannelSource<T>(
     calls = isDownload ? await loading.finally(assertNoLoss) : loading
     assertNoLoss()
     const { openChannel, reopenChannel } = calls
-    const hasOtherPage = given?.initialPage !== preview?.page
-    const settings = hasOtherPage ? { ...given, initialPage: preview?.page } : given
+    const rows = preview ? preview.rows : given?.initialPage && new Map() // A page that was dropped has no rows.
+    const settings = rows ? { ...given, rows } : given
     if (before === undefined) {
       return await openChannel(topic, settings)
     }
@@ -130,8 +130,7 @@ export function createChannelSource<T>(
 
   function handOver(): Preview<T> | undefined {
     const { messages, channel } = state
-    const isReplaced = channel !== undefined && !calls?.showsInitialPage(channel)
-    return preview && { messages, page: isReplaced ? undefined : preview.page }
+    return preview && channel ? { messages, rows: calls?.rowsOf(channel) } : preview
   }
 
   function show(changes: Partial<ChannelState<T>>): void {

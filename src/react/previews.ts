@@ -1,13 +1,13 @@
 import type { ChannelOptions } from '../channel/options.ts'
 import type { ChannelMessage } from '../channel/view/channel-message.ts'
-import { readInitialPage } from '../channel/view/initial-page.ts'
+import { type Rows, readInitialPage } from '../channel/view/initial-page.ts'
 import { listRows } from '../channel/view/list-rows.ts'
 import { toReaderId } from '../message/key-id.ts'
 
 /** What a hook with an initial page shows until its channel is open, and the page that this channel gets. */
 export interface Preview<T> {
   readonly messages: readonly ChannelMessage<T>[]
-  readonly page: ChannelOptions<T>['initialPage']
+  readonly rows: Rows<T> | undefined
 }
 
 /** The options that tell one user from another. */
@@ -19,24 +19,25 @@ type User = Pick<ChannelOptions<unknown>, 'codec' | 'storage' | 'ownSigner' | 'p
  * React may discard a render, so `choose` changes nothing.
  */
 export class Previews<T> {
-  /** Who has had each topic open. Null after a logout or a change of user. */
-  readonly #users = new Map<string, User | null>()
+  /** Who has had each topic open. */
+  readonly #users = new Map<string, User>()
+  /** After a logout or a change of user, the page of any topic may be that of the earlier user. */
+  #isLoggedOut = false
   #current: { topic: string; handOver: () => Preview<T> | undefined } | undefined
 
   /** Returns the preview for the next channel of the hook. */
   choose(topic: string, options: ChannelOptions<T>): Preview<T> | undefined {
-    if (!this.#isFor(topic, options)) {
+    if (this.#isLoggedOut || this.#isNewUser(topic, options)) {
       return undefined
     }
     if (this.#current?.topic === topic) {
       return this.#current.handOver() // That channel may know better than the page by now.
     }
-    const page = options.initialPage ?? undefined
     try {
-      const messages = listRows(readInitialPage(topic, options), options)
-      return page && { page, messages }
+      const rows = readInitialPage<T>(topic, options)
+      return options.initialPage ? { rows, messages: listRows(rows, options) } : undefined
     } catch {
-      return { page, messages: [] } // Opening the channel reports the wrong option.
+      return { rows: undefined, messages: [] } // Opening the channel reports the wrong option.
     }
   }
 
@@ -51,24 +52,23 @@ export class Previews<T> {
     handOver: () => Preview<T> | undefined
   ): void {
     if (topic === undefined || !options) {
-      this.logOut()
+      this.#isLoggedOut ||= this.#users.size > 0 // That is how an app says that it has no key any more.
       return
     }
     const { codec, storage, ownSigner, pubsubTopic } = options
-    const user = { codec, storage, ownSigner, pubsubTopic }
-    this.#users.set(topic, this.#isFor(topic, user) ? user : null)
+    this.#isLoggedOut ||= this.#isNewUser(topic, options)
+    this.#users.set(topic, { codec, storage, ownSigner, pubsubTopic })
     this.#current = { topic, handOver }
   }
 
-  /** Refuses the pages of all topics that the hook has had open. */
   logOut(): void {
-    this.#users.forEach((_, topic) => this.#users.set(topic, null))
-    this.#current = undefined
+    this.#isLoggedOut = true
   }
 
-  #isFor(topic: string, user: User): boolean {
+  /** Each topic may have keys of its own. */
+  #isNewUser(topic: string, user: User): boolean {
     const before = this.#users.get(topic)
-    return before === undefined || (before !== null && isSameUser(before, user))
+    return before !== undefined && !isSameUser(before, user)
   }
 }
 

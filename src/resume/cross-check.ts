@@ -60,14 +60,14 @@ export async function settle(
   return isSettled
 }
 
-/** Compares everything that can still change with all nodes, whatever they have said before. */
+/** Compares everything that can still change with all nodes, whatever they have said before. Returns whether all have answered. */
 export async function compareUnsettled(
   context: StoreContext,
   scopes: readonly Scope[],
   signal: AbortSignal
-): Promise<void> {
+): Promise<boolean> {
   const parts = scopes.flatMap((scope) => toParts(scope, addRange(scope.unsettled, scope.tail)))
-  await context.nodes.askAll((request) => compareAll(context, parts, request), true, signal)
+  return await context.nodes.askAll((request) => compareAll(context, parts, request), true, signal)
 }
 
 /** Asks again about recent times that rest on one node's word. Store sync may have filled a hole of that node since. */

@@ -69,8 +69,8 @@ export interface Follower {
   stateOf(topic: Topic): FollowerState | undefined
   /** Reads at least `count` messages before `readSince`, or the first page. Returns false if no reachable node has older ones. */
   loadOlder(topic: Topic, count: number, signal: AbortSignal): Promise<boolean>
-  /** Fetches what any reachable node has now. Rejects if none answers. */
-  sync(topic: Topic, signal: AbortSignal): Promise<void>
+  /** Fetches what any reachable node has now. Returns whether all have answered, and rejects if none has. */
+  sync(topic: Topic, signal: AbortSignal): Promise<boolean>
   /** Subscribes at once if the nodes have forbidden that so far. */
   resubscribe(topic: Topic): void
   /** Compares all topics now. */
@@ -84,7 +84,7 @@ interface RunningGroup {
   readonly group: TopicGroup
   readonly stop: AbortController
   readonly readOlder: (wanted: [Scope, number], signal: AbortSignal) => Promise<void>
-  readonly sync: (scope: Scope, signal: AbortSignal) => Promise<void>
+  readonly sync: (scope: Scope, signal: AbortSignal) => Promise<boolean>
 }
 
 interface Entry {
@@ -284,8 +284,11 @@ export function createFollower(
         return scope.readSince !== 0n
       }),
     async sync(topic, signal) {
-      await call(topic, signal, (scope, { sync }, ended) => sync(scope, ended))
+      const haveAllAnswered = await call(topic, signal, (scope, { sync }, ended) =>
+        sync(scope, ended)
+      )
       resubscribe(topic) // The app may have logged in since.
+      return haveAllAnswered
     },
     resubscribe,
     wake: () => groups.forEach(({ group }) => group.wake()),

@@ -6,11 +6,11 @@ import { SharedTask } from '../lib/concurrency.ts'
  *
  * @param gather - waits for more calls
  */
-export function shareCalls<Input>(
+export function shareCalls<Input, Result>(
   gather: (signal: AbortSignal) => Promise<void>,
-  work: (inputs: readonly Input[], signal: AbortSignal) => Promise<void>
-): (input: Input, signal: AbortSignal) => Promise<void> {
-  let next: { readonly inputs: Input[]; readonly task: SharedTask<void> } | undefined
+  work: (inputs: readonly Input[], signal: AbortSignal) => Promise<Result>
+): (input: Input, signal: AbortSignal) => Promise<Result> {
+  let next: { readonly inputs: Input[]; readonly task: SharedTask<Result> } | undefined
   return async (input, signal) => {
     signal.throwIfAborted()
     if (next?.task.isRunning !== true) {
@@ -19,11 +19,11 @@ export function shareCalls<Input>(
         await gather(shared)
         shared.throwIfAborted()
         next = undefined
-        await work(inputs, shared)
+        return await work(inputs, shared)
       })
       next = { inputs, task }
     }
     next.inputs.push(input)
-    await next.task.join(signal)
+    return await next.task.join(signal)
   }
 }

@@ -84,14 +84,18 @@ export class TopicGroup {
   }
 
   /** Fetches what any reachable node has now. */
-  async sync(scopes: readonly Scope[], signal: AbortSignal): Promise<void> {
+  async sync(scopes: readonly Scope[], signal: AbortSignal): Promise<boolean> {
     const { refusals } = this.#context.nodes
     const wasRefused = refusals.size > 0 // The app may have logged in since.
     refusals.clear()
     await this.#update(signal, (topic) => topic.isBehind || wasRefused || !!topic.state.error)
     await this.#load(scopes, signal)
     await this.#fillGaps(scopes, signal)
-    await Promise.all([this.verify(signal), compareUnsettled(this.#context, scopes, signal)])
+    const [, haveAllAnswered] = await Promise.all([
+      this.verify(signal),
+      compareUnsettled(this.#context, scopes, signal)
+    ])
+    return haveAllAnswered
   }
 
   /** Reads the newest page of the scopes that were never read, or waits while the loop does. Returns those scopes. */

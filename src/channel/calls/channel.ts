@@ -16,6 +16,7 @@ import type { Parts } from '../deletion/parts.ts'
 import {
   type ChannelOptions,
   type ChannelSettings,
+  type InitialPageOption,
   toSendOptions,
   toSettings,
   toWaitSettings
@@ -33,6 +34,7 @@ import type {
 import type { ChannelMessage } from '../view/channel-message.ts'
 import { Decoder } from '../view/decoder.ts'
 import { Feed } from '../view/feed.ts'
+import type { Rows } from '../view/initial-page.ts'
 import { PageOverlay } from '../view/page-overlay.ts'
 import { View } from '../view/view.ts'
 import { consume } from './consumer.ts'
@@ -69,7 +71,7 @@ const SAVING_MS = 3_000
  */
 export function openChannel<T, Input = T>(
   contentTopic: string,
-  options: ChannelOptions<T, Input>
+  options: ChannelOptions<T, Input> & InitialPageOption<T>
 ): Promise<Channel<T, Input>>
 // Only the codec looks at what is sent, so the code inside needs one type.
 export async function openChannel<T>(
@@ -108,9 +110,9 @@ export function isSending(channel: Channel<unknown>): boolean {
   )
 }
 
-/** Whether a channel has yet to replace some message of its initial page. */
-export function showsInitialPage(channel: Channel<unknown>): boolean {
-  return !OpenChannel.partsOf(channel as OpenChannel<unknown>).overlay.isEmpty
+/** See {@link PageOverlay.toRows}. */
+export function rowsOf<T>(channel: Channel<T>): Rows<T> {
+  return OpenChannel.partsOf(channel as OpenChannel<T>).overlay.toRows()
 }
 
 /** The public face of a channel: checks arguments, passes each call to the part that does the work, and ends them all. */
@@ -144,8 +146,8 @@ class OpenChannel<T> implements Channel<T> {
       notify: () => {
         const status = toStatus(context, this.#view, this.#feed, this.#history.error)
         const { connection, error } = status
-        // Half of a change may have a message without its deletion. Its end notifies too.
-        if (settings.deletion && this.#view.isChanging) {
+        // Half of a change may have a message without its deletion, or posts that will not stay. Its end notifies too.
+        if ((settings.deletion || !this.#overlay.isEmpty) && this.#view.isChanging) {
           this.#show(this.#messages, { ...this.#status, connection, error })
         } else {
           this.#view.list.setUnloaded(toUnloaded(this.#view, this.#feed))
@@ -157,7 +159,7 @@ class OpenChannel<T> implements Channel<T> {
     this.#context = context
     this.#view = new View(context)
     this.#feed = new Feed(context, this.#view)
-    this.#overlay = new PageOverlay(context, this.#view)
+    this.#overlay = new PageOverlay(context, this.#view, this.#feed)
     this.#history = new History(context, this.#view, this.#feed, this.#overlay)
     this.#relations = new Relations(context, this.#view)
     this.#sender = new Sender(context, this.#view, this.#relations)
@@ -242,7 +244,7 @@ class OpenChannel<T> implements Channel<T> {
   }
 
   async cancel(id: string): Promise<CancelOutcome> {
-    return await cancelMessage(this.#context, this.#view, id)
+    return await cancelMessage(this.#context, this.#view, id, this.#overlay.get(id) !== undefined)
   }
 
   async remove(id: string): Promise<void> {

@@ -60,7 +60,7 @@ export class History<T> {
     const { history, pageSize } = this.#context.settings
     this.#spare(history === 'all' ? Infinity : pageSize)
     this.#feed.onChange(() => this.#spareList(pageSize, RELATED_EACH * pageSize))
-    await this.#overlay.open(() => this.#feed.open())
+    await this.#overlay.open()
     const loading = history === 'all' ? this.#keepWhole() : this.#fillPage()
     Promise.all([loading, this.#replaceInitialPage()]).catch(() => {}) // The channel is closed.
   }
@@ -92,10 +92,10 @@ export class History<T> {
       const origin = requests++ > 0 ? { isRepeat: true } : { tab: connector.others.id }
       return tabs.call({ name: 'sync', topic, ...origin }, ended)
     }
-    await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
+    const result = await this.#repeat(sync, signal, patienceMs, (error) => judge(error) === 'login')
     await this.#loadLacking(signal, patienceMs)
     await withSignals([signal], async () => {
-      await this.#overlay.end()
+      await this.#overlay.noteSynced(result !== false)
       await this.#feed.recount.finish(signal)
       await this.#view.indexed
       await this.#view.erased?.()
@@ -201,16 +201,25 @@ export class History<T> {
 
   /** Usually the first fill replaces the whole page. If not, the nodes are asked again, because their last answer may be older than it. */
   async #replaceInitialPage(): Promise<void> {
-    const { tabs, topic, stores, signal } = this.#context
+    const { tabs, topic, signal } = this.#context
     const overlay = this.#overlay
-    if (!overlay.isEmpty) {
-      await until(this.#changes, () => this.#state?.checkedAtMs !== undefined, signal)
-      await this.#feed.update().catch(stores.report)
-      const sync: Request = async (ended) =>
-        overlay.isEmpty || (await tabs.call({ name: 'sync', topic, isRepeat: true }, ended))
-      await this.#repeat(sync, signal, Infinity)
-      await this.#loadLacking(signal, Infinity)
-      await overlay.end()
+    let failedAtMs: number | undefined
+    while (!overlay.isEmpty) {
+      // The leading tab keeps asking at its own pace, so each attempt waits until a node has answered it.
+      const hasAnswer = (): boolean => (this.#state?.checkedAtMs ?? failedAtMs) !== failedAtMs
+      await until(this.#changes, hasAnswer, signal)
+      try {
+        await this.#feed.update()
+        if (!overlay.isEmpty) {
+          const result = await tabs.call({ name: 'sync', topic, isRepeat: true }, signal)
+          await overlay.noteSynced(result !== false)
+          await this.#loadLacking(signal, Infinity)
+        }
+        return
+      } catch {
+        signal.throwIfAborted()
+        failedAtMs = this.#state?.checkedAtMs
+      }
     }
   }
 

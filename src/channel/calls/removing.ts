@@ -61,11 +61,16 @@ export async function removeMessage<T>(
   await feed.recount.running
 }
 
-/** See {@link Channel.cancel}. */
+/**
+ * See {@link Channel.cancel}.
+ *
+ * @param isShown - whether the message is listed while the channel shows its initial page
+ */
 export async function cancelMessage<T>(
   context: ChannelContext<T>,
   view: View<T>,
-  id: string
+  id: string,
+  isShown: boolean
 ): Promise<CancelOutcome> {
   const entry = await context.stores.reserve.use(() => stop(context, id, false), context.signal)
   await tellLeader(context, entry)
@@ -78,6 +83,7 @@ export async function cancelMessage<T>(
   if (
     state === 'published' ||
     state === 'stored' ||
+    (state === undefined && isShown) || // It is in the initial page.
     (await findReplayId(context, view.list.factsOf(id)?.replayId ?? id))
   ) {
     return 'sent'

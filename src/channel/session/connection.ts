@@ -233,9 +233,9 @@ export class Connection implements LeaderWork {
     }
   }
 
-  async #sync(call: Call & { name: 'sync' }, id: string, signal: AbortSignal): Promise<void> {
+  async #sync(call: Call & { name: 'sync' }, id: string, signal: AbortSignal): Promise<boolean> {
     const { topic, isRepeat } = call
-    const sync = (): Promise<void> => this.#ask(topic, signal, (one) => one.sync(topic, signal))
+    const sync = (): Promise<boolean> => this.#ask(topic, signal, (one) => one.sync(topic, signal))
     if (isRepeat) {
       return await sync()
     }
@@ -250,7 +250,7 @@ export class Connection implements LeaderWork {
       node?.reconnect()
     }
     this.#resend()
-    await sync().finally(onAnswered)
+    return await sync().finally(onAnswered)
   }
 
   /** Waits until a topic is followed, or the attempts that are due have failed. */

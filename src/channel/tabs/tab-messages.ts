@@ -30,7 +30,7 @@ export type Call = {
   readonly topic: Topic
 } /** Results in false if there are no older messages. */ & (
   | { readonly name: 'loadOlder'; readonly count: number }
-  /** Only the first request of a call of `synced` can follow a login. */
+  /** Results in false if some node has not answered. Only the first request of a call of `synced` can follow a login. */
   | { readonly name: 'sync'; readonly isRepeat?: boolean; readonly tab?: string }
   /** Reads the outbox again, and ends the attempts of cancelled messages. */
   | { readonly name: 'refresh' }

@@ -13,7 +13,8 @@ import {
   isBetter,
   toDelay,
   toMessage,
-  toOrder
+  toOrder,
+  toPagedTime
 } from './channel-message.ts'
 import { haveSameSigner } from './signers.ts'
 
@@ -52,7 +53,6 @@ export function readInitialPage<T>(contentTopic: string, options: PageOptions<T>
   const { messages, older, newer } = initialPage ?? { messages: [] }
   assertDecoded(messages)
   const start = messages[0] && older ? toTimestamp(messages[0]) : 0n
-  const writtenAtOf = restoreWritingTimes()
   const rows: Rows<T> = new Map()
   for (const message of messages) {
     const { id, data, meta = '' } = message
@@ -65,11 +65,11 @@ export function readInitialPage<T>(contentTopic: string, options: PageOptions<T>
     }
     const known = rows.get(id)
     const signer = message.signer === undefined ? undefined : fromHex(message.signer)
-    const content = known?.content ?? {
+    const content = {
       data,
       signer,
       about,
-      writtenAt: writtenAtOf(message),
+      writtenAt: message.writtenAt === undefined ? undefined : fromMilliseconds(message.writtenAt),
       isOwn: haveSameSigner({ signer }, { signer: ownSigner }),
       sizeBytes: 0
     }
@@ -96,7 +96,12 @@ export function toRow<T>(facts: Omit<Row<T>, 'order' | 'message'>): Row<T> {
 export function newestPosts<T>(rows: Rows<T>): Row<T>[] {
   return [...rows.values()]
     .filter(({ content }) => content.about === undefined)
-    .sort((a, b) => Number(b.copy.timestamp - a.copy.timestamp) || (a.id < b.id ? 1 : -1))
+    .sort(byLoadingOrder)
+}
+
+/** Sorts messages newest first, by their timestamps. */
+export function byLoadingOrder(a: Facts<unknown>, b: Facts<unknown>): number {
+  return Number(toPagedTime(b) - toPagedTime(a)) || (a.id < b.id ? 1 : -1)
 }
 
 function assertDecoded(messages: unknown): void {
@@ -131,15 +136,4 @@ function findTarget<T>(data: T, { about }: PageOptions<T>): string | undefined |
 function toTimestamp({ time, anchor }: DecodedMessage): bigint {
   const { timestamp = 0n } = ANCHOR.test(anchor) ? readAnchor(anchor) : {}
   return fromMilliseconds(time) + (timestamp % NANOSECONDS_PER_MS)
-}
-
-/** A page has the time of writing in milliseconds. What an author writes within one of them is a nanosecond apart, and is sent in order. */
-function restoreWritingTimes(): (message: DecodedMessage) => bigint | undefined {
-  const counts = new Map<string, bigint>()
-  return ({ writtenAt, signer }) => {
-    const burst = `${writtenAt} ${signer}`
-    const earlier = counts.get(burst) ?? 0n
-    counts.set(burst, earlier + 1n)
-    return writtenAt === undefined ? undefined : fromMilliseconds(writtenAt) + earlier
-  }
 }

@@ -1,8 +1,9 @@
 // `waku-light/react/lazy` has this file in the first scripts of an app, so it must not import the rest of the channel.
 import { groupBy } from '../../lib/group-by.ts'
+import { NANOSECONDS_PER_MS } from '../../lib/time.ts'
 import type { ChannelOptions } from '../options.ts'
 import { type ChannelMessage, compareItems } from './channel-message.ts'
-import type { Rows } from './initial-page.ts'
+import { byLoadingOrder, type Rows } from './initial-page.ts'
 import type { Item, MessageList } from './message-list.ts'
 
 /**
@@ -16,11 +17,18 @@ export function listRows<T>(
   own?: MessageList<T>
 ): ChannelMessage<T>[] {
   const byTarget = groupBy([...rows.values()], ({ content }) => content.about)
+  const compare = (a: Item<T>, b: Item<T>): number => {
+    // A page has the time of writing only in milliseconds. Within one of them, an author's messages are sent in order.
+    const isTie =
+      (rows.has(a.id) || rows.has(b.id)) &&
+      a.order / NANOSECONDS_PER_MS === b.order / NANOSECONDS_PER_MS
+    return isTie ? byLoadingOrder(b, a) : compareItems(a, b)
+  }
   const join = (target: string | undefined, items: readonly Item<T>[] = []): Item<T>[] =>
     items
       .filter(({ id }) => !rows.has(id))
       .concat(byTarget.get(target) ?? [])
-      .sort(compareItems)
+      .sort(compare)
   const relatedTo = ({ id }: ChannelMessage<T>): ChannelMessage<T>[] =>
     join(id, own?.relatedTo(id)).map((item) => item.behind ?? item.message)
   const isChanged = ({ id, related = [] }: ChannelMessage<T>): boolean =>

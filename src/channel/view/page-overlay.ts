@@ -1,6 +1,8 @@
+import { isWithin } from '../../lib/ranges.ts'
 import type { ChannelContext } from '../context.ts'
-import { type ChannelMessage, isBetter } from './channel-message.ts'
-import { newestPosts, type Row, type Rows, toRow } from './initial-page.ts'
+import { type ChannelMessage, END, isBetter, toPagedTime } from './channel-message.ts'
+import type { Feed } from './feed.ts'
+import { byLoadingOrder, newestPosts, type Row, type Rows, toRow } from './initial-page.ts'
 import { listRows } from './list-rows.ts'
 import type { View } from './view.ts'
 
@@ -9,18 +11,22 @@ type Messages<T> = readonly ChannelMessage<T>[]
 /**
  * Shows the initial page together with the list of a channel. The page stays outside of that list, so nothing saves, counts or obeys it.
  *
- * A row leaves for good when the list has its message, or would have no room for it.
+ * A row leaves for good when the list has its message, when newer posts fill the list, or when the nodes turn out to lack it.
  */
 export class PageOverlay<T> {
   readonly #context: ChannelContext<T>
   readonly #view: View<T>
+  readonly #feed: Feed<T>
   #rows: Rows<T> = new Map()
+  /** Which nodes have answered since the page was given. */
+  #answered: 'none' | 'some' | 'all' = 'none'
   /** Keeps `messages` the same array while nothing changes. */
-  #last: { own: Messages<T>; size: number; shown: Messages<T> } | undefined
+  #last: { own: Messages<T>; sizes: string; shown: Messages<T> } | undefined
 
-  constructor(context: ChannelContext<T>, view: View<T>) {
+  constructor(context: ChannelContext<T>, view: View<T>, feed: Feed<T>) {
     this.#context = context
     this.#view = view
+    this.#feed = feed
   }
 
   get isEmpty(): boolean {
@@ -34,16 +40,16 @@ export class PageOverlay<T> {
 
   /** Counts the posts that the list has yet to load, before it gets to messages that the user does not see already. */
   countOlder(): number {
-    const { end } = this.#view.vacancy
+    const { end } = this.#view.capacity
     return this.posts.filter(({ copy }) => copy.timestamp < end).length
   }
 
-  /** Starts to show the page, once `openView` has loaded the messages of this browser. */
-  async open(openView: () => Promise<void>): Promise<void> {
+  /** Opens the feed. The page is shown when that has loaded the messages of this browser. */
+  async open(): Promise<void> {
     const { settings, signal } = this.#context
     const { rows } = settings
     if (rows.size === 0) {
-      return await openView()
+      return await this.#feed.open()
     }
     // This comes first, because the list gets every deletion that arrives later.
     await Promise.all(
@@ -55,7 +61,7 @@ export class PageOverlay<T> {
       })
     )
     signal.throwIfAborted()
-    await openView()
+    await this.#feed.open()
     this.#rows = rows
     await this.#view.change(async () => {})
   }
@@ -64,15 +70,15 @@ export class PageOverlay<T> {
   merge(): Messages<T> {
     const { list } = this.#view
     const own = list.messages
-    if (!this.isEmpty) {
-      this.#dropKnown()
-      this.#dropOldest()
-    }
-    const { size } = this.#rows
-    if (size === 0) {
+    this.#dropReplaced()
+    const surplus = this.#findSurplus()
+    surplus.forEach((id) => this.#rows.delete(id))
+    const sizes = `${this.#rows.size} ${[...surplus].filter((id) => list.get(id)).length}`
+    if (this.isEmpty) {
       this.#last = undefined
-    } else if (this.#last?.own !== own || this.#last.size !== size) {
-      this.#last = { own, size, shown: listRows(this.#rows, this.#context.settings, list) }
+    } else if (this.#last?.own !== own || this.#last.sizes !== sizes) {
+      const all = listRows(this.#rows, this.#context.settings, list)
+      this.#last = { own, sizes, shown: all.filter(({ id }) => !surplus.has(id)) }
     }
     return this.#last?.shown ?? own
   }
@@ -84,14 +90,30 @@ export class PageOverlay<T> {
       .find((message) => message.id === id)
   }
 
-  /** Drops what is left of the page, because the nodes do not have it. */
-  async end(): Promise<void> {
+  /** Returns all that is shown and has been published, as the page for another channel. */
+  toRows(): Rows<T> {
+    const { list } = this.#view
+    const rows: Rows<T> = new Map()
+    for (const { id, copy, content, isOwn } of [...list.posts, ...list.related.list()]) {
+      if (copy !== undefined) {
+        const mayLackRelated = list.show(id)?.mayLackRelated === true
+        rows.set(id, toRow({ id, replayId: id, copy, content, isOwn, mayLackRelated }))
+      }
+    }
+    return new Map([...rows, ...this.#rows])
+  }
+
+  /** Notes that the list has what the reachable nodes have now. An earlier answer could have been older than the page. */
+  async noteSynced(haveAllAnswered: boolean): Promise<void> {
     if (!this.isEmpty) {
-      await this.#view.change(async () => this.#rows.clear())
+      await this.#feed.update()
+      await this.#view.change(async () => {
+        this.#answered = haveAllAnswered ? 'all' : 'some'
+      })
     }
   }
 
-  #dropKnown(): void {
+  #dropReplaced(): void {
     const { list } = this.#view
     for (const [id, row] of this.#rows) {
       const { copy } = row
@@ -101,22 +123,36 @@ export class PageOverlay<T> {
         own?.id === id &&
         own.copy !== undefined &&
         isBetter(copy, { ...own.copy, isStored: true }, own.content)
-      if (hasWorseCopy) {
+      if (list.removed.has(id) || this.#isPassed(row)) {
+        this.#rows.delete(id)
+      } else if (hasWorseCopy) {
         this.#rows.set(id, toRow({ ...row, ...own, copy }))
-      } else if (own !== undefined || list.removed.has(id)) {
+      } else if (own !== undefined) {
         this.#rows.delete(id)
       }
     }
   }
 
-  #dropOldest(): void {
-    const { since, list, vacancy } = this.#view
-    let taken = 0
-    for (const { id, copy } of this.posts) {
-      const needsRoom = copy.timestamp < vacancy.end && list.get(id) === undefined
-      if (copy.timestamp < since || (needsRoom && ++taken > vacancy.count)) {
-        this.#rows.delete(id)
-      }
+  /** Whether a row is older than the list, or every node has been asked about its time. */
+  #isPassed({ copy: { timestamp }, content }: Row<T>): boolean {
+    const isSynced = this.#answered !== 'none'
+    if (timestamp < this.#view.since) {
+      return content.about === undefined || isSynced
     }
+    const { readSince = END, gaps = [], unverified = [] } = this.#feed.checked ?? {}
+    const unasked = this.#answered === 'all' ? gaps : [...gaps, ...unverified]
+    const isOpen = unasked.some((range) => isWithin(range, timestamp))
+    return isSynced && timestamp >= readSince && !isOpen
+  }
+
+  /** Returns the ids of the posts that newer ones push out. That includes the list's, which gets each answer oldest first. */
+  #findSurplus(): Set<string> {
+    const { list, capacity } = this.#view
+    const own = this.isEmpty ? [] : list.posts.filter(({ id }) => !this.#rows.has(id))
+    const surplus = [...own, ...this.posts]
+      .filter((post) => toPagedTime(post) < capacity.end)
+      .sort(byLoadingOrder)
+      .slice(capacity.count)
+    return new Set(surplus.map(({ id }) => id))
   }
 }

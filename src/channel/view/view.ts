@@ -80,10 +80,9 @@ export class View<T> {
   /** Returns the placeholder of a message from outside the storage, if the storage knows that it is deleted. */
   findPlaceholder?(facts: Facts<T>): Promise<Content<T> | undefined>
 
-  /** How many more messages from before `end` the list would take. */
-  get vacancy(): { readonly end: bigint; readonly count: number } {
-    const { end, count } = this.#page
-    return { end, count: count - this.list.countBefore(end) }
+  /** The list takes only the newest `count` messages from before `end`. */
+  get capacity(): { readonly end: bigint; readonly count: number } {
+    return this.#page
   }
 
   /** Reads the first page. If the archive has less, the rest of it comes from the nodes. */

@@ -1,4 +1,4 @@
-import type { ChannelOptions } from '../../channel/options.ts'
+import type { ChannelOptions, InitialPageOption } from '../../channel/options.ts'
 import { ConnectionError } from '../../errors.ts'
 import type { ChannelCalls, ChannelState } from '../channel-source.ts'
 import { useSource } from '../use-source.ts'
@@ -9,7 +9,8 @@ let calls: ChannelCalls | undefined
  * Works like `useChannel` of `waku-light/react`, but keeps the channel out of your app's first scripts. It shows `initialPage`
  * meanwhile. Your bundler has to support `import()`.
  *
- * If the download fails, `error` is a {@link ConnectionError}, and the hook tries again.
+ * If the download fails, `error` is a {@link ConnectionError}, and the hook tries again. Firefox remembers a failed `import()`, so there it
+ * can take a reload.
  *
  * @param contentTopic - undefined opens nothing
  * @param options - those of {@link openChannel}; undefined opens nothing
@@ -29,7 +30,7 @@ let calls: ChannelCalls | undefined
  */
 export function useChannel<T, Input = T>(
   contentTopic: string | undefined,
-  options: ChannelOptions<T, Input> | undefined
+  options: (ChannelOptions<T, Input> & InitialPageOption<T>) | undefined
 ): ChannelState<T, Input>
 export function useChannel<T>(
   contentTopic: string | undefined,
@@ -43,6 +44,9 @@ async function download(): Promise<ChannelCalls> {
     calls = await import('../channel-calls.ts')
     return calls
   } catch (cause) {
-    throw new ConnectionError('the script of the channel could not be loaded', { cause })
+    throw new ConnectionError(
+      'the script of the channel could not be loaded; if this lasts, reload the page',
+      { cause }
+    )
   }
 }
