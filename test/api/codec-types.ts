@@ -17,7 +17,7 @@ import {
   text,
   type WalkOptions
 } from 'waku-light'
-import { type Channel, openChannel } from 'waku-light/channel'
+import { type Channel, type ChannelOptions, openChannel } from 'waku-light/channel'
 import { encrypted } from 'waku-light/encryption'
 import type { FilterClient } from 'waku-light/filter'
 import type { LightNode } from 'waku-light/node'
@@ -219,4 +219,14 @@ export const filterMock: Pick<FilterClient, 'subscribe'> = {
 export const receiverMock: Receiver = {
   subscribe: (topic, onMessage) => receiver.subscribe(topic, onMessage),
   close() {}
+}
+
+export async function initialPages(
+  shared: Omit<ChannelOptions<unknown>, 'codec' | 'about' | 'deletion'>
+) {
+  const initialPage = await store.page({}, { codec: text() })
+  await openChannel('', { ...shared, codec: text() })
+  useChannel('', { ...shared, codec: text(), initialPage }).messages[0]!.data satisfies string
+  // @ts-expect-error -- the page was read with another codec
+  useChannel('', { ...shared, codec: json<number>(), initialPage })
 }

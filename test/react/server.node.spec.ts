@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { expect } from 'chai'
+import { build } from 'esbuild'
 import { createElement } from 'react'
 import { renderToString } from 'react-dom/server'
 import { text } from 'waku-light/channel'
@@ -24,6 +25,22 @@ describe('useChannel on a server', () => {
   })
 
   it('is marked as client code', () => {
-    expect(readFileSync('src/react/index.ts', 'utf8')).to.match(/^\/\*[^]*?\*\/\s*'use client'/)
+    for (const file of ['src/react/index.ts', 'src/react/lazy/index.ts']) {
+      expect(readFileSync(file, 'utf8')).to.match(/^\/\*[^]*?\*\/\s*'use client'/)
+    }
+  })
+})
+
+describe('waku-light/react in a build', () => {
+  it('adds no script to an app that splits its code', async () => {
+    const { outputFiles } = await build({
+      entryPoints: ['src/react/index.ts'],
+      outdir: 'out',
+      bundle: true,
+      splitting: true,
+      format: 'esm',
+      write: false
+    })
+    expect(outputFiles).to.have.length(1)
   })
 })

@@ -16,6 +16,7 @@ import { type ChannelState, useChannel } from 'waku-light/react'
 import { serviceNodes } from '../browser/service-nodes.ts'
 import type { ServiceNodes } from '../browser/start-service-nodes.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { createPage } from './pages.ts'
 
 interface Props {
   readonly topic: string | undefined
@@ -276,5 +277,85 @@ describe('useChannel', () => {
     root = hydrateRoot(container, toElement({ topic: a }), { onRecoverableError: reportError })
     await shows('live: stored')
     expect(container.firstChild).to.equal(paragraph)
+  })
+
+  describe('with an initial page', () => {
+    const key = createKey()
+    const signedBy = (signingKey?: Uint8Array) => encrypted(text(), { key, signingKey })
+    const isOpen = () => waitFor('the channel', () => latest().channel)
+    const allShown = () => [...new Set(renders.map(({ state }) => textsOf(state).join()))]
+
+    /** Stays offline, so that nothing replaces the page. Each render has a new page object. */
+    function renderPage(options: Props['options'] = {}, props: Partial<Props> = {}) {
+      const initialPage = createPage(a, 'one', 'two')
+      const never = () => new Promise<never>(() => {})
+      return render({ topic: a, ...props, options: { initialPage, connect: never, ...options } })
+    }
+
+    it('shows it in each render, and keeps the channel when the prop changes', async () => {
+      renderPage()
+      const channel = await isOpen()
+      expect(renderPage({ initialPage: undefined }).channel).to.equal(channel)
+      expect(allShown()).to.deep.equal(['one,two'])
+      expect(textsOf(renderPage({}, { topic: b }))).to.deep.equal([])
+      expect(textsOf(renderPage({ initialPage: createPage(a, 'new') }))).to.deep.equal(['new'])
+    })
+
+    it('keeps it when the signing key has loaded, but not a post that was hidden', async () => {
+      const { messages } = renderPage({ codec: signedBy() })
+      await (await isOpen()).remove(messages[0]!.id)
+      await shows('offline: two')
+      renders = []
+      renderPage({ codec: signedBy(createKey()) })
+      await isOpen()
+      expect(allShown()).to.deep.equal(['two'])
+    })
+
+    it('does not bring it back after the channel has replaced it', async () => {
+      renderPage({ connect })
+      await shows('live: ')
+      renders = []
+      renderPage({ connect, pageSize: 10 })
+      await isOpen()
+      expect(allShown()).to.deep.equal([''])
+    })
+
+    it('passes on what the channel has read, also without a storage', async () => {
+      await renderPage({ connect, storage: undefined, codec: signedBy() }).send('new')
+      await latest().channel!.flush()
+      await latest().channel!.synced()
+      await shows('live: new')
+      renders = []
+      renderPage({ storage: undefined, codec: signedBy(createKey()) })
+      await isOpen()
+      expect(allShown()).to.deep.equal(['new'])
+    })
+
+    const user = { codec: signedBy(createKey()) }
+    for (const [title, change] of Object.entries({
+      'another key': () => renderPage({ codec: encrypted(text(), { key: createKey() }) }),
+      'another signing key': () => renderPage({ codec: signedBy(createKey()) }),
+      'another storage': () => renderPage({ ...user, storage: `${storage}-2` }),
+      'a render without a topic': () => renderPage(user, { topic: undefined }),
+      'a logout': () => deleteStorage(storage).then(() => shows('offline: '))
+    })) {
+      it(`drops it for good after ${title}`, async () => {
+        renderPage(user)
+        await isOpen()
+        await change()
+        renders = renders.slice(-1)
+        renderPage({ ...user, initialPage: createPage(b, 'other') }, { topic: b })
+        renderPage(user)
+        await isOpen()
+        expect(allShown()).to.deep.equal([''])
+      })
+    }
+
+    it('reports a wrong page as its error', async () => {
+      renderPage({ initialPage: 'page' as never })
+      expect(await waitFor('the error', () => latest().error)).to.include({
+        parameter: 'initialPage'
+      })
+    })
   })
 })

@@ -1,4 +1,4 @@
-// Runs the recipes of docs/history.md as they stand there.
+// Runs the recipes of docs/history.md and docs/feed.md as they stand there.
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
 import { byHistoryOrder, LightPushClient, text as textCodec } from 'waku-light'
@@ -8,6 +8,7 @@ import { chromiumOptions } from '../helpers/browsers.ts'
 import { startHistoryNode, TOPIC, texts } from '../helpers/history-node.ts'
 import { serveTestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { FEED_GUIDE } from './feed-app.ts'
 import type * as historyPage from './history-page.ts'
 import { readRecipe, readSample, run } from './recipes.ts'
 
@@ -92,7 +93,7 @@ describe('the recipes for reading history', () => {
     const node = closeLater(await startHistoryNode(25))
     const list = { textContent: '' }
     const button = { hidden: true, onclick: async () => {} }
-    const recipe = readRecipe(GUIDE, 'addPosts').replace('/team-chat/1/feed/plain', TOPIC)
+    const recipe = readRecipe(FEED_GUIDE, 'addPosts').replace('/team-chat/1/feed/plain', TOPIC)
     const lightNode = closeLater(await createLightNode({ serviceNodes: [node.address] }))
     const ending = codeOf(
       run(recipe, {
@@ -133,11 +134,11 @@ describe('the recipes for reading history', () => {
   })
 
   it('has no line in the feed that is too long to read', () => {
-    const lines = readSample(GUIDE, 'useInfiniteQuery').split('\n')
+    const lines = readSample(FEED_GUIDE, 'useInfiniteQuery').split('\n')
     expect(lines.filter((line) => line.length > 100)).to.deep.equal([])
   })
 
-  it('has a feed in React that scrolls, jumps and stays live, through junk, an outage and a saved cache [slow]', async () => {
+  async function serveTanStackRecipe(guide: string) {
     const isJunk = (text: string) => ['m80', 'm91'].includes(text)
     const node = closeLater(
       await startHistoryNode(90, {}, (text) => JSON.stringify({ text: isJunk(text) ? 1 : text }))
@@ -148,15 +149,14 @@ describe('the recipes for reading history', () => {
     const errors: Error[] = []
     tab.on('pageerror', (error) => errors.push(error))
     tab.setDefaultTimeout(150_000)
-    const recipe = readRecipe(GUIDE, 'useInfiniteQuery', 'tsx')
+    const recipe = readRecipe(guide, 'useInfiniteQuery', 'tsx')
       .replace('/ip4/127.0.0.1/tcp/8100/ws', node.address)
       .replace('/team-chat/1/feed/json', TOPIC)
-      .replace('export ', '')
+      .replace(/export function \w+/, 'function Feed')
     const open = async (cache?: string) => {
       await tab.goto(url)
       await tab.evaluate((args) => page.mount(...args), [recipe, cache] as const)
     }
-    const scrollDown = () => tab.evaluate(() => scrollTo(0, document.body.scrollHeight))
     const shows = (from: number, to: number) =>
       waitFor(`messages ${from} to ${to}`, async () => {
         const shown = await tab.locator('li').allTextContents()
@@ -167,7 +167,33 @@ describe('the recipes for reading history', () => {
             .join()
         )
       })
+    return { node, tab, errors, open, shows }
+  }
 
+  it('pages and jumps with TanStack Query, through junk, an outage and a saved cache [slow]', async () => {
+    const { node, tab, errors, open, shows } = await serveTanStackRecipe(FEED_GUIDE)
+    await open()
+    await shows(69, 90)
+    await node.stop()
+    await tab.getByRole('button', { name: 'Older' }).click()
+    await tab.locator('p:not(:empty)').waitFor()
+    await node.start()
+    await shows(49, 90)
+    await open(await tab.evaluate(() => page.save()))
+    await shows(49, 90)
+
+    await tab.getByLabel('Jump to').fill(new Date(node.timeOf(40)).toISOString().slice(0, 16))
+    await shows(30, 50)
+    await tab.getByRole('button', { name: 'Newer' }).click()
+    await shows(30, 70)
+    expect(errors).to.deep.equal([])
+  })
+
+  it('still runs the released feed in React, which scrolls, jumps and stays live [slow]', async () => {
+    const { node, tab, errors, open, shows } = await serveTanStackRecipe(
+      'test/releases/a319a17/samples.md'
+    )
+    const scrollDown = () => tab.evaluate(() => scrollTo(0, document.body.scrollHeight))
     await open()
     await shows(69, 90)
     await scrollDown()
