@@ -33,10 +33,10 @@ async function main(update) {
   const problems = []
   const width = Math.max(...config.table.map(({ title }) => plain(title).length))
   for (const row of config.table) {
-    const { title, imports, file, isSdkChat } = row
+    const { title, imports, file, isSdkChat, isFirstLoad } = row
     const code = file
       ? readFileSync(join(root, file))
-      : await (isSdkChat ? bundleSdkChat() : bundle(imports))
+      : await (isSdkChat ? bundleSdkChat() : bundle(imports, isFirstLoad))
     const brotliBytes = brotliSize(code)
     if (update) {
       Object.assign(row, {
@@ -113,8 +113,9 @@ async function namesOnce() {
 
 /**
  * Returns a bundle with these imports: names by specifier, `*` for everything.
+ * With `isFirstLoad`, it leaves out React and what is loaded with `import()`.
  */
-async function bundle(imports) {
+async function bundle(imports, isFirstLoad = false) {
   const contents = Object.entries(imports)
     .map(([specifier, names], index) =>
       names[0] === '*'
@@ -122,14 +123,23 @@ async function bundle(imports) {
         : `export { ${names.join(', ')} } from '${specifier}'`
     )
     .join('\n')
-  return await bundleCode(contents, root)
+  const firstLoad = {
+    name: 'first-load',
+    setup({ onResolve }) {
+      onResolve({ filter: /./ }, ({ kind, path }) =>
+        kind === 'dynamic-import' || path === 'react' ? { external: true } : undefined
+      )
+    }
+  }
+  return await bundleCode(contents, root, {}, isFirstLoad ? [firstLoad] : [])
 }
 
-async function bundleCode(contents, resolveDir, alias = {}) {
+async function bundleCode(contents, resolveDir, alias = {}, plugins = []) {
   const { outputFiles } = await build({
     stdin: { contents, resolveDir, loader: 'ts' },
     absWorkingDir: root,
     alias,
+    plugins,
     bundle: true,
     minify: true,
     format: 'esm',
