@@ -26,7 +26,7 @@ import { createBroadcastLocks } from './tabs/broadcast-locks.ts'
 import { toScope } from './tabs/tab-messages.ts'
 import type { SendOptions, WaitOptions } from './types.ts'
 import type { ChannelMessage } from './view/channel-message.ts'
-import { newestPosts, type Rows, readInitialPage } from './view/initial-page.ts'
+import { copyRows, newestPosts, type Rows, readInitialPage } from './view/initial-page.ts'
 
 const PATIENCE_MS = 60_000
 
@@ -264,7 +264,7 @@ export function toSettings<T>(contentTopic: string, given: ChannelOptions<T>): C
   } as ChannelSettings<T>
   assertPositive({ ...settings, maxMessageBytes }, names)
   const rows = readRows
-    ? new Map(readRows as Rows<T>)
+    ? copyRows(readRows as Rows<T>, ownSigner)
     : readInitialPage<T>(contentTopic, { ...options, initialPage })
   const pageSize = options.pageSize ?? Math.max(settings.pageSize, newestPosts(rows).length)
   return { ...settings, rows, pageSize: Math.ceil(pageSize) }

@@ -125,7 +125,7 @@ export function createChannelSource<T>(
 
   function dropPreview(): void {
     preview = undefined
-    previews.logOut()
+    previews.isEnded = true
   }
 
   function handOver(): Preview<T> | undefined {
@@ -180,6 +180,10 @@ export function createChannelSource<T>(
   }
 
   function acquire(): void {
+    if (previews.isEnded && state === first && preview) {
+      dropPreview() // It has ended since the render.
+      show({})
+    }
     users++
     open()
   }
@@ -195,7 +199,8 @@ export function createChannelSource<T>(
         stopWatching = undefined
         last = opening ?? last
         opening = undefined
-        preview = undefined // Nothing watches for a logout any more.
+        previews.leave(handOver)
+        preview = undefined
         state = closed
       }
     })

@@ -10,8 +10,11 @@ export interface Preview<T> {
   readonly rows: Rows<T> | undefined
 }
 
+/** Returns the preview for a later channel of the same topic and user. */
+type HandOver<T> = () => Preview<T> | undefined
+
 /** The options that tell one user from another. */
-type User = Pick<ChannelOptions<unknown>, 'codec' | 'storage' | 'ownSigner' | 'pubsubTopic'>
+type User = Pick<ChannelOptions<unknown>, 'codec' | 'ownSigner' | 'pubsubTopic'>
 
 /**
  * Decides whether a mounted hook may show its initial page. The page is a prop, and so is still there when its user has gone.
@@ -19,15 +22,15 @@ type User = Pick<ChannelOptions<unknown>, 'codec' | 'storage' | 'ownSigner' | 'p
  * React may discard a render, so `choose` changes nothing.
  */
 export class Previews<T> {
-  /** Who has had each topic open. */
-  readonly #users = new Map<string, User>()
-  /** After a logout or a change of user, the page of any topic may be that of the earlier user. */
-  #isLoggedOut = false
-  #current: { topic: string; handOver: () => Preview<T> | undefined } | undefined
+  /** Set by a logout or a change of user. The page of any topic may then be that of the earlier user. */
+  isEnded = false
+  /** Who has had each topic open, and with which page. */
+  readonly #visits = new Map<string, User & { readonly pageId: string | undefined }>()
+  #current: { topic: string; storage: unknown; handOver: HandOver<T> } | undefined
 
   /** Returns the preview for the next channel of the hook. */
   choose(topic: string, options: ChannelOptions<T>): Preview<T> | undefined {
-    if (this.#isLoggedOut || this.#isNewUser(topic, options)) {
+    if (this.isEnded || this.#isNewUser(topic, options)) {
       return undefined
     }
     if (this.#current?.topic === topic) {
@@ -35,54 +38,62 @@ export class Previews<T> {
     }
     try {
       const rows = readInitialPage<T>(topic, options)
-      return options.initialPage ? { rows, messages: listRows(rows, options) } : undefined
+      // Back in an earlier room, the same page would undo the edits and deletions that the user has seen.
+      const isUsed = rows.size > 0 && toPageId(options) === this.#visits.get(topic)?.pageId
+      return options.initialPage && !isUsed
+        ? { rows, messages: listRows(rows, options) }
+        : undefined
     } catch {
       return { rows: undefined, messages: [] } // Opening the channel reports the wrong option.
     }
   }
 
-  /**
-   * Notes the arguments of a render that React has kept.
-   *
-   * @param handOver - returns the preview for a later channel of the same topic and user
-   */
+  /** Notes the arguments of a render that React has kept. */
   note(
     topic: string | undefined,
     options: ChannelOptions<T> | undefined,
-    handOver: () => Preview<T> | undefined
+    handOver: HandOver<T>
   ): void {
     if (topic === undefined || !options) {
-      this.#isLoggedOut ||= this.#users.size > 0 // That is how an app says that it has no key any more.
+      this.isEnded ||= this.#current !== undefined // That is how an app says that it has no key any more.
       return
     }
     const { codec, storage, ownSigner, pubsubTopic } = options
-    this.#isLoggedOut ||= this.#isNewUser(topic, options)
-    this.#users.set(topic, { codec, storage, ownSigner, pubsubTopic })
-    this.#current = { topic, handOver }
+    this.isEnded ||= this.#isNewUser(topic, options)
+    this.#visits.set(topic, { codec, ownSigner, pubsubTopic, pageId: toPageId(options) })
+    this.#current = { topic, storage: nameOf(storage), handOver }
   }
 
-  logOut(): void {
-    this.#isLoggedOut = true
+  /** Notes that a channel has closed. If no other has followed it, the component is hidden, and would miss a logout. */
+  leave(handOver: HandOver<T>): void {
+    this.isEnded ||= this.#current?.handOver === handOver
   }
 
-  /** Each topic may have keys of its own. */
-  #isNewUser(topic: string, user: User): boolean {
-    const before = this.#users.get(topic)
-    return before !== undefined && !isSameUser(before, user)
+  /** A user has one storage, but each topic may have keys of its own. */
+  #isNewUser(topic: string, options: ChannelOptions<T>): boolean {
+    const before = this.#visits.get(topic)
+    return (
+      (this.#current !== undefined && this.#current.storage !== nameOf(options.storage)) ||
+      (before !== undefined && !isSameUser(before, options))
+    )
   }
 }
 
+/** The newest message stands for a page, because an app may parse the same page for each render. */
+function toPageId({ initialPage }: ChannelOptions<unknown>): string | undefined {
+  return initialPage?.messages?.at?.(-1)?.id
+}
+
 /** Returns the name of a storage. */
-export function nameOf(storage: User['storage']): unknown {
+export function nameOf(storage: ChannelOptions<unknown>['storage']): unknown {
   return (storage as { readonly name?: string } | undefined)?.name ?? storage
 }
 
 /** A server renders without the user's signing key, and the browser adds that after hydration. That is no change of user. */
 function isSameUser(before: User, next: User): boolean {
-  const describe = ({ codec, storage, ownSigner, pubsubTopic }: User): unknown[] => [
+  const describe = ({ codec, ownSigner, pubsubTopic }: User): unknown[] => [
     before.codec?.isUnsigned ? toReaderId(codec?.keyId) : codec?.keyId,
     before.ownSigner && String(ownSigner),
-    nameOf(storage),
     pubsubTopic
   ]
   const expected = describe(before)

@@ -83,7 +83,7 @@ export class TopicGroup {
     await settle(this.#context, scopes, 'last', signal).catch((error) => toPeerError(error, signal))
   }
 
-  /** Fetches what any reachable node has now. */
+  /** Fetches what any reachable node has now. Returns whether all nodes have answered. */
   async sync(scopes: readonly Scope[], signal: AbortSignal): Promise<boolean> {
     const { refusals } = this.#context.nodes
     const wasRefused = refusals.size > 0 // The app may have logged in since.

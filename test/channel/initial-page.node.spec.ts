@@ -315,6 +315,51 @@ inBothRoles('an initial page', (test) => {
     expect(textsOf(channel)).to.deep.equal([DELETED])
   })
 
+  test('waits for a dead node for some minutes, but not with a message that does not decode', async (world, open) => {
+    keep(world, 'ann-junk', HOUR)
+    const initialPage = withMore(await readPage(world), 'ann-gone')
+    world.network.restart(world.network.nodes[1]!, DAY)
+    const codec = { ...signed, decode: () => Promise.reject(new Error('wrong key')) }
+    const channel = await open({ codec, initialPage })
+    await world.pass(MINUTE)
+    expect(textsOf(channel)).to.deep.equal(['ann-gone'])
+    await world.pass(5 * MINUTE)
+    expect(textsOf(channel)).to.deep.equal([])
+  })
+
+  test('is read back to its oldest post in a quiet room, at a single node', async (world, open) => {
+    world.network.nodes[1]!.protocols = []
+    world.store(numbered('post', 19), 3 * DAY)
+    world.store(['new'], MINUTE)
+    const channel = await open({ initialPage: withMore(await readPage(world), 'gone') })
+    await world.pass(20 * SECOND)
+    expect(textsOf(channel)).to.deep.equal([...numbered('post', 19), 'new'])
+  })
+
+  test('takes back a reaction that this device has saved', async (world, open) => {
+    const like = keep(world, `ben-x likes ${keep(world, 'ann-post', HOUR)}`, MINUTE)
+    await world.finish((await open(RULES)).synced())
+    world.browser.isOffline = true
+    const initialPage = withMore(await readPage(world), `ben-y deletes ${like}`)
+    expect(shown(await open({ ...RULES, initialPage }))).to.deep.equal(['ann-post'])
+  })
+
+  test('grows by as many posts as loadOlder asks for in the middle of the first answer', async (world, open) => {
+    numbered('post', 40).forEach((data, index) => keep(world, data, HOUR - index))
+    let loading: Promise<unknown> | undefined
+    const decode: typeof signed.decode = async (message) => {
+      const content = await signed.decode(message)
+      loading ??= content.data === 'post 33' ? channel.loadOlder(3) : undefined
+      return content
+    }
+    const initialPage = await readPage(world, 10)
+    world.browser.isOffline = true
+    const channel = await open({ codec: { ...signed, decode }, initialPage, pageSize: 10 })
+    world.browser.isOffline = false
+    await world.pass(MINUTE)
+    expect(textsOf(channel)).to.deep.equal(numbered('post', 40).slice(-13))
+  })
+
   test('costs no repeated requests while the nodes fail', async (world, open) => {
     const { network, browser } = world
     keep(world, 'ann-post', HOUR)

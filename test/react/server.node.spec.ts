@@ -6,6 +6,7 @@ import { createElement } from 'react'
 import { renderToString } from 'react-dom/server'
 import { text } from 'waku-light/channel'
 import { useChannel } from 'waku-light/react'
+import { createPage } from './pages.ts'
 
 describe('useChannel on a server', () => {
   it('renders a closed channel, and opens nothing', async () => {
@@ -22,6 +23,17 @@ describe('useChannel on a server', () => {
     expect(renderToString(createElement(Room))).to.equal('<p>0 offline undefined</p>')
     await setImmediate()
     expect(calls).to.deep.equal([])
+  })
+
+  it('renders as many posts of the initial page as the channel will list', () => {
+    const topic = '/app/1/room/text'
+    const initialPage = createPage(topic, 'one', 'two', '<three>')
+    const connect = () => Promise.reject(new Error('not on a server'))
+    const Room = () =>
+      useChannel(topic, { codec: text(), connect, initialPage, pageSize: 2 })
+        .messages.map(({ data }) => data)
+        .join()
+    expect(renderToString(createElement(Room))).to.equal('two,&lt;three&gt;')
   })
 
   it('is marked as client code', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { createElement, StrictMode, useLayoutEffect } from 'react'
+import { Activity, createElement, StrictMode, useLayoutEffect } from 'react'
 import { flushSync } from 'react-dom'
 import { createRoot, hydrateRoot, type Root } from 'react-dom/client'
 import {
@@ -193,6 +193,23 @@ describe('useChannel', () => {
     })
   }
 
+  it('refuses a late send after a logout in the middle of opening', async () => {
+    const earlier = await openChannel(a, { codec: text(), storage, connect })
+    await earlier.send('saved')
+    await earlier.close()
+    let logout: Promise<void> | undefined
+    const decode = async () => {
+      logout ??= deleteStorage(storage)
+      await logout
+      return { data: '' }
+    }
+    const { send } = render({ topic: a, options: { codec: { ...text(), decode } } })
+    expect(await waitFor('the error', () => latest().error)).to.include({ reason: 'lost' })
+    root.unmount()
+    await logout
+    expect(await send('late').catch((error) => error)).to.include({ reason: 'lost' })
+  })
+
   it('takes the late sends of two components that have opened a new topic together', async () => {
     const { now } = Date
     let aheadMs = 0
@@ -298,6 +315,8 @@ describe('useChannel', () => {
       expect(renderPage({ initialPage: undefined }).channel).to.equal(channel)
       expect(allShown()).to.deep.equal(['one,two'])
       expect(textsOf(renderPage({}, { topic: b }))).to.deep.equal([])
+      expect(textsOf(renderPage()), 'a page that was used').to.deep.equal([])
+      renderPage({}, { topic: b })
       expect(textsOf(renderPage({ initialPage: createPage(a, 'new') }))).to.deep.equal(['new'])
     })
 
@@ -331,11 +350,37 @@ describe('useChannel', () => {
       expect(allShown()).to.deep.equal(['new'])
     })
 
+    it('marks its posts as own when ownSigner is added', async () => {
+      const messages = createPage(a, 'mine').messages.map((one) => ({
+        ...one,
+        signer: '02'.repeat(33)
+      }))
+      renderPage({ initialPage: { messages } })
+      await isOpen()
+      renderPage({ ownSigner: new Uint8Array(33).fill(2) })
+      expect((await isOpen()).messages[0]?.isOwn).to.equal(true)
+    })
+
+    it('drops it while an Activity is hidden, which would miss a logout', async () => {
+      const show = (mode: 'hidden' | 'visible', pageSize: number) => {
+        const never = () => new Promise<never>(() => {})
+        const options = { initialPage: createPage(a, 'one'), connect: never, pageSize }
+        const children = toElement({ topic: a, options })
+        flushSync(() => root.render(createElement(Activity, { mode, children })))
+      }
+      show('visible', 5)
+      await isOpen()
+      show('hidden', 6)
+      await deleteStorage(storage)
+      show('visible', 6)
+      expect((await isOpen()).messages).to.deep.equal([])
+    })
+
     const user = { codec: signedBy(createKey()) }
     for (const [title, change] of Object.entries({
       'another key': () => renderPage({ codec: encrypted(text(), { key: createKey() }) }),
       'another signing key': () => renderPage({ codec: signedBy(createKey()) }),
-      'another storage': () => renderPage({ ...user, storage: `${storage}-2` }),
+      'another storage': () => renderPage({ ...user, storage: `${storage}-2` }, { topic: b }),
       'a render without a topic': () => renderPage(user, { topic: undefined }),
       'a logout': () => deleteStorage(storage).then(() => shows('offline: '))
     })) {

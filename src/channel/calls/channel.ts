@@ -8,6 +8,7 @@ import {
 import { assertInteger, assertKnownKeys, assertMethod, assertText } from '../../lib/checks.ts'
 import { withDeadline, withSignals } from '../../lib/deadline.ts'
 import { warnOnce } from '../../lib/input.ts'
+import { isLost } from '../../lib/is-lost.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import { assertPlatform } from '../../lib/platform.ts'
 import { toNanoseconds } from '../../lib/time.ts'
@@ -93,8 +94,9 @@ export async function openWithSettings<T>(
     await channel.load()
     return channel
   } catch (error) {
+    const { error: cause } = channel.status // A logout closes the channel, and so ends its loading.
     await channel.close()
-    throw error
+    throw isLost(cause) ? cause : error
   }
 }
 

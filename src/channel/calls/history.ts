@@ -212,8 +212,9 @@ export class History<T> {
         await this.#feed.update()
         if (!overlay.isEmpty) {
           const result = await tabs.call({ name: 'sync', topic, isRepeat: true }, signal)
-          await overlay.noteSynced(result !== false)
+          await this.#feed.update()
           await this.#loadLacking(signal, Infinity)
+          await overlay.noteSynced(result !== false)
         }
         return
       } catch {

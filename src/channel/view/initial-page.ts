@@ -88,6 +88,16 @@ export function readInitialPage<T>(contentTopic: string, options: PageOptions<T>
   return rows
 }
 
+/** Copies rows for a channel, whose `ownSigner` may be newer than they are. */
+export function copyRows<T>(rows: Rows<T>, ownSigner: Uint8Array | undefined): Rows<T> {
+  const copies: Rows<T> = new Map()
+  for (const [id, row] of rows) {
+    const isOwn = haveSameSigner(row.content, { signer: ownSigner })
+    copies.set(id, toRow({ ...row, content: { ...row.content, isOwn } }))
+  }
+  return copies
+}
+
 export function toRow<T>(facts: Omit<Row<T>, 'order' | 'message'>): Row<T> {
   return { ...facts, order: toOrder(facts), message: toMessage(facts) }
 }

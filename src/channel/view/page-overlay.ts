@@ -1,10 +1,14 @@
+import { delay } from '../../lib/deadline.ts'
 import { isWithin } from '../../lib/ranges.ts'
 import type { ChannelContext } from '../context.ts'
-import { type ChannelMessage, END, isBetter, toPagedTime } from './channel-message.ts'
+import { type ChannelMessage, isBetter, toPagedTime } from './channel-message.ts'
 import type { Feed } from './feed.ts'
 import { byLoadingOrder, newestPosts, type Row, type Rows, toRow } from './initial-page.ts'
 import { listRows } from './list-rows.ts'
 import type { View } from './view.ts'
+
+/** How long a row waits for a node that may have its message, after the other nodes have answered without it. */
+const PATIENCE_MS = 300_000
 
 type Messages<T> = readonly ChannelMessage<T>[]
 
@@ -18,8 +22,8 @@ export class PageOverlay<T> {
   readonly #view: View<T>
   readonly #feed: Feed<T>
   #rows: Rows<T> = new Map()
-  /** Which nodes have answered since the page was given. */
-  #answered: 'none' | 'some' | 'all' = 'none'
+  /** Whether some node has answered since the page was given. */
+  #isSynced = false
   /** Keeps `messages` the same array while nothing changes. */
   #last: { own: Messages<T>; sizes: string; shown: Messages<T> } | undefined
 
@@ -40,8 +44,11 @@ export class PageOverlay<T> {
 
   /** Counts the posts that the list has yet to load, before it gets to messages that the user does not see already. */
   countOlder(): number {
-    const { end } = this.#view.capacity
-    return this.posts.filter(({ copy }) => copy.timestamp < end).length
+    const { list, capacity } = this.#view
+    const missing = this.posts.filter(
+      ({ id, copy }) => copy.timestamp < capacity.end && !list.get(id)
+    )
+    return Math.max(0, Math.min(missing.length, capacity.count - list.countBefore(capacity.end)))
   }
 
   /** Opens the feed. The page is shown when that has loaded the messages of this browser. */
@@ -105,16 +112,26 @@ export class PageOverlay<T> {
 
   /** Notes that the list has what the reachable nodes have now. An earlier answer could have been older than the page. */
   async noteSynced(haveAllAnswered: boolean): Promise<void> {
-    if (!this.isEmpty) {
-      await this.#feed.update()
+    if (this.isEmpty) {
+      return
+    }
+    const end = (): Promise<void> => this.#view.change(async () => this.#rows.clear())
+    await this.#feed.update()
+    if (haveAllAnswered) {
+      await end()
+    } else if (!this.#isSynced) {
       await this.#view.change(async () => {
-        this.#answered = haveAllAnswered ? 'all' : 'some'
+        this.#isSynced = true
       })
+      delay(PATIENCE_MS, this.#context.signal)
+        .then(end)
+        .catch(() => {}) // The channel is closed.
     }
   }
 
   #dropReplaced(): void {
     const { list } = this.#view
+    const { undecodable } = this.#context.decoder
     for (const [id, row] of this.#rows) {
       const { copy } = row
       const own = list.factsOf(id)
@@ -123,7 +140,7 @@ export class PageOverlay<T> {
         own?.id === id &&
         own.copy !== undefined &&
         isBetter(copy, { ...own.copy, isStored: true }, own.content)
-      if (list.removed.has(id) || this.#isPassed(row)) {
+      if (list.removed.has(id) || undecodable.has(id) || this.#isPassed(row)) {
         this.#rows.delete(id)
       } else if (hasWorseCopy) {
         this.#rows.set(id, toRow({ ...row, ...own, copy }))
@@ -133,16 +150,13 @@ export class PageOverlay<T> {
     }
   }
 
-  /** Whether a row is older than the list, or every node has been asked about its time. */
+  /** Whether a row is a post that is older than the list, or every node has been asked about its time. */
   #isPassed({ copy: { timestamp }, content }: Row<T>): boolean {
-    const isSynced = this.#answered !== 'none'
-    if (timestamp < this.#view.since) {
-      return content.about === undefined || isSynced
-    }
-    const { readSince = END, gaps = [], unverified = [] } = this.#feed.checked ?? {}
-    const unasked = this.#answered === 'all' ? gaps : [...gaps, ...unverified]
-    const isOpen = unasked.some((range) => isWithin(range, timestamp))
-    return isSynced && timestamp >= readSince && !isOpen
+    const { unverified = [] } = this.#feed.checked ?? {}
+    return (
+      (content.about === undefined && timestamp < this.#view.since) ||
+      (this.#isSynced && !unverified.some((range) => isWithin(range, timestamp)))
+    )
   }
 
   /** Returns the ids of the posts that newer ones push out. That includes the list's, which gets each answer oldest first. */
