@@ -72,7 +72,7 @@ export function createChannelSource<T>(
   }
   let preview =
     contentTopic !== undefined && options ? previews.choose(contentTopic, options) : undefined
-  const first = { ...closed, messages: preview?.messages ?? closed.messages }
+  const first = preview ? { ...closed, messages: preview.messages } : closed
   let state = first
   let calls: ChannelCalls | undefined
   /** Set by a logout during the download. Opening would then create the storage again. */
@@ -180,9 +180,8 @@ export function createChannelSource<T>(
   }
 
   function acquire(): void {
-    if (previews.isEnded && state === first && preview) {
-      dropPreview() // It has ended since the render.
-      show({})
+    if (previews.isEnded) {
+      preview = undefined // React may subscribe long after the render.
     }
     users++
     open()
@@ -247,7 +246,7 @@ export function createChannelSource<T>(
         release()
       }
     },
-    getState: () => state,
+    getState: () => (state === first && previews.isEnded ? closed : state),
     getFirstState: () => first
   }
 }

@@ -196,11 +196,12 @@ describe('useChannel', () => {
   it('refuses a late send after a logout in the middle of opening', async () => {
     const earlier = await openChannel(a, { codec: text(), storage, connect })
     await earlier.send('saved')
+    await earlier.flush()
+    await earlier.synced()
     await earlier.close()
     let logout: Promise<void> | undefined
-    const decode = async () => {
+    const decode = () => {
       logout ??= deleteStorage(storage)
-      await logout
       return { data: '' }
     }
     const { send } = render({ topic: a, options: { codec: { ...text(), decode } } })
@@ -362,18 +363,21 @@ describe('useChannel', () => {
     })
 
     it('drops it while an Activity is hidden, which would miss a logout', async () => {
-      const show = (mode: 'hidden' | 'visible', pageSize: number) => {
+      const show = (mode: 'hidden' | 'visible', topic: string) => {
         const never = () => new Promise<never>(() => {})
-        const options = { initialPage: createPage(a, 'one'), connect: never, pageSize }
-        const children = toElement({ topic: a, options })
+        const options = { initialPage: createPage(topic, 'one'), connect: never }
+        const children = toElement({ topic, options })
         flushSync(() => root.render(createElement(Activity, { mode, children })))
       }
-      show('visible', 5)
-      await isOpen()
-      show('hidden', 6)
+      show('visible', a)
+      const channel = await isOpen()
+      show('hidden', b)
+      await waitFor('it is closed', () => channel.markRead().then(() => false, Boolean))
       await deleteStorage(storage)
-      show('visible', 6)
-      expect((await isOpen()).messages).to.deep.equal([])
+      renders = []
+      show('visible', b)
+      await isOpen()
+      expect(allShown()).to.deep.equal([''])
     })
 
     const user = { codec: signedBy(createKey()) }
