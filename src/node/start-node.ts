@@ -34,6 +34,7 @@ import {
   verifyWithoutWebCrypto
 } from './crypto.ts'
 import { upgradeNodeOptions } from './deprecated.ts'
+import { FullAddresses } from './full-addresses.ts'
 import type { CreateHost, Host, HostInit } from './host.ts'
 import { identify } from './identify.ts'
 import { answerPing, KeepAlive, PING_PROTOCOL } from './keep-alive.ts'
@@ -74,6 +75,8 @@ export async function startNode(
   verifyWithoutWebCrypto?.()
   const onlyWebSockets = closingWebSockets(webSockets())
   const sockets = tcpSupport?.addTo(onlyWebSockets) ?? onlyWebSockets
+  const fullAddresses = new FullAddresses()
+  const transport = fullAddresses.transport(sockets.transport)
   const keys = spareKeysFor({ ...settings, isKeyGenerated })
   const withOwnKey = noise({ crypto: noiseCrypto })
   const encrypter = batchWrites(keys?.encrypter(withOwnKey) ?? withOwnKey)
@@ -87,7 +90,7 @@ export async function startNode(
   const init: HostInit = {
     privateKey: privateKey ?? (await generatePrivateKey?.()),
     nodeInfo: { name: 'waku-light', userAgent: 'waku-light' }, // the default reveals the browser's version
-    transports: [optimistic?.transport(sockets.transport) ?? sockets.transport],
+    transports: [optimistic?.transport(transport) ?? transport],
     connectionEncrypters: [optimistic?.encrypter(encrypter) ?? encrypter],
     streamMuxers: [
       adaptWindows(
@@ -101,6 +104,7 @@ export async function startNode(
   }
   const host = await createHost(init, dialTimeoutMs)
   keepPeersInMemory(host)
+  fullAddresses.watch(host)
   const servicePeers = await openServicePeers(host, peerSettings, tcpSupport, keys)
   await host.handle(PING_PROTOCOL, answerPing, { maxInboundStreams: 2 })
   const { pushHost } = servicePeers

@@ -1,4 +1,4 @@
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { AbortOptions, Connection, Libp2p } from '@libp2p/interface'
 import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
 import {
   ConnectionError,
@@ -184,6 +184,12 @@ export async function dialFirst(
   }
 }
 
+/** Options of a dial whose address lacks the peer id, see {@link dialFurther}. */
+export interface FurtherDialOptions extends AbortOptions {
+  /** The address with the id. A light node's host checks that during the handshake, and an app's own libp2p ignores it. */
+  readonly fullAddress?: Multiaddr
+}
+
 /**
  * Dials one more address of a node. libp2p would join the dial that is running for the same peer id, so this leaves the peer id
  * out of the address and compares it afterwards. In libp2p 3.5.2 and older, `force` does not prevent the join.
@@ -195,7 +201,8 @@ async function dialFurther(
 ): Promise<Connection> {
   const bare = address.decapsulateCode(CODE_P2P)
   const [, peerId] = address.toString().split('/p2p/')
-  const connection = await libp2p.dial(bare, { signal })
+  const options: FurtherDialOptions = { signal, fullAddress: address }
+  const connection = await libp2p.dial(bare, options)
   const remoteId = connection.remotePeer.toString()
   if (peerId !== undefined && remoteId !== peerId) {
     const error = new ConnectionError(`${remoteId} answers at ${bare.toString()}`)

@@ -96,6 +96,18 @@ for (const name of HOST_NAMES) {
           })
         }
 
+        it('does not show its id to an impostor at any address of a node [ST-14]', async () => {
+          const [service, impostor] = [await startScriptedNode(), await startScriptedNode()]
+          const proxies = [await startProxy(impostor.port), await startProxy(impostor.port)]
+          const serviceNodes = proxies.map(({ port }) => `${at(port)}/p2p/${service.peerId}`)
+          const { node } = await start({ optimisticNegotiation, serviceNodes })
+          const { message } = await waitFor('the refusal', () => node.state.lastError)
+          expect(impostor.accepted()).to.equal(0)
+          expect(message.match(/does not match expected/g)).to.have.length(2)
+          // Without an id, the same address leads to whoever answers.
+          expect(await node.dial(at(proxies[1]!.port))).to.include({ peerId: impostor.peerId })
+        })
+
         it('opens 64 streams of a protocol, and another when one has ended', async () => {
           const { ours } = await connect({ optimisticNegotiation })
           const streams = await openAll(ours, 64)
