@@ -31,7 +31,7 @@ export const GUIDES = {
     'files',
     'security'
   ),
-  Connect: docs('which-node', 'rln', 'connections', 'troubleshooting', 'slow-links'),
+  Connect: docs('which-node', 'rln', 'connections', 'hiding', 'troubleshooting', 'slow-links'),
   'Parts of a channel': docs('outbox', 'resume', 'sync'),
   'Run a node': docs('operating', 'access', 'node-storage', 'command')
 }

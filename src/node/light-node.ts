@@ -34,6 +34,13 @@ export interface LightNodeOptions extends ServicePeersOptions {
   readonly privateKey?: PrivateKey | undefined
   /** True if `waku-light-sdk` has generated `privateKey`, and the app knows nothing of it. @internal */
   readonly isKeyGenerated?: boolean | undefined
+  /**
+   * Open nothing but websockets, as in a browser. The light node then skips TCP addresses, also those of nodes that it finds or
+   * remembers, and refuses to add one. Set this if your websockets go through a proxy, because TCP would bypass it.
+   *
+   * @default false
+   */
+  readonly websocketsOnly?: boolean | undefined
   /** Ping a connection after this long without receiving anything, in milliseconds; `Infinity` for never. @default 15000 */
   readonly pingIntervalMs?: number | undefined
   /** Close a connection if nothing is received in this time after a ping, in milliseconds. @default 5000 */

@@ -5,6 +5,9 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/^EAI_/, 'the host name could not be looked up'],
   [/^E(HOST|NET)UNREACH$/, 'there is no route to the host'],
   [/^(ETIMEDOUT|UND_ERR_\w+_TIMEOUT)$/, 'the host does not answer'],
+  [/^UND_ERR_SOCKS5_REPLY_\d/, 'the proxy did not connect to the node'],
+  [/^UND_ERR_SOCKS5_AUTH/, 'the proxy needs another user name or password'],
+  [/^UND_ERR_SOCKS5_VERSION$/, 'the proxy does not speak SOCKS5'],
   [/^CERT_HAS_EXPIRED$/, 'the certificate has expired'],
   [/^CERT_NOT_YET_VALID$/, 'the certificate is not valid yet'],
   [/^ERR_TLS_CERT_ALTNAME_INVALID$/, 'the certificate is for another name'],
@@ -18,8 +21,22 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   ]
 ]
 
+/** The fields of Node's errors that say what has failed, and where. */
+interface SocketError {
+  readonly code?: unknown
+  readonly name?: unknown
+  readonly hostname?: unknown
+  readonly port?: unknown
+  /** One for each IP address of a host. */
+  readonly errors?: readonly SocketError[]
+}
+
 /** Says why a websocket does not open, given a call of undici to its handler. Returns undefined if the call is no failure. */
-export function describeOpenFailure(method: string, args: readonly unknown[]): string | undefined {
+export function describeOpenFailure(
+  method: string,
+  args: readonly unknown[],
+  url: string
+): string | undefined {
   if (/^on(Headers|ResponseStart)$/.test(method)) {
     const status = args.find((value) => typeof value === 'number') ?? 0
     return status < 200 ? undefined : `HTTP ${status}: ${describeStatus(status)}`
@@ -27,9 +44,22 @@ export function describeOpenFailure(method: string, args: readonly unknown[]): s
   if (!/^on(Response)?Error$/.test(method)) {
     return undefined
   }
-  const { code, name } = (args.at(-1) ?? {}) as { code?: unknown; name?: unknown }
+  const error = (args.at(-1) ?? {}) as SocketError
+  const { code, name } = error
   const known = name === 'HTTPParserError' ? 'HPE_INVALID' : code
-  return typeof known === 'string' ? describeCode(known) : undefined
+  if (typeof known !== 'string') {
+    return undefined
+  }
+  return isElsewhere(error, new URL(url))
+    ? `${known}: the proxy cannot be reached`
+    : describeCode(known)
+}
+
+/** True if an error names another host or port than the URL does. The app's dispatcher has then tried to reach a proxy. */
+function isElsewhere(error: SocketError, url: URL): boolean {
+  const ownPort = url.port || (url.protocol === 'wss:' ? 443 : 80)
+  const { hostname = url.hostname, port = ownPort } = error.errors?.[0] ?? error
+  return hostname !== url.hostname || Number(port) !== Number(ownPort)
 }
 
 /** Adds the likely cause to the code of Node's error. */

@@ -31,7 +31,7 @@ export const openSocket: typeof openInBrowser = (url): OpenSocket => {
           if (/^on(Request)?Upgrade$/.test(String(name))) {
             sockets.push(...args.filter(isDestroyable))
           }
-          cause ??= describeOpenFailure(String(name), args)
+          cause ??= describeOpenFailure(String(name), args, url)
           return method.apply(handler, args) as unknown
         }
   }

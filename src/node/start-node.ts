@@ -62,19 +62,28 @@ export async function startNode(
   assertPlatform()
   assertNativeBytes?.()
   const { isKeyGenerated, ...given } = definedOnly(upgradeNodeOptions(options ?? {}))
-  const peerSettings = toPeerSettings(given, [...TIMINGS, 'privateKey', 'optimisticNegotiation'])
+  const peerSettings = toPeerSettings(given, [
+    ...TIMINGS,
+    'privateKey',
+    'optimisticNegotiation',
+    'websocketsOnly'
+  ])
   const settings = { ...NODE_DEFAULTS, ...given, ...peerSettings }
   for (const name of TIMINGS) {
     assertTimeoutMs(settings[name], name)
   }
-  const { pingIntervalMs, privateKey } = settings
+  const { pingIntervalMs, privateKey, websocketsOnly = false } = settings
   if (privateKey !== undefined && typeof privateKey?.publicKey !== 'object') {
     throw new InvalidArgumentError('privateKey', 'must be a key of @libp2p/crypto')
+  }
+  if (typeof websocketsOnly !== 'boolean') {
+    throw new InvalidArgumentError('websocketsOnly', 'must be true or false')
   }
   const dialTimeoutMs = Math.min(settings.dialTimeoutMs, MAX_TIMER_MS)
   verifyWithoutWebCrypto?.()
   const onlyWebSockets = closingWebSockets(webSockets())
-  const sockets = tcpSupport?.addTo(onlyWebSockets) ?? onlyWebSockets
+  const tcp = websocketsOnly ? undefined : tcpSupport
+  const sockets = tcp?.addTo(onlyWebSockets) ?? onlyWebSockets
   const fullAddresses = new FullAddresses()
   const transport = fullAddresses.transport(sockets.transport)
   const keys = spareKeysFor({ ...settings, isKeyGenerated })
@@ -105,7 +114,7 @@ export async function startNode(
   const host = await createHost(init, dialTimeoutMs)
   keepPeersInMemory(host)
   fullAddresses.watch(host)
-  const servicePeers = await openServicePeers(host, peerSettings, tcpSupport, keys)
+  const servicePeers = await openServicePeers(host, peerSettings, tcp, keys)
   await host.handle(PING_PROTOCOL, answerPing, { maxInboundStreams: 2 })
   const { pushHost } = servicePeers
   await pushHost.open() // before the first dial

@@ -7,12 +7,13 @@ import { expect } from 'chai'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { createServicePeers, LightPushClient, StoreClient } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
-import { dnsList, type NodeSource } from 'waku-light/networks'
+import { dnsList, type FoundNode, type NodeSource } from 'waku-light/networks'
 import type { LightNode, LightNodeOptions } from 'waku-light/node'
 import { createServiceNode } from 'waku-light-service-node'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 import { createRecord, createTree, resolverOf } from '../helpers/node-tree.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { caught } from './helpers/caught.ts'
 import { until } from './helpers/light-node.ts'
 import { closedPort, startBlackHole, startProxy, stopRawServers } from './helpers/raw-server.ts'
 
@@ -161,6 +162,55 @@ describe('TCP', () => {
     expect(node.peers.map(({ multiaddrs }) => multiaddrs)).to.deep.equal([[plain, ws]])
     expect(connectionsOf(node).join()).to.match(/\/ws$/)
   })
+
+  for (const host of HOST_NAMES) {
+    describe(`with websocketsOnly, on the host ${host} [ST-14]`, () => {
+      const startOnly = async (options: LightNodeOptions) =>
+        add(await HOSTS[host]({ network, websocketsOnly: true, ...options }))
+
+      it('is not dialed, wherever its address comes from', async () => {
+        const { plain, ws, peerId } = await startService()
+        const counter = await startProxy(portOf(plain))
+        const direct = withPort(plain, counter.port)
+        const multiaddrs = [direct, withPort(ws, await closedPort())]
+        const listing = (...nodes: FoundNode[]) => {
+          async function* find() {
+            yield* nodes
+          }
+          return { ...network, discovery: [{ name: 'list', find }] }
+        }
+        const cached = JSON.stringify([{ peerId, multiaddrs, answeredAtMs: Date.now() }])
+        for (const options of [
+          { serviceNodes: multiaddrs },
+          { network: listing({ peerId, multiaddrs }) },
+          { network: listing(...multiaddrs.map((one) => ({ peerId, multiaddrs: [one] }))) },
+          { network: listing(), nodeStorage: { getItem: () => cached, setItem() {} } }
+        ]) {
+          const node = await startOnly(options)
+          await until(
+            node,
+            ({ status, lastError }) => status === 'ready' || lastError !== undefined
+          )
+          expect(node.state.lastError?.message).to.include('ECONNREFUSED')
+          expect(() => node.addServiceNode(direct)).to.throw('is not a websocket address')
+          expect(await caught(node.dial(direct))).to.include({ code: 'ERR_ADDRESS' })
+          node.addServiceNode(ws)
+          await node.ready('store')
+        }
+        expect(counter.accepted()).to.equal(0)
+      })
+
+      it('is dialed if the option is false, and no other value passes for false', async () => {
+        const serviceNodes = [(await startService()).plain]
+        await (await startOnly({ serviceNodes, websocketsOnly: false })).ready('store')
+        expect((await startOnly({ serviceNodes })).state.status).to.equal('incompatible')
+        for (const websocketsOnly of ['true', '', 1, null] as never[]) {
+          const error = await caught(startOnly({ serviceNodes, websocketsOnly }))
+          expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'websocketsOnly' })
+        }
+      })
+    })
+  }
 
   describe("and other transports of the app's own libp2p", () => {
     async function startLibp2p(transports: Libp2pOptions['transports']) {

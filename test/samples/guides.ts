@@ -12,6 +12,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/channel.md': [{ shows: /earlier[^]*"stored"/ }],
   'docs/connections.md': [{ append: 'retryButton.onclick(); await node.close()', shows: /closed/ }],
   'docs/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
+  'docs/hiding.md': [], // It needs proxies, so it has a spec of its own.
   'docs/history.md': [{ shows: /earlier/ }, { shows: /earlier[^]*later/, isEndless: true }],
   'docs/live-messages.md': [{ shows: /later/, isEndless: true }, {}],
   'docs/operating.md': [CONNECTS],

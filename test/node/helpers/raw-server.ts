@@ -42,12 +42,22 @@ export async function startBlackHole(mode: 'tcp' | 'websocket' = 'tcp'): Promise
   })
 }
 
+interface ProxyOptions {
+  /** The address from which the proxy connects. */
+  readonly localAddress?: string | undefined
+  readonly onConnection?: (client: Socket, server: Socket) => void
+}
+
 /** Forwards all data to and from a port on loopback. */
-export async function startProxy(port: number): Promise<Proxy> {
+export async function startProxy(
+  port: number,
+  { localAddress, onConnection }: ProxyOptions = {}
+): Promise<Proxy> {
   const links = new Set<[Socket, Socket]>()
   let frozen = false
   const server = await start((socket) => {
-    const far = createConnection({ port, host: '127.0.0.1' })
+    const far = createConnection({ port, host: '127.0.0.1', localAddress })
+    onConnection?.(socket, far)
     links.add([socket, far])
     for (const [from, to] of [
       [socket, far],
