@@ -10,9 +10,10 @@ import { chromiumOptions } from '../helpers/browsers.ts'
 import { startDnsServer } from '../helpers/dns-server.ts'
 import { createRecord, createTree } from '../helpers/node-tree.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
+import { caught } from '../node/helpers/caught.ts'
 import { closedPort, startProxy, stopRawServers } from '../node/helpers/raw-server.ts'
 import { GUIDE, PROXY_ADDRESS, startBridge, startSocks } from './proxies.ts'
-import { readRecipe } from './recipes.ts'
+import { readRecipe, run as runRecipe } from './recipes.ts'
 
 const TOPIC = '/hiding/1/a-topic-to-hide/plain'
 const TEXT = 'a payload to hide'
@@ -99,6 +100,13 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
       expect(found, direction).to.deep.equal(['/noise']) // That shows that plain text would be found.
     }
   }
+
+  it('stops the SOCKS5 sample in Bun and Deno, whose websockets ignore the proxy', async () => {
+    for (const versions of [{ bun: '1.4.5' }, { deno: '2.9.6' }]) {
+      const error = await caught(runRecipe(recipe('Socks5', ''), { process: { versions } }))
+      expect(error.message).to.include('only in Node.js')
+    }
+  })
 
   for (const entry of ['waku-light/node', 'waku-light/node/mini']) {
     describe(`with a bridge and ${entry}`, () => {
