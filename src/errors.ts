@@ -53,7 +53,7 @@ export const ERROR_CODES = {
   },
   ERR_ADDRESS: {
     cause:
-      'an address cannot be opened from here, such as ws from an https page, or tcp from any page',
+      'an address cannot be opened from here, such as ws from an https page, or tcp from any page or with websocketsOnly',
     retryHelps: false,
     whatToDo: 'configure another address; the message says what is wrong with this one'
   },

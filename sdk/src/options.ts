@@ -26,7 +26,8 @@ type Modules =
 export type CreateLibp2pOptions = Omit<SdkLibp2pOptions, Modules> & Partial<Record<Modules, any>> // eslint-disable-line @typescript-eslint/no-explicit-any
 
 /** Options of {@link createLightNode}. */
-export type CreateNodeOptions = Omit<SdkOptions, 'libp2p'> & { libp2p?: CreateLibp2pOptions }
+export type CreateNodeOptions = Omit<SdkOptions, 'libp2p'> &
+  Pick<LightNodeOptions, 'websocketsOnly'> & { libp2p?: CreateLibp2pOptions }
 
 /** The SDK's options in our terms. */
 export interface Settings {
@@ -46,7 +47,9 @@ export interface Settings {
 }
 
 /** Translates options, and warns about those that have no effect. Like the SDK, it refuses no value. */
-export function toSettings(options: SdkOptions): Settings {
+export function toSettings(
+  options: SdkOptions & Pick<LightNodeOptions, 'websocketsOnly'>
+): Settings {
   warnAboutOptions(options)
   const { defaultBootstrap, discovery, libp2p, lightPush } = options
   const shared = getShared()
@@ -84,6 +87,7 @@ export function toSettings(options: SdkOptions): Settings {
       nodeStorage:
         discovery?.peerCache === false ? { getItem: () => null, setItem() {} } : undefined,
       privateKey: libp2p?.privateKey,
+      websocketsOnly: Boolean(options.websocketsOnly),
       logger: { debug() {}, info() {}, warn: log, error: log }
     },
     sharding: replacement ? toSharding(replacement) : { networkConfig: config },
@@ -138,7 +142,8 @@ function warnAboutOptions(options: SdkOptions): void {
     'networkConfig',
     'numPeersToUse',
     'defaultBootstrap',
-    'bootstrapPeers'
+    'bootstrapPeers',
+    'websocketsOnly'
   ]
   const groups = ['discovery', 'libp2p', 'connectionManager', 'filter', 'store', 'lightPush']
   warnAboutOthers('', options, [...known, ...groups], 'see "Options" in from-waku-sdk.md')

@@ -164,6 +164,15 @@ describe('the options of waku-light-sdk', () => {
     expect(warnings.join()).to.include('TCP are built in')
   })
 
+  it('opens no TCP connection with websocketsOnly [ST-14]', async () => {
+    const { address, multiaddrs } = await rig.service()
+    const plain = multiaddrs.find((one) => one !== address)!
+    const node = await rig.node({ websocketsOnly: true, bootstrapPeers: [plain] })
+    expect((await errorOf(() => node.dial(plain))).message).to.include('not a websocket address')
+    expect(String((await node.libp2p.dial(address as never)).remoteAddr)).to.include('/ws')
+    expect(warnings.join()).not.to.include('not supported')
+  })
+
   it('warns once about each option and event that has no effect', async () => {
     const options = {
       userAgent: 'app',

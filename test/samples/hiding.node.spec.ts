@@ -241,11 +241,17 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
         expect(network.contacts().tcp).to.be.above(earlier.tcp)
       })
 
-      it('says so if the proxy is up, but the node is down', async () => {
-        const proxy = await startSocks(resources)
+      it('says why a proxy that is up does not connect', async () => {
         const sample = recipe('Socks5', `ws://127.0.0.1:${await closedPort()}`)
-        const { result } = await run(proxy.port, sample, 'read(node)')
-        expect(result).to.include('the proxy did not connect to the node')
+        const webServer = await startDnsServer()
+        resources.add(() => webServer.close())
+        for (const [port, cause] of [
+          [(await startSocks(resources)).port, 'did not connect to the node'],
+          [(await startSocks(resources, '-u user -P secret')).port, 'needs another user name'],
+          [Number(new URL(webServer.url).port), 'does not speak SOCKS5']
+        ] as const) {
+          expect((await run(port, sample, 'read(node)')).result).to.include(`the proxy ${cause}`)
+        }
       })
     })
   }

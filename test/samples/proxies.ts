@@ -33,9 +33,9 @@ export async function startBridge(resources: Resources, nodePort: number) {
 }
 
 /** Runs a SOCKS5 server. */
-export async function startSocks(resources: Resources) {
+export async function startSocks(resources: Resources, flags = `-b ${PROXY_ADDRESS}`) {
   const port = await findPort()
-  await startServer(resources, `microsocks -i 127.0.0.1 -p ${port} -b ${PROXY_ADDRESS}`, port)
+  await startServer(resources, `microsocks -i 127.0.0.1 -p ${port} ${flags}`, port)
   const recorder = await startRecorder(port)
   return {
     ...recorder,
