@@ -87,7 +87,7 @@ export function toSettings(
       nodeStorage:
         discovery?.peerCache === false ? { getItem: () => null, setItem() {} } : undefined,
       privateKey: libp2p?.privateKey,
-      websocketsOnly: Boolean(options.websocketsOnly),
+      websocketsOnly: options.websocketsOnly ? true : undefined,
       logger: { debug() {}, info() {}, warn: log, error: log }
     },
     sharding: replacement ? toSharding(replacement) : { networkConfig: config },

@@ -160,7 +160,11 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
         await page.exposeFunction('stopBridge', bridge.stop)
         const earlier = network.contacts()
         const sample = recipe('STATUS_PROD', `${bridge.url}/p2p/${network.peerId}`)
-        const outage = `${sample} await node.ready('store'); await stopBridge(); return read(node)`
+        const outage = `${sample}
+          await node.ready('store', { timeoutMs: 150_000 })
+          await stopBridge()
+          while (node.state.status === 'ready') await new Promise((resolve) => node.onStateChange(resolve))
+          return read(node)`
         expect(await visit(network, outage)).to.include('did not open')
         expect(await visit(network, `${sample} return read(node)`)).to.include('did not open')
         expect(network.contacts()).to.deep.equal(earlier)
