@@ -17,7 +17,7 @@ const LAYERS = [
   ['errors.ts']
 ]
 
-/** The same within src/channel. */
+/** The same within src/extras/channel. */
 const CHANNEL_PARTS = ['calls', 'deletion', 'view', 'session', 'connector', 'tabs']
 
 const pattern = (entries) => `^src/(${entries.join('|').replaceAll('.', '\\.')})`
@@ -55,9 +55,9 @@ module.exports = {
     ...CHANNEL_PARTS.slice(1).map((part, index) => ({
       name: `below-channel-${part}`,
       severity: 'error',
-      comment: `src/channel/${part} imports only the parts below it`,
-      from: { path: `^src/channel/${part}/` },
-      to: { path: `^src/channel/(${CHANNEL_PARTS.slice(0, index + 1).join('|')})/` }
+      comment: `src/extras/channel/${part} imports only the parts below it`,
+      from: { path: `^src/extras/channel/${part}/` },
+      to: { path: `^src/extras/channel/(${CHANNEL_PARTS.slice(0, index + 1).join('|')})/` }
     })),
     {
       name: 'command-uses-public-api',
@@ -74,8 +74,8 @@ module.exports = {
       name: 'generated-stays-in-wire',
       severity: 'error',
       comment: 'generated types never leave wire/',
-      from: { pathNot: '^(src/wire/|test/wire/)' },
-      to: { path: '^src/wire/generated/' }
+      from: { pathNot: '^(src/base/wire/|test/base/wire/)' },
+      to: { path: '^src/base/wire/generated/' }
     },
     {
       name: 'no-node-built-ins',

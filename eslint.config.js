@@ -39,7 +39,7 @@ const impure = [
   { object: 'performance', property: 'now', message: 'Pure folder: take the time as an argument.' }
 ]
 
-const CLOCK = 'Read the time and set timers through lib/clock.ts.'
+const CLOCK = 'Read the time and set timers through base/lib/async/clock.ts.'
 
 export default defineConfig(
   {
@@ -96,7 +96,7 @@ export default defineConfig(
   },
   {
     files: ['src/**/*.ts'],
-    ignores: ['src/lib/clock.ts'],
+    ignores: ['src/base/lib/async/clock.ts'],
     rules: {
       'no-restricted-syntax': [
         'error',
@@ -111,7 +111,7 @@ export default defineConfig(
     }
   },
   {
-    files: ['src/message/**/*.ts', 'src/wire/**/*.ts', 'src/sync/engine/**/*.ts'],
+    files: ['src/base/message/**/*.ts', 'src/base/wire/**/*.ts', 'src/extras/sync/engine/**/*.ts'],
     rules: {
       'no-restricted-properties': ['error', ...impure, ...tooNew],
       'no-restricted-imports': [

@@ -1,5 +1,5 @@
-// Generates src/wire/generated/ from protos/ with protons. Keeps the types, and turns each codec into a table of fields, by which
-// src/wire/protobuf.ts reads and src/wire/protobuf-writer.ts writes. With --check, only reports files that are out of date.
+// Generates src/base/wire/generated/ from protos/ with protons. Keeps the types, and turns each codec into a table of fields, by which
+// src/base/wire/protobuf.ts reads and src/base/wire/protobuf-writer.ts writes. With --check, only reports files that are out of date.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-const target = join(root, 'src/wire/generated')
+const target = join(root, 'src/base/wire/generated')
 const check = process.argv.includes('--check')
 
 const sources = readdirSync(join(root, 'protos'))
@@ -47,7 +47,7 @@ try {
   different.push(...extra)
   if (different.length > 0) {
     throw new Error(
-      `src/wire/generated is not what protos/ makes: ${different.join(', ')} (npm run generate)`
+      `src/base/wire/generated is not what protos/ makes: ${different.join(', ')} (npm run generate)`
     )
   }
 } finally {

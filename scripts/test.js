@@ -12,7 +12,7 @@ const NODE_SPECS = listSpecs('{test,*/test}/**/*.spec.ts').filter(
 )
 /** The specs of storage and tabs. */
 const WEBKIT_SPECS =
-  '{{test,*/test}/**/*.browser,test/outbox/{storage,tabs},test/channel/channel}.spec.ts'
+  '{{test,*/test}/**/*.browser,test/extras/{outbox/storage,outbox/tabs,channel/channel}}.spec.ts'
 /** Without a seed, these commands draw one. */
 const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
 

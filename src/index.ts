@@ -3,6 +3,66 @@
  *
  * @packageDocumentation
  */
+
+export {
+  byHistoryOrder,
+  bytes,
+  type Codec,
+  type DecodedMessage,
+  type DecodeProgress,
+  fromHex,
+  type HashedFields,
+  type InputOf,
+  json,
+  messageHash,
+  type NetworkConfig,
+  type OutputOf,
+  type TimeInput,
+  text,
+  toDate,
+  toHex,
+  toPubsubTopic,
+  type WakuMessage
+} from './base/message/index.ts'
+export { createServicePeers } from './base/peers/create-service-peers.ts'
+export { type ExchangeReply, type ExchangeRequest, joinWrites } from './base/peers/deprecated.ts'
+export { parseAddress } from './base/peers/model/addresses.ts'
+export type { NodeStorage } from './base/peers/model/node-cache.ts'
+export type {
+  BaseNodeEvent,
+  NodeConnectionEvent,
+  NodeEvent,
+  NodeOutcome,
+  NodeRequestEvent,
+  NodeResult,
+  ServiceHealth
+} from './base/peers/model/node-event.ts'
+export type { Service } from './base/peers/model/peer.ts'
+export {
+  type Dialer,
+  type DialingLibp2p,
+  PEER_DEFAULTS,
+  type ServicePeersOptions
+} from './base/peers/options.ts'
+export type { FilterHost } from './base/peers/push-host.ts'
+export type {
+  ClientComponents,
+  DeliveryState,
+  KnownPeer,
+  ManagedServicePeers,
+  PeerRequest,
+  PeerResponse,
+  RequestQueue,
+  ServicePeer,
+  ServicePeers,
+  StreamHost
+} from './base/peers/service-peers.ts'
+export {
+  adaptWindows,
+  batchWrites,
+  type CreateEncrypter,
+  type CreateMuxer
+} from './base/peers/transport/adapters.ts'
 export {
   AddressError,
   ClosedError,
@@ -52,67 +112,8 @@ export {
   type RateLimitProver,
   type SealedMessage
 } from './light-push/index.ts'
-export {
-  byHistoryOrder,
-  bytes,
-  type Codec,
-  type DecodedMessage,
-  type DecodeProgress,
-  fromHex,
-  type HashedFields,
-  type InputOf,
-  json,
-  messageHash,
-  type NetworkConfig,
-  type OutputOf,
-  type TimeInput,
-  text,
-  toDate,
-  toHex,
-  toPubsubTopic,
-  type WakuMessage
-} from './message/index.ts'
 export type { NodeState, NodeStatus } from './node/light-node.ts'
 export type { CallOptions, Logger, ProgressEvent } from './options.ts'
-export {
-  adaptWindows,
-  batchWrites,
-  type CreateEncrypter,
-  type CreateMuxer
-} from './peers/adapters.ts'
-export { parseAddress } from './peers/addresses.ts'
-export { createServicePeers } from './peers/create-service-peers.ts'
-export { type ExchangeReply, type ExchangeRequest, joinWrites } from './peers/deprecated.ts'
-export type {
-  BaseNodeEvent,
-  NodeConnectionEvent,
-  NodeEvent,
-  NodeOutcome,
-  NodeRequestEvent,
-  NodeResult,
-  ServiceHealth
-} from './peers/events/node-event.ts'
-export type { NodeStorage } from './peers/node-cache.ts'
-export {
-  type Dialer,
-  type DialingLibp2p,
-  PEER_DEFAULTS,
-  type ServicePeersOptions
-} from './peers/options.ts'
-export type { Service } from './peers/peer.ts'
-export type { FilterHost } from './peers/push-host.ts'
-export type {
-  ClientComponents,
-  DeliveryState,
-  KnownPeer,
-  ManagedServicePeers,
-  PeerRequest,
-  PeerResponse,
-  RequestQueue,
-  ServicePeer,
-  ServicePeers,
-  StreamHost
-} from './peers/service-peers.ts'
 export {
   type Completeness,
   type CountOptions,

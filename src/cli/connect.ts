@@ -1,5 +1,5 @@
+import type { NetworkConfig } from '../base/message/index.ts'
 import { hasErrorCode, NoUsablePeerError } from '../errors.ts'
-import type { NetworkConfig } from '../message/index.ts'
 import { createLightNode, type LightNode } from '../node/index.ts'
 import type { Context } from './context.ts'
 import { describeError } from './failures.ts'

@@ -1,5 +1,5 @@
+import { monotonicNow, wallNow } from '../base/lib/async/clock.ts'
 import { hasErrorCode } from '../errors.ts'
-import { monotonicNow, wallNow } from '../lib/clock.ts'
 import type { OutgoingMessage, PushResult } from '../light-push/index.ts'
 import { isRefusal, listCauses } from './failures.ts'
 

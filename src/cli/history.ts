@@ -1,5 +1,5 @@
-import { wallNow } from '../lib/clock.ts'
-import { toHex } from '../message/index.ts'
+import { wallNow } from '../base/lib/async/clock.ts'
+import { toHex } from '../base/message/index.ts'
 import {
   type MessagePage,
   type SourcesPage,

@@ -1,9 +1,16 @@
 import { isUtf8 } from 'node:buffer'
 import { createReadStream } from 'node:fs'
-import type { Codec } from '../channel/index.ts'
-import { decrypt, deriveKey, encrypt, encrypted, parseKey, toKeyPair } from '../encryption/index.ts'
 import { hasErrorCode } from '../errors.ts'
-import { decodeText, parseKeyText } from '../key-file/key-text.ts'
+import type { Codec } from '../extras/channel/index.ts'
+import {
+  decrypt,
+  deriveKey,
+  encrypt,
+  encrypted,
+  parseKey,
+  toKeyPair
+} from '../extras/encryption/index.ts'
+import { decodeText, parseKeyText } from '../extras/key-file/key-text.ts'
 import type { Context } from './context.ts'
 import { UsageError } from './failures.ts'
 import { readStream } from './read-stream.ts'

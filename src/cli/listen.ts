@@ -1,7 +1,11 @@
 import { hasErrorCode } from '../errors.ts'
-import { FilterClient } from '../filter/index.ts'
+import { FilterClient } from '../extras/filter/index.ts'
+import {
+  createReceiver,
+  type ReceiverState,
+  type ReceiverSubscription
+} from '../extras/resume/index.ts'
 import type { LightNode } from '../node/index.ts'
-import { createReceiver, type ReceiverState, type ReceiverSubscription } from '../resume/index.ts'
 import { StoreClient, type StoredMessage } from '../store/index.ts'
 import { describeError } from './failures.ts'
 import type { Terminal } from './terminal.ts'

@@ -2,8 +2,8 @@
 
 import { fstatSync } from 'node:fs'
 import { constants } from 'node:os'
-import { after } from '../lib/clock.ts'
-import { delay } from '../lib/deadline.ts'
+import { after } from '../base/lib/async/clock.ts'
+import { delay } from '../base/lib/async/deadline.ts'
 import { Interrupt, UsageError } from './failures.ts'
 import { run } from './run.ts'
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { privateKeyFromRaw } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
-import { loadKeyFile } from '../key-file/index.ts'
+import { loadKeyFile } from '../extras/key-file/index.ts'
 import type { Context } from './context.ts'
 import { describeError, UsageError } from './failures.ts'
 import { readKey } from './keys.ts'

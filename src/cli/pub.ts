@@ -1,12 +1,12 @@
-import { hasErrorCode } from '../errors.ts'
-import { wallNow } from '../lib/clock.ts'
-import { LightPushClient, type OutgoingMessage } from '../light-push/index.ts'
+import { wallNow } from '../base/lib/async/clock.ts'
 import {
   assertMessage,
   DEFAULT_MAX_MESSAGE_BYTES,
   fromMilliseconds,
   type WakuMessage
-} from '../message/index.ts'
+} from '../base/message/index.ts'
+import { hasErrorCode } from '../errors.ts'
+import { LightPushClient, type OutgoingMessage } from '../light-push/index.ts'
 import { withConnection } from './connect.ts'
 import type { Context } from './context.ts'
 import { EXIT, UsageError } from './failures.ts'

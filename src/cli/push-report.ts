@@ -1,5 +1,5 @@
+import { toHex } from '../base/message/index.ts'
 import type { PushResult } from '../light-push/index.ts'
-import { toHex } from '../message/index.ts'
 import type { LightNode } from '../node/index.ts'
 import type { Context } from './context.ts'
 import { describeError, describeRefusal } from './failures.ts'

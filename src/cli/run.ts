@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
+import { after } from '../base/lib/async/clock.ts'
 import { hasErrorCode } from '../errors.ts'
-import { after } from '../lib/clock.ts'
 import type { Command } from './context.ts'
 import { describeError, EXIT, Interrupt, OutputClosed, UsageError } from './failures.ts'
 import { type CommandLine, type CommandName, parseCommandLine } from './flags.ts'

@@ -1,12 +1,11 @@
 import type { PrivateKey } from '@libp2p/interface'
-import { createServicePeers, type DialingLibp2p } from '../index.ts'
 import {
   formatPubsubTopic,
   type NetworkConfig,
   parseContentTopic,
   parsePubsubTopic,
   toPubsubTopic
-} from '../message/index.ts'
+} from '../base/message/index.ts'
 import {
   LOGOS_DEV,
   LOGOS_TEST,
@@ -15,7 +14,8 @@ import {
   STATUS_PROD,
   STATUS_STAGING,
   WAKU_NETWORK
-} from '../networks/index.ts'
+} from '../extras/networks/index.ts'
+import { createServicePeers, type DialingLibp2p } from '../index.ts'
 import type { Context } from './context.ts'
 import { UsageError } from './failures.ts'
 import { assertAtMostOne, type CommandLine, readInteger } from './flags.ts'

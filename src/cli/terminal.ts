@@ -1,5 +1,5 @@
 import type { Readable, Writable } from 'node:stream'
-import { after, type Cancel } from '../lib/clock.ts'
+import { after, type Cancel } from '../base/lib/async/clock.ts'
 import { OutputClosed } from './failures.ts'
 
 /** What the command uses of its process. */

@@ -1,9 +1,7 @@
-import type { IfCodec, InputOf, MaybeCodec } from '../message/codec-types.ts'
-import { idOf } from '../message/identity.ts'
-import type { WakuMessage } from '../message/message.ts'
-import { Confirmation } from './confirmation.ts'
+import type { IfCodec, InputOf, MaybeCodec } from '../base/message/codec-types.ts'
+import { idOf } from '../base/message/identity.ts'
+import type { WakuMessage } from '../base/message/message.ts'
 import { upgradeArguments } from './deprecated.ts'
-import { startInOrder } from './encoding-line.ts'
 import {
   type LightPushClientInit,
   type LightPushComponents,
@@ -13,9 +11,11 @@ import {
   type PushSettings,
   toSettings
 } from './options.ts'
-import { checkMessage, copyOptions, encodeData } from './prepare.ts'
-import { Push } from './push.ts'
 import type { PushResult } from './result.ts'
+import { Confirmation } from './sending/confirmation.ts'
+import { startInOrder } from './sending/encoding-line.ts'
+import { checkMessage, copyOptions, encodeData } from './sending/prepare.ts'
+import { Push } from './sending/push.ts'
 
 /**
  * Publishes messages through service nodes.

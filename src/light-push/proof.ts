@@ -1,5 +1,5 @@
+import type { WakuMessage } from '../base/message/message.ts'
 import { InvalidArgumentError, LimitExceededError } from '../errors.ts'
-import type { WakuMessage } from '../message/message.ts'
 import type { PushOutcome } from './result.ts'
 
 /** What a {@link RateLimitProver} is told besides the message. */

@@ -1,14 +1,14 @@
-import { ProtocolViolationError } from '../errors.ts'
 import {
   decodeLegacyPushResponse,
   encodeLegacyPushRequest,
   LIGHT_PUSH_2_PROTOCOL
-} from '../wire/light-push-2.ts'
+} from '../base/wire/light-push-2.ts'
 import {
   decodeLightPushResponse,
   encodeLightPushRequest,
   LIGHT_PUSH_3_PROTOCOL
-} from '../wire/light-push-3.ts'
+} from '../base/wire/light-push-3.ts'
+import { ProtocolViolationError } from '../errors.ts'
 import type { PushOutcome, PushReason, PushStatus } from './result.ts'
 
 /** A version of the light push protocol. */

@@ -1,14 +1,14 @@
-import { upgradePeers } from '../peers/deprecated.ts'
-import type { ClientComponents } from '../peers/service-peers.ts'
+import { upgradePeers } from '../base/peers/deprecated.ts'
+import type { ClientComponents } from '../base/peers/service-peers.ts'
 import {
   createSettings,
   type LightPushClientInit,
   type OutgoingMessage,
   type PushOptions
 } from './options.ts'
-import { copyMessage } from './prepare.ts'
-import { Push } from './push.ts'
 import type { PushResult } from './result.ts'
+import { copyMessage } from './sending/prepare.ts'
+import { Push } from './sending/push.ts'
 
 /** Publishes messages whose topics and options need no checks. @internal */
 export interface Pusher {

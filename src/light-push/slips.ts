@@ -1,7 +1,7 @@
-import { warnOnce } from '../lib/input.ts'
-import { MAX_ARRIVAL_MS, toDate } from '../lib/time.ts'
-import type { WakuMessage } from '../message/message.ts'
-import { warnAboutTopic } from '../message/topics.ts'
+import { warnOnce } from '../base/lib/input.ts'
+import { MAX_ARRIVAL_MS, toDate } from '../base/lib/time.ts'
+import type { WakuMessage } from '../base/message/message.ts'
+import { warnAboutTopic } from '../base/message/topics.ts'
 import type { OutgoingMessage } from './options.ts'
 
 const FIELDS = ['contentTopic', 'payload', 'timestamp', 'meta', 'version', 'ephemeral']

@@ -1,5 +1,5 @@
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { FurtherDialOptions } from '../peers/dialer.ts'
+import type { FurtherDialOptions } from '../base/peers/dialing/dialer.ts'
 import type { Host } from './host.ts'
 import type { CreateWebSockets } from './websockets.ts'
 

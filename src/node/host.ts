@@ -10,8 +10,8 @@ import type {
   Transport,
   Upgrader
 } from '@libp2p/interface'
-import type { DialingLibp2p } from '../peers/options.ts'
-import type { StreamHost } from '../peers/service-peers.ts'
+import type { DialingLibp2p } from '../base/peers/options.ts'
+import type { StreamHost } from '../base/peers/service-peers.ts'
 import type { IdentifyComponents } from './identify.ts'
 
 /** The part of libp2p that a light node uses. */

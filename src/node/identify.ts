@@ -12,12 +12,12 @@ import type {
 } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { concat } from 'uint8arrays/concat'
-import { encodeText } from '../lib/bytes.ts'
-import { timeoutSignal } from '../lib/clock.ts'
-import { hooksOf } from '../peers/connection-hooks.ts'
-import { createFrames } from '../peers/frames.ts'
-import { type Fields, readFields } from '../wire/protobuf.ts'
-import { writeFields } from '../wire/protobuf-writer.ts'
+import { timeoutSignal } from '../base/lib/async/clock.ts'
+import { encodeText } from '../base/lib/bytes.ts'
+import { hooksOf } from '../base/peers/transport/connection-hooks.ts'
+import { createFrames } from '../base/peers/transport/frames.ts'
+import { type Fields, readFields } from '../base/wire/protobuf.ts'
+import { writeFields } from '../base/wire/protobuf-writer.ts'
 
 /** The components of libp2p that {@link identify} needs. */
 export interface IdentifyComponents {

@@ -1,7 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
+import { after, type Cancel, monotonicNow } from '../base/lib/async/clock.ts'
+import { linkOf } from '../base/peers/transport/link.ts'
 import { ConnectionError, TimeoutError } from '../errors.ts'
-import { after, type Cancel, monotonicNow } from '../lib/clock.ts'
-import { linkOf } from '../peers/link.ts'
 
 /** Options of {@link KeepAlive}. */
 export interface KeepAliveOptions {

@@ -1,16 +1,16 @@
 import type { PrivateKey } from '@libp2p/interface'
-import type { NetworkConfig } from '../message/topics.ts'
-import type { CallOptions } from '../options.ts'
-import type { ServicePeersOptions } from '../peers/options.ts'
-import type { Service } from '../peers/peer.ts'
-import type { ConnectionChange, FilterHost } from '../peers/push-host.ts'
+import type { NetworkConfig } from '../base/message/topics.ts'
+import type { Service } from '../base/peers/model/peer.ts'
+import type { ServicePeersOptions } from '../base/peers/options.ts'
+import type { ConnectionChange, FilterHost } from '../base/peers/push-host.ts'
 import type {
   ClientComponents,
   KnownPeer,
   RequestQueue,
   ServicePeer,
   StreamHost
-} from '../peers/service-peers.ts'
+} from '../base/peers/service-peers.ts'
+import type { CallOptions } from '../options.ts'
 
 /** Default timings of {@link createLightNode}, in milliseconds. */
 export const NODE_DEFAULTS = {

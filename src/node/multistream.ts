@@ -1,11 +1,11 @@
 import { type MessageStream, UnsupportedProtocolError } from '@libp2p/interface'
 import type { AbstractMessageStream } from '@libp2p/utils'
 import { Uint8ArrayList } from 'uint8arraylist'
+import { monotonicNow } from '../base/lib/async/clock.ts'
+import { rememberLast } from '../base/lib/bytes.ts'
+import type { NegotiationState } from '../base/peers/transport/connection-hooks.ts'
+import { encodeLength } from '../base/peers/transport/frames.ts'
 import { ProtocolViolationError } from '../errors.ts'
-import { rememberLast } from '../lib/bytes.ts'
-import { monotonicNow } from '../lib/clock.ts'
-import type { NegotiationState } from '../peers/connection-hooks.ts'
-import { encodeLength } from '../peers/frames.ts'
 
 /** On a slow link, a peer would give up waiting for a negotiation that shares its frame with more bytes than this. */
 const MAX_JOINED_BYTES = 4_096

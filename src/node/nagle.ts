@@ -1,8 +1,8 @@
 import type { Connection, StreamMuxer } from '@libp2p/interface'
-import { after, type Cancel, monotonicNow } from '../lib/clock.ts'
-import { hooksOf } from '../peers/connection-hooks.ts'
-import { linkOf } from '../peers/link.ts'
-import { releaseStream } from '../peers/streams.ts'
+import { after, type Cancel, monotonicNow } from '../base/lib/async/clock.ts'
+import { hooksOf } from '../base/peers/transport/connection-hooks.ts'
+import { linkOf } from '../base/peers/transport/link.ts'
+import { releaseStream } from '../base/peers/transport/streams.ts'
 import { encodeListRequests } from './multistream.ts'
 
 /** Enough lists of protocols to fill a TCP segment of 1,460 bytes: the reference node lists 13 protocols in about 370 bytes. */

@@ -15,14 +15,14 @@ import type {
 } from '@libp2p/interface'
 import type { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { monotonicNowWithSleep } from '../lib/clock.ts'
-import { withDeadline, withSignals } from '../lib/deadline.ts'
+import { monotonicNowWithSleep } from '../base/lib/async/clock.ts'
+import { withDeadline, withSignals } from '../base/lib/async/deadline.ts'
 import {
   hooksOf,
   MAX_SILENCE_MS,
   type OptimisticStream,
   type OptimisticStreams
-} from '../peers/connection-hooks.ts'
+} from '../base/peers/transport/connection-hooks.ts'
 import { encodeNegotiation, Negotiation, sharesPrefix } from './multistream.ts'
 import { releaseAnswers } from './nagle.ts'
 import { type CreateWebSockets, type DialOptions, withUpgrade } from './websockets.ts'

@@ -1,9 +1,9 @@
+import { type PauseSettings, Pauses } from '../base/lib/async/backoff.ts'
+import { monotonicNow, wallNow } from '../base/lib/async/clock.ts'
+import { until, withSignals } from '../base/lib/async/deadline.ts'
+import type { Service } from '../base/peers/model/peer.ts'
+import type { ManagedServicePeers, ServicePeer } from '../base/peers/service-peers.ts'
 import { hasErrorCode, NoUsablePeerError, type PeerFailure } from '../errors.ts'
-import { type PauseSettings, Pauses } from '../lib/backoff.ts'
-import { monotonicNow, wallNow } from '../lib/clock.ts'
-import { until, withSignals } from '../lib/deadline.ts'
-import type { Service } from '../peers/peer.ts'
-import type { ManagedServicePeers, ServicePeer } from '../peers/service-peers.ts'
 
 /** A connection that lasted this long was stable, in milliseconds. Shorter ones count as failures. */
 const STABLE_MS = 3_000

@@ -1,6 +1,24 @@
 import { noise } from '@chainsafe/libp2p-noise'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import { webSockets } from '@libp2p/websockets'
+import { after, MAX_TIMER_MS } from '../base/lib/async/clock.ts'
+import { assertTimeoutMs, withDeadline, withSignals } from '../base/lib/async/deadline.ts'
+import { definedOnly } from '../base/lib/checks.ts'
+import { isOffline, Listeners, onOnline } from '../base/lib/listeners.ts'
+import { assertPlatform } from '../base/lib/platform.ts'
+import type { NetworkConfig } from '../base/message/topics.ts'
+import { openServicePeers } from '../base/peers/create-service-peers.ts'
+import { assertService, type Service } from '../base/peers/model/peer.ts'
+import { toPeerSettings } from '../base/peers/options.ts'
+import { type FilterHost, MAX_INBOUND_STREAMS, type PushHost } from '../base/peers/push-host.ts'
+import type {
+  KnownPeer,
+  ManagedServicePeers,
+  RequestQueue,
+  ServicePeer,
+  StreamHost
+} from '../base/peers/service-peers.ts'
+import { adaptWindows, batchWrites } from '../base/peers/transport/adapters.ts'
 import {
   ClosedError,
   hasErrorCode,
@@ -8,25 +26,7 @@ import {
   NoUsablePeerError,
   type PeerFailure
 } from '../errors.ts'
-import { definedOnly } from '../lib/checks.ts'
-import { after, MAX_TIMER_MS } from '../lib/clock.ts'
-import { assertTimeoutMs, withDeadline, withSignals } from '../lib/deadline.ts'
-import { isOffline, Listeners, onOnline } from '../lib/listeners.ts'
-import { assertPlatform } from '../lib/platform.ts'
-import type { NetworkConfig } from '../message/topics.ts'
 import type { CallOptions } from '../options.ts'
-import { adaptWindows, batchWrites } from '../peers/adapters.ts'
-import { openServicePeers } from '../peers/create-service-peers.ts'
-import { toPeerSettings } from '../peers/options.ts'
-import { assertService, type Service } from '../peers/peer.ts'
-import { type FilterHost, MAX_INBOUND_STREAMS, type PushHost } from '../peers/push-host.ts'
-import type {
-  KnownPeer,
-  ManagedServicePeers,
-  RequestQueue,
-  ServicePeer,
-  StreamHost
-} from '../peers/service-peers.ts'
 import {
   assertNativeBytes,
   generatePrivateKey,

@@ -1,10 +1,10 @@
 import type { MultiaddrConnection, Upgrader } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { CODE_P2P } from '@multiformats/multiaddr'
+import { allowTcp, type OtherTransports } from '../base/peers/dialing/other-transports.ts'
+import { isWebSocket } from '../base/peers/model/addresses.ts'
+import { watchTraffic } from '../base/peers/transport/connection-hooks.ts'
 import { ClosedError, ConnectionError } from '../errors.ts'
-import { isWebSocket } from '../peers/addresses.ts'
-import { watchTraffic } from '../peers/connection-hooks.ts'
-import { allowTcp, type OtherTransports } from '../peers/other-transports.ts'
 import { describeCode } from './open-failure.ts'
 import { type ClosingWebSockets, withUpgrade } from './websockets.ts'
 

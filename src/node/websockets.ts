@@ -1,11 +1,11 @@
 import type { Transport, Upgrader } from '@libp2p/interface'
 import type { webSockets } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { after, type Cancel } from '../base/lib/async/clock.ts'
+import { withSignals } from '../base/lib/async/deadline.ts'
+import { toUrl } from '../base/peers/model/addresses.ts'
+import { watchTraffic } from '../base/peers/transport/connection-hooks.ts'
 import { ConnectionError } from '../errors.ts'
-import { after, type Cancel } from '../lib/clock.ts'
-import { withSignals } from '../lib/deadline.ts'
-import { toUrl } from '../peers/addresses.ts'
-import { watchTraffic } from '../peers/connection-hooks.ts'
 import { openSocket } from './open-socket.ts'
 
 /** Creates libp2p's websocket transport. */

@@ -1,9 +1,9 @@
-import { definedOnly } from '../lib/checks.ts'
-import type { WakuMessage } from '../message/message.ts'
-import { legacySortKey } from '../message/order.ts'
-import type { MessagePage } from './page.ts'
-import type { StoreProtocol } from './protocol-version.ts'
-import type { WalkStrategy } from './strategy.ts'
+import { definedOnly } from '../base/lib/checks.ts'
+import type { WakuMessage } from '../base/message/message.ts'
+import { legacySortKey } from '../base/message/order.ts'
+import type { MessagePage } from './model/page.ts'
+import type { StoreProtocol } from './model/protocol-version.ts'
+import type { WalkStrategy } from './walk/strategy.ts'
 
 /** @deprecated Use {@link WalkStrategy}. */
 export type Walker<Page extends MessagePage = MessagePage> = WalkStrategy<Page>

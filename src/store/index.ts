@@ -4,16 +4,29 @@
  * @packageDocumentation
  */
 
-export type { DecodedMessage } from '../message/decoded-message.ts'
-export type { StoredMessage } from '../message/message.ts'
-export type { SortKey } from '../message/order.ts'
-export type { StoreCriteria } from './criteria.ts'
-export type { DecodedPage } from './decoded-page.ts'
+export type { DecodedMessage } from '../base/message/decoded-message.ts'
+export type { StoredMessage } from '../base/message/message.ts'
+export type { SortKey } from '../base/message/order.ts'
 export { STORE_DEFAULTS } from './defaults.ts'
 export type { OrderKey, StoreGeneration, Walker } from './deprecated.ts'
-export type { FollowProgress, FollowStart } from './follow.ts'
-export type { FollowFilter } from './follow-news.ts'
-export type { HistoryPage } from './history-page.ts'
+export type { FollowProgress, FollowStart } from './follow/follow.ts'
+export type { FollowFilter } from './follow/follow-news.ts'
+export type { StoreCriteria } from './model/criteria.ts'
+export type {
+  MessagePage,
+  RejectedEntry,
+  RejectionReason,
+  StoreProgress
+} from './model/page.ts'
+export type { DecodedTarget, PageTarget } from './model/place.ts'
+export type {
+  Completeness,
+  PageContext,
+  PageQuery,
+  RawEntry,
+  RawPage,
+  StoreProtocol
+} from './model/protocol-version.ts'
 export {
   type CountOptions,
   type DecodedPageOptions,
@@ -25,24 +38,9 @@ export {
   type StoreClientInit,
   type WalkOptions
 } from './options.ts'
-export type {
-  MessagePage,
-  RejectedEntry,
-  RejectionReason,
-  StoreProgress
-} from './page.ts'
-export type { DecodedTarget, PageTarget } from './place.ts'
-export type {
-  Completeness,
-  PageContext,
-  PageQuery,
-  RawEntry,
-  RawPage,
-  StoreProtocol
-} from './protocol-version.ts'
-export { STORE_BETA4 } from './store-beta4.ts'
+export type { DecodedPage } from './paging/decoded-page.ts'
+export type { HistoryPage } from './paging/history-page.ts'
 export { StoreClient } from './store-client.ts'
-export { STORE_QUERY_3 } from './store-query-3.ts'
 export { createStoreReader } from './store-reader.ts'
 export { fillGaps, type MergeOptions } from './strategies/deprecated.ts'
 export { parallel } from './strategies/parallel.ts'
@@ -55,4 +53,6 @@ export {
   type SourcesPage,
   sources
 } from './strategies/sources.ts'
-export type { WalkStrategy } from './strategy.ts'
+export { STORE_BETA4 } from './versions/store-beta4.ts'
+export { STORE_QUERY_3 } from './versions/store-query-3.ts'
+export type { WalkStrategy } from './walk/strategy.ts'

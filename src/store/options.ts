@@ -1,12 +1,12 @@
 import type { CallOptions } from '../options.ts'
-import type { StoreCriteria } from './criteria.ts'
 import type { DeprecatedStoreInit } from './deprecated.ts'
-import type { FollowProgress, FollowStart } from './follow.ts'
-import type { FollowFilter } from './follow-news.ts'
-import type { MessagePage, StoreProgress } from './page.ts'
-import type { DecodedTarget, PageTarget } from './place.ts'
-import type { StoreProtocol } from './protocol-version.ts'
-import type { WalkStrategy } from './strategy.ts'
+import type { FollowProgress, FollowStart } from './follow/follow.ts'
+import type { FollowFilter } from './follow/follow-news.ts'
+import type { StoreCriteria } from './model/criteria.ts'
+import type { MessagePage, StoreProgress } from './model/page.ts'
+import type { DecodedTarget, PageTarget } from './model/place.ts'
+import type { StoreProtocol } from './model/protocol-version.ts'
+import type { WalkStrategy } from './walk/strategy.ts'
 
 /** The options that all calls have in common. */
 export const CALL_OPTIONS: readonly string[] = [

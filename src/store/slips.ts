@@ -1,9 +1,14 @@
 // Errors and warnings that name the cure for common mistakes. Only `StoreClient` uses them.
 
+import { assertObject } from '../base/lib/checks.ts'
+import { warnOnce } from '../base/lib/input.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { assertObject } from '../lib/checks.ts'
-import { warnOnce } from '../lib/input.ts'
-import { ALL_TOPICS, type Criteria, normalizeCriteria, type StoreCriteria } from './criteria.ts'
+import {
+  ALL_TOPICS,
+  type Criteria,
+  normalizeCriteria,
+  type StoreCriteria
+} from './model/criteria.ts'
 
 const CRITERIA = ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd']
 

@@ -1,16 +1,16 @@
-import { type DecoderOptions, MessageDecoder } from '../decoding/message-decoder.ts'
+import { type DecoderOptions, MessageDecoder } from '../base/decoding/message-decoder.ts'
+import { CLOSING_SIGNALS } from '../base/lib/async/closing.ts'
+import { assertTimeoutMs, type Deadline, withDeadline } from '../base/lib/async/deadline.ts'
+import { endOnReturn } from '../base/lib/async/end-on-return.ts'
+import { assertInteger, assertKnownKeys, assertNode, isBytes } from '../base/lib/checks.ts'
+import { causeOf } from '../base/lib/verdict.ts'
+import type { Codec } from '../base/message/codec.ts'
+import type { IfCodec, MaybeCodec, OutputOf } from '../base/message/codec-types.ts'
+import type { DecodedMessage, WithCodec } from '../base/message/decoded-message.ts'
+import { MESSAGE_HASH_BYTES, type StoredMessage } from '../base/message/message.ts'
+import { upgradePeers } from '../base/peers/deprecated.ts'
+import type { ClientComponents } from '../base/peers/service-peers.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { assertInteger, assertKnownKeys, assertNode, isBytes } from '../lib/checks.ts'
-import { CLOSING_SIGNALS } from '../lib/closing.ts'
-import { assertTimeoutMs, type Deadline, withDeadline } from '../lib/deadline.ts'
-import { endOnReturn } from '../lib/end-on-return.ts'
-import { causeOf } from '../lib/verdict.ts'
-import type { Codec } from '../message/codec.ts'
-import type { IfCodec, MaybeCodec, OutputOf } from '../message/codec-types.ts'
-import type { DecodedMessage, WithCodec } from '../message/decoded-message.ts'
-import { MESSAGE_HASH_BYTES, type StoredMessage } from '../message/message.ts'
-import { upgradePeers } from '../peers/deprecated.ts'
-import type { ClientComponents } from '../peers/service-peers.ts'
 import {
   type ClientContext,
   createContext,
@@ -21,21 +21,13 @@ import {
   toPresence,
   toWalkInit
 } from './calls.ts'
-import { countMatches } from './count.ts'
-import { type Criteria, digestCriteria, type StoreCriteria } from './criteria.ts'
-import { type DecodedPage, readDecodedPage } from './decoded-page.ts'
 import { STORE_DEFAULTS } from './defaults.ts'
 import { upgradeInit, upgradeWalker, type Walker } from './deprecated.ts'
-import { follow } from './follow.ts'
-import { type FollowStore, toListing } from './follow-requests.ts'
-import {
-  type HistoryPage,
-  type HistoryPageInit,
-  readHistoryPage,
-  toTarget
-} from './history-page.ts'
-import { lookBack } from './look-back.ts'
-import { lookUp } from './look-up.ts'
+import { follow } from './follow/follow.ts'
+import { type FollowStore, toListing } from './follow/follow-requests.ts'
+import { type Criteria, digestCriteria, type StoreCriteria } from './model/criteria.ts'
+import type { MessagePage } from './model/page.ts'
+import { decodePosition, encodePosition } from './model/position.ts'
 import {
   CALL_OPTIONS,
   type CountOptions,
@@ -48,11 +40,19 @@ import {
   type StoreClientInit,
   type WalkOptions
 } from './options.ts'
-import type { MessagePage } from './page.ts'
-import { decodePosition, encodePosition } from './position.ts'
-import { splitByShard } from './shards.ts'
+import { type DecodedPage, readDecodedPage } from './paging/decoded-page.ts'
+import {
+  type HistoryPage,
+  type HistoryPageInit,
+  readHistoryPage,
+  toTarget
+} from './paging/history-page.ts'
+import { countMatches } from './session/count.ts'
+import { lookUp } from './session/look-up.ts'
+import { splitByShard } from './session/shards.ts'
 import { checkCall } from './slips.ts'
-import { walk } from './walk.ts'
+import { lookBack } from './walk/look-back.ts'
+import { walk } from './walk/walk.ts'
 
 /** Largest page that may be requested. */
 const MAX_PAGE_LIMIT = 1_000

@@ -1,6 +1,6 @@
-import type { StoredMessage } from '../message/message.ts'
-import { upgradePeers } from '../peers/deprecated.ts'
-import type { ClientComponents } from '../peers/service-peers.ts'
+import type { StoredMessage } from '../base/message/message.ts'
+import { upgradePeers } from '../base/peers/deprecated.ts'
+import type { ClientComponents } from '../base/peers/service-peers.ts'
 import {
   createContext,
   flatten,
@@ -9,11 +9,11 @@ import {
   toPresence,
   toWalkInit
 } from './calls.ts'
-import { normalizeCriteria, type StoreCriteria } from './criteria.ts'
-import { lookUp } from './look-up.ts'
+import { normalizeCriteria, type StoreCriteria } from './model/criteria.ts'
 import type { LookupOptions, WalkOptions } from './options.ts'
+import { lookUp } from './session/look-up.ts'
 import type { StoreClient } from './store-client.ts'
-import { walk } from './walk.ts'
+import { walk } from './walk/walk.ts'
 
 /** The methods of {@link StoreClient} that channels use. */
 export type StoreReader = Pick<StoreClient, 'queryPages' | 'queryHashes' | 'lookup' | 'has'>

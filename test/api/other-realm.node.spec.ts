@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
 import { decrypt, encrypt } from 'waku-light/encryption'
 import { MESSAGE_HASH_BYTES, messageHash, toNanoseconds } from 'waku-light/message'
-import { decodePosition, encodePosition } from '../../src/store/position.ts'
+import { decodePosition, encodePosition } from '../../src/store/model/position.ts'
 
 const pubsubTopic = '/waku/2/rs/1/0'
 const contentTopic = '/a/1/b/proto'

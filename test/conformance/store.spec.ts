@@ -11,7 +11,7 @@ import {
   type WalkOptions
 } from 'waku-light/store'
 import { STORE_BETA2 } from 'waku-light/store/beta2'
-import { compareBytes } from '../../src/lib/bytes.ts'
+import { compareBytes } from '../../src/base/lib/bytes.ts'
 import { type Context, freshTopic, openContext, publish, speaks } from './context.ts'
 
 const COUNT = 25

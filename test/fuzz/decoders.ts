@@ -10,7 +10,7 @@ const MAX_COUNT = 100
 
 type Decode = (bytes: Uint8Array) => unknown
 
-/** Every decoder in `src/wire`. The first argument is the bytes, the second an optional limit. */
+/** Every decoder in `src/base/wire`. The first argument is the bytes, the second an optional limit. */
 export const DECODERS: readonly (readonly [string, Decode])[] = Object.entries(wire)
   .filter(([name]) => name.startsWith('decode'))
   .flatMap(([name, decode]) => {

@@ -5,7 +5,7 @@ import {
   encodeMessagePush,
   encodeWakuMessage
 } from 'waku-light/wire'
-import { FilterWorld } from '../filter/scripted-nodes.ts'
+import { FilterWorld } from '../extras/filter/scripted-nodes.ts'
 import { assertInvariant, waitForCall } from './assertions.ts'
 import { CORPUS } from './corpus.ts'
 import { mutate } from './mutate.ts'

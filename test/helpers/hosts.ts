@@ -3,10 +3,10 @@ import { yamux } from '@chainsafe/libp2p-yamux'
 import { identify } from '@libp2p/identify'
 import { webSockets } from '@libp2p/websockets'
 import { createLibp2p } from 'libp2p'
+import { adaptWindows, batchWrites } from '../../src/base/peers/transport/adapters.ts'
 // Not the index files, which `LIGHT_NODE=mini` redirects.
 import { createLightNode } from '../../src/node/create-light-node.ts'
 import { createLightNode as createMiniNode } from '../../src/node/mini/create-mini-node.ts'
-import { adaptWindows, batchWrites } from '../../src/peers/adapters.ts'
 
 /** `createLightNode` of both entries. */
 export const HOSTS = { libp2p: createLightNode, mini: createMiniNode } as const

@@ -4,7 +4,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { toString as toText } from 'uint8arrays/to-string'
-import type { TxtResolver } from '../../src/networks/index.ts'
+import type { TxtResolver } from '../../src/extras/networks/index.ts'
 
 const encodeText = (text: string): Uint8Array => new TextEncoder().encode(text)
 

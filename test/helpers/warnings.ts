@@ -1,4 +1,4 @@
-import { forgetWarnings } from '../../src/lib/input.ts'
+import { forgetWarnings } from '../../src/base/lib/input.ts'
 
 /** Returns a logger that keeps its lines. `notes` are those above `debug`, except for the learnt network. */
 export function recordLogger() {

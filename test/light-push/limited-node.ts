@@ -10,7 +10,7 @@ import {
   STORE_QUERY_3_PROTOCOL
 } from 'waku-light/wire'
 import { ReferenceLimiter } from '../../service-node/test/reference-node/limiter.ts'
-import { toDate } from '../../src/lib/time.ts'
+import { toDate } from '../../src/base/lib/time.ts'
 import { Archive } from '../helpers/archive.ts'
 import { FakeClock } from '../helpers/fake-clock.ts'
 import { FakePeers, type FakeRequest, NETWORK } from '../helpers/fake-peers.ts'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import type { RateLimitProver } from 'waku-light/light-push'
 import type { OutboxEntry } from 'waku-light/outbox'
-import { text } from '../outbox/world.ts'
+import { text } from '../extras/outbox/world.ts'
 import { LimitedNode, START } from './limited-node.ts'
 
 describe('the option proof', () => {

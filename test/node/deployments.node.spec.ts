@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { ReferenceNode } from '../../service-node/test/reference-node/reference-node.ts'
-import { FilterClient } from '../../src/filter/index.ts'
+import type { NodeSource } from '../../src/base/peers/model/network.ts'
+import { STORE_QUERY_3_PROTOCOL } from '../../src/base/wire/index.ts'
+import { FilterClient } from '../../src/extras/filter/index.ts'
 import { LightPushClient } from '../../src/light-push/index.ts'
-import type { NodeSource } from '../../src/peers/network.ts'
 import { StoreClient } from '../../src/store/index.ts'
-import { STORE_QUERY_3_PROTOCOL } from '../../src/wire/index.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { closeLightNodes, startLightNode, until } from './helpers/light-node.ts'
 

@@ -1,8 +1,8 @@
 import type { Stream } from '@libp2p/interface'
 import { expect } from 'chai'
+import { hooksOf, watchTraffic } from '../../src/base/peers/transport/connection-hooks.ts'
+import { MAX_LINGERING_STREAMS } from '../../src/base/peers/transport/streams.ts'
 import { releaseAnswers } from '../../src/node/nagle.ts'
-import { hooksOf, watchTraffic } from '../../src/peers/connection-hooks.ts'
-import { MAX_LINGERING_STREAMS } from '../../src/peers/streams.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { closeMemoryConnections, connectInMemory, PROTOCOL } from './helpers/memory-connection.ts'
 

@@ -2,13 +2,13 @@ import { yamux } from '@chainsafe/libp2p-yamux'
 import type { MultiaddrConnection, Stream } from '@libp2p/interface'
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
+import { MAX_SILENCE_MS } from '../../src/base/peers/transport/connection-hooks.ts'
 import { encodeNegotiation } from '../../src/node/multistream.ts'
 import {
   MAX_FIRST_STREAMS,
   OptimisticMuxer,
   PeerProtocols
 } from '../../src/node/optimistic-negotiation.ts'
-import { MAX_SILENCE_MS } from '../../src/peers/connection-hooks.ts'
 import { caught } from './helpers/caught.ts'
 
 const PROTOCOL = '/waku-light/test/1.0.0'

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
+import type { Service } from '../../src/base/peers/model/peer.ts'
+import type { ServicePeer } from '../../src/base/peers/service-peers.ts'
 import { ClusterMismatchError, ConnectionError, type PeerFailure } from '../../src/errors.ts'
 import { Reconnector, type ReconnectorOptions } from '../../src/node/reconnect.ts'
-import type { Service } from '../../src/peers/peer.ts'
-import type { ServicePeer } from '../../src/peers/service-peers.ts'
 import { FakeClock } from '../helpers/fake-clock.ts'
 import { caught, countedSignal } from './helpers/caught.ts'
 

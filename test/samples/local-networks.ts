@@ -1,5 +1,5 @@
 // Replaces `waku-light/networks` in samples, so that they never contact a public network or resolver.
-import * as networks from '../../src/networks/index.ts'
+import * as networks from '../../src/extras/networks/index.ts'
 
 export const { dnsOverHttps } = networks
 

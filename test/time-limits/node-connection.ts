@@ -16,8 +16,8 @@ import {
   STORE_QUERY_3_PROTOCOL,
   TRANSFER_PROTOCOL
 } from 'waku-light/wire'
+import { encodeLength } from '../../src/base/peers/transport/frames.ts'
 import { createSilentLogger } from '../../src/node/mini/silent-logger.ts'
-import { encodeLength } from '../../src/peers/frames.ts'
 import type { NodeEnd, Socket } from './link.ts'
 import type { Exchange, SocketRecord } from './records.ts'
 

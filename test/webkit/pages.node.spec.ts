@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import type * as TabPage from '../channel/tab-page.ts'
+import type * as TabPage from '../extras/channel/tab-page.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { bundleReadme } from '../samples/readme.ts'
@@ -21,7 +21,7 @@ describe('pages in WebKit', () => {
   before(async () => {
     node = await startSeededNode()
     served = await serveTestPage(
-      new URL('../channel/tab-page.ts', import.meta.url),
+      new URL('../extras/channel/tab-page.ts', import.meta.url),
       new URL('remote-page.ts', import.meta.url)
     )
     browser = await openTwoTabs(served.url)

@@ -13,7 +13,7 @@ import {
 import {
   ReferenceNode as ReferenceSession,
   type ReferenceStep
-} from '../../../test/sync/reference.ts'
+} from '../../../test/extras/sync/reference.ts'
 import type { ReferenceNode } from './reference-node.ts'
 
 /** This many unrequested transfers in a row reset the stream. */

@@ -1,6 +1,6 @@
+import { formatPubsubTopic, type NetworkConfig } from '../../base/message/index.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { Service } from '../../index.ts'
-import { formatPubsubTopic, type NetworkConfig } from '../../message/index.ts'
 import type { LightNode } from '../../node/index.ts'
 import { describeError, listCauses } from '../failures.ts'
 import { chosenPubsubTopic, findPubsubTopic, type Target } from '../target.ts'

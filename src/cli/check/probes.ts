@@ -4,7 +4,7 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:ht
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { multiaddr } from '@multiformats/multiaddr'
-import { Deadline } from '../../lib/deadline.ts'
+import { Deadline } from '../../base/lib/async/deadline.ts'
 import { readStream } from '../read-stream.ts'
 
 /** Where an address leads. */

@@ -1,4 +1,4 @@
-import { after, monotonicNow } from '../../lib/clock.ts'
+import { after, monotonicNow } from '../../base/lib/async/clock.ts'
 import type { Context } from '../context.ts'
 import { describeError, UsageError } from '../failures.ts'
 import { shorten } from '../terminal.ts'

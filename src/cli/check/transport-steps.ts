@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { wallNow } from '../../lib/clock.ts'
+import { wallNow } from '../../base/lib/async/clock.ts'
 import type { Context } from '../context.ts'
 import {
   askForWebSocket,

@@ -21,7 +21,7 @@ import {
 } from '@libp2p/interface'
 import { handle, select } from '@libp2p/multistream-select'
 import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
-import { timeoutSignal } from '../../lib/clock.ts'
+import { timeoutSignal } from '../../base/lib/async/clock.ts'
 import type { Handshake } from './handshake.ts'
 
 // The defaults of libp2p. Streams are counted for each protocol and connection.
@@ -47,7 +47,7 @@ export class MiniConnection extends TypedEventEmitter<MessageStreamEvents> imple
   readonly multiplexer: string
   readonly timeline: MultiaddrConnectionTimeline
   readonly log: Logger
-  /** `peers/link.ts` pings through it. */
+  /** `base/peers/transport/link.ts` pings through it. */
   readonly muxer: StreamMuxer
   readonly #wire: MultiaddrConnection
   readonly #components: ConnectionComponents

@@ -1,12 +1,12 @@
+import { assertInteger } from '../../base/lib/checks.ts'
+import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, IncompleteHistoryError } from '../../errors.ts'
-import { assertInteger } from '../../lib/checks.ts'
-import type { ServicePeers } from '../../peers/service-peers.ts'
-import type { MessagePage } from '../page.ts'
-import { decodePosition, encodePosition, type WalkPosition } from '../position.ts'
-import { MAX_TIME } from '../request.ts'
-import { withCandidates } from '../session.ts'
-import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
-import { readPages, type Walk, walk } from '../walk.ts'
+import type { MessagePage } from '../model/page.ts'
+import { decodePosition, encodePosition, type WalkPosition } from '../model/position.ts'
+import { withCandidates } from '../session/session.ts'
+import { MAX_TIME } from '../walk/request.ts'
+import { RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
+import { readPages, type Walk, walk } from '../walk/walk.ts'
 
 /** Largest number of parallel requests. */
 const MAX_WALKS = 32

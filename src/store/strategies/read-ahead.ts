@@ -1,7 +1,7 @@
-import { assertInteger } from '../../lib/checks.ts'
-import type { MessagePage } from '../page.ts'
-import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
-import { walk } from '../walk.ts'
+import { assertInteger } from '../../base/lib/checks.ts'
+import type { MessagePage } from '../model/page.ts'
+import { RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
+import { walk } from '../walk/walk.ts'
 
 /** Largest number of pages that may be held. */
 const MAX_PAGES = 100

@@ -1,3 +1,16 @@
+import { withDeadline } from '../../base/lib/async/deadline.ts'
+import {
+  assertInteger,
+  assertKnownKeys,
+  assertPositive,
+  definedOnly
+} from '../../base/lib/checks.ts'
+import { causeOf, isNodeError } from '../../base/lib/verdict.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import { compareMessages } from '../../base/message/order.ts'
+import type { NetworkConfig } from '../../base/message/topics.ts'
+import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
+import { countServed, findUnserved } from '../../base/peers/shards.ts'
 import {
   hasErrorCode,
   IncompleteHistoryError,
@@ -5,32 +18,24 @@ import {
   NoUsablePeerError,
   UnsupportedError
 } from '../../errors.ts'
-import { assertInteger, assertKnownKeys, assertPositive, definedOnly } from '../../lib/checks.ts'
-import { withDeadline } from '../../lib/deadline.ts'
-import { causeOf, isNodeError } from '../../lib/verdict.ts'
-import type { StoredMessage } from '../../message/message.ts'
-import { compareMessages } from '../../message/order.ts'
-import type { NetworkConfig } from '../../message/topics.ts'
-import { hasId, type ServicePeer } from '../../peers/service-peers.ts'
-import { countServed, findUnserved } from '../../peers/shards.ts'
-import type { Criteria, SubQuery } from '../criteria.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { upgradeSourcesOptions } from '../deprecated.ts'
-import { reportFault } from '../failover.ts'
-import { MessageQueue, mergeQueues } from '../merge.ts'
-import type { MessagePage, RejectedEntry } from '../page.ts'
+import type { Criteria, SubQuery } from '../model/criteria.ts'
+import type { MessagePage, RejectedEntry } from '../model/page.ts'
 import {
   encodePosition,
   type LastDelivered,
   toLastDelivered,
   type WalkPosition,
   wasDelivered
-} from '../position.ts'
-import type { Completeness } from '../protocol-version.ts'
-import { toProtocolIds } from '../session.ts'
-import { hasTopics, selectServers, splitByShard, withDoubt } from '../shards.ts'
-import { RunningWalk, type WalkInit, type WalkStrategy } from '../strategy.ts'
-import { readPages, type Walk, walk } from '../walk.ts'
+} from '../model/position.ts'
+import type { Completeness } from '../model/protocol-version.ts'
+import { reportFault } from '../session/failover.ts'
+import { toProtocolIds } from '../session/session.ts'
+import { hasTopics, selectServers, splitByShard, withDoubt } from '../session/shards.ts'
+import { MessageQueue, mergeQueues } from '../walk/merge.ts'
+import { RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
+import { readPages, type Walk, walk } from '../walk/walk.ts'
 
 /** Defaults of {@link sources}; times in milliseconds. */
 export const SOURCES_DEFAULTS = {

@@ -1,11 +1,11 @@
-import { createLightNode, type LightNode, type LightNodeOptions } from '../../../src/node/index.ts'
-import type { NodeState } from '../../../src/node/light-node.ts'
 import type {
   PeerRequest,
   PeerResponse,
   ServicePeer,
   ServicePeers
-} from '../../../src/peers/service-peers.ts'
+} from '../../../src/base/peers/service-peers.ts'
+import { createLightNode, type LightNode, type LightNodeOptions } from '../../../src/node/index.ts'
+import type { NodeState } from '../../../src/node/light-node.ts'
 import { ECHO_PROTOCOL } from './scripted-node.ts'
 
 /** Body of the request and its echo. */

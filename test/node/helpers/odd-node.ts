@@ -11,8 +11,8 @@ import type {
 import { lpStream } from '@libp2p/utils'
 import { webSockets } from '@libp2p/websockets'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
+import { encodeMetadata, METADATA_PROTOCOL } from '../../../src/base/wire/metadata.ts'
 import { encodeNegotiation } from '../../../src/node/multistream.ts'
-import { encodeMetadata, METADATA_PROTOCOL } from '../../../src/wire/metadata.ts'
 import { echo } from './scripted-node.ts'
 
 export interface OddNodeInit {

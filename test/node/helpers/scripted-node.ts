@@ -12,7 +12,7 @@ import {
   encodeMetadata,
   METADATA_PROTOCOL,
   type Metadata
-} from '../../../src/wire/metadata.ts'
+} from '../../../src/base/wire/metadata.ts'
 
 /** Protocol of the scripted service. Echoes a frame by default. */
 export const ECHO_PROTOCOL = '/waku-light/test/echo/1.0.0'

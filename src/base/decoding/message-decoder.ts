@@ -1,0 +1,113 @@
+import { type Caller, Deadline } from '../lib/async/deadline.ts'
+import { TimeSlices } from '../lib/async/time-slices.ts'
+import { toHex } from '../lib/bytes.ts'
+import { definedOnly } from '../lib/checks.ts'
+import { report } from '../lib/listeners.ts'
+import { toDate } from '../lib/time.ts'
+import { MESSAGE_VERSION, toAnchor } from '../message/anchor.ts'
+import type { Codec } from '../message/codec.ts'
+import type { MaybeCodec } from '../message/codec-types.ts'
+import { assertCodec, decodeContent, isForOthers } from '../message/content.ts'
+import type { DecodedMessage, DecodeProgress, Skipped } from '../message/decoded-message.ts'
+import { idOf } from '../message/identity.ts'
+import type { StoredMessage } from '../message/message.ts'
+
+/** An error may quote a stranger's payload. */
+const MAX_ERROR_LENGTH = 300
+
+/** The options of a call, as far as decoding reads them. */
+export interface DecoderOptions {
+  readonly codec?: MaybeCodec | undefined
+  /** Takes {@link DecodeProgress} too if there is a codec. */
+  readonly onProgress?: ((event: never) => void) | undefined
+}
+
+/** Decodes the messages of one call or subscription, and counts those that its codec refuses. */
+export class MessageDecoder {
+  skipped: Skipped = { undecodable: 0 }
+  readonly #codec: Codec<unknown>
+  readonly #onProgress: ((event: DecodeProgress) => void) | undefined
+  readonly #callers: readonly Caller[]
+  readonly #timeoutMs: number | undefined
+  readonly #slices = new TimeSlices()
+
+  /**
+   * @param callers - end the wait for a slow codec
+   * @param timeoutMs - limits that wait for each message
+   * @throws {@link InvalidArgumentError} if `codec` is not a codec
+   */
+  constructor(options: DecoderOptions, callers: readonly Caller[], timeoutMs?: number) {
+    const { codec, onProgress } = options
+    assertCodec(codec, 'decode')
+    this.#codec = codec as Codec<unknown>
+    this.#onProgress = onProgress as ((event: DecodeProgress) => void) | undefined
+    this.#callers = callers
+    this.#timeoutMs = timeoutMs
+  }
+
+  /**
+   * Returns undefined if the codec refuses the message.
+   *
+   * @throws the reason of a caller that has ended, or {@link TimeoutError}
+   */
+  async decode(message: StoredMessage, isEphemeral = false): Promise<DecodedMessage | undefined> {
+    const callers = new Deadline(this.#callers)
+    const limit = { signal: callers, timeoutMs: this.#timeoutMs }
+    const deadline = Deadline.start('decoding', limit, Infinity)
+    try {
+      return await deadline.run(() => this.#slices.run(() => this.#decode(message, isEphemeral)))
+    } catch (error) {
+      deadline.throwIfAborted()
+      this.skip(error)
+      return undefined
+    } finally {
+      callers.close()
+    }
+  }
+
+  /** Decodes messages of a store as they are pulled. */
+  async *decodeEach(messages: AsyncIterable<StoredMessage>): AsyncGenerator<DecodedMessage> {
+    for await (const message of messages) {
+      const decoded = await this.decode(message)
+      if (decoded !== undefined) {
+        yield decoded
+      }
+    }
+  }
+
+  /** Counts and reports a message that is not delivered. */
+  skip(reason: unknown): void {
+    const { undecodable, error = isForOthers(reason) ? undefined : toPlainError(reason) } =
+      this.skipped
+    this.skipped = definedOnly({ undecodable: undecodable + 1, error })
+    report(this.#onProgress, { type: 'codec:undecodable', detail: this.skipped })
+  }
+
+  async #decode(message: StoredMessage, isEphemeral: boolean): Promise<DecodedMessage> {
+    const { contentTopic, pubsubTopic, messageHash, timestamp = 0n, meta } = message
+    const { data, signer, writtenAt } = await decodeContent(this.#codec, message, isEphemeral)
+    return definedOnly({
+      id: idOf(message),
+      time: toDate(timestamp).getTime(),
+      data,
+      anchor: toAnchor(message, MESSAGE_VERSION),
+      contentTopic,
+      pubsubTopic,
+      messageHash: toHex(messageHash),
+      meta: meta?.length ? toHex(meta) : undefined,
+      signer: signer ? toHex(signer) : undefined,
+      writtenAt: writtenAt ? toDate(writtenAt).getTime() : undefined,
+      ephemeral: isEphemeral || undefined
+    })
+  }
+}
+
+/** A codec may throw anything. */
+function toPlainError(error: unknown): Skipped['error'] {
+  const { code, message = error } = Object(error) as { code?: unknown; message?: unknown }
+  const text = typeof message === 'string' ? message : 'the codec has refused the message'
+  return {
+    code: typeof code === 'string' ? code : 'ERR_INVALID_MESSAGE',
+    message: text.slice(0, MAX_ERROR_LENGTH)
+  }
+}

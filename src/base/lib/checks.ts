@@ -1,0 +1,119 @@
+import { InvalidArgumentError } from '../../errors.ts'
+
+/**
+ * Checks an integer.
+ *
+ * @throws {@link InvalidArgumentError} unless it is an integer from `min` to `max`
+ */
+export function assertInteger(parameter: string, value: number, min: number, max = Infinity): void {
+  if (!Number.isInteger(value) || value < min || value > max) {
+    throw new InvalidArgumentError(parameter, `must be an integer from ${min} to ${max}`)
+  }
+}
+
+/**
+ * Rejects misspelt options. Without an error, `contentTopic` instead of `contentTopics` would match every message.
+ *
+ * @param prefix - precedes the name of the key in the error
+ * @throws {@link InvalidArgumentError} naming the first key that is not known
+ */
+export function assertKnownKeys(values: object, known: readonly string[], prefix = ''): void {
+  for (const key of Object.keys(values)) {
+    if (!known.includes(key)) {
+      throw new InvalidArgumentError(prefix + key, 'is not a known option')
+    }
+  }
+}
+
+/**
+ * Checks several options that must be positive numbers.
+ *
+ * @param names - keys of `values`
+ * @throws {@link InvalidArgumentError} naming the first that is not a positive number
+ */
+export function assertPositive(values: object, names: readonly string[]): void {
+  for (const name of names) {
+    const value = (values as Record<string, unknown>)[name]
+    if (typeof value !== 'number' || !(value > 0)) {
+      throw new InvalidArgumentError(name, 'must be a positive number')
+    }
+  }
+}
+
+/**
+ * Checks a string.
+ *
+ * @throws {@link InvalidArgumentError} unless it is a non-empty string
+ */
+export function assertText(parameter: string, value: unknown): asserts value is string {
+  if (typeof value !== 'string' || value === '') {
+    throw new InvalidArgumentError(parameter, 'must be a non-empty string')
+  }
+}
+
+/**
+ * Checks a component by one of the methods that it must have.
+ *
+ * @param given - what the caller has passed, if the component is a property of it
+ * @throws {@link InvalidArgumentError} if the method is missing
+ */
+export function assertMethod(
+  parameter: string,
+  value: unknown,
+  method: string,
+  given = value
+): void {
+  if (typeof (value as Record<string, unknown> | null | undefined)?.[method] !== 'function') {
+    const problem =
+      tagOf(given) === '[object Promise]'
+        ? 'is not ready: you passed a promise. Did you forget await?'
+        : `has no method ${method}`
+    throw new InvalidArgumentError(parameter, problem)
+  }
+}
+
+/**
+ * Checks the first argument of a client.
+ *
+ * @throws {@link InvalidArgumentError} unless it has service peers
+ */
+export function assertNode(components: { readonly servicePeers: unknown }): void {
+  const parameter = 'components.servicePeers'
+  if (components?.servicePeers === undefined && tagOf(components) !== '[object Promise]') {
+    throw new InvalidArgumentError(
+      parameter,
+      'is missing; pass a light node, as from await createLightNode({ serviceNodes: [address] })'
+    )
+  }
+  assertMethod(parameter, components.servicePeers, 'request', components)
+}
+
+/**
+ * Checks an object.
+ *
+ * @throws {@link InvalidArgumentError} unless it is an object
+ */
+export function assertObject(parameter: string, value: unknown): void {
+  if (typeof value !== 'object' || value === null) {
+    throw new InvalidArgumentError(parameter, 'must be an object')
+  }
+}
+
+/** True for a `Uint8Array`, also one from an iframe or jsdom, for which `instanceof` is false. */
+export function isBytes(value: unknown): value is Uint8Array {
+  return tagOf(value) === '[object Uint8Array]'
+}
+
+/** True for a `Date`, also one from an iframe or jsdom. */
+export function isDate(value: unknown): value is Date {
+  return tagOf(value) === '[object Date]'
+}
+
+function tagOf(value: unknown): string {
+  return Object.prototype.toString.call(value)
+}
+
+/** Copies an object without its undefined properties, so that they do not replace defaults. */
+export function definedOnly<T extends object>(values: T): T {
+  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as T
+}

@@ -1,0 +1,24 @@
+import { UnsupportedError } from '../../errors.ts'
+
+/** The functions that we need and that browsers from before 2024 may lack. docs/platforms.md has their polyfills. */
+export type Feature = 'Promise.withResolvers' | 'AbortSignal.any'
+
+/**
+ * Checks that the platform has `Promise.withResolvers`, which nearly everything needs, even libp2p. The error names all that is
+ * missing, so that an app can add it in one go.
+ *
+ * @param further - what the caller needs besides
+ * @throws {@link UnsupportedError}
+ */
+export function assertPlatform(further?: Feature): void {
+  const found: Readonly<Record<Feature, unknown>> = {
+    'Promise.withResolvers': Promise.withResolvers,
+    'AbortSignal.any': AbortSignal.any
+  }
+  const missing = Object.keys(found).filter((name) => !found[name as Feature])
+  if (missing.some((name) => name === 'Promise.withResolvers' || name === further)) {
+    throw new UnsupportedError(
+      `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills from docs/platforms.md`
+    )
+  }
+}

@@ -1,0 +1,94 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import { isDate } from './checks.ts'
+import { warnOnce } from './input.ts'
+
+/** Nanoseconds in a millisecond. */
+export const NANOSECONDS_PER_MS = 1_000_000n
+
+/** Store nodes drop a message whose timestamp is more than this off their own clock when it arrives, in milliseconds. */
+export const MAX_ARRIVAL_MS = 20_000
+
+/** The same in nanoseconds. */
+export const MAX_ARRIVAL = /* @__PURE__ */ fromMilliseconds(MAX_ARRIVAL_MS)
+
+/** A message is not sent later than this after its timestamp, which leaves it two seconds to arrive. In milliseconds. */
+export const MAX_AGE_MS = 18_000
+
+/** Dates from 2001 to 2286 have this many digits in other units. As nanoseconds, they are all in 1970. */
+const UNIT_BY_DIGITS: Readonly<Record<number, string>> = {
+  10: 'seconds',
+  13: 'milliseconds',
+  16: 'microseconds'
+}
+
+/** A point in time: nanoseconds since the Unix epoch, or a `Date`. */
+export type TimeInput = bigint | Date
+
+/**
+ * Converts a time to nanoseconds since the Unix epoch, without loss of precision. Warns once if a `bigint` looks like another unit.
+ *
+ * @param time - nanoseconds as a `bigint`, or a `Date` (milliseconds)
+ * @param parameter - the name of the argument, for errors
+ * @throws {@link InvalidArgumentError} for anything else, an invalid `Date`, or a time that does not fit into 64 bits
+ */
+export function toNanoseconds(time: TimeInput, parameter: string): bigint {
+  let nanoseconds: bigint
+  if (typeof time === 'bigint') {
+    nanoseconds = time
+    const unit = UNIT_BY_DIGITS[String(time).length]
+    if (unit !== undefined && time > 0n) {
+      warnOnce(`${parameter} looks like ${unit}, but a bigint counts nanoseconds; pass a Date`)
+    }
+  } else if (isDate(time) && !Number.isNaN(time.getTime())) {
+    nanoseconds = fromMilliseconds(time.getTime())
+  } else {
+    throw new InvalidArgumentError(parameter, 'must be a bigint of nanoseconds or a valid Date')
+  }
+  if (BigInt.asIntN(64, nanoseconds) !== nanoseconds) {
+    throw new InvalidArgumentError(parameter, 'does not fit into 64 bits of nanoseconds')
+  }
+  return nanoseconds
+}
+
+/**
+ * Converts milliseconds since the Unix epoch to nanoseconds. Drops fractions of a millisecond.
+ *
+ * @throws {@link InvalidArgumentError} unless it is a finite number
+ */
+export function fromMilliseconds(milliseconds: number): bigint {
+  if (!Number.isFinite(milliseconds)) {
+    throw new InvalidArgumentError('milliseconds', 'must be a finite number')
+  }
+  return BigInt(Math.floor(milliseconds)) * NANOSECONDS_PER_MS
+}
+
+/** How far timestamps may run ahead of the clock, in nanoseconds. A lead this large means that the clock was set back. */
+const MAX_LEAD = 1_000_000_000n
+
+/** The last time that was given out, for each clock. */
+const LAST_TIMES = /* @__PURE__ */ new WeakMap<() => number, bigint>()
+
+/**
+ * Creates a clock that returns a different time on each call, in nanoseconds. Two messages with the same content and time would
+ * have the same hash.
+ *
+ * @param now - the current time in milliseconds. All who pass the same function get different times
+ */
+export function distinctTimes(now: () => number): () => bigint {
+  return () => {
+    const time = fromMilliseconds(now())
+    const lead = (LAST_TIMES.get(now) ?? 0n) - time
+    const next = lead >= 0n && lead < MAX_LEAD ? time + lead + 1n : time
+    LAST_TIMES.set(now, next)
+    return next
+  }
+}
+
+/** Converts nanoseconds since the Unix epoch to a `Date`, rounded down to milliseconds. */
+export function toDate(nanoseconds: bigint): Date {
+  const floored =
+    nanoseconds < 0n
+      ? (nanoseconds - NANOSECONDS_PER_MS + 1n) / NANOSECONDS_PER_MS
+      : nanoseconds / NANOSECONDS_PER_MS
+  return new Date(Number(floored))
+}

@@ -1,0 +1,284 @@
+import { DecryptionError, InvalidArgumentError } from '../../errors.ts'
+import { isPromise, whenReady } from '../lib/async/when-ready.ts'
+import { copyBytes, encodeText } from '../lib/bytes.ts'
+import { warnOnce } from '../lib/input.ts'
+import { describeChanges, listChanges } from './json-changes.ts'
+import type { WakuMessage } from './message.ts'
+import { explainIssue, isSchema, parseWith, type StandardSchema } from './schema.ts'
+
+/** Deeper JSON overflows the stack of code that copies or renders it. */
+const MAX_JSON_DEPTH = 1000
+const IS_ENCRYPTED = 'the message is encrypted; use encrypted(codec, keys)'
+
+/** What a client or a channel knows about the message that it asks a codec to encode. */
+export interface EncodeContext {
+  readonly contentTopic: string
+  /** When the user wrote the message, in nanoseconds. It may be sent much later. */
+  readonly writtenAt: bigint
+  /** Whether the message is sent without being stored. */
+  readonly ephemeral?: boolean | undefined
+  /** A larger payload cannot be sent, so the codec may refuse it before doing expensive work. */
+  readonly maxPayloadBytes?: number | undefined
+}
+
+/** The parts of a message that hold its content. */
+export interface EncodedContent {
+  readonly payload: Uint8Array
+  /** 1 if the payload is encrypted as 26/WAKU2-PAYLOAD describes. @default 0 */
+  readonly version?: number | undefined
+}
+
+/** The content of a message. */
+export interface DecodedContent<T> {
+  readonly data: T
+  /** Public key of the author, if the message is signed. */
+  readonly signer?: Uint8Array | undefined
+  /** The time of writing in nanoseconds, if the payload states it in a way that a replay cannot change. */
+  readonly writtenAt?: bigint | undefined
+  /** Whether the author sent it as ephemeral, if the payload states that. Readers refuse a copy with another flag. */
+  readonly ephemeral?: boolean | undefined
+}
+
+/** Turns the data of an app into payloads, and back. Both methods may be asynchronous. Senders pass `Input`, and readers get `T`. */
+export interface Codec<T, Input = T> {
+  /**
+   * Is the same for codecs with the same keys, and reveals none. `useChannel` opens another channel when it changes, and channels on one
+   * topic count their unread messages separately if it differs.
+   */
+  readonly keyId?: string | undefined
+  /**
+   * Set if the codec could have a signing key, and has none.
+   *
+   * @internal
+   */
+  readonly isUnsigned?: boolean | undefined
+  /** Throws if the data cannot be sent. Read the data before the first `await`. A codec that wraps another one should pass `context` on. */
+  encode(data: Input, context?: EncodeContext): EncodedContent | Promise<EncodedContent>
+  /**
+   * Throws if the message does not come from this app. If the error has `isForOthers: true`, the message is counted, but the error is not reported.
+   */
+  decode(message: WakuMessage): DecodedContent<T> | Promise<DecodedContent<T>>
+}
+
+/**
+ * Encodes data as JSON, and checks it with a schema of zod, valibot, arktype or another Standard Schema library. Senders pass the
+ * schema's input, which is sent as it is, and readers get its output. The schema may be asynchronous.
+ *
+ * @example
+ * ```ts
+ * const codec = json(z.object({ text: z.string() }))
+ * ```
+ */
+export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, Input>
+/**
+ * Encodes data as JSON. Data that is nested more than 1,000 levels deep is neither encoded nor decoded.
+ *
+ * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic. It must accept the value
+ * after JSON, also at the sender, where a `Date` has become a string
+ *
+ * @example
+ * ```ts
+ * const codec = json((value): value is Chat => typeof (value as Chat)?.text === 'string')
+ * ```
+ */
+export function json<T>(isValid?: (value: unknown) => boolean): Codec<T>
+export function json(check?: StandardSchema | Predicate): Codec<unknown> {
+  const [schema, isValid] = isSchema(check) ? [check] : [undefined, check]
+  if (isValid !== undefined && typeof isValid !== 'function') {
+    throw new InvalidArgumentError(
+      'schema',
+      'must be a Standard Schema, or a function that returns true or false'
+    )
+  }
+  return {
+    encode(data, context) {
+      const write: Write = (onLost = warnAboutLost) => {
+        const written = toJson(data, onLost)
+        // The caller refuses a payload past its limit anyway, and counting 100 MB takes a second.
+        assertDepth(written.slice(0, context?.maxPayloadBytes))
+        return written
+      }
+      if (isValid) {
+        return {
+          payload: encodeText(
+            writeIfAccepted(data, write, isValid) ?? checkJson(data, write, isValid)
+          )
+        }
+      }
+      const encoded = write()
+      // The schema sees what readers will see. It is also a copy, which the caller cannot change meanwhile.
+      const checked =
+        schema &&
+        parseWith(schema, JSON.parse(encoded), (path) => explainIssue(schema, data, encoded, path))
+      return whenReady(checked, () => ({ payload: encodeText(encoded) }))
+    },
+    decode(message) {
+      const encoded = decodeText(message)
+      assertDepth(encoded)
+      const data: unknown = JSON.parse(encoded)
+      assertValid(data, isValid)
+      return schema ? parseWith(schema, data) : { data }
+    }
+  }
+}
+
+type Predicate = (value: unknown) => unknown
+
+/** Returns the data as JSON, and reports the type of each value that gets lost. */
+type Write = (onLost?: (type: string) => void) => string
+
+/** The usual case: returns the JSON if no value is lost, and the function accepts what readers will see without changing it. */
+function writeIfAccepted(data: unknown, write: Write, isValid: Predicate): string | undefined {
+  try {
+    const lost = new Set<string>()
+    const encoded = write((type) => lost.add(type))
+    const copy: unknown = JSON.parse(encoded)
+    if (lost.size > 0 || !passes(copy, isValid) || JSON.stringify(copy) !== encoded) {
+      return undefined
+    }
+    if (!usesToJson(data)) {
+      return encoded
+    }
+    passes(data, isValid) // The function may convert a `Date` in its own way.
+    return JSON.stringify(data) === encoded ? encoded : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Lets the function see the data before JSON too, since it may remove or convert fields, as those of Ajv can. Returns the JSON to send. */
+function checkJson(data: unknown, write: Write, isValid: Predicate): string {
+  const wasValid = passes(data, isValid)
+  const encoded = write()
+  const copy: unknown = JSON.parse(encoded)
+  try {
+    assertValid(copy, isValid)
+  } catch (error) {
+    const cause = wasValid && describeChanges(listChanges(data, encoded))
+    throw cause ? new InvalidArgumentError('data', `is not valid${cause}`) : error
+  }
+  if (wasValid) {
+    return encoded
+  }
+  // The function may have removed fields only now. Parsing alone rounds a raw number with many digits.
+  const checked = JSON.stringify(copy)
+  return checked === JSON.stringify(JSON.parse(encoded)) ? encoded : checked
+}
+
+function usesToJson(data: unknown): boolean {
+  let isUsed = false
+  JSON.stringify(data, function (this: Record<string, unknown>, key, value: unknown) {
+    isUsed ||= !Object.is(this[key], value)
+    return value
+  })
+  return isUsed
+}
+
+function passes(value: unknown, isValid: Predicate): boolean {
+  try {
+    assertValid(value, isValid)
+    return true
+  } catch {
+    return false
+  }
+}
+
+function assertValid(value: unknown, isValid: Predicate = () => true): void {
+  const result = isValid(value)
+  if (!result) {
+    throw new InvalidArgumentError('data', 'is not valid')
+  }
+  // A function such as zod's `parse` returns the data, which may have fields of these names.
+  const isReport = ['success', 'issues'].some(
+    (name) => name in Object(result) && !(name in Object(value))
+  )
+  if (isReport || isPromise(result)) {
+    warnOnce(
+      'the function in json() returns an object or a promise, so all junk passes; return true or false, or pass the schema itself'
+    )
+    Promise.resolve(result).catch(() => {}) // A stranger's message must not end the process.
+  }
+}
+
+/** Encodes text as UTF-8. Refuses objects that have no text form. */
+export function text(): Codec<string> {
+  return {
+    encode: (data) => ({ payload: encodeText(toText(data)) }),
+    decode: (message) => ({ data: decodeText(message) })
+  }
+}
+
+/** Uses payloads as they are, also encrypted ones. `encode` copies them, so you may reuse your buffer. */
+export function bytes(): Codec<Uint8Array> {
+  return {
+    encode: (data) => ({ payload: copyBytes(data) }),
+    decode({ payload, version }) {
+      if (version === 1) {
+        warnOnce(`bytes(): ${IS_ENCRYPTED}`)
+      }
+      return { data: payload }
+    }
+  }
+}
+
+/** Tries whatever the version, because anybody can change that field. Cipher text is too long to be valid UTF-8 by chance. */
+function decodeText({ payload, version }: WakuMessage): string {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(payload)
+  } catch (error) {
+    throw version === 1 ? new DecryptionError(IS_ENCRYPTED) : error
+  }
+}
+
+function toText(data: unknown): string {
+  if (typeof data !== 'string') {
+    if (!('toString' in Object(data)) || String(data).includes('[object ')) {
+      throw new InvalidArgumentError('data', 'must be a string; use the codec json() for objects')
+    }
+    warnOnce(`text() got ${typeof data} data, which readers get as a string; use json() or bytes()`)
+  }
+  return data as string // TextEncoder converts it
+}
+
+function toJson(data: unknown, onLost: (type: string) => void): string {
+  // Maps, sets, bytes, files and promises have a tag, and JSON turns them into plain objects, most of them empty.
+  const findLost = (_key: string, value?: { [Symbol.toStringTag]?: string } | null): unknown => {
+    const tag = typeof value === 'object' && value?.[Symbol.toStringTag]
+    if (tag) {
+      onLost(tag)
+    }
+    return value
+  }
+  let reason: string = typeof data
+  try {
+    const encoded: string | undefined = JSON.stringify(data, findLost)
+    if (encoded !== undefined) {
+      return encoded
+    }
+  } catch (error) {
+    reason = String(error)
+  }
+  throw new InvalidArgumentError('data', `cannot be written as JSON: ${reason}`)
+}
+
+function warnAboutLost(type: string): void {
+  warnOnce(`json() cannot keep a value of type ${type}; convert it to an array or a string`)
+}
+
+/** Counts brackets, because parsing would already take the memory. */
+function assertDepth(encoded: string): void {
+  let depth = 0
+  let isInString = false
+  for (let index = 0; index < encoded.length; index++) {
+    const character = encoded[index]
+    if (character === '"') {
+      isInString = !isInString
+    } else if (isInString) {
+      index += character === '\\' ? 1 : 0
+    } else if (character === ']' || character === '}') {
+      depth--
+    } else if ((character === '[' || character === '{') && ++depth > MAX_JSON_DEPTH) {
+      throw new InvalidArgumentError('data', `is nested more than ${MAX_JSON_DEPTH} levels deep`)
+    }
+  }
+}

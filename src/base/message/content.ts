@@ -1,0 +1,74 @@
+// Runs an app's codec. Channels and clients both do it here, so that they accept the same messages.
+
+import { InvalidArgumentError, MessageTooLargeError } from '../../errors.ts'
+import { whenReady } from '../lib/async/when-ready.ts'
+import { copyBytes } from '../lib/bytes.ts'
+import { assertMethod, isBytes } from '../lib/checks.ts'
+import type { Codec, DecodedContent, EncodeContext } from './codec.ts'
+import type { WakuMessage } from './message.ts'
+import { isSchema } from './schema.ts'
+
+type Content = Pick<WakuMessage, 'payload' | 'version'>
+
+/**
+ * Checks the option `codec` of a client.
+ *
+ * @throws {@link InvalidArgumentError}
+ */
+export function assertCodec(codec: unknown, method: 'encode' | 'decode'): void {
+  // The schemas of zod have both methods.
+  if (isSchema(codec)) {
+    throw new InvalidArgumentError('codec', 'is a schema; pass json(schema)')
+  }
+  assertMethod('codec', codec, method)
+}
+
+/**
+ * Encodes data, and copies the payload. Returns a promise only if the codec does.
+ *
+ * @throws what the codec throws, {@link InvalidArgumentError} or {@link MessageTooLargeError}
+ */
+export function encodeContent<Input>(
+  codec: Codec<unknown, Input>,
+  data: Input,
+  context: EncodeContext & { readonly maxPayloadBytes: number }
+): Content | Promise<Content> {
+  const limit = context.maxPayloadBytes
+  return whenReady(codec.encode(data, context), (content) => {
+    if (!isBytes(content?.payload)) {
+      throw new InvalidArgumentError('codec.encode', 'must return { payload }')
+    }
+    const { payload, version } = content
+    if (payload.length > limit) {
+      throw new MessageTooLargeError(payload.length, limit) // Hashing it could take seconds.
+    }
+    return { payload: copyBytes(payload), version }
+  })
+}
+
+/**
+ * Decodes a message.
+ *
+ * @param isEphemeral - the way in which it has come
+ * @throws what the codec throws, or an error for others if the author has chosen the other way
+ */
+export async function decodeContent<T>(
+  codec: Codec<T, never>,
+  message: WakuMessage,
+  isEphemeral: boolean
+): Promise<DecodedContent<T>> {
+  const content = await codec.decode(message)
+  if (!('data' in Object(content))) {
+    throw new InvalidArgumentError('codec.decode', 'must return { data }')
+  }
+  const { ephemeral = isEphemeral } = content
+  if (ephemeral !== isEphemeral) {
+    throw Object.assign(new Error('somebody has changed the flag'), { isForOthers: true })
+  }
+  return content
+}
+
+/** True if a codec has refused a message only because it is meant for somebody else. */
+export function isForOthers(error: unknown): boolean {
+  return Boolean((error as { isForOthers?: boolean } | undefined)?.isForOthers)
+}

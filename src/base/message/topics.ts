@@ -1,0 +1,237 @@
+import { sha256 } from '@noble/hashes/sha2.js'
+import { InvalidArgumentError } from '../../errors.ts'
+import { encodeText, rememberLast } from '../lib/bytes.ts'
+import { assertInteger, assertText } from '../lib/checks.ts'
+import { unwrap, warnOnce } from '../lib/input.ts'
+import { type CountedSharding, listShards, withShardList } from './deprecated.ts'
+
+/** The parts of a content topic. */
+export interface ContentTopicParts {
+  /** 0 if the topic has none. */
+  readonly generation: number
+  readonly application: string
+  readonly version: string
+  readonly name: string
+  readonly encoding: string
+}
+
+/** The cluster and shard that a pubsub topic stands for. */
+export interface Shard {
+  readonly clusterId: number
+  readonly shard: number
+}
+
+/** Automatic sharding: the shard is derived from the content topic. */
+export interface AutoSharding {
+  /** The network's cluster id, 0 to 65535. */
+  readonly clusterId: number
+  /** Ids of all shards of the network, 0 to 1023 each. Their order matters. */
+  readonly shards: readonly number[]
+  /** @deprecated Use `shards`. */
+  readonly shardCount?: number | undefined
+}
+
+/** Static sharding: the application chooses its pubsub topics. */
+export interface StaticSharding {
+  /** The network's cluster id, 0 to 65535. */
+  readonly clusterId: number
+  /** The pubsub topics in use. If there is only one, it is the default of every call. */
+  readonly pubsubTopics: readonly string[]
+}
+
+/** The cluster of a network, and how its traffic is divided into pubsub topics. */
+export type NetworkConfig = AutoSharding | StaticSharding
+
+const MAX_CLUSTER_ID = 0xffff
+const MAX_SHARD = 1023
+const TOPIC_FORM = '/{application}/{version}/{name}/{encoding}'
+
+/** Warns about a content or pubsub topic that is probably not the one that was meant. The name of a room may be secret, so it is not printed. */
+export function warnAboutTopic(topic: unknown, parameter = 'contentTopic'): void {
+  if (typeof topic !== 'string') {
+    return
+  }
+  // One call passes a topic on under several names, and should warn once.
+  const subject = parameter.includes('pubsub') ? 'a pubsubTopic' : 'a contentTopic'
+  if (unwrap(topic) !== topic || /\s\/|\/\s|\p{Cc}/u.test(topic)) {
+    warnOnce(
+      `${subject} has stray white space, a line end, quotes or invisible characters; without them it is another topic`
+    )
+  } else if (topic.normalize() !== topic) {
+    warnOnce(`${subject} is not in Unicode form NFC, as typed text is; call normalize() on it`)
+  } else if (/\/(undefined|\[object \w+\])(\/|$)/.test(topic)) {
+    warnOnce(`${subject} was built from a value that is undefined or not a string`)
+  }
+}
+
+/**
+ * Parses a content topic.
+ *
+ * @param contentTopic - `/{application}/{version}/{name}/{encoding}`, or the same after `/{generation}`
+ * @param parameter - the name of the argument, for errors
+ * @throws {@link InvalidArgumentError} if a part is missing or empty, or the generation is not a number
+ * @see 23/WAKU2-TOPICS and 51/WAKU2-RELAY-SHARDING
+ */
+export function parseContentTopic(
+  contentTopic: string,
+  parameter = 'contentTopic'
+): ContentTopicParts {
+  const [empty, ...parts] = typeof contentTopic === 'string' ? contentTopic.split('/') : []
+  const generation = parts.length === 5 ? parts.shift() : '0'
+  const [application, version, name, encoding] = parts
+  if (empty === '' && (parts.length > 4 || !/^[0-9]{1,9}$/.test(generation ?? ''))) {
+    throw new InvalidArgumentError(
+      parameter,
+      `has a slash too many for ${TOPIC_FORM}; write a slash in a name as %2F`
+    )
+  }
+  if (empty !== '' || !application || !version || !name || !encoding) {
+    const found = empty ? `, but starts with ${JSON.stringify(empty[0])}` : ''
+    throw new InvalidArgumentError(parameter, `must have the form ${TOPIC_FORM}${found}`)
+  }
+  return { generation: Number(generation), application, version, name, encoding }
+}
+
+/**
+ * Derives the shard of a content topic under automatic sharding. The last eight bytes of SHA-256 over application and version are a
+ * big-endian number; that number modulo the number of shards is an index in `shards`.
+ *
+ * @param shards - ids of all shards of the network. Passing their number is deprecated
+ * @param parameter - the name of the argument, for errors
+ * @throws {@link InvalidArgumentError} for a malformed topic, a generation other than 0, or wrong shards
+ * @see 51/WAKU2-RELAY-SHARDING, automatic sharding
+ */
+export function toShard(
+  contentTopic: string,
+  shards: readonly number[] | number,
+  parameter = 'contentTopic'
+): number {
+  if (typeof shards === 'number') {
+    return toShard(contentTopic, listShards(shards), parameter)
+  }
+  assertShards(shards)
+  const { generation, application, version } = parseContentTopic(contentTopic, parameter)
+  if (generation !== 0) {
+    throw new InvalidArgumentError(
+      parameter,
+      `has generation ${generation}, but only 0 is specified`
+    )
+  }
+  return shards[Number(hashToNumber(application + version) % BigInt(shards.length))] as number
+}
+
+const hashToNumber = /* @__PURE__ */ rememberLast((text) =>
+  new DataView(sha256(encodeText(text)).buffer).getBigUint64(24)
+)
+
+/** Formats the pubsub topic of a shard: `/waku/2/rs/{clusterId}/{shard}`. */
+export function formatPubsubTopic({ clusterId, shard }: Shard): string {
+  return `/waku/2/rs/${clusterId}/${shard}`
+}
+
+/** Parses a pubsub topic. Returns undefined if it does not stand for a shard. */
+export function parsePubsubTopic(pubsubTopic: string): Shard | undefined {
+  const match = /^\/waku\/2\/rs\/(\d{1,5})\/(\d{1,5})$/.exec(pubsubTopic)
+  const shard = { clusterId: Number(match?.[1]), shard: Number(match?.[2]) }
+  return match !== null && shard.clusterId <= MAX_CLUSTER_ID && shard.shard <= 0xffff
+    ? shard
+    : undefined
+}
+
+/**
+ * Returns the pubsub topic of a content topic.
+ *
+ * @param parameter - the name of the argument, for errors
+ * @throws {@link InvalidArgumentError} for a malformed content topic under automatic sharding, or if static sharding has several
+ * pubsub topics
+ */
+export function toPubsubTopic(
+  contentTopic: string,
+  config: NetworkConfig | CountedSharding,
+  parameter = 'contentTopic'
+): string {
+  const network = withShardList<NetworkConfig>(config)
+  if ('shards' in network) {
+    const shard = toShard(contentTopic, network.shards, parameter)
+    return formatPubsubTopic({ clusterId: network.clusterId, shard })
+  }
+  if (network.pubsubTopics === undefined) {
+    assertNetworkConfig(network)
+  }
+  const [only, ...others] = network.pubsubTopics
+  if (only === undefined || others.length > 0) {
+    throw new InvalidArgumentError(
+      'pubsubTopic',
+      'is missing: the network has several pubsub topics'
+    )
+  }
+  return only
+}
+
+/**
+ * Checks, sorts and deduplicates content topics.
+ *
+ * @param pubsubTopic - if defined, the content topics may have any form, because no shard is derived from them
+ * @throws {@link InvalidArgumentError} unless it is an array of content topics
+ */
+export function toContentTopics(
+  contentTopics: readonly string[],
+  pubsubTopic: string | undefined,
+  parameter: string
+): string[] {
+  if (!Array.isArray(contentTopics)) {
+    throw new InvalidArgumentError(parameter, 'must be an array')
+  }
+  for (const contentTopic of contentTopics as readonly string[]) {
+    assertText(parameter, contentTopic)
+    warnAboutTopic(contentTopic, parameter)
+    if (pubsubTopic === undefined) {
+      parseContentTopic(contentTopic, parameter)
+    }
+  }
+  warnAboutTopic(pubsubTopic, 'pubsubTopic')
+  return [...new Set(contentTopics as readonly string[])].sort()
+}
+
+/**
+ * Checks a network configuration.
+ *
+ * @throws {@link InvalidArgumentError} naming the wrong field
+ */
+export function assertNetworkConfig(config: NetworkConfig | CountedSharding): void {
+  const network = withShardList<NetworkConfig>(config)
+  assertInteger('clusterId', network.clusterId, 0, MAX_CLUSTER_ID)
+  if ('shards' in network) {
+    assertShards(network.shards)
+    return
+  }
+  if (network.pubsubTopics === undefined) {
+    throw new InvalidArgumentError(
+      'shards',
+      'is missing: list their ids, such as [0, 1] for a numShardsInCluster of 2'
+    )
+  }
+  if (!Array.isArray(network.pubsubTopics) || network.pubsubTopics.length === 0) {
+    throw new InvalidArgumentError('pubsubTopics', 'must be a non-empty array')
+  }
+  for (const topic of network.pubsubTopics) {
+    assertText('pubsubTopics', topic)
+    warnAboutTopic(topic, 'pubsubTopics')
+    const shard = parsePubsubTopic(topic)
+    if (shard !== undefined && shard.clusterId !== network.clusterId) {
+      throw new InvalidArgumentError(
+        'pubsubTopics',
+        `${topic} does not belong to cluster ${network.clusterId}`
+      )
+    }
+  }
+}
+
+function assertShards(shards: readonly number[]): void {
+  if (!Array.isArray(shards) || shards.length === 0 || new Set(shards).size < shards.length) {
+    throw new InvalidArgumentError('shards', 'must be a non-empty array of different shard ids')
+  }
+  for (const shard of shards as readonly number[]) {
+    assertInteger('shards', shard, 0, MAX_SHARD)
+  }
+}

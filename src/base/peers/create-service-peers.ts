@@ -1,0 +1,57 @@
+import { assertMethod } from '../lib/checks.ts'
+import { assertPlatform } from '../lib/platform.ts'
+import { addEarlierNames } from './deprecated.ts'
+import type { KeyChanger } from './dialing/admissions.ts'
+import { askTransports, type OtherTransports } from './dialing/other-transports.ts'
+import { Libp2pServicePeers } from './libp2p-service-peers.ts'
+import { assertLibp2pVersion } from './libp2p-version.ts'
+import {
+  type DialingLibp2p,
+  type PeerSettings,
+  type ServicePeersOptions,
+  toPeerSettings
+} from './options.ts'
+import type { ManagedServicePeers } from './service-peers.ts'
+
+/**
+ * Creates service peers over a libp2p that the caller made and keeps. Registers the metadata handler, without which the
+ * reference nodes disconnect a client, so call it before the first dial.
+ *
+ * Any transport of that libp2p is used, but websockets first, and no relayed connections.
+ *
+ * In browsers, libp2p's default connection gater refuses loopback and plain ws. Addresses are checked here, so yours may allow
+ * all of them.
+ *
+ * @throws {@link InvalidArgumentError} for options that are invalid or conflict
+ * @throws {@link UnsupportedError} if the libp2p is older than 3.0
+ *
+ * @example
+ * ```ts
+ * const servicePeers = await createServicePeers(libp2p, { serviceNodes })
+ * const store = new StoreClient({ servicePeers })
+ * ```
+ */
+export async function createServicePeers(
+  libp2p: DialingLibp2p,
+  options: ServicePeersOptions
+): Promise<ManagedServicePeers> {
+  assertPlatform()
+  assertMethod('libp2p', libp2p, 'handle')
+  assertLibp2pVersion(libp2p)
+  const settings = toPeerSettings(options)
+  const others = await askTransports(libp2p, settings.serviceNodes)
+  return await openServicePeers(libp2p, settings, others)
+}
+
+/** Creates service peers from options that were checked. */
+export async function openServicePeers(
+  libp2p: DialingLibp2p,
+  settings: PeerSettings,
+  others: OtherTransports | undefined,
+  keys?: KeyChanger
+): Promise<Libp2pServicePeers> {
+  const peers = new Libp2pServicePeers(libp2p, settings, others, keys)
+  addEarlierNames(peers)
+  await peers.open()
+  return peers
+}

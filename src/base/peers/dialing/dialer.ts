@@ -1,0 +1,250 @@
+import type { AbortOptions, Connection, Libp2p } from '@libp2p/interface'
+import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
+import {
+  ConnectionError,
+  isWakuLightError,
+  NoUsablePeerError,
+  type PeerFailure
+} from '../../../errors.ts'
+import { backoffMs } from '../../lib/async/backoff.ts'
+import { monotonicNow } from '../../lib/async/clock.ts'
+import { race, SharedTask } from '../../lib/async/concurrency.ts'
+import { delay, withDeadline } from '../../lib/async/deadline.ts'
+import { isOffline } from '../../lib/listeners.ts'
+import type { Monitor } from '../events/monitor.ts'
+import type { Peer } from '../model/peer.ts'
+import type { Admissions } from './admissions.ts'
+
+/** How long a node, or one of its addresses, is tried alone before the next one is tried as well, in milliseconds. */
+const HEAD_START_MS = 250
+
+/** Time between the dials of a node that cannot be reached. Calls wait that long for a node that is back. */
+const REDIAL = { minBackoffMs: 500, maxBackoffMs: 2_000 }
+
+/** When a node that could not be reached may be dialed again. */
+interface Pause {
+  readonly failures: number
+  readonly untilMs: number
+}
+
+/** Dials service nodes. Runs at most one dial per node, and pauses after a failure. */
+export class Dialer {
+  readonly #libp2p: Pick<Libp2p, 'dial'>
+  readonly #dialTimeoutMs: number
+  readonly #dialAny: typeof dialFirst
+  readonly #monitor: Monitor | undefined
+  readonly #admissions: Admissions | undefined
+  readonly #dials = new WeakMap<Peer, SharedTask<Connection>>()
+  readonly #pauses = new WeakMap<Peer, Pause>()
+
+  constructor(
+    libp2p: Pick<Libp2p, 'dial'>,
+    dialTimeoutMs: number,
+    dialAny = dialFirst,
+    monitor?: Monitor,
+    admissions?: Admissions
+  ) {
+    this.#admissions = admissions
+    this.#monitor = monitor
+    this.#dialAny = dialAny
+    this.#libp2p = serializeDials(libp2p)
+    this.#dialTimeoutMs = dialTimeoutMs
+  }
+
+  /**
+   * Dials a node, or waits for the dial that is running.
+   *
+   * @throws what {@link dialFirst} throws, or the signal's own reason
+   */
+  async dial(peer: Peer, signal: AbortSignal): Promise<Connection> {
+    const dial = this.#dials.get(peer) ?? new SharedTask((shared) => this.#open(peer, shared))
+    this.#dials.set(peer, dial)
+    return await dial.join(signal)
+  }
+
+  /** Starts the current dials again, without pauses: the network may have changed. */
+  redial(peers: readonly Peer[]): void {
+    for (const peer of peers) {
+      this.#pauses.delete(peer)
+      peer.drops.reset()
+      this.#dials.get(peer)?.restart()
+    }
+  }
+
+  async #open(peer: Peer, signal: AbortSignal): Promise<Connection> {
+    const pause = this.#pauses.get(peer)
+    const pauseMs = Math.max(pause?.untilMs ?? 0, peer.drops.pausedUntilMs) - monotonicNow()
+    if (pauseMs > 0) {
+      await delay(pauseMs, signal)
+    }
+    try {
+      const dialOnce = (): Promise<Connection> =>
+        this.#dialAny(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal)
+      const dial = (): Promise<Connection> =>
+        this.#admissions?.dial(peer, dialOnce, signal) ?? dialOnce()
+      const connection = await (this.#monitor?.watchDial(peer, signal, dial) ?? dial())
+      if (peer.refusal !== undefined) {
+        connection.abort(peer.refusal) // it was removed meanwhile
+        throw peer.refusal
+      }
+      peer.matches(connection)
+      peer.dialScore.succeeded()
+      peer.dialError = undefined
+      this.#pauses.delete(peer)
+      return connection
+    } catch (error) {
+      if (!signal.aborted && !isOffline()) {
+        peer.dialScore.failed()
+        peer.dialError = error as Error
+      }
+      if (!signal.aborted) {
+        peer.drops.reset()
+        const failures = pause === undefined ? 0 : pause.failures + 1
+        this.#pauses.set(peer, { failures, untilMs: monotonicNow() + backoffMs(REDIAL, failures) })
+      }
+      throw error
+    }
+  }
+}
+
+/**
+ * Tries nodes in order until one succeeds, see {@link race}.
+ *
+ * @param onFailure - called when a node fails
+ * @throws {@link NoUsablePeerError} with the reason of each node, or the signal's own reason
+ */
+export async function firstOf<T>(
+  peers: readonly Peer[],
+  run: (peer: Peer, signal: AbortSignal) => Promise<T>,
+  signal: AbortSignal,
+  onFailure?: (failure: PeerFailure) => void
+): Promise<T> {
+  const failures: PeerFailure[] = []
+  const attempts = peers.map((peer) => async (inner: AbortSignal) => {
+    try {
+      return await run(peer, inner)
+    } catch (error) {
+      if (!inner.aborted) {
+        failures.push(...peer.toFailures(error as Error))
+        onFailure?.({ peerId: peer.peerId, error: error as Error })
+      }
+      throw error
+    }
+  })
+  try {
+    return await race(attempts, HEAD_START_MS, signal)
+  } catch {
+    signal.throwIfAborted()
+    throw new NoUsablePeerError(failures)
+  }
+}
+
+/**
+ * Dials the addresses of a node in order until one answers, see {@link race}.
+ *
+ * @param timeoutMs - for each address
+ * @throws {@link TimeoutError} if the only address does not answer, {@link ConnectionError} with the reason for each address,
+ * or the signal's own reason
+ */
+export async function dialFirst(
+  libp2p: Pick<Libp2p, 'dial'>,
+  multiaddrs: readonly Multiaddr[],
+  timeoutMs: number,
+  signal: AbortSignal
+): Promise<Connection> {
+  const drop = (late: Connection): void =>
+    late.abort(new ConnectionError('another address was faster'))
+  const attempts = multiaddrs.map(
+    (address, index) => async (inner: AbortSignal) =>
+      await withDeadline('dial', { signal: inner }, timeoutMs, async ({ signal: bounded }) => {
+        const connection = await (index === 0
+          ? libp2p.dial(address, { signal: bounded })
+          : dialFurther(libp2p, address, bounded))
+        if (bounded.aborted) {
+          drop(connection)
+        }
+        return connection
+      })
+  )
+  try {
+    return await race(attempts, HEAD_START_MS, signal, drop)
+  } catch (reason) {
+    signal.throwIfAborted()
+    const { errors } = reason as AggregateError
+    const [only] = errors as [unknown]
+    if (errors.length === 1 && isWakuLightError(only)) {
+      throw only
+    }
+    const reasons = errors.map((error, index) =>
+      errors.length === 1 ? describe(error) : `${String(multiaddrs[index])}: ${describe(error)}`
+    )
+    throw new ConnectionError(`dial failed: ${reasons.join('; ')}`, {
+      cause: errors.length === 1 ? only : reason
+    })
+  }
+}
+
+/** Options of a dial whose address lacks the peer id, see {@link dialFurther}. */
+export interface FurtherDialOptions extends AbortOptions {
+  /** The address with the id. A light node's host checks that during the handshake, and an app's own libp2p ignores it. */
+  readonly fullAddress?: Multiaddr
+}
+
+/**
+ * Dials one more address of a node. libp2p would join the dial that is running for the same peer id, so this leaves the peer id
+ * out of the address and compares it afterwards. In libp2p 3.5.2 and older, `force` does not prevent the join.
+ */
+async function dialFurther(
+  libp2p: Pick<Libp2p, 'dial'>,
+  address: Multiaddr,
+  signal: AbortSignal
+): Promise<Connection> {
+  const bare = address.decapsulateCode(CODE_P2P)
+  const [, peerId] = address.toString().split('/p2p/')
+  const options: FurtherDialOptions = { signal, fullAddress: address }
+  const connection = await libp2p.dial(bare, options)
+  const remoteId = connection.remotePeer.toString()
+  if (peerId !== undefined && remoteId !== peerId) {
+    const error = new ConnectionError(`${remoteId} answers at ${bare.toString()}`)
+    connection.abort(error)
+    throw error
+  }
+  return connection
+}
+
+/**
+ * Dials an address only when the previous dial of it has ended. libp2p joins dials to one peer, so a new dial would otherwise
+ * fail together with one that was just aborted. In libp2p 3.5.2 and older, `force` does not prevent that.
+ */
+export function serializeDials(libp2p: Pick<Libp2p, 'dial'>): Pick<Libp2p, 'dial'> {
+  const dials = new Map<string, Promise<unknown>>()
+  return {
+    dial: async (address, options) => {
+      const key = (address as Multiaddr).toString()
+      const previous = dials.get(key)
+      const dialing = (async () => {
+        await previous?.catch(() => undefined)
+        options?.signal?.throwIfAborted()
+        return await libp2p.dial(address, options)
+      })()
+      dials.set(key, dialing)
+      try {
+        return await dialing
+      } finally {
+        if (dials.get(key) === dialing) {
+          dials.delete(key)
+        }
+      }
+    }
+  }
+}
+
+/** Describes what a dial rejected with, which need not be an error. */
+function describe(reason: unknown): string {
+  if (reason instanceof AggregateError) {
+    return reason.errors.map(describe).join('; ')
+  }
+  return reason instanceof Error && reason.message !== ''
+    ? reason.message
+    : 'no reason given; the node may be down or full'
+}

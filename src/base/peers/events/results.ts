@@ -1,0 +1,73 @@
+// Turns errors and answers into results that may be logged.
+import { hasErrorCode, isWakuLightError } from '../../../errors.ts'
+import { OVERTAKEN } from '../../lib/async/hedge.ts'
+import { isOffline } from '../../lib/listeners.ts'
+import { isNodeError } from '../../lib/verdict.ts'
+import type { NodeResult } from '../model/node-event.ts'
+
+/** What a node's response says about the request. */
+export interface ResponseStatus {
+  readonly isAccepted: boolean
+  readonly statusCode?: number | undefined
+  readonly statusDesc?: string | undefined
+}
+
+/** Causes by a refusal's code and description. The texts are fixed, because a node may quote a topic or a message. */
+const REFUSALS: readonly (readonly [RegExp, string])[] = [
+  [/disk (is )?full|no space left/i, "the node's disk is full"],
+  [/check (permissions|whether)/, 'the node cannot check permissions'],
+  [/^429 .*budget/, 'too many requests: the budget of this IP address is used up'],
+  [/^429|rate-limited/, 'too many requests: the node limits the rate'],
+  [/^403|forbidden/, 'forbidden: the node does not allow this client, topic or query'],
+  [/^404/, 'the node does not know the subscription'],
+  [/^413|size exceed/i, 'the message is too large'],
+  [/^421/, 'the node does not serve the shard'],
+  [/^504|\brln\b/i, 'the RLN proof is missing or invalid'],
+  [/timestamp/i, "the timestamp is too far from the node's clock"],
+  [/^503 .*maximum/, 'the node is full: it takes no more subscriptions'],
+  [/not-relayed/, 'the node did not relay the message: it has no peers, or knew the message'],
+  [/^4/, 'the node finds the request invalid']
+]
+
+/** Returns the result of a request that the node has answered. */
+export function fromStatus({ isAccepted, statusCode, statusDesc }: ResponseStatus): NodeResult {
+  const code = statusCode === undefined ? {} : { statusCode }
+  if (isAccepted) {
+    return { outcome: 'ok', ...code }
+  }
+  const text = `${statusCode} ${statusDesc}`
+  const [, reason = 'the node reports an error'] =
+    REFUSALS.find(([pattern]) => pattern.test(text)) ?? []
+  return { outcome: 'refused', ...code, errorCode: 'ERR_REMOTE_STATUS', reason }
+}
+
+/** Returns the result of a failure. Only our own errors are quoted, since an app's may hold anything. */
+export function fromFailure(error: unknown): NodeResult {
+  if (hasErrorCode(error, 'ERR_REMOTE_STATUS')) {
+    const { statusCode, statusDesc } = error
+    return fromStatus({ isAccepted: false, statusCode, statusDesc })
+  }
+  if (!isWakuLightError(error)) {
+    return { outcome: 'failed' }
+  }
+  const reason = hidePaths(error.message) + (isOffline() ? '; the browser is offline' : '')
+  return { outcome: 'failed', errorCode: error.code, reason }
+}
+
+/**
+ * Returns the result of an error that the node may or may not have caused.
+ *
+ * @param isAborted - true if the error is why the caller gave up, which may be the failure of another node
+ */
+export function fromError(error: unknown, isAborted: boolean): NodeResult {
+  if (isWakuLightError(error) && error.message === OVERTAKEN) {
+    return { outcome: 'overtaken', reason: OVERTAKEN }
+  }
+  const isFailure = isAborted ? hasErrorCode(error, 'ERR_TIMEOUT') : isNodeError(error)
+  return isFailure ? fromFailure(error) : { outcome: 'cancelled' }
+}
+
+/** Removes the paths of URLs and multiaddrs from a text. Gateways keep access tokens there. */
+export function hidePaths(text: string): string {
+  return text.replace(/(:\/\/[^\s/\\{]*[/\\]|\/http-path\/)\S*[^\s:;]/g, '$1…')
+}

@@ -1,0 +1,32 @@
+import type { AddressError, PeerFailure } from '../../../errors.ts'
+import type { Logger } from '../../../options.ts'
+import { reportAsync } from '../../lib/listeners.ts'
+import { hidePaths } from './results.ts'
+
+/** Describes an address that cannot be used. It may be mistyped, so all that follows its host or its `/ws` counts as a path. */
+export function describeSkipped({ peerId, error }: PeerFailure): Record<string, string> {
+  const { address, message } = error as AddressError
+  const hide = (text: string): string =>
+    text.replace(/^(\/.*?\/wss?\/(?!p2p\/)|(?!\/).*?[^/:]\/).+/, '$1…')
+  // The parser's own error quotes a part of the address.
+  const problem = message.slice(address.length).replace(/(not a multiaddr):.*/, '$1')
+  return { peerId: hide(peerId), reason: hide(address) + problem }
+}
+
+/** Wraps an optional logger, so that calling it never throws, and it sees no path of a URL. */
+export function toLogger(logger: Logger | undefined): Logger {
+  const method =
+    (level: keyof Logger): Logger['info'] =>
+    (message, data = {}) => {
+      const entries = Object.entries(data).map(
+        ([name, value]) => [name, typeof value === 'string' ? hidePaths(value) : value] as const
+      )
+      reportAsync(() => logger?.[level]?.(message, Object.fromEntries(entries)))
+    }
+  return {
+    debug: method('debug'),
+    info: method('info'),
+    warn: method('warn'),
+    error: method('error')
+  }
+}

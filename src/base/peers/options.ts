@@ -1,0 +1,151 @@
+import type { Libp2p } from '@libp2p/interface'
+import { InvalidArgumentError } from '../../errors.ts'
+import type { Logger } from '../../options.ts'
+import { assertTimeoutMs } from '../lib/async/deadline.ts'
+import { assertInteger, definedOnly } from '../lib/checks.ts'
+import { warnOnce } from '../lib/input.ts'
+import { withShardList } from '../message/deprecated.ts'
+import { copyNetwork } from './cluster.ts'
+import { fromNetworkOptions } from './deprecated.ts'
+import type { NetworkOptions } from './deprecated-types.ts'
+import { splitAddresses } from './model/addresses.ts'
+import type { Network, NodeSource } from './model/network.ts'
+import type { NodeStorage } from './model/node-cache.ts'
+import type { NodeEvent } from './model/node-event.ts'
+import { warnAboutUnknown } from './unknown-options.ts'
+
+/** Defaults of {@link ServicePeersOptions}; times in milliseconds. */
+export const PEER_DEFAULTS = {
+  dialTimeoutMs: 10_000,
+  metadataTimeoutMs: 5_000,
+  maxRequestsPerPeer: 32,
+  maxWaitingRequestsPerPeer: 4096
+} as const
+
+const OPTION_NAMES = [
+  'network',
+  'serviceNodes',
+  'nodeStorage',
+  'allowPrivateAddresses',
+  'logger',
+  'onEvent'
+]
+const EARLIER_NAMES = ['clusterId', 'shardCount', 'pubsubTopics']
+
+/** The part of libp2p that {@link createServicePeers} uses. */
+export type DialingLibp2p = Pick<
+  Libp2p,
+  'dial' | 'handle' | 'unhandle' | 'getConnections' | 'addEventListener' | 'removeEventListener'
+> &
+  Partial<Pick<Libp2p, 'isDialable' | 'status'>>
+
+/** @deprecated Use {@link DialingLibp2p}. */
+export type Dialer = DialingLibp2p
+
+/** Options of {@link createServicePeers}. */
+export interface ServicePeersOptions extends NetworkOptions {
+  /** The cluster, and how its traffic is sharded. @default as stated by the first service node that answers */
+  readonly network?: Network | undefined
+  /**
+   * Multiaddrs or `wss://` URLs of the service nodes, in order of preference. Addresses with the same peer id belong to one node. Outside browsers,
+   * a multiaddr may be plain TCP; it is dialed if the node has no websocket that answers. Required unless the
+   * network has a `discovery`. One string may hold several addresses, separated by commas or line ends.
+   */
+  readonly serviceNodes?: readonly string[] | undefined
+  /** Where to remember nodes that were found and answered, for the next start. @default `localStorage` in a page, else nowhere */
+  readonly nodeStorage?: NodeStorage | undefined
+  /** Allows addresses of private networks. Loopback is always allowed. @default false */
+  readonly allowPrivateAddresses?: boolean | undefined
+  /** Timeout for dialing one address, in milliseconds. @default 10000 */
+  readonly dialTimeoutMs?: number | undefined
+  /** Timeout for asking a node for its cluster, in milliseconds. A node that does not answer is used. @default 5000 */
+  readonly metadataTimeoutMs?: number | undefined
+  /** Concurrent requests to one node for one service; others wait. Nodes accept about two hundred streams. @default 32 */
+  readonly maxRequestsPerPeer?: number | undefined
+  /** Gets a warning when a node starts to fail, `info` when it works again, and each event as `debug`. @default nothing is logged */
+  readonly logger?: Logger | undefined
+  /** Called when a dial, a connection or a request has ended. Errors that it throws are printed, and harm nothing. */
+  readonly onEvent?: ((event: NodeEvent) => unknown) | undefined
+}
+
+/** {@link ServicePeersOptions} with all defaults filled in. */
+export type PeerSettings = ServicePeersOptions & {
+  readonly serviceNodes: readonly string[]
+} & {
+  readonly [Name in keyof typeof PEER_DEFAULTS]: number
+}
+
+/**
+ * Fills in the defaults.
+ *
+ * @param otherNames - further options, which the caller handles
+ * @throws {@link InvalidArgumentError} that names the wrong option
+ */
+export function toPeerSettings(
+  options: ServicePeersOptions,
+  otherNames: readonly string[] = []
+): PeerSettings {
+  const given = options ?? {}
+  warnAboutUnknown(given, [
+    ...OPTION_NAMES,
+    ...Object.keys(PEER_DEFAULTS),
+    ...otherNames,
+    ...EARLIER_NAMES
+  ])
+  const named: Network | undefined = given.network
+    ? toNetwork(given.network)
+    : fromNetworkOptions(given)
+  const network: Network | undefined = named && { ...named, ...copyNetwork(named) }
+  const { serviceNodes = network?.discovery && [], allowPrivateAddresses } = given
+  if (typeof allowPrivateAddresses === 'string') {
+    warnOnce(
+      'allowPrivateAddresses must be true or false; any text but an empty one counts as true'
+    )
+  }
+  if (!Array.isArray(serviceNodes)) {
+    throw new InvalidArgumentError('serviceNodes', 'must be an array of multiaddrs')
+  }
+  if (given.onEvent && typeof given.onEvent !== 'function') {
+    throw new InvalidArgumentError('onEvent', 'must be a function')
+  }
+  const settings = {
+    ...PEER_DEFAULTS,
+    ...definedOnly(options),
+    network,
+    serviceNodes: (serviceNodes as string[]).flatMap(splitAddresses)
+  }
+  assertTimeoutMs(settings.dialTimeoutMs, 'dialTimeoutMs')
+  assertTimeoutMs(settings.metadataTimeoutMs, 'metadataTimeoutMs')
+  assertInteger('maxRequestsPerPeer', settings.maxRequestsPerPeer, 1)
+  return settings
+}
+
+/** Checks the fields that a network has beside its cluster and shards. */
+function toNetwork(network: Network): Network {
+  if (typeof network !== 'object') {
+    throw new InvalidArgumentError(
+      'network',
+      'must be { clusterId, shards }, or a preset imported from waku-light/networks'
+    )
+  }
+  warnAboutUnknown(
+    network,
+    ['shards', 'maxMessageBytes', 'discovery', ...EARLIER_NAMES],
+    'network.'
+  )
+  const { discovery = [], maxMessageBytes } = network
+  if (
+    !Array.isArray(discovery) ||
+    (discovery as NodeSource[]).some((source) => typeof source?.find !== 'function')
+  ) {
+    throw new InvalidArgumentError('network.discovery', 'must be an array such as [dnsList(url)]')
+  }
+  if (!((maxMessageBytes ?? 1) > 0)) {
+    throw new InvalidArgumentError('network.maxMessageBytes', 'must be a number of bytes')
+  }
+  return {
+    ...network,
+    ...withShardList<Network>(network),
+    ...(network.discovery && { discovery: [...network.discovery] })
+  }
+}

@@ -1,0 +1,100 @@
+// Decides which nodes serve a shard, and which of them to ask first. Nodes state their shards when they are connected.
+
+import { UnsupportedError } from '../../errors.ts'
+import { formatPubsubTopic, type NetworkConfig, parsePubsubTopic } from '../message/topics.ts'
+import type { ServicePeer } from './service-peers.ts'
+
+const UNSERVED = 'the node does not serve'
+
+/** A request. Without a pubsub topic, any node serves it. */
+export interface Routed {
+  readonly pubsubTopic?: string | undefined
+}
+
+/** Returns the pubsub topics of the shards that a node states. */
+export function toStatedTopics(
+  { shards = [] }: ServicePeer,
+  { clusterId }: NetworkConfig
+): string[] {
+  return shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
+}
+
+/** False if a node states its shards, and the pubsub topic is none of them. */
+export function servesTopic(
+  { shards = [] }: ServicePeer,
+  pubsubTopic: string | undefined,
+  { clusterId }: NetworkConfig
+): boolean {
+  if (pubsubTopic === undefined || shards.length === 0) {
+    return true
+  }
+  const shard = Number(pubsubTopic.slice(pubsubTopic.lastIndexOf('/') + 1))
+  return shards.includes(shard) && formatPubsubTopic({ clusterId, shard }) === pubsubTopic
+}
+
+/** Counts the requests whose pubsub topic a node may serve. */
+export function countServed(
+  peer: ServicePeer,
+  requests: readonly Routed[],
+  network: NetworkConfig
+): number {
+  return requests.filter(({ pubsubTopic }) => servesTopic(peer, pubsubTopic, network)).length
+}
+
+/** Returns the requests that none of these nodes may serve. */
+export function findUnserved<Request extends Routed>(
+  peers: readonly ServicePeer[],
+  requests: readonly Request[],
+  network: NetworkConfig
+): Request[] {
+  return requests.filter(
+    ({ pubsubTopic }) => !peers.some((peer) => servesTopic(peer, pubsubTopic, network))
+  )
+}
+
+/**
+ * Puts the nodes first that serve most of a call's shards. The others follow, because some nodes serve more than they state. But they are
+ * left out while a right node is only busy: asking them would use up the requests that their own shards need.
+ *
+ * @param peers - best first
+ */
+export function rankByShards(
+  peers: readonly ServicePeer[],
+  served: (peer: ServicePeer) => number,
+  isBusy: (peer: ServicePeer) => boolean = () => false
+): ServicePeer[] {
+  const counted = peers.map((peer) => ({ peer, count: served(peer) }))
+  const mustWait = counted.some(({ peer, count }) => count > 0 && isBusy(peer))
+  return counted
+    .filter(({ count }) => count > 0 || !mustWait)
+    .sort((a, b) => b.count - a.count)
+    .map(({ peer }) => peer)
+}
+
+/** Leaves out the nodes that state only other shards, if some node states this one. */
+export function withoutOtherShards(
+  peers: readonly ServicePeer[],
+  pubsubTopic = ''
+): readonly ServicePeer[] {
+  const { shard = -1 } = parsePubsubTopic(pubsubTopic) ?? {}
+  return peers.some(({ shards }) => shards?.includes(shard))
+    ? peers.filter(({ shards = [] }) => shards.length === 0 || shards.includes(shard))
+    : peers
+}
+
+/** Names the pubsub topics that were requested, the shards that the node states, and the cure. */
+export function createUnservedError(
+  { shards = [] }: ServicePeer,
+  requests: readonly Routed[],
+  { clusterId }: NetworkConfig
+): UnsupportedError {
+  const topics = [...new Set(requests.map(({ pubsubTopic }) => pubsubTopic))]
+  return new UnsupportedError(
+    `${UNSERVED} ${topics.join(', ')}, only shards ${shards.join(', ')} of cluster ${clusterId}; connect to a node that does, or set network: { clusterId, shards }`
+  )
+}
+
+/** True for an error of {@link createUnservedError}. */
+export function isUnservedError(error: unknown): error is UnsupportedError {
+  return error instanceof Error && error.message.startsWith(UNSERVED)
+}

@@ -1,0 +1,57 @@
+import { InvalidMessageError } from '../../errors.ts'
+import { MAX_META_BYTES, type WakuMessage } from '../message/message.ts'
+import { type WakuMessage as EncodedWakuMessage, WakuMessageFields } from './generated/message.ts'
+import { readFields, unlessEmpty } from './protobuf.ts'
+import { writeFields } from './protobuf-writer.ts'
+
+/**
+ * Encodes a message. Writes payload and content topic even if they are empty, because reference nodes before 0.40 require them.
+ * Leaves out optional fields that have their default value.
+ *
+ * @see 14/WAKU2-MESSAGE
+ */
+export function encodeWakuMessage(message: WakuMessage): Uint8Array<ArrayBuffer> {
+  const { payload, contentTopic, version, timestamp, meta, rateLimitProof, ephemeral } = message
+  return writeFields<EncodedWakuMessage>(
+    {
+      payload,
+      contentTopic,
+      version: version === 0 ? undefined : version,
+      timestamp: timestamp,
+      meta: unlessEmpty(meta),
+      rateLimitProof: unlessEmpty(rateLimitProof),
+      ephemeral: ephemeral === true ? true : undefined
+    },
+    WakuMessageFields
+  )
+}
+
+/**
+ * Decodes a message. An absent payload or content topic is an empty one, and an empty optional field is an absent one. Copies the
+ * bytes, so that a stored message does not keep its whole frame in memory.
+ *
+ * @throws {@link InvalidMessageError} if it does not decode, or `meta` is longer than 64 bytes
+ */
+export function decodeWakuMessage(bytes: Uint8Array): WakuMessage {
+  const {
+    payload,
+    contentTopic = '',
+    version,
+    timestamp,
+    meta,
+    rateLimitProof,
+    ephemeral
+  } = readFields<EncodedWakuMessage>(bytes, WakuMessageFields)
+  if (meta !== undefined && meta.length > MAX_META_BYTES) {
+    throw new InvalidMessageError(`meta of ${meta.length} bytes exceeds ${MAX_META_BYTES}`)
+  }
+  return {
+    payload: new Uint8Array(payload ?? []),
+    contentTopic,
+    ...(version ? { version } : undefined),
+    ...(timestamp === undefined ? undefined : { timestamp }),
+    ...(meta?.length ? { meta: new Uint8Array(meta) } : undefined),
+    ...(rateLimitProof?.length ? { rateLimitProof: new Uint8Array(rateLimitProof) } : undefined),
+    ...(ephemeral ? { ephemeral } : undefined)
+  }
+}

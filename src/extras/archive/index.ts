@@ -1,0 +1,26 @@
+/**
+ * `waku-light/archive`: a local store of messages, in memory or in IndexedDB.
+ *
+ * @module archive
+ */
+export type { TimeRange } from '../../base/lib/ranges.ts'
+export type {
+  Archive,
+  ArchiveCallOptions,
+  ArchiveCriteria,
+  ArchivedMessage,
+  ArchiveKey,
+  ArchivePosition,
+  Coverage,
+  CoverageUpdate,
+  PruneLimits,
+  PutOptions
+} from './archive.ts'
+export type { AdditionListener, EarlierArchiveMethods } from './deprecated.ts'
+export {
+  createIndexedDbArchive,
+  INDEXED_DB_DEFAULTS,
+  type IndexedDbArchiveInit,
+  type IndexedDbArchiveOptions
+} from './indexed-db-archive.ts'
+export { createMemoryArchive } from './memory-archive.ts'

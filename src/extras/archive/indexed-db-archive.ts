@@ -1,0 +1,295 @@
+import { assertTimeoutMs, withDeadline, withSignals } from '../../base/lib/async/deadline.ts'
+import { toHex } from '../../base/lib/bytes.ts'
+import { assertText } from '../../base/lib/checks.ts'
+import { unwrap, warnOnce } from '../../base/lib/input.ts'
+import { Listeners, report } from '../../base/lib/listeners.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import { compareMessages } from '../../base/message/order.ts'
+import { ClosedError, type StorageError } from '../../errors.ts'
+import { Database, type DatabaseOptions } from '../lib/database.ts'
+import { resultOf, storeOf } from '../lib/indexed-db.ts'
+import type { Archive, ArchiveCallOptions, ArchivedMessage, PutOptions } from './archive.ts'
+import { ArchiveListeners } from './archive-listeners.ts'
+import type { ArrivalEvent, Receipt } from './channel-archive.ts'
+import { fromChunk } from './chunk.ts'
+import {
+  addMessages,
+  countMessages,
+  hasMessages,
+  type ReceiptKeeper,
+  type Run,
+  readChunks,
+  readMessages
+} from './chunk-store.ts'
+import { addEarlierMethods, type EarlierArchiveMethods } from './deprecated.ts'
+import { GroupCommit } from './group-commit.ts'
+import {
+  type PutInput,
+  type Selection,
+  toArchiveKeys,
+  toHashes,
+  toPruneLimits,
+  toPutInput,
+  toSelection
+} from './input.ts'
+import { pruneMessages } from './prune-chunks.ts'
+import { byTopic } from './receipts.ts'
+import { SCHEMA_VERSION, upgradeSchema } from './schema.ts'
+import { walkMessages } from './walk-chunks.ts'
+
+/** Options of {@link createIndexedDbArchive}. */
+export interface IndexedDbArchiveOptions {
+  /** How long to wait until another tab closes an older version of the database, in milliseconds. @default 10000 */
+  readonly timeoutMs?: number | undefined
+  /** Aborts the opening. */
+  readonly signal?: AbortSignal | undefined
+  /** Called once if the database is deleted or upgraded by a newer version of the app. Afterwards every call rejects with this error. */
+  readonly onLost?: ((error: StorageError) => void) | undefined
+}
+
+/** @deprecated Use {@link IndexedDbArchiveOptions}. */
+export type IndexedDbArchiveInit = IndexedDbArchiveOptions
+
+/** Default options of {@link createIndexedDbArchive}. */
+export const INDEXED_DB_DEFAULTS = { timeoutMs: 10_000 } as const
+
+/**
+ * Opens an archive in IndexedDB, in a page or a worker. Any number of tabs can share it.
+ *
+ * @param name - of the database; use a different one for each network and account
+ * @throws {@link StorageError} if the database cannot be opened; `reason` is `unavailable`, `newer-schema`, `blocked` or `failed`
+ * @throws {@link StorageFullError} if there is no room to upgrade it
+ * @throws the signal's reason
+ *
+ * @example
+ * ```ts
+ * const archive = await createIndexedDbArchive('my-chat')
+ * const fresh = await archive.putMany(page.messages, { marks: { lobby: page.position } })
+ * archive.onAdd((messages) => messages.forEach(show))
+ * ```
+ */
+export async function createIndexedDbArchive(
+  name: string,
+  options: IndexedDbArchiveOptions = {}
+): Promise<Archive & EarlierArchiveMethods> {
+  const { timeoutMs = INDEXED_DB_DEFAULTS.timeoutMs, signal, onLost, ...unknown } = options
+  assertText('name', name)
+  assertTimeoutMs(timeoutMs)
+  for (const key of Object.keys(unknown)) {
+    warnOnce(`createIndexedDbArchive ignores ${key}; its options are timeoutMs, signal and onLost`)
+  }
+  if (unwrap(name) !== name) {
+    warnOnce(
+      'the name of an archive has stray white space or quotes; without them it is another database'
+    )
+  }
+  const { archive, runner } = await openArchiveStore(name, {
+    timeoutMs,
+    signal,
+    onLost: (error) => report(onLost, error)
+  })
+  return addEarlierMethods({
+    ...archive,
+    prune: async (limits, call) => await pruneMessages(runner(call), toPruneLimits(limits))
+  })
+}
+
+/** What the plain archive and the archive of channels share. */
+export interface ArchiveStore {
+  readonly archive: Omit<Archive, 'prune'>
+  readonly runner: (options?: ArchiveCallOptions) => Run
+  /** Gets the new receipts of each content topic, whichever tab wrote them. */
+  readonly arrivals: Listeners<ArrivalEvent>
+}
+
+export interface ArchiveStoreInit
+  extends Omit<DatabaseOptions, 'version' | 'upgrade'>,
+    ArchiveCallOptions {
+  /** Runs before the archive is used. */
+  readonly prepare?: (database: IDBDatabase) => Promise<void>
+  readonly keeper?: ReceiptKeeper
+}
+
+export async function openArchiveStore(
+  name: string,
+  { signal, prepare = async () => {}, keeper, ...options }: ArchiveStoreInit
+): Promise<ArchiveStore> {
+  const ended = new AbortController()
+  const connection = new Database(name, {
+    ...options,
+    version: SCHEMA_VERSION,
+    upgrade: upgradeSchema,
+    onLost: (error, loss) => {
+      if (!ended.signal.aborted) {
+        if (!options.survives?.includes(loss)) {
+          ended.abort(error)
+        }
+        options.onLost?.(error, loss)
+      }
+    }
+  })
+  try {
+    await withDeadline('open', { signal }, Infinity, () => connection.use(prepare))
+  } catch (error) {
+    connection.close().catch(() => {})
+    throw error
+  }
+  return toStore(connection, new BroadcastChannel(`waku-light/archive/${name}`), ended, keeper)
+}
+
+/** Notifies other tabs of a transaction. */
+interface Notice {
+  /** Keys of new chunks. */
+  readonly added: readonly Uint8Array<ArrayBuffer>[]
+  /** Hashes of newly confirmed messages. */
+  readonly confirmed: readonly Uint8Array<ArrayBuffer>[]
+  readonly receipts: readonly Receipt[]
+}
+
+/**
+ * Implements the archive over a database.
+ *
+ * @param channel - sends a {@link Notice} to other tabs
+ * @param ended - aborted here when the archive is closed, or by the caller when the database is lost
+ */
+function toStore(
+  connection: Database,
+  channel: BroadcastChannel,
+  ended: AbortController,
+  keeper: ReceiptKeeper | undefined
+): ArchiveStore {
+  const arrivals: ArchiveStore['arrivals'] = new Listeners()
+  const listeners = new ArchiveListeners()
+  const puts = new GroupCommit(commit)
+  /**
+   * Hashes that the last `has` saw confirmed, because a comparison confirms them next. That changes nothing unless they were removed and
+   * added again, so each addition empties the set.
+   */
+  let seenConfirmed = new Set<string>()
+  let closing: Promise<void> | undefined
+
+  const release = (): void => {
+    channel.close()
+    listeners.clear()
+    arrivals.clear()
+    connection.close().catch(() => {})
+  }
+  ended.signal.addEventListener('abort', release)
+  if (ended.signal.aborted) {
+    release()
+  }
+  channel.onmessage = ({ data }) => {
+    // Fails if the database is closed, or if a newer version of this package sent something else.
+    runner()((database) => handleNotice(database, data as Notice)).catch(() => {})
+  }
+
+  function assertUsable({ signal }: ArchiveCallOptions = {}): void {
+    if (closing !== undefined) {
+      throw new ClosedError('the archive')
+    }
+    ended.signal.throwIfAborted()
+    signal?.throwIfAborted()
+  }
+
+  function runner({ signal }: ArchiveCallOptions = {}): Run {
+    return async (operation) => {
+      assertUsable({ signal })
+      return await withSignals([signal, ended.signal], () => connection.use(operation))
+    }
+  }
+
+  async function commit(input: Omit<PutInput, 'messages'>): Promise<ReadonlySet<Uint8Array>> {
+    const { added, confirmed, receipts } = await connection.use((database) =>
+      addMessages(database, input, keeper)
+    )
+    if (added.length + confirmed.length > 0 && !ended.signal.aborted) {
+      channel.postMessage({
+        added: added.map(({ start }) => start),
+        confirmed: confirmed.map(({ messageHash }) => messageHash),
+        receipts
+      } satisfies Notice)
+      const messages = added.flatMap(fromChunk).sort(compareMessages)
+      announce(receipts, byTopic(messages))
+      listeners.added.emit(messages)
+      listeners.confirmed.emit(confirmed.toSorted(compareMessages))
+    }
+    return new Set(added.flatMap(({ hashes }) => hashes))
+  }
+
+  function announce(receipts: readonly Receipt[], messages?: Map<string, ArchivedMessage[]>): void {
+    seenConfirmed.clear()
+    for (const [topic, added] of byTopic(receipts)) {
+      arrivals.emit([topic, added, messages?.get(topic)])
+    }
+  }
+
+  async function handleNotice(
+    database: IDBDatabase,
+    { added, confirmed, receipts }: Notice
+  ): Promise<void> {
+    announce(receipts)
+    if (listeners.added.size > 0) {
+      const chunks = await readChunks(storeOf(database, 'chunks'), added)
+      listeners.added.emit(chunks.flatMap(fromChunk).sort(compareMessages))
+    }
+    if (listeners.confirmed.size > 0 && confirmed.length > 0) {
+      const messages = await readMessages(database, confirmed)
+      listeners.confirmed.emit(messages.filter((one) => one !== undefined).sort(compareMessages))
+    }
+  }
+
+  async function* walk(
+    selection: Selection,
+    { signal }: ArchiveCallOptions = {}
+  ): AsyncGenerator<ArchivedMessage> {
+    for await (const message of walkMessages(runner({ signal }), selection)) {
+      yield message
+      assertUsable({ signal })
+    }
+  }
+
+  async function putMany(
+    messages: readonly StoredMessage[],
+    options: PutOptions = {}
+  ): Promise<StoredMessage[]> {
+    assertUsable(options)
+    const input = toPutInput(messages, options)
+    const { entries, confirmed, marks, coverage } = input
+    return entries.length + marks.length + coverage.length === 0 &&
+      confirmed.every((hash) => seenConfirmed.has(toHex(hash)))
+      ? []
+      : await puts.put(input, [options.signal, ended.signal])
+  }
+
+  const archive: ArchiveStore['archive'] = {
+    putMany,
+    async has(hashes, options) {
+      const wanted = toHashes(hashes)
+      const [found, read] = await runner(options)((opened) => hasMessages(opened, wanted))
+      seenConfirmed = new Set(
+        read.flatMap((one) => (one.isConfirmed ? toHex(one.messageHash) : []))
+      )
+      return found
+    },
+    async get(hashes, options) {
+      const wanted = toHashes(hashes)
+      return await runner(options)((opened) => readMessages(opened, wanted))
+    },
+    walk: (criteria, options) => walk(toSelection(criteria), options),
+    walkKeys: (criteria, options) => toArchiveKeys(walk(toSelection(criteria), options)),
+    count: (options) => runner(options)(countMessages),
+    getCoverage: (name, options) =>
+      runner(options)((opened) => resultOf(storeOf(opened, 'coverage').get(name))),
+    getMark: (key, options) =>
+      runner(options)((opened) => resultOf(storeOf(opened, 'marks').get(key))),
+    async setMark(key, value, options) {
+      await putMany([], { ...options, marks: { [key]: value } })
+    },
+    ...listeners.toMethods(assertUsable),
+    async close() {
+      closing ??= puts.idle().then(() => ended.abort(new ClosedError('the archive')))
+      await closing
+    }
+  }
+  return { archive, runner, arrivals }
+}

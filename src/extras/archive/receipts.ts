@@ -1,0 +1,101 @@
+import { wallNow } from '../../base/lib/async/clock.ts'
+import { groupBy } from '../../base/lib/group-by.ts'
+import { aliasOf } from '../../base/message/identity.ts'
+import { compareMessages } from '../../base/message/order.ts'
+import type { ArchivedMessage, PruneLimits } from './archive.ts'
+import type { ChannelArchive, ChannelArchiveInit, Receipt } from './channel-archive.ts'
+import { cutCoverage, timeOf, toPruneLimits } from './input.ts'
+
+/** Groups messages or receipts by content topic, and keeps their order. */
+export function byTopic<T extends { readonly contentTopic: string }>(
+  items: readonly T[]
+): Map<string, T[]> {
+  return groupBy(items, ({ contentTopic }) => contentTopic)
+}
+
+/** Creates the receipts of new messages of one topic. */
+export function toReceipts(
+  messages: readonly ArchivedMessage[],
+  lastSeq: number,
+  identify: ChannelArchiveInit['identify']
+): Receipt[] {
+  const arrivedAtMs = wallNow()
+  return messages.toSorted(compareMessages).map((message, index) => ({
+    seq: lastSeq + index + 1,
+    id: identify(message),
+    messageHash: message.messageHash,
+    timestamp: timeOf(message),
+    contentTopic: message.contentTopic,
+    pubsubTopic: message.pubsubTopic,
+    sizeBytes: message.payload.length,
+    arrivedAtMs,
+    ...(message.originalHash && { isRedated: true }),
+    ...toAlias(message)
+  }))
+}
+
+/** Returns the part of a receipt that makes its message findable by its second id. */
+function toAlias(message: ArchivedMessage): Pick<Receipt, 'names'> | undefined {
+  const alias = aliasOf(message)
+  return alias === undefined ? alias : { names: [alias] }
+}
+
+/** Returns everything that a receipt is found by. */
+export function namesOf({ id, names = [] }: Receipt): string[] {
+  return [id, ...names]
+}
+
+/** Whether the change of a receipt changes its message. */
+export function changesMessage(old: Receipt, receipt: Receipt | undefined): boolean {
+  return isKept(old) && (!isKept(receipt) || receipt?.erased !== old.erased)
+}
+
+/** Returns what is left of a message after such a change. */
+export function toRest(
+  message: ArchivedMessage,
+  receipt: Receipt | undefined
+): ArchivedMessage | undefined {
+  return isKept(receipt)
+    ? { ...message, payload: new Uint8Array(), erased: receipt?.erased }
+    : undefined
+}
+
+/** Whether the message of a receipt is still in the archive. */
+export function isKept(receipt: Receipt | undefined): boolean {
+  return receipt !== undefined && receipt.prunedAtMs === undefined
+}
+
+/** Whether the archive has the payload of a receipt's message. */
+export function hasPayload(receipt: Receipt): boolean {
+  return isKept(receipt) && receipt.erased === undefined
+}
+
+/** Returns a changed receipt as it is saved: without its memo if the payload is gone. */
+export function toSaved(receipt: Receipt | undefined): Receipt | undefined {
+  return receipt?.memo === undefined || hasPayload(receipt)
+    ? receipt
+    : { ...receipt, memo: undefined }
+}
+
+/** Implements {@link Archive.prune} for an archive with receipts. */
+export async function pruneByReceipts(
+  archive: Pick<ChannelArchive, 'receipts' | 'updateReceipts'>,
+  limits: PruneLimits,
+  signal: AbortSignal | undefined
+): Promise<number> {
+  const { before, maxCount } = toPruneLimits(limits)
+  const kept = (await archive.receipts()).filter(isKept).sort(compareMessages)
+  signal?.throwIfAborted()
+  const old = kept.filter(({ timestamp }, at) => timestamp < before || at < kept.length - maxCount)
+  const start = old.reduce((end, { timestamp }) => (timestamp < end ? end : timestamp + 1n), before)
+  let removed = 0
+  await archive.updateReceipts(
+    old,
+    (receipt) => {
+      removed += Number(isKept(receipt))
+      return { prunedAtMs: wallNow(), ...receipt }
+    },
+    (coverage) => cutCoverage(coverage, start)
+  )
+  return removed
+}

@@ -1,0 +1,32 @@
+import { assertText } from '../../../base/lib/checks.ts'
+import { deleteDatabase } from '../../lib/database.ts'
+import { announceDeletion } from '../../lib/deletion-notice.ts'
+import { createDeletedError, tabSessions } from '../session/session.ts'
+import { type TabEvent, toScope } from '../tabs/tab-messages.ts'
+
+/**
+ * Logs out: closes the channels of a storage in all tabs, and deletes its messages, unsent ones too, and the key pair `{name}/keys`.
+ *
+ * @param name - the `storage` of {@link openChannel}
+ * @throws {@link StorageError} with the reason `blocked` if a frozen tab keeps a database open. The browser deletes it when that tab
+ * wakes up or is closed
+ *
+ * @example
+ * ```ts
+ * await deleteStorage('team-chat')
+ * ```
+ */
+export async function deleteStorage(name: string): Promise<void> {
+  assertText('name', name)
+  const databases = [name, `${name}/outbox`, `${name}/keys`]
+  // This comes first. A later notice would end the login with which another tab reacts to this logout.
+  databases.forEach(announceDeletion)
+  // A tab notices the deletion itself only while its connection to the database is open.
+  const tabs = new BroadcastChannel(toScope(name))
+  tabs.postMessage({ type: 'delete' } satisfies TabEvent)
+  tabs.close()
+  const session = tabSessions.get(name)
+  session?.ending.abort(createDeletedError())
+  await session?.opening.catch(() => {}) // It could still create a database.
+  await Promise.all(databases.map((database) => deleteDatabase(database)))
+}

@@ -1,0 +1,33 @@
+import { monotonicNow } from '../../../base/lib/async/clock.ts'
+import { addRange, earlier } from '../../../base/lib/ranges.ts'
+import { NO_END } from '../../resume/scope.ts'
+import type { ChannelContext } from '../context.ts'
+import { loadScope } from '../session/needs.ts'
+
+/** Newer messages stop waiting for a gap that has not shrunk for this long while there was a connection. Allows for two attempts. */
+const PATIENCE_MS = 150_000
+
+/**
+ * Returns a function that tells from which timestamp on a consumer's messages wait, because older ones are being fetched.
+ *
+ * @param skipBefore - a gap before this time does not matter
+ */
+export function createHold(
+  { stores, tabs, topic, key }: ChannelContext<unknown>,
+  skipBefore: bigint
+): () => Promise<bigint> {
+  let known: bigint | undefined
+  let movedAtMs = 0
+  return async () => {
+    // The state first: a catch-up has saved its gap by the time it ends.
+    const { isCatchingUp, untried = [], status = 'offline' } = tabs.state.topics[key] ?? {}
+    const { gaps, tail } = await loadScope(stores.archive, topic)
+    const from = untried.reduce(addRange, gaps).find(({ to }) => to > skipBefore)?.from
+    if (from !== known || status === 'offline') {
+      known = from
+      movedAtMs = monotonicNow()
+    }
+    const isMoving = from !== undefined && monotonicNow() - movedAtMs < PATIENCE_MS
+    return earlier(isMoving ? from : NO_END, isCatchingUp ? tail.from : NO_END)
+  }
+}

@@ -1,0 +1,36 @@
+/**
+ * `waku-light/channel`: sending, history and live messages of one conversation, behind one call.
+ *
+ * @module channel
+ */
+export {
+  bytes,
+  type Codec,
+  type DecodedContent,
+  type EncodeContext,
+  type EncodedContent,
+  json,
+  text
+} from '../../base/message/codec.ts'
+export { openChannel } from './calls/channel.ts'
+export { deleteStorage } from './calls/delete-storage.ts'
+export { deleteConsumer, forgetTopic } from './calls/forget.ts'
+export { listTopics, type StoredTopic } from './calls/list-topics.ts'
+export { type DeletionOptions, deleteForEveryone } from './deletion/delete-for-everyone.ts'
+export {
+  CHANNEL_DEFAULTS,
+  type ChannelOptions,
+  type Deletion,
+  type InitialPageOption
+} from './options.ts'
+export type { ChannelStorage } from './session/stores.ts'
+export type {
+  CancelOutcome,
+  Channel,
+  ChannelStatus,
+  ConsumeOptions,
+  EphemeralMessage,
+  SendOptions,
+  WaitOptions
+} from './types.ts'
+export type { ChannelMessage, MessageStatus } from './view/channel-message.ts'

@@ -1,0 +1,27 @@
+import { wallNow } from '../../../base/lib/async/clock.ts'
+import type { OutboxOptions } from '../../outbox/options.ts'
+import { MAX_FEIGNED_MS } from '../../resume/clock-skew.ts'
+import type { LeaderState } from '../tabs/tab-messages.ts'
+
+/** A smaller difference between two clocks may be network latency. */
+const MIN_SKEW_MS = 2_000
+/** A skew that anybody can feign is corrected by at most this, so that messages are stored whether it is real or not. */
+const SAFE_MS = 10_000
+
+/** Returns the skew that the tabs correct. */
+export function toSkewMs(topics: LeaderState['topics']): number | undefined {
+  const skewMs = Object.values(topics)
+    .map((state) => state?.clockSkewMs ?? 0)
+    .find((ms) => Math.abs(ms) >= MIN_SKEW_MS)
+  return skewMs && Math.abs(skewMs) <= MAX_FEIGNED_MS
+    ? Math.max(-SAFE_MS, Math.min(skewMs, SAFE_MS))
+    : skewMs
+}
+
+/** Returns a clock in milliseconds: the app's, or the local one, corrected for its skew. */
+export function createClock(
+  { clock }: Pick<OutboxOptions, 'clock'>,
+  state: () => LeaderState
+): () => number {
+  return () => clock?.() ?? wallNow() - (state().clockSkewMs ?? 0)
+}

@@ -1,0 +1,89 @@
+import { Pauses } from '../../../base/lib/async/backoff.ts'
+import { delay } from '../../../base/lib/async/deadline.ts'
+import { isHidden, onOnline } from '../../../base/lib/listeners.ts'
+import { requestLock, type TabLocks } from '../../lib/locks.ts'
+
+const ANSWER_TIMEOUT_MS = 1_000
+/** Pause after an answer. */
+const PING_INTERVAL_MS = 3_000
+/** A tab takes over after this many pings in a row without an answer. It counts pings, not time, so a throttled tab waits longer. */
+const MAX_MISSED = 3
+const MAX_MISSED_WHILE_HIDDEN = 8
+/** The most pings that a slow storage adds. A call also looks slow if this tab was frozen during it. */
+const MAX_EXTRA_MISSED = 60
+const RETRY_MS = 1_000
+
+export interface ElectionInit {
+  /** Name of the lock that the leading tab holds. */
+  readonly name: string
+  readonly locks: TabLocks | undefined
+  /** Does the leader's work until the signal is aborted. */
+  readonly lead: (signal: AbortSignal) => Promise<void>
+  /** Asks the leading tab to show that its timers and its storage work. */
+  readonly ping: () => void
+  /** How often a leading tab has shown so far that this one would not do better. */
+  readonly answers: () => number
+  /** How long the storage takes to answer this tab. */
+  readonly storageMs: () => number
+  /** Called when this tab begins to wait, with a function that takes the lead at once. */
+  readonly onWaiting: (takeOver: () => void) => void
+  /** Stops both waiting and leading. */
+  readonly signal: AbortSignal
+}
+
+/** Makes this tab the leader whenever no other tab leads, or when the leading tab does not work. */
+export async function runElection(init: ElectionInit): Promise<void> {
+  const { name, locks, lead, onWaiting, signal } = init
+  while (!signal.aborted) {
+    const unfit = new AbortController()
+    const waiting = new AbortController()
+    const hold = async (options: Parameters<TabLocks['request']>[1]): Promise<void> => {
+      const ended = new AbortController()
+      try {
+        await requestLock(locks, name, options, async () => {
+          waiting.abort()
+          await lead(AbortSignal.any([signal, ended.signal]))
+        })
+      } finally {
+        ended.abort() // Another tab may have taken the lock while `lead` goes on.
+      }
+    }
+    const watching = AbortSignal.any([signal, waiting.signal])
+    const takeOver = (): void => unfit.abort()
+    detectFrozenLeader(init, watching).then(takeOver, () => {})
+    onWaiting(takeOver)
+    try {
+      await hold({ signal: AbortSignal.any([signal, unfit.signal]) }).catch(async (error) => {
+        if (waiting.signal.aborted || !unfit.signal.aborted) {
+          throw error
+        }
+        await hold({ steal: true })
+      })
+    } catch {
+      await delay(RETRY_MS, signal).catch(() => {}) // The lock was stolen.
+    }
+    waiting.abort()
+  }
+}
+
+/** Resolves when this tab should take over. */
+async function detectFrozenLeader(
+  { ping, answers, storageMs }: ElectionInit,
+  signal: AbortSignal
+): Promise<void> {
+  const pauses = new Pauses()
+  onOnline(() => pauses.wake(), signal)
+  // The leader answers through the same storage. If that is slow, the tabs would otherwise take the lead from each other for ever.
+  const maxMissed = (): number =>
+    (isHidden() ? MAX_MISSED_WHILE_HIDDEN : MAX_MISSED) +
+    Math.min(Math.floor((2 * storageMs()) / ANSWER_TIMEOUT_MS), MAX_EXTRA_MISSED)
+  for (let missed = 0; missed < maxMissed(); ) {
+    const before = answers()
+    ping()
+    await delay(ANSWER_TIMEOUT_MS, signal)
+    missed = answers() === before ? missed + 1 : 0
+    if (missed === 0) {
+      await pauses.wait(PING_INTERVAL_MS, pauses.waking, signal)
+    }
+  }
+}

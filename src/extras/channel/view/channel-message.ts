@@ -1,0 +1,217 @@
+import { definedOnly } from '../../../base/lib/checks.ts'
+import type { TimeRange } from '../../../base/lib/ranges.ts'
+import { fromMilliseconds, MAX_ARRIVAL, toDate } from '../../../base/lib/time.ts'
+import type { DecodedContent } from '../../../base/message/codec.ts'
+import type { Identity } from '../../../base/message/identity.ts'
+import { isFinished, type OutboxEntry } from '../../outbox/entry.ts'
+
+/**
+ * The delivery status of an own message. One from another device is `published` or `stored`.
+ *
+ * - `sending`: stored here. It is sent as soon as there is a connection, and again until a node accepts it.
+ * - `published`: a service node has accepted it and passed it on.
+ * - `stored`: a store node has it, so that everybody can read it later.
+ * - `unknown`: it may have been sent, but no store node has confirmed it.
+ * - `failed`: it was not sent.
+ */
+export type MessageStatus = 'sending' | 'published' | 'stored' | 'unknown' | 'failed'
+
+/** A message of a channel. Immutable: each change creates a new object. */
+export interface ChannelMessage<T> {
+  /** Identifies the message, also in other browsers. */
+  readonly id: string
+  readonly data: T
+  /** When the message was sent, by its author's clock; if it is encrypted, when it was written. If that clock is wrong, when it arrived. */
+  readonly sentAt: Date
+  /** True if the message was written in this browser, or signed by the channel's `ownSigner`. */
+  readonly isOwn: boolean
+  /** True if the message was inserted above messages that the user may have read already. Never set for your own messages. */
+  readonly isLate?: boolean | undefined
+  /** Public key of the author, if the codec checks signatures. */
+  readonly signer?: Uint8Array | undefined
+  /** Only set for your own messages. */
+  readonly status?: MessageStatus | undefined
+  /**
+   * What went wrong. It depends on the status:
+   *
+   * - `unknown` or `failed`: why the message has this status.
+   * - `published`: why no store node has kept it, for example because the upload was too slow.
+   * - `stored`: the node was not connected to other nodes, so their users may not get the message.
+   * - `sending`: what holds it up, such as the answer of a node, a missing connection or proof, or an earlier message.
+   */
+  readonly reason?: string | undefined
+  /** Set while the message waits because the quota of rate limit proofs is used up. */
+  readonly waitingUntil?: Date | undefined
+  /**
+   * The messages about this one, such as reactions and edits, oldest first. Set in `messages` and by `get`, if the channel has the
+   * option `about`. Like the list itself, they are complete from `status.completeSince` on, except in `status.gaps`. Your own are
+   * here whatever their `status`, so leave out an edit that has `failed`.
+   */
+  readonly related?: readonly ChannelMessage<T>[] | undefined
+  /**
+   * True if `related` may be incomplete for another reason: there were too many, or the message is not in `messages`. It is also set for
+   * a message that was sent later than it was written, until the time in between is loaded. That may be a replay of a deleted message.
+   */
+  readonly mayLackRelated?: boolean | undefined
+  /** True if the author has deleted the message; see {@link deleteForEveryone}. `data` is then your `placeholder`. */
+  readonly isDeleted?: boolean | undefined
+}
+
+/** A message as it was received. The same message can have several copies with different timestamps. */
+export interface Copy extends Identity {
+  /** In nanoseconds. */
+  readonly timestamp: bigint
+  /** A store node has this copy. */
+  readonly isStored: boolean
+  readonly isLate?: boolean | undefined
+}
+
+/** The decoded content of a message. */
+export interface Content<T> extends DecodedContent<T> {
+  /** Its signer is the channel's `ownSigner`. */
+  readonly isOwn?: boolean | undefined
+  /** The id of the message that this one is about. */
+  readonly about?: string | undefined
+  /** This is the placeholder of a message that was erased. */
+  readonly isDeleted?: boolean | undefined
+  /** A new memo of the codec, to be saved in the receipt. */
+  readonly memo?: Uint8Array | undefined
+  /** Size of the payload. */
+  readonly sizeBytes: number
+}
+
+/** What is known about a message. */
+export interface Facts<T> {
+  readonly id: string
+  readonly replayId: string
+  readonly alias?: string | undefined
+  readonly isOwn: boolean
+  /** All copies so far were late. */
+  readonly isLate?: boolean | undefined
+  readonly content: Content<T>
+  /** The preferred copy; see {@link isBetter}. */
+  readonly copy?: Copy | undefined
+  readonly entry?: OutboxEntry | undefined
+  /** Why the last attempt has failed. An entry drops that when the next one starts. */
+  readonly holdUp?: string | undefined
+  /** The outbox keeps the entry of such a message until it is stored, or has to forget it. */
+  readonly isFromOutbox?: boolean | undefined
+}
+
+/** Later than every timestamp. */
+export const END = 2n ** 63n
+/** Store nodes accept timestamps from 20 s before to 20 s after their own time, so a stored copy is at most this much earlier than its original. */
+export const MAX_BACKDATING = 40_000_000_000n
+/**
+ * Most messages are sent within this time after they were written, in nanoseconds. Nobody looks for an earlier copy of those, so at the
+ * top of the list such a copy stands in for its original until `loadOlder` reaches that.
+ */
+export const USUAL_DELAY = 1_000_000_000n
+
+/** Returns all ids by which others may know a message. */
+export function idsOf({
+  id,
+  replayId,
+  alias = id
+}: Pick<Identity, 'id' | 'replayId' | 'alias'>): string[] {
+  return [...new Set([id, replayId, alias])]
+}
+
+/** Returns the message of a single copy, outside of any list. */
+export function fromCopy<T>(copy: Copy, content: Content<T>): ChannelMessage<T> {
+  return toMessage({ ...copy, copy, content })
+}
+
+/**
+ * Whether copy `a` is preferred to copy `b`. A stored copy wins, then the one that is closest to the time of writing, because anybody can
+ * publish a copy with a later or an earlier timestamp.
+ */
+export function isBetter(a: Copy, b: Copy, content: Content<unknown>): boolean {
+  if (a.isStored !== b.isStored) {
+    return a.isStored
+  }
+  const difference = toDistance(a, content) - toDistance(b, content)
+  return (difference || a.timestamp - b.timestamp) < 0n
+}
+
+/**
+ * How far a copy is from the time of writing, in nanoseconds. One from before that time has a handicap. It does not always lose, because
+ * an author whose clock was corrected sends such a copy, and a replay could then move it at any time. As it is, a replay can move
+ * such a message later by at most twice the error of that clock, plus 40 s.
+ */
+export function toDistance(copy: Copy, { writtenAt = copy.writtenAt }: Content<unknown>): bigint {
+  const delay = copy.timestamp - writtenAt
+  return delay < 0n ? MAX_BACKDATING - delay : delay
+}
+
+/** Returns the time from the writing of a message to its copy, if that is long enough for the copy to be a replay. */
+export function toDelay({ copy, entry, content }: Facts<unknown>): TimeRange | undefined {
+  const from = content.writtenAt ?? copy?.writtenAt
+  const isOwnCopy = entry?.sent[0]?.timestamp === copy?.timestamp
+  return copy && from && !isOwnCopy && copy.timestamp - from > USUAL_DELAY
+    ? { from, to: copy.timestamp }
+    : undefined
+}
+
+/** Anybody can publish a payload again with a new timestamp, but only its author can set the time of writing. */
+function toTime({ copy, entry, content: { writtenAt = END } }: Facts<unknown>): bigint | undefined {
+  const timestamp = copy?.timestamp ?? entry?.sent.at(-1)?.timestamp
+  return timestamp !== undefined && writtenAt < timestamp ? writtenAt : timestamp
+}
+
+/** Returns {@link END} for a message that has to stay in the list: the archive lacks it, or it is still being sent. */
+export function toPagedTime({ copy, entry }: Facts<unknown>): bigint {
+  return copy === undefined || (entry !== undefined && !isFinished(entry)) ? END : copy.timestamp
+}
+
+export function toOrder(facts: Facts<unknown>): bigint {
+  const { entry } = facts
+  return (
+    toTime(facts) ??
+    (entry === undefined || entry.finishedAtMs !== undefined
+      ? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
+      : END + BigInt(entry.seq))
+  )
+}
+
+/** Compares by {@link toOrder}, and then by id; for `sort()`. */
+export function compareItems<Item extends { id: string; order: bigint }>(a: Item, b: Item): number {
+  return (a.order === b.order ? a.id < b.id : a.order < b.order) ? -1 : 1
+}
+
+export function toMessage<T>(facts: Facts<T>): ChannelMessage<T> {
+  const { id, content, copy, entry } = facts
+  const isOwn = content.isOwn || facts.isOwn
+  const time = toTime(facts) ?? fromMilliseconds(entry?.enqueuedAtMs ?? 0)
+  const isLate = facts.isLate === true || (copy?.timestamp ?? time) - time > MAX_ARRIVAL
+  const status = isOwn ? toStatus(entry, copy) : undefined
+  const isFine = status === 'stored' && entry?.reason !== 'not-relayed'
+  const known = entry
+    ? (entry.detail ?? entry.reason)
+    : facts.isFromOutbox
+      ? 'unconfirmed'
+      : undefined
+  const reason = status === 'sending' ? facts.holdUp : known
+  return definedOnly({
+    id,
+    data: content.data,
+    sentAt: toDate(time),
+    isOwn,
+    isLate: (isLate && !isOwn) || undefined,
+    isDeleted: content.isDeleted,
+    signer: content.signer,
+    status,
+    reason: isFine ? undefined : reason,
+    waitingUntil: entry?.waitingUntilMs === undefined ? undefined : new Date(entry.waitingUntilMs)
+  })
+}
+
+function toStatus(entry: OutboxEntry | undefined, copy: Copy | undefined): MessageStatus {
+  if (copy?.isStored || entry?.state === 'stored') {
+    return 'stored'
+  }
+  if (copy !== undefined) {
+    return 'published'
+  }
+  return entry === undefined || entry.state === 'queued' ? 'sending' : entry.state
+}

@@ -1,0 +1,61 @@
+import { assertText } from '../../base/lib/checks.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { Database } from '../lib/database.ts'
+import { change, resultOf } from '../lib/indexed-db.ts'
+import { assertPrivateKey, createKeyPair, type KeyPair, toKeyPair } from './keys.ts'
+
+type PrivateKey = KeyPair['privateKey']
+
+/**
+ * Loads the user's key pair from IndexedDB, and creates it on the first visit. Every script of the page's origin can read it.
+ *
+ * Browsers may delete it. Let the user keep `formatKey(privateKey)`, for {@link restoreKeyPair}.
+ *
+ * @param name - of the database
+ * @throws {@link StorageError} or {@link StorageFullError} if the key cannot be read or stored
+ */
+export async function loadKeyPair(name: string): Promise<KeyPair> {
+  return await updateKey(name, (stored) => stored ?? createKeyPair().privateKey)
+}
+
+/**
+ * Replaces the key pair that {@link loadKeyPair} returns with one from a backup. The previous one is lost.
+ *
+ * @throws {@link InvalidArgumentError} if it is not a private key; the stored one then stays
+ * @throws {@link StorageError} or {@link StorageFullError} if the key cannot be stored
+ */
+export async function restoreKeyPair(name: string, privateKey: Uint8Array): Promise<KeyPair> {
+  assertPrivateKey('privateKey', privateKey)
+  const copy = new Uint8Array(privateKey)
+  return await updateKey(name, () => copy)
+}
+
+/** Reads and writes in one transaction, so that two tabs agree on the key. */
+async function updateKey(
+  name: string,
+  choose: (stored: PrivateKey | undefined) => PrivateKey
+): Promise<KeyPair> {
+  assertText('name', name)
+  const database = new Database(name, {
+    version: 1,
+    upgrade: ({ result }) => result.createObjectStore('keys')
+  })
+  try {
+    return await database.use(async (opened) => {
+      if (!opened.objectStoreNames.contains('keys')) {
+        throw new InvalidArgumentError('name', 'belongs to another database; choose a new name')
+      }
+      return await change(opened, ['keys'], async (keys) => {
+        const stored = await resultOf<PrivateKey | undefined>(keys.get('private'))
+        const key = choose(stored)
+        // Writing the same key again would fail when the quota is full.
+        if (key !== stored) {
+          await resultOf(keys.put(key, 'private'))
+        }
+        return toKeyPair(key)
+      })
+    })
+  } finally {
+    await database.close()
+  }
+}

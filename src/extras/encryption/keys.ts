@@ -1,0 +1,175 @@
+import { secp256k1 } from '@noble/curves/secp256k1.js'
+import { encodeText, fromHex } from '../../base/lib/bytes.ts'
+import { assertText, isBytes } from '../../base/lib/checks.ts'
+import { unwrap, warnOnce } from '../../base/lib/input.ts'
+import { warnAboutTopic } from '../../base/message/topics.ts'
+import { InvalidArgumentError, UnsupportedError } from '../../errors.ts'
+
+/** Length of a symmetric key and of a private key, in bytes. */
+const KEY_BYTES = 32
+
+/** Length of a public key as this package writes it, in bytes. */
+export const PUBLIC_KEY_BYTES = 65
+
+/** Other libraries may compress a public key to 33 bytes. */
+const KEY_LENGTHS: readonly number[] = [KEY_BYTES, 33, PUBLIC_KEY_BYTES]
+
+/** Rounds of PBKDF2 in {@link deriveKey}. */
+const DERIVATION_ROUNDS = 600_000
+
+/** A private key and the public key that belongs to it. */
+export interface KeyPair {
+  /** 32 bytes. */
+  readonly privateKey: Uint8Array<ArrayBuffer>
+  /** 65 bytes: uncompressed, as other Waku libraries write it. */
+  readonly publicKey: Uint8Array<ArrayBuffer>
+}
+
+/** Creates a random key for messages that everybody with this key can read. */
+export function createKey(): Uint8Array<ArrayBuffer> {
+  return crypto.getRandomValues(new Uint8Array(KEY_BYTES))
+}
+
+/** Creates a random key pair, to sign messages or to receive messages that only one person can read. */
+export function createKeyPair(): KeyPair {
+  return toKeyPair(secp256k1.utils.randomSecretKey())
+}
+
+/**
+ * Returns the key pair of a private key.
+ *
+ * @throws {@link InvalidArgumentError} if it is not a private key
+ */
+export function toKeyPair(privateKey: Uint8Array<ArrayBuffer>): KeyPair {
+  assertPrivateKey('privateKey', privateKey)
+  const publicKey = secp256k1.getPublicKey(privateKey, false)
+  return { privateKey, publicKey }
+}
+
+/**
+ * Derives a key from a passphrase, with PBKDF2-SHA-256 and 600,000 rounds. This takes a few tenths of a second, to slow down
+ * brute-force attacks.
+ *
+ * @param contentTopic - the salt: the same passphrase gives a different key for each topic
+ * @throws {@link InvalidArgumentError} for empty text
+ * @throws {@link UnsupportedError} in a page over plain http
+ */
+export async function deriveKey(
+  passphrase: string,
+  contentTopic: string
+): Promise<Uint8Array<ArrayBuffer>> {
+  assertText('passphrase', passphrase)
+  assertText('contentTopic', contentTopic)
+  assertWebCrypto()
+  warnAboutTopic(contentTopic)
+  if (unwrap(passphrase) !== passphrase) {
+    warnOnce(
+      'a passphrase has white space or quotes around it, or invisible characters; without them it gives another key'
+    )
+  }
+  const secret = encodeText(passphrase.normalize('NFKC')) // Keyboards may encode the same text differently.
+  const material = await crypto.subtle.importKey('raw', secret, 'PBKDF2', false, ['deriveBits'])
+  const salt = encodeText(contentTopic)
+  const algorithm = { name: 'PBKDF2', hash: 'SHA-256', salt, iterations: DERIVATION_ROUNDS }
+  return new Uint8Array(await crypto.subtle.deriveBits(algorithm, material, 8 * KEY_BYTES))
+}
+
+/**
+ * Formats a key as text. In a link, put it after the `#`, because browsers do not send that part to servers.
+ *
+ * @throws {@link InvalidArgumentError} for anything else
+ */
+export function formatKey(key: Uint8Array): string {
+  const isCompressed = key?.length === 33 && (key[0] === 2 || key[0] === 3)
+  if (!isBytes(key) || (key.length !== PUBLIC_KEY_BYTES && !isCompressed)) {
+    assertKey('key', key)
+  }
+  return btoa(String.fromCharCode(...key))
+    .replaceAll('+', '-')
+    .replaceAll('/', '_')
+    .replace('=', '')
+}
+
+/**
+ * Parses a key that {@link formatKey} has formatted, or one in hex or base64. Ignores white space, quotes and a leading `#`.
+ *
+ * @throws {@link InvalidArgumentError} for anything else
+ */
+export function parseKey(text: string): Uint8Array<ArrayBuffer> {
+  assertText('text', text)
+  const digits = unwrap(text).replace(/^#|\s|=$|%3D$/gi, '')
+  const hex = /^(?:0x)?([\da-f]*)$/i.exec(digits)?.[1]
+  if (hex !== undefined && KEY_LENGTHS.includes(hex.length / 2)) {
+    return fromHex(hex)
+  }
+  if (/[^\w+/-]/.test(digits)) {
+    throw new InvalidArgumentError('text', 'is neither base64 nor hex; pass only the key itself')
+  }
+  // The 44 characters of a compressed public key start with the byte 2 or 3.
+  if (!/^(.{43}|.{87}|A[^A-Za-f].{42})$/.test(digits)) {
+    throw new InvalidArgumentError(
+      'text',
+      `has ${(hex ?? digits).length} characters, but a key has 43 (64 in hex) and a public key 87 (130); copy it again`
+    )
+  }
+  if (hex !== undefined) {
+    warnOnce('parseKey read a key as base64 that looks like hex and may be cut off')
+  }
+  const binary = atob(digits.replaceAll('-', '+').replaceAll('_', '/'))
+  return Uint8Array.from(binary, (character) => character.charCodeAt(0))
+}
+
+/**
+ * Checks that the page can encrypt.
+ *
+ * @throws {@link UnsupportedError} in a page over plain http, unless it is from localhost
+ */
+export function assertWebCrypto(): void {
+  if (crypto.subtle === undefined) {
+    throw new UnsupportedError('browsers encrypt only in pages from https or localhost')
+  }
+}
+
+/**
+ * Checks a symmetric key.
+ *
+ * @throws {@link InvalidArgumentError} unless it is 32 bytes that are not all zero
+ */
+export function assertKey(parameter: string, key: Uint8Array): void {
+  if (!isBytes(key) || key.length !== KEY_BYTES || key.every((byte) => byte === 0)) {
+    throw new InvalidArgumentError(
+      parameter,
+      `must be a key of ${KEY_BYTES} bytes${adviceFor(key)}`
+    )
+  }
+}
+
+/**
+ * Checks a private key.
+ *
+ * @throws {@link InvalidArgumentError} unless it is a valid secp256k1 key
+ */
+export function assertPrivateKey(parameter: string, key: Uint8Array): void {
+  assertKey(parameter, key)
+  if (!secp256k1.utils.isValidSecretKey(key)) {
+    throw new InvalidArgumentError(parameter, 'must be a secp256k1 private key')
+  }
+}
+
+/**
+ * Checks a public key.
+ *
+ * @throws {@link InvalidArgumentError} unless it is a valid secp256k1 key, 33 or 65 bytes long
+ */
+export function assertPublicKey(parameter: string, key: Uint8Array): void {
+  if (!isBytes(key) || !secp256k1.utils.isValidPublicKey(key)) {
+    throw new InvalidArgumentError(parameter, `must be a secp256k1 public key${adviceFor(key)}`)
+  }
+}
+
+function adviceFor(key: unknown): string {
+  if (typeof key === 'string') {
+    return '; use parseKey for text, or deriveKey for a passphrase'
+  }
+  return key instanceof Promise ? '; await it first' : ''
+}

@@ -1,0 +1,30 @@
+import { until, withDeadline } from '../../base/lib/async/deadline.ts'
+import { FILTER_DEFAULTS, type FilterSubscription } from './options.ts'
+import type { Subscription } from './subscription.ts'
+
+/**
+ * Waits while nodes take a subscription over or renew it, and tells whether a node has confirmed each topic. Its `state` cannot tell,
+ * because that still names a node whose connection has just ended. This is no method, so that only bundles that call it contain it.
+ *
+ * @param countConnected - the number of connected nodes. Once that many have confirmed, others are not waited for
+ */
+export async function confirm(
+  subscription: FilterSubscription,
+  countConnected: () => number | undefined
+): Promise<boolean> {
+  const { nodes, topics, redundancy } = subscription as Subscription
+  if (nodes === undefined) {
+    return true // An app's own filter client has only its state.
+  }
+  const keys = [...topics.keys()]
+  // An app that dials another node may know that the old ones are gone, before their connections show it.
+  const dialedAtMs = Math.max(...nodes.all.map(({ connectedAtMs }) => connectedAtMs))
+  nodes.all.forEach((node) => node.confirmSince(dialedAtMs))
+  const isDone = (key: string): boolean =>
+    nodes.countConfirmed(key) >= Math.min(redundancy, countConnected() || 1) ||
+    !nodes.all.some((node) => node.isPending(key))
+  await withDeadline('subscribe', {}, FILTER_DEFAULTS.timeoutMs, (signal) =>
+    until(nodes, () => keys.every(isDone), signal)
+  ).catch(() => undefined)
+  return keys.every((key) => nodes.countConfirmed(key) > 0)
+}

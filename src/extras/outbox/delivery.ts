@@ -1,0 +1,348 @@
+import { backoffMs } from '../../base/lib/async/backoff.ts'
+import { type Caller, type Changing, type Deadline, until } from '../../base/lib/async/deadline.ts'
+import { copyBytes } from '../../base/lib/bytes.ts'
+import { definedOnly } from '../../base/lib/checks.ts'
+import { MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
+import { judge, REFUSAL_RETRY_MS } from '../../base/lib/verdict.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import { LARGE_BYTES } from '../../base/peers/transport/link.ts'
+import type { PresenceStore } from '../../light-push/options.ts'
+import { isAlreadySeen } from '../../light-push/sending/attempt.ts'
+import { chooseCorrection } from './corrections.ts'
+import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
+import { findExcess } from './limits.ts'
+import type { LookUps } from './look-ups.ts'
+import type { OutboxSettings } from './options.ts'
+import { ProofRounds } from './proof-rounds.ts'
+import {
+  ageMs,
+  isTooLargeForLink,
+  MAX_RESEND_AGE_MS,
+  pushEntry,
+  toAbsent,
+  toTooSlow,
+  toUnpublished,
+  toUnrelayed
+} from './push-entry.ts'
+import { type EntryChange, finishEntry, type OutboxSession, saveEntry } from './session.ts'
+import { findWithdrawals, isUnpublished, type Withdrawal } from './withdrawals.ts'
+
+/**
+ * Store nodes have received a message after this time, or never will. Doubles with each new timestamp, so that a message is sent
+ * again with growing pauses.
+ */
+const SETTLING = { minBackoffMs: MAX_ARRIVAL_MS + 5_000, maxBackoffMs: Infinity }
+/** How often a message gets a new timestamp without the app asking for it. */
+const MAX_RESTAMPS = 5
+/** Failed look-ups in a row after which a message that no node has accepted is sent again without asking a store node. */
+const MAX_FAILED_LOOKUPS = 5
+/** Pause before the first look-up of a message that was just sent. Doubles with each further one. */
+const CONFIRM_PAUSE_MS = 1_000
+const BUSY = 429
+const ABSENT: EntryChange = {
+  reason: 'absent',
+  detail: 'no store node has the message; check that the clock of this device is less than 20 s off'
+}
+const DELETION_FAILED: EntryChange = {
+  reason: 'not-sent',
+  detail: 'the message is held back, because its deletion has failed; retry or cancel the deletion'
+}
+
+/** The entries of the content topic that wait behind a delivery. */
+interface Queue {
+  /** Lets the next one start. */
+  unblock(): void
+  /** Starts one of them ahead of its turn. */
+  letPass(entry: OutboxEntry): void
+}
+
+/** Brings one entry to its final state. Each step starts from the saved entry, so a crash between two steps does no harm. */
+export class Delivery {
+  readonly #session: OutboxSession
+  readonly #batches: LookUps
+  readonly #id: string
+  readonly #queue: Queue
+  readonly #rounds = new ProofRounds()
+  /** The content, once it has been read for a push. */
+  #message: OutboxMessage | undefined
+  #failures = 0
+  /** Look-ups since the message was last sent. */
+  #lookups = 0
+  /** Failed look-ups in a row. */
+  #failedLookups = 0
+  /** Set once the link has proved too slow for the message, so that a new timestamp would not help. */
+  #tooSlow: EntryChange | undefined
+  #slowUploads = 0
+  /** The clock corrections of the latest attempts that a node has refused, perhaps for their timestamp. */
+  #refused: readonly number[] = []
+
+  constructor(session: OutboxSession, batches: LookUps, id: string, queue: Queue) {
+    this.#session = session
+    this.#batches = batches
+    this.#id = id
+    this.#queue = queue
+  }
+
+  /** Rejects if the session ends first. */
+  async run(): Promise<void> {
+    const { entries, pauses, settings, signal } = this.#session
+    for (;;) {
+      signal.throwIfAborted()
+      const entry = entries.get(this.#id)
+      if (entry === undefined || isFinished(entry)) {
+        return
+      }
+      if (!isBlocking(entry, settings)) {
+        this.#queue.unblock()
+      }
+      const { waking } = pauses // Read before the step, so that a call of retryNow() during it counts.
+      const withdrawal = isUnpublished(entry) && findWithdrawals(entries).get(entry.id)
+      let pauseMs: number | undefined
+      try {
+        pauseMs = await (withdrawal ? this.#holdBack(entry, withdrawal) : this.#step(entry))
+      } catch {
+        signal.throwIfAborted()
+        pauseMs = this.#backOffMs() // The storage or the archive has failed.
+      }
+      if (pauseMs !== undefined && (await pauses.wait(pauseMs, waking, signal))) {
+        this.#failures = 0
+        this.#failedLookups = 0
+      }
+    }
+  }
+
+  /** While its deletion is sent, an entry keeps its place in the order, because the user may cancel the deletion. */
+  async #holdBack(entry: OutboxEntry, { state, cause }: Withdrawal): Promise<undefined> {
+    if (state !== 'waiting') {
+      return await this.#giveUp(entry, state === 'final' ? { isCancelled: true } : DELETION_FAILED)
+    }
+    const { entries, signal } = this.#session
+    const changing: Changing = { onChange: (listener) => entries.listeners.add(listener) }
+    this.#queue.letPass(cause)
+    await until(changing, () => entries.get(cause.id) !== cause, signal)
+  }
+
+  /** Returns how long to wait before the next step, in milliseconds. */
+  async #step(entry: OutboxEntry): Promise<number | undefined> {
+    const { state, sent } = entry
+    const { settings, components } = this.#session
+    if (state === 'stored' || (state === 'published' && entry.confirm === 'published')) {
+      return await this.#finish(entry, { state })
+    }
+    const store = entry.ephemeral || sent.length === 0 ? undefined : components.store
+    const found = store === undefined ? undefined : await this.#lookUp(entry, store)
+    if (typeof found === 'object') {
+      const copies = sent.map((copy) => (copy === found ? { ...copy, isStored: true } : copy))
+      return await this.#finish(entry, { ...toUnrelayed(entry), state: 'stored', sent: copies })
+    }
+    if (settings.clock() - entry.enqueuedAtMs > settings.maxAgeMs) {
+      return await this.#giveUp(entry, { reason: 'too-old' })
+    }
+    const last = sent.at(-1)
+    const isRetried =
+      (this.#session.entries.retried.delete(entry.id) && entry.restamp) || entry.isRetried
+    if (last === undefined || isRetried) {
+      return await this.#send({ ...entry, isRetried })
+    }
+    const isUnanswered = state === 'published' && typeof found === 'string'
+    if (isUnanswered && findExcess(this.#session.entries.unfinished(), 'published', settings)) {
+      return await this.#giveUp(entry, { reason: 'unconfirmed' })
+    }
+    if (found === 'forbidden') {
+      return REFUSAL_RETRY_MS
+    }
+    if (state === 'sending' && isFresh(entry, settings)) {
+      return await this.#send(entry, last)
+    }
+    const settlingMs = backoffMs(SETTLING, sent.length - 1) - ageMs(last, settings)
+    if (store !== undefined && settlingMs > 0) {
+      return backoffMs(
+        { minBackoffMs: CONFIRM_PAUSE_MS, maxBackoffMs: settlingMs },
+        ++this.#lookups
+      )
+    }
+    const isLost =
+      found === false || (state === 'sending' && this.#failedLookups >= MAX_FAILED_LOOKUPS)
+    if (isLost && this.#tooSlow !== undefined) {
+      return await this.#giveUp(entry, this.#tooSlow)
+    }
+    if (isLost && entry.restamp && sent.length <= MAX_RESTAMPS) {
+      return await this.#send(entry)
+    }
+    const absent = entry.reason === 'absent' ? { ...ABSENT, detail: entry.detail } : ABSENT // A node may have said why.
+    return found === 'no-answer'
+      ? this.#backOffMs()
+      : await this.#giveUp(entry, found === false ? absent : { reason: 'unconfirmed' })
+  }
+
+  async #lookUp(
+    entry: OutboxEntry,
+    store: PresenceStore
+  ): Promise<SentMessage | false | 'no-answer' | 'forbidden'> {
+    const { signal } = this.#session
+    try {
+      const found = await this.#batches.find(entry, store, signal)
+      this.#failedLookups = 0
+      this.#session.onAnswer(entry.contentTopic)
+      return found
+    } catch (error) {
+      signal.throwIfAborted()
+      this.#failedLookups++
+      return entry.state === 'published' && judge(error) === 'login' ? 'forbidden' : 'no-answer'
+    }
+  }
+
+  /**
+   * Pushes the content of an entry when it is its turn.
+   *
+   * @param previous - sends the identical message again. Otherwise it gets a new timestamp.
+   */
+  async #send(entry: OutboxEntry, previous?: SentMessage): Promise<number | undefined> {
+    const { entries, semaphores, settings, signal } = this.#session
+    const withdrawal = entry.state === 'published' && findWithdrawals(entries).get(entry.id)
+    if (withdrawal) {
+      return await this.#holdBack(entry, withdrawal)
+    }
+    const isOrdered = entry.ordered !== false
+    const push = async (turn: Deadline): Promise<number | undefined> =>
+      previous && !isFresh(entry, settings) ? undefined : await this.#push(entry, previous, turn)
+    const send = (caller: Caller): Promise<number | undefined> =>
+      semaphores[isOrdered ? 'ordered' : 'unordered'].run(push, caller)
+    const isLarge = isOrdered && entry.sizeBytes >= LARGE_BYTES
+    return await (isLarge ? semaphores.large.run(send, signal) : send(signal))
+  }
+
+  async #push(
+    entry: OutboxEntry,
+    previous: SentMessage | undefined,
+    { signal }: Deadline
+  ): Promise<number | undefined> {
+    const session = { ...this.#session, signal }
+    const message = await session.components.storage.message(entry.id)
+    if (message === undefined) {
+      return await this.#giveUp(entry, { reason: 'lost' })
+    }
+    this.#message = message
+    const tried = [...entry.sent.map(({ skewMs = 0 }) => skewMs), ...this.#refused]
+    const { skewMs = 0 } = previous ?? chooseCorrection(session.settings.skewMs(), tried)
+    const result = await pushEntry(session, entry, message, previous, skewMs)
+    const saved = session.entries.get(entry.id) ?? entry
+    const acceptedBy = result.attempts
+      .filter((one) => one.status === 'published' || (previous && isAlreadySeen(one)))
+      .map(({ peerId }) => peerId)
+    const tooSlow = entry.sizeBytes >= LARGE_BYTES ? toTooSlow(result) : undefined
+    const isProved = tooSlow && (++this.#slowUploads > 1 || isTooLargeForLink(entry, result))
+    this.#tooSlow = isProved ? tooSlow : undefined
+    if (result.status === 'published' || acceptedBy.length > 0) {
+      this.#lookups = 0
+      const sent = saved.sent.map((copy, index) =>
+        index === saved.sent.length - 1 ? { ...copy, acceptedBy } : copy
+      )
+      if (saved.confirm === 'published') {
+        return await this.#finish(saved, {
+          ...toAbsent(result),
+          ...tooSlow,
+          state: 'published',
+          sent
+        })
+      }
+      await saveEntry(session, saved, {
+        state: 'published',
+        sent,
+        ...(entry.state === 'published' && !entry.isRetried && ABSENT),
+        ...toAbsent(result)
+      })
+      this.#queue.unblock()
+      return CONFIRM_PAUSE_MS
+    }
+    const { state, sent, isRetried } = entry
+    const change = {
+      ...toUnpublished(result, previous && entry),
+      ...(result.status === 'failed' && { state, sent, isRetried }) // Nothing was sent.
+    }
+    const nowMs = session.settings.clock()
+    const verdict = this.#rounds.judge(result, session.settings.proof, nowMs)
+    if (result.status === 'failed' && previous === undefined) {
+      const isRefused = result.attempts.some(({ statusCode = BUSY }) => statusCode !== BUSY)
+      this.#refused = isRefused ? [...this.#refused.slice(-MAX_RESTAMPS), skewMs] : this.#refused
+      const { isUntried } = chooseCorrection(session.settings.skewMs(), this.#refused)
+      if (verdict.isHopeless && !(isRefused && isUntried)) {
+        return await this.#giveUp(saved, change)
+      }
+    }
+    const pauseMs = verdict.pauseMs > 0 ? verdict.pauseMs : this.#backOffMs()
+    const { needsProof } = verdict
+    await saveEntry(session, saved, { ...change, needsProof, nextAttemptAtMs: nowMs + pauseMs })
+    return pauseMs
+  }
+
+  /** Ends an entry that was not delivered as requested. A message that a node has accepted remains `published`. */
+  async #giveUp(entry: OutboxEntry, change: EntryChange): Promise<undefined> {
+    const { state = entry.state } = change
+    if (state === 'published') {
+      await this.#finish(entry, { ...change, state })
+    } else {
+      const end = state === 'queued' ? 'failed' : 'unknown'
+      await finishEntry(this.#session, entry, { ...change, state: end })
+    }
+  }
+
+  /** Ends an entry that was published. Its message reaches the archive before the outbox deletes the content. */
+  async #finish(entry: OutboxEntry, change: EntryChange): Promise<undefined> {
+    const { archive, storage } = this.#session.components
+    let saved = entry
+    if (archive !== undefined) {
+      if (change.state !== entry.state) {
+        saved = await saveEntry(this.#session, entry, change)
+        this.#queue.unblock()
+      }
+      const message = this.#message ?? (await storage.message(entry.id))
+      const copy = saved.sent.findLast(({ isStored }) => isStored) ?? findAccepted(saved)
+      if (message !== undefined && copy !== undefined) {
+        const confirmed = copy.isStored ? [copy] : []
+        await archive.putMany([toStoredMessage(message, copy)], { confirmed })
+      }
+    }
+    await finishEntry(this.#session, saved, change)
+  }
+
+  #backOffMs(): number {
+    return this.#session.pauses.backoffMs(this.#failures++)
+  }
+}
+
+/**
+ * Whether the next entry of the content topic has to wait: until this one is published, or will not be sent again. A message that
+ * has a new timestamp has lost its place in the order, so it no longer blocks other entries.
+ */
+function isBlocking(entry: OutboxEntry, settings: OutboxSettings): boolean {
+  const { state, restamp, sent } = entry
+  const isWaiting =
+    state === 'sending' && ((restamp && sent.length === 1) || isFresh(entry, settings))
+  return state === 'queued' || isWaiting
+}
+
+function isFresh({ sent }: OutboxEntry, settings: OutboxSettings): boolean {
+  const last = sent.at(-1)
+  return last !== undefined && ageMs(last, settings) < MAX_RESEND_AGE_MS
+}
+
+function findAccepted({ sent }: OutboxEntry): SentMessage | undefined {
+  return sent.findLast(({ acceptedBy }) => acceptedBy !== undefined)
+}
+
+/** Returns a message exactly as it was sent. */
+function toStoredMessage(
+  { payload, meta, ...message }: OutboxMessage,
+  { messageHash, timestamp, pubsubTopic, proof }: SentMessage
+): StoredMessage {
+  return definedOnly({
+    ...message,
+    payload: copyBytes(payload),
+    meta: meta && copyBytes(meta),
+    timestamp,
+    rateLimitProof: proof.length > 0 ? copyBytes(proof) : undefined,
+    pubsubTopic,
+    messageHash
+  })
+}

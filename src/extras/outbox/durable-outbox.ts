@@ -1,0 +1,452 @@
+import { Pauses } from '../../base/lib/async/backoff.ts'
+import { Semaphore } from '../../base/lib/async/concurrency.ts'
+import { type Work, withSignals } from '../../base/lib/async/deadline.ts'
+import { onOnline } from '../../base/lib/listeners.ts'
+import { distinctTimes } from '../../base/lib/time.ts'
+import { ClosedError, InvalidArgumentError } from '../../errors.ts'
+import { requestLock } from '../lib/locks.ts'
+import {
+  type Amendment,
+  amendEntry,
+  cancelEntry,
+  toCancelled,
+  toConfirmed,
+  toRetried
+} from './app-changes.ts'
+import { needsNewTimestamp } from './clock-changes.ts'
+import { upgradeEntry } from './deprecated.ts'
+import { type EnqueueOptions, toEntry } from './enqueue.ts'
+import {
+  isFinished,
+  isRetryable,
+  type OutboxChange,
+  type OutboxEntry,
+  type OutboxMessage,
+  type Relation
+} from './entry.ts'
+import { EntryList } from './entry-list.ts'
+import { findExcess } from './limits.ts'
+import { type OutboxComponents, type OutboxSettings, type TabChannel } from './options.ts'
+import { changeEntry, type OutboxSession } from './session.ts'
+import { TopicQueues } from './topic-queues.ts'
+import { watchClock } from './watch-clock.ts'
+import {
+  dropWithdrawn,
+  findWithdrawals,
+  interruptWithdrawn,
+  isDeletion,
+  isUnpublished
+} from './withdrawals.ts'
+
+/** How long {@link Outbox.close} waits for pending requests. */
+const CLOSE_TIMEOUT_MS = 3_000
+/** In a notification, precedes the id of an entry to retry. No entry has this id. */
+const RETRY = ''
+
+/** Implements {@link Outbox}: keeps the entries of this tab current, and sends them while it holds the lock. */
+export class DurableOutbox {
+  readonly #components: OutboxComponents
+  readonly #settings: OutboxSettings
+  readonly #entries = new EntryList()
+  readonly #reopened = new WeakSet<OutboxEntry>()
+  readonly #pauses: Pauses
+  readonly #closing = new AbortController()
+  /** Aborted at the end of {@link close}. Nothing is written afterwards. */
+  readonly #ended = new AbortController()
+  /** Defined while this tab is the one that sends. */
+  #queues: TopicQueues | undefined
+  /** What this tab has added last, because listeners ask for its content at once. */
+  #added: { readonly entry: OutboxEntry; readonly message: OutboxMessage } | undefined
+  #channel: TabChannel | undefined
+  #sending: Promise<void> = Promise.resolve()
+  #closed: Promise<void> | undefined
+
+  constructor(components: OutboxComponents, settings: OutboxSettings) {
+    this.#components = components
+    this.#settings = settings
+    this.#pauses = new Pauses(settings)
+  }
+
+  /** Keeps Vue from wrapping the outbox in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'Outbox'
+  }
+
+  async open(): Promise<void> {
+    const { storage, node } = this.#components
+    this.#channel = this.#settings.createChannel?.(`waku-light/outbox/${storage.scope}`)
+    if (this.#channel !== undefined) {
+      this.#channel.onmessage = ({ data }) => this.#onNotified(data)
+    }
+    await this.refresh()
+    // A tab may have crashed after adding an entry and before notifying the tab that sends.
+    const unfinished = this.#entries.unfinished()
+    if (unfinished.length > 0) {
+      this.#notifyTabs(unfinished.map(({ id }) => id))
+    }
+    const { signal } = this.#closing
+    onOnline(() => this.retryNow(), signal)
+    const removeListener = node?.onStateChange(({ status }) => {
+      if (status === 'ready') {
+        this.retryNow()
+      }
+    })
+    signal.addEventListener('abort', () => removeListener?.())
+    this.#sending = this.#send(signal)
+  }
+
+  async enqueue(given: OutboxMessage, options: EnqueueOptions = {}): Promise<OutboxEntry> {
+    return await withSignals([this.#closing.signal, options?.signal], () =>
+      this.add(given, options)
+    )
+  }
+
+  /** For channels: like {@link enqueue}, but waits for the storage whatever happens. So if it rejects, nothing is sent. */
+  async add(
+    given: OutboxMessage,
+    options: EnqueueOptions,
+    relation?: Relation
+  ): Promise<OutboxEntry> {
+    this.#closing.signal.throwIfAborted()
+    const checked = toEntry(given, options, this.#settings, this.#components)
+    const { id, key, fingerprint } = checked.entry
+    const entry = { ...checked.entry, ...(relation && { relation }) }
+    const added = this.#entries.get(id) ?? (await this.#add({ ...checked, entry }))
+    if (added.fingerprint !== fingerprint && (key === undefined || added.key !== key)) {
+      throw new InvalidArgumentError('id', 'belongs to a different message')
+    }
+    if (isDeletion(added) && this.#queues === undefined) {
+      await this.#markHeld(added).catch(() => {}) // The notification has to do then.
+    }
+    return added
+  }
+
+  get(id: string): OutboxEntry | undefined {
+    return this.#entries.get(id)
+  }
+
+  list(): OutboxEntry[] {
+    return this.#entries.list()
+  }
+
+  async message(id: string): Promise<OutboxMessage | undefined> {
+    const added = this.#added
+    return await withSignals([this.#closing.signal], async () =>
+      added !== undefined && added.entry === this.get(id)
+        ? structuredClone(added.message)
+        : await this.#components.storage.message(id)
+    )
+  }
+
+  onChange(listener: (change: OutboxChange) => void): () => void {
+    return this.#entries.listeners.add(listener)
+  }
+
+  async retry(id: string): Promise<void> {
+    const entry = this.#entries.get(id)
+    if (entry === undefined) {
+      throw new InvalidArgumentError('id', 'matches no entry')
+    }
+    if (!isFinished(entry)) {
+      this.#onNotified([RETRY, id])
+      this.#notifyTabs([RETRY, id])
+    } else if (isRetryable(entry)) {
+      await this.#replace(toRetried(entry, this.#settings.clock()))
+    }
+  }
+
+  /** For channels: notes that a store node has the message of an entry that was given up. */
+  async confirm(id: string): Promise<void> {
+    const entry = this.#entries.get(id)
+    if (entry !== undefined && isRetryable(entry)) {
+      await this.#replace(toConfirmed(entry))
+    }
+  }
+
+  async #replace(entry: OutboxEntry): Promise<void> {
+    await withSignals([this.#closing.signal], async () => {
+      await this.#components.storage.put(entry, entry.state === 'stored')
+      this.#notifyTabs([entry.id])
+      await this.#reload(entry.id)
+    })
+  }
+
+  /** For channels; see {@link cancelEntry}. In the tab that sends, it also ends a running attempt. */
+  async cancel(id: string, dropContent = false): Promise<OutboxEntry | undefined> {
+    return await withSignals([this.#closing.signal], async () => {
+      const entry = await cancelEntry(
+        this.#components.storage,
+        id,
+        dropContent,
+        this.#settings.clock()
+      )
+      if (entry?.isCancelled) {
+        this.#update(entry)
+        this.#notifyTabs([id])
+      }
+      return entry
+    })
+  }
+
+  /** For channels: says what an entry is about, if {@link add} was not told. */
+  async relate(id: string, relation: Relation): Promise<void> {
+    await this.#amend(id, { relation })
+  }
+
+  /** For channels: lets no message of a topic leave this tab until a task has ended, which must not reject. */
+  postpone(contentTopic: string, task: Promise<void>): void {
+    const { postponed } = this.#entries
+    postponed.set(
+      contentTopic,
+      Promise.all([postponed.get(contentTopic), task]).then(() => {})
+    )
+  }
+
+  /** The tab that sends may be frozen, and hear of a deletion too late. A new revision keeps it from saving an attempt. */
+  async #markHeld(deletion: OutboxEntry): Promise<void> {
+    for (const [id, { cause }] of findWithdrawals(this.#entries)) {
+      if (cause.id === deletion.id && this.get(id)?.state === 'queued') {
+        await this.#amend(id, { heldBy: deletion.id })
+      }
+    }
+  }
+
+  async #amend(id: string, amendment: Amendment): Promise<void> {
+    await withSignals([this.#closing.signal], async () => {
+      const entry = await amendEntry(this.#components.storage, id, amendment)
+      if (entry !== undefined) {
+        this.#update(entry)
+        this.#notifyTabs([id])
+      }
+    })
+  }
+
+  /** For channels; see {@link dropWithdrawn}. */
+  async dropWithdrawn(): Promise<void> {
+    await dropWithdrawn(this.#entries, (id) => this.cancel(id, true))
+  }
+
+  /** For channels: drops the entries of a topic that were deleted from the storage, in all tabs. */
+  discard(topic: string): void {
+    for (const { id } of this.list().filter(({ contentTopic }) => contentTopic === topic)) {
+      this.#entries.deliveries.get(id)?.abort()
+      this.#entries.delete(id)
+      this.#notifyTabs([id])
+    }
+  }
+
+  retryNow(): void {
+    this.#pauses.wake()
+    this.#notifyTabs([])
+  }
+
+  kick(): void {
+    this.retryNow()
+  }
+
+  async refresh(): Promise<void> {
+    const missing = new Set(this.list().map(({ id }) => id))
+    for (const entry of await withSignals([this.#closing.signal], () =>
+      this.#components.storage.entries()
+    )) {
+      missing.delete(entry.id)
+      this.#update(entry)
+    }
+    for (const id of missing) {
+      this.#forget(id)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed ??= this.#close()
+    await this.#closed
+  }
+
+  async #close(): Promise<void> {
+    this.#closing.abort(new ClosedError('the outbox'))
+    const stopping = this.#sending.then(() => this.#components.storage.close())
+    const timeout = this.#pauses.wait(CLOSE_TIMEOUT_MS, this.#ended.signal)
+    await Promise.race([stopping, timeout]).catch(() => {})
+    this.#ended.abort()
+    this.#channel?.close()
+    this.#channel = undefined
+    this.#entries.listeners.clear()
+  }
+
+  /** Waits for the lock that only one tab can hold, and sends while this tab holds it. */
+  async #send(signal: AbortSignal): Promise<void> {
+    const name = `waku-light/outbox/${this.#components.storage.scope}`
+    for (let failures = 0; !signal.aborted; ) {
+      const released = new AbortController()
+      const lost = AbortSignal.any([released.signal, this.#ended.signal])
+      // Rejects if the outbox is closed, the lock is stolen, or the storage fails. Another tab may then succeed.
+      await requestLock(this.#settings.locks, name, { signal }, () =>
+        this.#runSession(signal, lost)
+      ).catch(() => {})
+      const wasSending = this.#queues !== undefined
+      this.#queues = undefined
+      released.abort()
+      if (wasSending) {
+        failures = 0
+      } else {
+        await this.#pauses
+          .wait(this.#pauses.backoffMs(failures++), this.#pauses.waking, signal)
+          .catch(() => {})
+      }
+    }
+  }
+
+  async #runSession(closing: AbortSignal, lost: AbortSignal): Promise<void> {
+    const { maxConcurrent, maxUnordered } = this.#settings
+    const ordered = new Semaphore(maxConcurrent, Infinity)
+    const session: OutboxSession = {
+      components: this.#components,
+      settings: this.#settings,
+      entries: this.#entries,
+      pauses: this.#pauses,
+      semaphores: {
+        ordered,
+        large: new Semaphore(Math.max(1, maxConcurrent - 1), Infinity),
+        unordered: maxUnordered ? new Semaphore(maxUnordered, Infinity) : ordered,
+        forgetting: new Semaphore(1, Infinity)
+      },
+      nextTimestamp: distinctTimes(this.#settings.clock),
+      notifyTabs: (ids) => this.#notifyTabs(ids),
+      onAnswer: (topic) => this.#reopen(topic),
+      reload: (id) => this.#reload(id),
+      drop: (id) => this.cancel(id, true),
+      signal: AbortSignal.any([closing, lost]),
+      lost
+    }
+    await withSignals([lost], async () => {
+      await this.refresh()
+      lost.throwIfAborted()
+      this.#queues = new TopicQueues(session)
+      watchClock(session, () => this.#restamp())
+      await this.#queues.idle()
+    })
+  }
+
+  /** Returns the work on some entries, as far as this tab does it. */
+  workOn(ids: readonly string[]): Work {
+    const { deliveries } = this.#entries
+    return {
+      movedAtMs: (ms) =>
+        Math.max(...ids.map((id) => deliveries.get(id)?.movedAtMs(ms) ?? -Infinity))
+    }
+  }
+
+  /** Takes up the published entries of a topic again that were given up because no store node answered. */
+  #reopen(topic: string): void {
+    for (const entry of this.#entries.finished()) {
+      const { contentTopic, state, reason, confirm, isCancelled } = entry
+      const isGivenUp = state === 'published' && reason === 'unconfirmed' && confirm === 'stored'
+      if (contentTopic === topic && isGivenUp && !isCancelled && !this.#reopened.has(entry)) {
+        this.#reopened.add(entry)
+        this.#replace(changeEntry(entry, { finishedAtMs: undefined })).catch(() => {}) // It keeps its reason.
+      }
+    }
+  }
+
+  #restamp(): void {
+    const { clock, maxAgeMs } = this.#settings
+    for (const entry of this.list()) {
+      if (needsNewTimestamp(entry, clock() - maxAgeMs)) {
+        this.retry(entry.id).catch(() => {}) // The entry keeps its state, and the app can retry it.
+      }
+    }
+    this.#pauses.wake()
+  }
+
+  async #add({ entry, message, key }: ReturnType<typeof toEntry>): Promise<OutboxEntry> {
+    const { adding } = this.#entries
+    const others = this.#entries.unfinished().filter((other) => !key || other.key !== key.name)
+    const excess = findExcess([...others, entry], 'unsent', this.#settings)
+    if (excess !== undefined) {
+      throw excess
+    }
+    adding.add(entry)
+    let added: OutboxEntry
+    try {
+      added = await this.#components.storage.add(entry, message, key)
+    } finally {
+      adding.delete(entry) // A listener may enqueue the next one, and would count this one twice.
+    }
+    if (!isFinished(added)) {
+      this.#added = added.fingerprint === entry.fingerprint ? { entry: added, message } : undefined
+      this.#update(added)
+      this.#notifyTabs([added.id])
+    }
+    return upgradeEntry(added)
+  }
+
+  /** Tells other tabs which entries have changed. An empty list means {@link retryNow}. */
+  #notifyTabs(ids: readonly string[]): void {
+    this.#channel?.postMessage(ids)
+  }
+
+  #onNotified(ids: unknown): void {
+    if (!Array.isArray(ids) || this.#closing.signal.aborted) {
+      return
+    }
+    if (ids[0] === RETRY && this.#queues !== undefined) {
+      this.#entries.retried.add(String(ids[1]))
+    }
+    if (ids.length === 0 || ids[0] === RETRY) {
+      this.#pauses.wake()
+      return
+    }
+    for (const id of ids) {
+      this.#reload(String(id)).catch(() => {}) // The tab that sends does not depend on this.
+    }
+  }
+
+  async #reload(id: string): Promise<void> {
+    const entry = await this.#components.storage.entry(id)
+    if (entry?.heldBy !== undefined && this.#entries.get(entry.heldBy) === undefined) {
+      await this.#reload(entry.heldBy)
+    }
+    if (entry !== undefined) {
+      this.#update(entry)
+    } else {
+      this.#forget(id)
+    }
+  }
+
+  /** Drops an entry that the storage no longer has. Ends it first, so that nobody waits for it for ever. */
+  #forget(id: string): void {
+    const entry = this.#entries.get(id)
+    if (entry !== undefined && !isFinished(entry) && this.#queues !== undefined) {
+      return // Its delivery finds out what became of it.
+    }
+    if (entry !== undefined && isUnpublished(entry) && findWithdrawals(this.#entries).has(id)) {
+      this.#entries.set(toCancelled(entry, true, this.#settings.clock())) // This tab has missed that.
+    } else if (entry !== undefined && !isFinished(entry)) {
+      const state = entry.state === 'queued' || entry.state === 'sending' ? 'unknown' : entry.state
+      this.#entries.set(
+        changeEntry(entry, { state, reason: 'lost', finishedAtMs: this.#settings.clock() })
+      )
+    }
+    this.#entries.delete(id)
+  }
+
+  /** The tab that sends has the latest state of its unfinished entries, and only needs to learn what the app has added or changed. */
+  #update(entry: OutboxEntry): void {
+    const known = this.#entries.get(entry.id)
+    const mayWithdraw = (entry.relation || entry.isCancelled) && entry.revision !== known?.revision
+    const before = mayWithdraw && this.#queues && findWithdrawals(this.#entries)
+    if (this.#queues === undefined || known === undefined || isFinished(known)) {
+      this.#entries.set(upgradeEntry(entry))
+      this.#queues?.add(entry.id)
+    } else if (
+      entry.isCancelled ||
+      entry.relation?.kind !== known.relation?.kind ||
+      entry.heldBy !== known.heldBy
+    ) {
+      this.#entries.overrule(entry)
+    }
+    if (before) {
+      interruptWithdrawn(this.#entries, before)
+    }
+  }
+}

@@ -1,0 +1,29 @@
+/**
+ * `waku-light/outbox`: publishes messages reliably, across network failures, reloads and crashes.
+ *
+ * @module outbox
+ */
+
+export type {
+  OutboxChannel,
+  OutboxInit,
+  OutboxLightPush,
+  OutboxNode,
+  OutboxStore
+} from './deprecated.ts'
+export type { OutboxLocks } from './deprecated-types.ts'
+export type { EnqueueOptions } from './enqueue.ts'
+export {
+  isFinished,
+  type OutboxChange,
+  type OutboxConfirmation,
+  type OutboxEntry,
+  type OutboxMessage,
+  type OutboxReason,
+  type OutboxState,
+  type SentMessage
+} from './entry.ts'
+export { type IndexedDbStorageOptions, indexedDbStorage } from './indexed-db-storage.ts'
+export { OUTBOX_DEFAULTS, type OutboxComponents, type OutboxOptions } from './options.ts'
+export { createOutbox, type Outbox } from './outbox.ts'
+export { memoryStorage, type OutboxKey, type OutboxStorage } from './storage.ts'

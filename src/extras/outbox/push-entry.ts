@@ -1,0 +1,223 @@
+import { compareBytes, copyBytes } from '../../base/lib/bytes.ts'
+import { fromMilliseconds, MAX_ARRIVAL_MS, toDate } from '../../base/lib/time.ts'
+import { messageHash, type WakuMessage } from '../../base/message/message.ts'
+import { isUnservedError } from '../../base/peers/shards.ts'
+import { MIN_BYTES_PER_MS } from '../../base/peers/transport/link.ts'
+import { hasErrorCode, isWakuLightError, StorageError } from '../../errors.ts'
+import type { PushOptions, Sender } from '../../light-push/options.ts'
+import { namesProof, type RateLimitProver } from '../../light-push/proof.ts'
+import type { PushResult } from '../../light-push/result.ts'
+import { isRefusedForGood } from '../../light-push/sending/attempt.ts'
+import type { OutboxEntry, OutboxMessage, SentMessage } from './entry.ts'
+import type { OutboxSettings } from './options.ts'
+import { type EntryChange, type OutboxSession, writeEntry } from './session.ts'
+
+/** Store nodes drop messages that are more than 20 s off their clock, so identical bytes are not sent later than this. */
+export const MAX_RESEND_AGE_MS = MAX_ARRIVAL_MS - 5_000
+/** A prover may have to download its keys first. */
+const PROVER_TIMEOUT_MS = 600_000
+const MIN_PUSH_TIMEOUT_MS = 1_000
+const MAX_DETAIL_LENGTH = 500
+const UNRELAYED = 'the node has no relay peers, so readers at other nodes may not get the message'
+
+/** Returns the time in milliseconds by the device's clock, less a skew. */
+function readClock(settings: OutboxSettings, skewMs = 0): number {
+  return settings.clock() + settings.skewMs() - skewMs
+}
+
+/** How far a message is from the current time. Its timestamp is in the future if the clock was set back. */
+export function ageMs({ timestamp, skewMs }: SentMessage, settings: OutboxSettings): number {
+  return Math.abs(readClock(settings, skewMs) - toDate(timestamp).getTime())
+}
+
+/**
+ * Pushes the content of an entry: as the `previous` message, or with a new timestamp. Saves it as `sending` before anything is
+ * sent, and again if it gets a new proof.
+ *
+ * @param skewMs - subtracted from the device's clock
+ */
+export async function pushEntry(
+  session: OutboxSession,
+  entry: OutboxEntry,
+  message: OutboxMessage,
+  previous: SentMessage | undefined,
+  skewMs: number
+): Promise<PushResult> {
+  const { components, entries, settings, signal, nextTimestamp } = session
+  const { proof: prover } = settings
+  const clock = (): number => readClock(settings, skewMs)
+  const createTimestamp = (): bigint =>
+    previous?.timestamp ?? nextTimestamp() + fromMilliseconds(settings.skewMs() - skewMs)
+  const timestamp = createTimestamp() // An app's own client does not ask for a later one.
+  let hasEnded = false
+  let saving: Promise<unknown> | undefined
+
+  const beforeSend = async (prepared: WakuMessage, pubsubTopic: string): Promise<void> => {
+    const copy = {
+      messageHash: messageHash(pubsubTopic, prepared),
+      timestamp: prepared.timestamp ?? timestamp,
+      pubsubTopic,
+      proof: copyBytes(prepared.rateLimitProof ?? new Uint8Array(0)),
+      ...(skewMs !== 0 && { skewMs })
+    }
+    const isChanged = previous && compareBytes(previous.messageHash, copy.messageHash) !== 0
+    if (entries.postponed.has(entry.contentTopic)) {
+      await entries.postponed.get(entry.contentTopic)
+    }
+    if (hasEnded || signal.aborted || isChanged) {
+      throw new StorageError('failed', 'the message must not be sent any more')
+    }
+    saving = writeEntry(session, entries.get(entry.id) ?? entry, {
+      state: entry.state === 'published' ? 'published' : 'sending',
+      attempts: entry.attempts + 1,
+      sent: [...entry.sent.filter((other) => other !== previous), copy],
+      isRetried: undefined
+    })
+    await saving
+  }
+
+  // While the message waits, it can be cancelled for sure, and another tab can send it as a new one.
+  const afterRefusal = async (result: PushResult): Promise<void> => {
+    const { state, sent, isRetried } = entry
+    const change = { ...toUnpublished(result, previous && entry), state, sent, isRetried }
+    saving = writeEntry(session, entries.get(entry.id) ?? entry, change).catch(() => {}) // The result of the push is saved later.
+    await saving
+  }
+
+  const spentMs = Math.max(0, clock() - toDate(timestamp).getTime())
+  const options = {
+    pubsubTopic: previous?.pubsubTopic ?? entry.pubsubTopic,
+    proof: previous === undefined ? prover : repeatProof(previous.proof, prover),
+    signal,
+    sender: { now: clock, createTimestamp, beforeSend, afterRefusal },
+    timeoutMs:
+      prover !== undefined && previous === undefined
+        ? PROVER_TIMEOUT_MS
+        : Math.max(MIN_PUSH_TIMEOUT_MS, MAX_RESEND_AGE_MS - spentMs)
+  }
+  try {
+    const { lightPush } = components
+    return await lightPush.push(
+      { ...message, timestamp },
+      lightPush.push === lightPush.pushWithSender ? options : forOwnClient(options)
+    )
+  } catch (error) {
+    signal.throwIfAborted()
+    return { status: 'failed', attempts: [], error } // A push rejects only if nothing was sent.
+  } finally {
+    hasEnded = true
+    await saving?.catch(() => {}) // The next change must be written after this one.
+  }
+}
+
+/** Returns a prover that gives the proof of an earlier push first, and a new one if a node refuses that. */
+function repeatProof(proof: Uint8Array, prover: RateLimitProver | undefined): RateLimitProver {
+  let unused: Uint8Array | undefined = proof
+  return async (...args) => {
+    const next = unused ?? (await prover?.(...args)) ?? new Uint8Array(0)
+    unused = undefined
+    return next
+  }
+}
+
+/** An app's own client knows no `sender`. All that it has to wait for between setting the timestamp and sending is `proof`. */
+function forOwnClient({
+  proof: prover,
+  sender,
+  ...options
+}: PushOptions & { sender: Sender }): PushOptions {
+  const proof: RateLimitProver = async (message, pubsubTopic, context) => {
+    const rateLimitProof = copyBytes(
+      (await prover?.(message, pubsubTopic, context)) ?? new Uint8Array(0)
+    )
+    await sender.beforeSend?.({ ...message, rateLimitProof }, pubsubTopic)
+    return rateLimitProof
+  }
+  proof.prepare = prover?.prepare?.bind(prover)
+  return { ...options, proof, sender: { ...sender, beforeSend: undefined } }
+}
+
+/** Whether sending the message again would fail again. */
+export function isRejected({ attempts, error }: PushResult): boolean {
+  const isAnswer = error === undefined || hasErrorCode(error, 'ERR_REMOTE_STATUS')
+  return isInvalid(error) || (isAnswer && attempts.length > 0 && attempts.every(isRefusedForGood))
+}
+
+/** Returns the details to save if the link was too slow for the message. */
+export function toTooSlow({ error }: PushResult): EntryChange | undefined {
+  return hasErrorCode(error, 'ERR_LIMIT_EXCEEDED') && error.limit === MAX_ARRIVAL_MS
+    ? { reason: 'too-slow', detail: error.message }
+    : undefined
+}
+
+/** Returns the details to save if a node has said that the timestamp is too far from its clock. */
+export function toAbsent({ error }: PushResult): EntryChange | undefined {
+  return hasErrorCode(error, 'ERR_NOT_STORED')
+    ? { reason: 'absent', detail: error.message }
+    : undefined
+}
+
+/** Whether one late upload settles it. Otherwise an outage or other uploads may have held the message up. */
+export function isTooLargeForLink(entry: OutboxEntry, { attempts }: PushResult): boolean {
+  return (
+    entry.ordered !== false &&
+    entry.sizeBytes > MAX_ARRIVAL_MS * MIN_BYTES_PER_MS &&
+    attempts.some(({ status, durationMs }) => status === 'published' && durationMs > MAX_ARRIVAL_MS)
+  )
+}
+
+/**
+ * Returns the details to save after a push that was not published. logos-delivery answers "no relay peers" for a message that it
+ * knows too, so only the first answer to a timestamp tells whether the node is alone.
+ *
+ * @param repeated - the entry before the push, if that sent identical bytes again
+ */
+export function toUnpublished(result: PushResult, repeated: OutboxEntry | undefined): EntryChange {
+  const details = toDetails(result)
+  const first = repeated ?? result.attempts.find(({ status }) => status !== 'failed')
+  const change: EntryChange =
+    toUnrelayed(first) ?? (toUnrelayed(details) ? { ...details, reason: 'no-answer' } : details)
+  const cause = (result.error as Error | undefined)?.cause
+  return isUnservedError(cause)
+    ? { ...change, detail: cause.message.slice(0, MAX_DETAIL_LENGTH) }
+    : change
+}
+
+/** Returns the details to keep if a node without relay peers has taken the message. */
+export function toUnrelayed({
+  reason,
+  statusCode
+}: Pick<EntryChange, 'reason' | 'statusCode'> = {}): EntryChange | undefined {
+  return reason === 'not-relayed' ? { reason, statusCode, detail: UNRELAYED } : undefined
+}
+
+function isInvalid(error: unknown): boolean {
+  return hasErrorCode(error, 'ERR_INVALID_ARGUMENT', 'ERR_MESSAGE_TOO_LARGE')
+}
+
+function toDetails({ status, attempts, error, hint, waitingUntilMs }: PushResult): EntryChange {
+  if (waitingUntilMs !== undefined) {
+    return { reason: 'no-quota', waitingUntilMs, detail: (error as Error).message }
+  }
+  const deciding = attempts.filter((attempt) => attempt.status === status)
+  // "Wrong shard" from a node that was asked as a last resort must not hide what the right one has said.
+  const isUnserved = hasErrorCode(error, 'ERR_REMOTE_STATUS') && error.statusCode === 421
+  const last =
+    deciding.findLast(namesProof) ??
+    deciding.findLast(({ statusCode }) => isUnserved || statusCode !== 421) ??
+    deciding.at(-1)
+  const detail: unknown = last?.statusDesc ?? (error instanceof Error ? error.message : error)
+  // A prover that could not renew its proof knows more than the hint.
+  const cause =
+    error instanceof Error && !isWakuLightError(error)
+      ? error.message.slice(0, MAX_DETAIL_LENGTH)
+      : hint
+  return {
+    reason: last?.reason ?? (isInvalid(error) ? 'invalid' : 'not-sent'),
+    statusCode: last?.statusCode,
+    detail:
+      typeof detail === 'string'
+        ? detail.slice(0, MAX_DETAIL_LENGTH) + (hint ? `; ${cause}` : '')
+        : undefined
+  }
+}

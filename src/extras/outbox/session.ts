@@ -1,0 +1,111 @@
+import { type Pauses, retry } from '../../base/lib/async/backoff.ts'
+import type { Semaphore } from '../../base/lib/async/concurrency.ts'
+import { definedOnly } from '../../base/lib/checks.ts'
+import { StorageError } from '../../errors.ts'
+import { isFinished, isRetryable, type OutboxEntry } from './entry.ts'
+import type { EntryList } from './entry-list.ts'
+import { forgetOldest } from './limits.ts'
+import type { OutboxComponents, OutboxSettings } from './options.ts'
+
+/** A change to an entry. Omitted details of the last attempt are deleted. */
+export type EntryChange = Partial<
+  Pick<
+    OutboxEntry,
+    | 'state'
+    | 'enqueuedAtMs'
+    | 'attempts'
+    | 'sent'
+    | 'isRetried'
+    | 'reason'
+    | 'statusCode'
+    | 'detail'
+    | 'nextAttemptAtMs'
+    | 'waitingUntilMs'
+    | 'needsProof'
+    | 'isCancelled'
+    | 'finishedAtMs'
+  >
+>
+
+const NO_DETAILS: EntryChange = {
+  reason: undefined,
+  statusCode: undefined,
+  detail: undefined,
+  nextAttemptAtMs: undefined,
+  waitingUntilMs: undefined,
+  needsProof: undefined,
+  isCancelled: undefined
+}
+
+/** The time during which this tab is the one that sends. Only a session changes unfinished entries, but any tab can cancel one. */
+export interface OutboxSession {
+  readonly components: OutboxComponents
+  readonly settings: OutboxSettings
+  readonly entries: EntryList
+  readonly pauses: Pauses
+  /** Limit the concurrent requests. Look-ups count as ordered. Large messages leave a place for small ones, which a node may still take. */
+  readonly semaphores: Readonly<Record<'ordered' | 'unordered' | 'large' | 'forgetting', Semaphore>>
+  /** Returns a timestamp that no other message has. */
+  readonly nextTimestamp: () => bigint
+  /** Reports changed entries to other tabs. */
+  readonly notifyTabs: (ids: readonly string[]) => void
+  /** Reports that a store node has answered about a content topic. */
+  readonly onAnswer: (contentTopic: string) => void
+  /** Reads an entry that another tab has written. */
+  readonly reload: (id: string) => Promise<void>
+  /** Cancels an entry, and deletes its content. */
+  readonly drop: (id: string) => Promise<unknown>
+  /** Stops sending. */
+  readonly signal: AbortSignal
+  /** Aborted once another tab may send, or has changed the entry of this delivery. Nothing may be written afterwards. */
+  readonly lost: AbortSignal
+}
+
+/** Returns the next revision of an entry. */
+export function changeEntry(entry: OutboxEntry, change: EntryChange): OutboxEntry {
+  return definedOnly({ ...entry, ...NO_DETAILS, ...change, revision: entry.revision + 1 })
+}
+
+/** Changes an entry in the storage, then in memory, then in other tabs. Rejects if the storage does. Returns the new entry. */
+export async function writeEntry(
+  { components, entries, notifyTabs, reload, lost }: OutboxSession,
+  entry: OutboxEntry,
+  change: EntryChange
+): Promise<OutboxEntry> {
+  lost.throwIfAborted()
+  const changed = changeEntry(entry, change)
+  const dropContent = isFinished(changed) && !isRetryable(changed)
+  if ((await components.storage.put(changed, dropContent)) === false) {
+    const stored = await components.storage.entry(entry.id)
+    if (stored !== undefined) {
+      await (stored.heldBy && reload(stored.heldBy))
+      lost.throwIfAborted()
+      entries.overrule(stored) // Another tab was faster. This aborts `lost`.
+    } else if (change.attempts !== undefined) {
+      throw new StorageError('lost', 'the message was deleted')
+    }
+  }
+  lost.throwIfAborted()
+  entries.set(changed)
+  notifyTabs([changed.id])
+  return changed
+}
+
+/** Like {@link writeEntry}, but retries until it succeeds, because the result of a request must not be lost. */
+export async function saveEntry(
+  session: OutboxSession,
+  entry: OutboxEntry,
+  change: EntryChange
+): Promise<OutboxEntry> {
+  return await retry(session.pauses, () => writeEntry(session, entry, change), session.lost)
+}
+
+/** Saves the final state of an entry, and removes the oldest finished entries if there are too many. */
+export async function finishEntry(
+  session: OutboxSession,
+  entry: OutboxEntry,
+  change: EntryChange
+): Promise<undefined> {
+  await saveEntry(session, entry, { ...change, finishedAtMs: session.settings.clock() })
+  await session.semaphores.forgetting.run(() => forgetOldest(session), undefined)
+}

@@ -1,0 +1,71 @@
+import { spanRanges } from '../../base/lib/ranges.ts'
+import { ALL_TOPICS, type StoreCriteria } from '../../store/model/criteria.ts'
+import type { WalkOptions } from '../../store/options.ts'
+import type { ChannelArchive } from '../archive/channel-archive.ts'
+import { ClockSkew } from './clock-skew.ts'
+import { NetworkTime } from './network-time.ts'
+import type { ResumeComponents, ResumeSettings } from './options.ts'
+import { NO_END, type Part, type Scope } from './scope.ts'
+import { StoreNodes } from './store-nodes.ts'
+import { ArchiveUpdater } from './updater.ts'
+
+/** What all scopes of one archive share. */
+export interface Context extends ResumeComponents {
+  readonly archive: ResumeComponents['archive'] &
+    Partial<Pick<ChannelArchive, 'receipts' | 'lastSeq'>>
+  readonly settings: ResumeSettings
+  readonly nodes: StoreNodes
+  readonly time: NetworkTime
+  readonly skew: ClockSkew
+  readonly updater: ArchiveUpdater
+  /** Called when the state of a scope may have changed. */
+  readonly onChange: (scope: Scope) => void
+  /** True if following should end with this error, instead of trying again. */
+  readonly isFatal: (error: unknown) => boolean
+}
+
+/** A {@link Context} with a store client. */
+export type StoreContext = Context & { readonly store: NonNullable<Context['store']> }
+
+export function createContext<Components extends ResumeComponents>(
+  components: Components,
+  settings: ResumeSettings,
+  hooks: Pick<Context, 'onChange' | 'isFatal'>
+): Context & Components {
+  return {
+    ...components,
+    ...hooks,
+    settings,
+    nodes: new StoreNodes(components.node, settings),
+    time: new NetworkTime(settings),
+    skew: new ClockSkew(settings, 2 * settings.intervalMs),
+    updater: new ArchiveUpdater(components.archive, settings.windowMs, hooks.onChange)
+  }
+}
+
+/** The same context for work that nobody waits for. Its requests let others go first. */
+export function toBackground(context: StoreContext): StoreContext {
+  const { store } = context
+  const priority = 'low'
+  return {
+    ...context,
+    store: {
+      queryPages: (criteria: StoreCriteria, options?: WalkOptions) =>
+        store.queryPages(criteria, { ...options, priority }),
+      queryHashes: (criteria, options) => store.queryHashes(criteria, { ...options, priority }),
+      lookup: (hashes, options) => store.lookup(hashes, { ...options, priority })
+    } as StoreContext['store']
+  }
+}
+
+/** The query that covers all parts. They have the same pubsub topic. */
+export function toQuery({ settings }: Context, parts: readonly Part[]): StoreCriteria {
+  const { from, to } = spanRanges(parts)
+  const topics = parts.flatMap(({ scope }) => scope.contentTopics)
+  return {
+    contentTopics: settings.privacy || topics.length === 0 ? ALL_TOPICS : topics,
+    pubsubTopic: parts[0]?.scope.pubsubTopic,
+    timeStart: from > 0n ? from : undefined,
+    timeEnd: to < NO_END ? to : undefined
+  }
+}

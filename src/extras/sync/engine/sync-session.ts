@@ -1,0 +1,349 @@
+import { formatPubsubTopic, parsePubsubTopic } from '../../../base/message/topics.ts'
+import { decodeSyncPayload, encodeSyncPayload } from '../../../base/wire/sync.ts'
+import { assertLimit } from '../../../base/wire/sync-bytes.ts'
+import {
+  type EmptySyncPayload,
+  SYNC_PAYLOAD_LIMITS,
+  type SyncId,
+  type SyncPayload,
+  type SyncPayloadLimits
+} from '../../../base/wire/sync-payload.ts'
+import { InvalidArgumentError, ProtocolViolationError } from '../../../errors.ts'
+import { isSettled, MIN_FINGERPRINT_SPAN, Reply, type SyncReplyOptions } from './reply.ts'
+import { type SyncFilter, type SyncIndex, topicMatcher } from './sync-index.ts'
+
+/** A period of time: `timeStart` inclusive, `timeEnd` exclusive, in nanoseconds. */
+export interface SyncWindow {
+  readonly timeStart: bigint
+  readonly timeEnd: bigint
+}
+
+/**
+ * The payload layout of a session. Reference nodes read one of them: `shards` before v0.37, `topics` before v0.40, and `spec` since
+ * then. This library answers in all three.
+ */
+export type SyncLayout = SyncPayload['scope']['layout']
+
+/** Options and limits of a session. */
+export interface SyncSessionOptions extends SyncReplyOptions, SyncPayloadLimits {
+  /** Fingerprints in the first payload. More of them save a round, and cost bytes if nothing differs. */
+  readonly firstParts: number
+  /** The largest number of payloads that the peer may send. */
+  readonly maxPayloads: number
+  /** The largest total size of the peer's payloads. */
+  readonly maxReceivedBytes: number
+}
+
+/** Defaults of {@link SyncSession}. */
+export const SYNC_SESSION_DEFAULTS: SyncSessionOptions = {
+  ...SYNC_PAYLOAD_LIMITS,
+  maxListedItems: 12,
+  maxParts: 16,
+  maxReplyBytes: 1024 * 1024,
+  maxDifferences: 250_000,
+  tellAll: true,
+  tellAgain: false,
+  firstParts: 1,
+  maxPayloads: 100,
+  maxReceivedBytes: 64 * 1024 * 1024
+}
+
+/**
+ * Options for a session with the reference node. It lists up to 100 items where this library would split further, so more and
+ * smaller parts save bytes. It never fetches messages itself, so listing the messages that it lacks is useless.
+ */
+export const REFERENCE_NODE_OPTIONS: Partial<SyncSessionOptions> = { maxParts: 128, tellAll: false }
+
+/** Options of {@link SyncSession}. */
+export interface SyncSessionInit {
+  /** Our messages. The session may miss messages that are added or pruned between two payloads. */
+  readonly index: SyncIndex
+  /** The messages to reconcile. */
+  readonly filter: SyncFilter
+  /**
+   * As initiator: the period to reconcile. As responder: ranges entirely outside of it are answered as if they were equal, all
+   * others from the whole index.
+   */
+  readonly window: SyncWindow
+  /** The layout to open a session with. A responder uses the peer's layout. @default 'topics' */
+  readonly layout?: SyncLayout
+  readonly options?: Partial<SyncSessionOptions>
+}
+
+/**
+ * The result of a session. `in-sync`: there was no difference. `reconciled`: all differences were found, and each was in the
+ * `toSend` or `toFetch` of a step. `mismatch`: the peers have no topic in common, so nothing was compared.
+ */
+export type SyncOutcome = 'in-sync' | 'reconciled' | 'mismatch'
+
+/** The result of processing one payload. */
+export interface SyncStep {
+  /** Present after a mismatch in the layout `spec`: the pubsub topics of the peer, the only ones with which it syncs. */
+  readonly peerTopics?: readonly string[]
+  /** The frame to write next. It may be empty. Absent: write nothing. */
+  readonly reply?: Uint8Array<ArrayBuffer>
+  /** Messages that the peer lacks, according to this payload. */
+  readonly toSend: readonly SyncId[]
+  /** Messages that we lack, according to the peer. They may be outside of the filter, or not exist. */
+  readonly toFetch: readonly SyncId[]
+  /** Present if the session has ended. Close the stream after writing `reply`. */
+  readonly outcome?: SyncOutcome
+}
+
+/**
+ * One reconciliation session of Waku Sync, for either side. It does no I/O: pass it the peer's payloads and write its replies.
+ *
+ * A session ends after at most `maxPayloads`. With a peer that follows the protocol, the number of payloads grows with the
+ * logarithm of the number of messages. A fingerprint is an XOR, so a peer that can choose message hashes can make different
+ * sets look equal: a session finds lost messages, but it proves nothing about a hostile peer.
+ *
+ * @example
+ * ```ts
+ * const session = new SyncSession({ index, filter, window })
+ * await write(session.open())
+ * for (let step; step?.outcome === undefined; ) {
+ *   step = session.process(await read())
+ *   if (step.reply) await write(step.reply)
+ * }
+ * ```
+ * @see WAKU-STORE-SYNC
+ */
+export class SyncSession {
+  readonly #init: SyncSessionInit
+  readonly #options: SyncSessionOptions
+  #scope: SyncPayload['scope'] | undefined
+  #bounds: SyncWindow | undefined
+  #selected: { readonly key: string; readonly index: SyncIndex } | undefined
+  #payloads = 0
+  #receivedBytes = 0
+  #outcome: SyncOutcome = 'in-sync'
+  #hasEnded = false
+
+  /** @throws {@link InvalidArgumentError} if the window is narrower than 8 ns */
+  constructor(init: SyncSessionInit) {
+    const { pubsubTopics, contentTopics } = init.filter
+    this.#init = {
+      ...init,
+      filter: { pubsubTopics: [...pubsubTopics], contentTopics: [...contentTopics] },
+      window: { ...init.window }
+    }
+    this.#options = { ...SYNC_SESSION_DEFAULTS, ...init.options }
+    if (init.window.timeEnd - init.window.timeStart < MIN_FINGERPRINT_SPAN) {
+      throw new InvalidArgumentError('window', `must be ${MIN_FINGERPRINT_SPAN} ns or wider`)
+    }
+  }
+
+  /** Keeps Vue from wrapping this in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'SyncSession'
+  }
+
+  /**
+   * Starts the session as initiator and returns the first payload.
+   *
+   * @throws {@link InvalidArgumentError} if the layout cannot express the filter
+   */
+  open(): Uint8Array<ArrayBuffer> {
+    const { filter, window, layout = 'topics' } = this.#init
+    const scope = toScope(filter, layout)
+    if (scope === undefined) {
+      throw new InvalidArgumentError('filter.pubsubTopics', 'must be shards of one cluster')
+    }
+    this.#scope = scope
+    this.#bounds = window
+    const reply = this.#createReply(intersect(filter, scope) ?? filter)
+    reply.addParts({ lower: window.timeStart, upper: window.timeEnd }, this.#options.firstParts)
+    return encodeSyncPayload({ scope, ranges: reply.ranges })
+  }
+
+  /**
+   * Processes a payload of the peer. If {@link SyncSession.open} was not called, the first payload starts the session as
+   * responder.
+   *
+   * @throws {@link InvalidMessageError} if the payload does not decode
+   * @throws {@link ProtocolViolationError} with the detail `window` for a range outside of the window, `empty` for a first payload
+   * without ranges, `over` for a payload after the end
+   * @throws {@link LimitExceededError} if the peer exceeds a limit of the options
+   */
+  process(bytes: Uint8Array): SyncStep {
+    this.#count(bytes.length)
+    const payload = decodeSyncPayload(bytes, this.#options, this.#scope?.layout)
+    if (typeof payload === 'string' || isSettled(payload.ranges)) {
+      if (this.#scope === undefined) {
+        throw new ProtocolViolationError('empty', 'the first sync payload has no ranges')
+      }
+      if (typeof payload !== 'string' && !isSameScope(payload.scope, this.#scope)) {
+        return { ...this.#end('mismatch'), ...peerTopicsOf(payload.scope) }
+      }
+      return this.#end(payload === 'mismatch' ? payload : this.#outcome)
+    }
+    const common = intersect(this.#init.filter, payload.scope)
+    if (common === undefined) {
+      this.#scope ??= toScope(this.#init.filter, payload.scope.layout)
+      return { ...this.#end('mismatch', 'mismatch'), ...peerTopicsOf(payload.scope) }
+    }
+    const scope = this.#begin(payload)
+    const { timeStart, timeEnd } = this.#init.window
+    const reply = this.#createReply(common)
+    for (const range of payload.ranges) {
+      if (range.upper <= timeStart || range.lower >= timeEnd) {
+        reply.skip(range)
+      } else {
+        reply.add(range)
+      }
+    }
+    const { toSend, toFetch, ranges } = reply
+    const isOver = isSettled(ranges)
+    if (!isOver || toSend.length + toFetch.length > 0) {
+      this.#outcome = 'reconciled'
+    }
+    return isOver
+      ? { ...this.#end(this.#outcome, 'no-ranges'), toSend, toFetch }
+      : { reply: encodeSyncPayload({ scope, ranges }), toSend, toFetch }
+  }
+
+  #count(sizeBytes: number): void {
+    const { maxPayloads, maxReceivedBytes } = this.#options
+    if (this.#hasEnded) {
+      throw new ProtocolViolationError('over', 'a sync payload after the end of the session')
+    }
+    this.#receivedBytes += sizeBytes
+    assertLimit(++this.#payloads, maxPayloads, 'payloads')
+    assertLimit(this.#receivedBytes, maxReceivedBytes, 'bytes')
+  }
+
+  /** Returns the scope for our replies. The first payload of the session determines the bounds for all later ones. */
+  #begin({ scope, ranges }: SyncPayload): SyncPayload['scope'] {
+    const span = spanOf(ranges)
+    this.#bounds ??= span
+    if (span.timeStart < this.#bounds.timeStart || span.timeEnd > this.#bounds.timeEnd) {
+      throw new ProtocolViolationError('window', 'a sync range is outside of the window')
+    }
+    this.#scope ??= toScope(this.#init.filter, scope.layout) ?? scope
+    return this.#scope
+  }
+
+  #createReply(filter: SyncFilter): Reply {
+    const { timeStart: lower, timeEnd: upper } = this.#bounds ?? this.#init.window
+    const key = JSON.stringify([filter.pubsubTopics, filter.contentTopics])
+    if (this.#selected?.key !== key) {
+      this.#selected = { key, index: this.#init.index.select(filter, { lower, upper }) }
+    }
+    return new Reply(this.#selected.index, this.#options)
+  }
+
+  #end(outcome: SyncOutcome, reply?: EmptySyncPayload): SyncStep {
+    this.#hasEnded = true
+    const scope = this.#scope
+    const payload = scope?.layout === 'spec' ? { scope, ranges: [] } : reply
+    return {
+      ...(reply && payload && { reply: encodeSyncPayload(payload) }),
+      toSend: [],
+      toFetch: [],
+      outcome
+    }
+  }
+}
+
+/**
+ * Returns the layout of a peer's first payload, and the overlap of its ranges with the served period. Without an overlap, the window
+ * is the whole served period.
+ *
+ * @throws {@link InvalidMessageError} or {@link LimitExceededError} if the payload does not decode
+ */
+export function toServedWindow(
+  first: Uint8Array,
+  served: SyncWindow,
+  limits: SyncPayloadLimits
+): { readonly window: SyncWindow; readonly layout: SyncLayout } {
+  const payload = decodeSyncPayload(first, limits)
+  if (typeof payload === 'string') {
+    return { window: served, layout: 'topics' }
+  }
+  const { layout } = payload.scope
+  let { timeStart, timeEnd } = spanOf(payload.ranges)
+  timeStart = timeStart > served.timeStart ? timeStart : served.timeStart
+  timeEnd = timeEnd < served.timeEnd ? timeEnd : served.timeEnd
+  const isTooNarrow = timeEnd - timeStart < MIN_FINGERPRINT_SPAN
+  return { window: isTooNarrow ? served : { timeStart, timeEnd }, layout }
+}
+
+function spanOf(ranges: SyncPayload['ranges']): SyncWindow {
+  return { timeStart: ranges[0]?.lower ?? 0n, timeEnd: ranges.at(-1)?.upper ?? 0n }
+}
+
+/**
+ * Expresses a filter in a layout. `shards` and `spec` have no content topics, and shards of one cluster only.
+ *
+ * @returns undefined if the layout cannot express it. Only `spec` can ask for all shards: a peer answers with its own
+ */
+export function toScope(filter: SyncFilter, layout: SyncLayout): SyncPayload['scope'] | undefined {
+  if (layout === 'topics') {
+    return { layout, pubsubTopics: filter.pubsubTopics, contentTopics: filter.contentTopics }
+  }
+  if (filter.contentTopics.length > 0) {
+    return undefined
+  }
+  if (layout === 'spec' && filter.pubsubTopics.length === 0) {
+    return { layout, clusterId: 0, shards: [] }
+  }
+  const parsed = filter.pubsubTopics.map(parsePubsubTopic)
+  const clusterId = parsed[0]?.clusterId
+  if (clusterId === undefined || parsed.some((topic) => topic?.clusterId !== clusterId)) {
+    return undefined
+  }
+  return { layout, clusterId, shards: parsed.flatMap((topic) => topic?.shard ?? []) }
+}
+
+/**
+ * Returns the filter for the messages that both peers want. Unless the layout is `topics`, both must want the same shards, as the
+ * reference node demands, or we want all.
+ *
+ * @returns undefined if they have nothing in common
+ */
+export function intersect(ours: SyncFilter, theirs: SyncPayload['scope']): SyncFilter | undefined {
+  if (theirs.layout !== 'topics') {
+    const pubsubTopics = toPubsubTopics(theirs)
+    const isSame =
+      ours.contentTopics.length === 0 &&
+      pubsubTopics.length > 0 &&
+      pubsubTopics.every(topicMatcher(ours.pubsubTopics)) &&
+      ours.pubsubTopics.every(topicMatcher(pubsubTopics))
+    return isSame ? { pubsubTopics, contentTopics: [] } : undefined
+  }
+  const pubsubTopics = commonTopics(ours.pubsubTopics, theirs.pubsubTopics)
+  const contentTopics = commonTopics(ours.contentTopics, theirs.contentTopics)
+  return pubsubTopics && contentTopics && { pubsubTopics, contentTopics }
+}
+
+function toPubsubTopics(scope: SyncPayload['scope']): readonly string[] {
+  if (scope.layout === 'topics') {
+    return scope.pubsubTopics
+  }
+  const { clusterId, shards } = scope
+  return shards.map((shard) => formatPubsubTopic({ clusterId, shard }))
+}
+
+function peerTopicsOf(scope: SyncPayload['scope']): Pick<SyncStep, 'peerTopics'> {
+  return scope.layout === 'spec' ? { peerTopics: toPubsubTopics(scope) } : {}
+}
+
+/** True if two scopes have the same shards of the same cluster. Always true in the layout `topics`. */
+function isSameScope(a: SyncPayload['scope'], b: SyncPayload['scope']): boolean {
+  const [ours, theirs] = [a, b].map(toPubsubTopics) as [readonly string[], readonly string[]]
+  return (
+    a.layout === 'topics' ||
+    (ours.length === theirs.length && ours.every((topic) => theirs.includes(topic)))
+  )
+}
+
+function commonTopics(
+  ours: readonly string[],
+  theirs: readonly string[]
+): readonly string[] | undefined {
+  if (ours.length === 0) {
+    return theirs
+  }
+  const common = ours.filter(topicMatcher(theirs))
+  return common.length === 0 ? undefined : common
+}

@@ -1,0 +1,38 @@
+/**
+ * `waku-light/sync`: keeps an archive in sync with the archives of peers (Waku Sync). {@link createSync} does all of it. The classes
+ * {@link SyncIndex} and {@link SyncSession} do no I/O, so you can use them with your own transport.
+ *
+ * @module sync
+ */
+
+export type { AnswerTuning, SyncInit, SyncLocks, SyncStore, SyncVisibility } from './deprecated.ts'
+export type { SyncReplyOptions } from './engine/reply.ts'
+export {
+  type SyncBounds,
+  type SyncFilter,
+  SyncIndex,
+  type SyncIndexInit,
+  type SyncSummary,
+  type SyncTopics
+} from './engine/sync-index.ts'
+export {
+  REFERENCE_NODE_OPTIONS,
+  SYNC_SESSION_DEFAULTS,
+  type SyncLayout,
+  type SyncOutcome,
+  SyncSession,
+  type SyncSessionInit,
+  type SyncSessionOptions,
+  type SyncStep,
+  type SyncWindow
+} from './engine/sync-session.ts'
+export {
+  SYNC_DEFAULTS,
+  type SyncArchive,
+  type SyncComponents,
+  type SyncKey,
+  type SyncNode,
+  type SyncOptions
+} from './options.ts'
+export type { SyncProgress, SyncRejection, SyncResult, SyncRole } from './progress.ts'
+export { createSync, type Sync, type SyncNowOptions } from './sync.ts'

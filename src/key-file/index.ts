@@ -1,6 +1,0 @@
-/**
- * `waku-light/key-file`: keep a key pair in a file, in Node.js.
- *
- * @packageDocumentation
- */
-export { loadKeyFile, saveKeyFile } from './key-file.ts'

@@ -1,0 +1,142 @@
+import { definedOnly } from '../../base/lib/checks.ts'
+import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
+import type { PeerFailure } from '../../errors.ts'
+import type { PushOptions, PushSettings } from '../options.ts'
+import { isProofRefused, toProofHint, toWaitUntilMs } from '../proof.ts'
+import type { PushAttempt, PushOutcome, PushResult } from '../result.ts'
+import { isRefusedForGood, toStatus, toUnsent } from './attempt.ts'
+import { findClockError } from './clock-report.ts'
+import type { EncodedMessage } from './encoded-message.ts'
+
+/** The attempts of one push, the node to ask next, and the result. */
+export class AttemptLog {
+  readonly ended: PushAttempt[] = []
+  /** Attempts that were refused for a proof that has been replaced. */
+  readonly outdated = new Set<PushAttempt>()
+  /** First attempts at nodes of other shards, which must leave the right nodes their turns. */
+  readonly probes = new Set<PushAttempt>()
+  /** Attempts that have not ended, by the node that is asked. */
+  readonly running = new Map<ServicePeer, Promise<PushAttempt>>()
+  /** The nodes of those that have written their request. */
+  readonly written = new Set<ServicePeer>()
+  /** Nodes that are about to be asked. */
+  readonly waiting = new Set<ServicePeer>()
+  /** Why the message is, or may be, too old for stores. */
+  tooOld: Error | undefined
+  /** Nodes that failed before there was a network or a connection. */
+  readonly #unsent: PushAttempt[] = []
+  readonly #startedAtMs: number
+  readonly #max: number
+  /** Probes and "too many requests" only use up time, unless the app has limited the attempts. */
+  readonly #countsAll: boolean
+
+  constructor({ retry, redundancy = 1, maxAttempts }: PushOptions, settings: PushSettings) {
+    const max = retry === false ? redundancy : maxAttempts
+    this.#startedAtMs = settings.now()
+    this.#max = max ?? settings.maxAttempts
+    this.#countsAll = max !== undefined || settings.given.maxAttempts !== undefined
+  }
+
+  get left(): number {
+    const counted = this.ended.filter(
+      (attempt) => this.#countsAll || !(isRateLimited(attempt) || this.probes.has(attempt))
+    )
+    return this.#max - counted.length - this.running.size - this.waiting.size
+  }
+
+  /** False if no node can have kept or relayed the message. */
+  get mayHaveLeft(): boolean {
+    return this.written.size > 0 || !this.ended.every(isTurnedAway)
+  }
+
+  /** True if every node that was reached has refused the message for good. */
+  get isRefused(): boolean {
+    const sent = this.ended.filter(({ reason }) => reason !== 'not-sent')
+    return sent.length > 0 && sent.every(isRefusedForGood) && this.outdated.size === 0
+  }
+
+  at(peer: ServicePeer): readonly PushAttempt[] {
+    return this.ended.filter(
+      (attempt) => hasId(peer, attempt.peerId) && !this.outdated.has(attempt)
+    )
+  }
+
+  /** False if the node is only busy: the push then waits in its queue, and keeps its place. A failed dial before an answer no longer counts. */
+  needsPause(peer: ServicePeer): boolean {
+    const attempts = this.at(peer)
+    const isOver = (attempt: PushAttempt): boolean =>
+      attempt.reason === 'not-sent' && attempt !== attempts.at(-1)
+    return attempts.some((attempt) => !isRateLimited(attempt) && !isOver(attempt))
+  }
+
+  /** Returns the best node that may still accept the message: an untried one, then one that cannot have it already. */
+  next(candidates: readonly ServicePeer[]): ServicePeer | undefined {
+    if (this.left <= 0) {
+      return undefined
+    }
+    const running = [...this.running.keys(), ...this.waiting].map(({ peerId }) => peerId)
+    const peers = candidates.filter((peer) => {
+      const attempts = this.at(peer)
+      return (
+        !running.includes(peer.peerId) &&
+        attempts.every(({ retryHelps }) => retryHelps) &&
+        attempts.filter(isUnknown).length < 2
+      )
+    })
+    const untried = peers.filter((peer) => this.at(peer).length === 0 && !peer.retryAfterMs)
+    const busy = peers.find((peer) => !untried.includes(peer) && this.at(peer).every(isRateLimited))
+    // Dead nodes must not use up the attempts while a working one is only busy.
+    const best = this.left <= 1 && !this.#countsAll ? (busy ?? untried[0]) : untried[0]
+    return best ?? peers.find((peer) => !this.at(peer).some(isUnknown)) ?? peers[0]
+  }
+
+  addUnsent(failures: readonly PeerFailure[]): void {
+    this.#unsent.push(...failures.map((failure) => toUnsent(failure, this.#startedAtMs)))
+  }
+
+  /**
+   * @param ending - the error that has ended the push, if any
+   * @param findCause - tells why the message is not published
+   */
+  toResult(
+    message: EncodedMessage | undefined,
+    stored: PushResult['stored'],
+    ending: unknown,
+    findCause: () => unknown
+  ): PushResult {
+    const { ended } = this
+    const status = stored === true ? 'published' : toStatus(ended)
+    const counts = ended.flatMap(({ relayPeerCount }) => relayPeerCount ?? [])
+    const isPublished = status === 'published'
+    const hint = isPublished ? undefined : toProofHint(ended, message?.hasProof === true)
+    // If every node that was reached has refused the message, its age is not the reason.
+    const tooOld = stored === true || this.isRefused ? undefined : this.tooOld
+    const notStored = stored === true ? undefined : message && findClockError(ended, message)
+    const error = ending ?? tooOld ?? (isPublished ? notStored : findCause())
+    return {
+      status,
+      ...message?.info,
+      ...(counts.length > 0 && { relayPeerCount: Math.max(...counts) }),
+      ...(stored !== undefined && status !== 'failed' && { stored }),
+      attempts: [...this.#unsent, ...ended],
+      ...definedOnly({ error, hint, waitingUntilMs: toWaitUntilMs(error) })
+    }
+  }
+}
+
+/** A node that fails with 500 may have stored the message. After a refused proof, the proof is renewed instead of the timestamp. */
+function isTurnedAway(attempt: PushAttempt): boolean {
+  return (
+    attempt.reason === 'not-sent' ||
+    isRateLimited(attempt) ||
+    (isRefusedForGood(attempt) && !isProofRefused(attempt))
+  )
+}
+
+export function isUnknown({ status }: PushOutcome): boolean {
+  return status === 'unknown'
+}
+
+function isRateLimited({ reason }: PushOutcome): boolean {
+  return reason === 'rate-limited'
+}

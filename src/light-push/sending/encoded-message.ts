@@ -1,0 +1,113 @@
+import type { Deadline } from '../../base/lib/async/deadline.ts'
+import { copyBytes } from '../../base/lib/bytes.ts'
+import { MAX_AGE_MS, MAX_ARRIVAL_MS, toDate } from '../../base/lib/time.ts'
+import { assertMessage, messageHash, type WakuMessage } from '../../base/message/message.ts'
+import { rememberOwnHash } from '../../base/message/own-hashes.ts'
+import { LARGE_BYTES } from '../../base/peers/transport/link.ts'
+import { encodeWakuMessage } from '../../base/wire/message.ts'
+import { LimitExceededError } from '../../errors.ts'
+import type { PushOptions, PushSettings } from '../options.ts'
+import type { PreparedMessage, PushAttempt } from '../result.ts'
+
+/** A message in its final form. */
+export interface EncodedMessage {
+  readonly contentTopic: string
+  readonly info: PreparedMessage
+  readonly bytes: Uint8Array<ArrayBuffer>
+  readonly hasProof: boolean
+  /** True if the timestamp is the app's own. */
+  readonly hasChosenTime: boolean
+  /** Returns how long ago the message got its timestamp, in milliseconds. */
+  readonly elapsedMs: () => number
+  /** Returns an error if it is too late to send the message. */
+  readonly checkAge: () => Error | undefined
+  /** Returns an error if an attempt that has just ended came so late that stores may drop the message. */
+  readonly checkArrival: (attempt: PushAttempt) => Error | undefined
+  /** Encodes the same message with a new rate limit proof, which is not part of the hash. */
+  readonly renewProof: () => Promise<EncodedMessage>
+}
+
+/** What a message is encoded with. It stays the same during a push. */
+export interface Encoding {
+  readonly draft: WakuMessage
+  readonly options: PushOptions
+  readonly settings: PushSettings
+  readonly deadline: Deadline
+}
+
+/**
+ * Adds a timestamp and a rate limit proof to a message, and encodes it.
+ *
+ * @param time - the timestamp, unless the app has chosen one
+ * @throws what `proof` or the sender throws, and {@link InvalidArgumentError} for a wrong proof
+ */
+export async function encodeMessage(
+  encoding: Encoding,
+  pubsubTopic: string,
+  time: bigint,
+  isRenewal = false
+): Promise<EncodedMessage> {
+  const { draft, options, settings, deadline } = encoding
+  const { proof, sender } = options
+  const timestamp = toChosenTime(encoding) ?? time
+  let final = { ...draft, timestamp }
+  deadline.throwIfAborted()
+  if (proof !== undefined) {
+    const context = { signal: deadline.signal, isRenewal }
+    final = { ...final, rateLimitProof: copyBytes(await proof(final, pubsubTopic, context)) }
+    assertMessage(final, settings.maxMessageBytes)
+  }
+  await sender?.beforeSend?.(final, pubsubTopic)
+  return toEncoded(encoding, pubsubTopic, final)
+}
+
+/** Encodes a message that has its timestamp, and its proof if it needs one. */
+export function toEncoded(
+  encoding: Encoding,
+  pubsubTopic: string,
+  message: WakuMessage & { readonly timestamp: bigint }
+): EncodedMessage {
+  const { options, settings } = encoding
+  const { contentTopic, timestamp } = message
+  const { now } = options.sender ?? settings
+  const chosen = toChosenTime(encoding)
+  // The timestamp is in the future if the clock was set back.
+  const ageMs = (): number => Math.abs(now() - toDate(timestamp).getTime())
+  const stampedAtMs = settings.clock.now() - ageMs()
+  const elapsedMs = (): number => settings.clock.now() - stampedAtMs
+  const checkAge = (): Error | undefined =>
+    chosen === undefined && !message.ephemeral && ageMs() > MAX_AGE_MS
+      ? new LimitExceededError(
+          'the message became too old to be stored while it waited for a node or a proof',
+          MAX_AGE_MS
+        )
+      : undefined
+  const checkArrival = ({ status, durationMs }: PushAttempt): Error | undefined => {
+    const ms = chosen === undefined && status === 'published' ? elapsedMs() : durationMs
+    const mayBeLink = status === 'published' || message.payload.length >= LARGE_BYTES
+    return ms > MAX_ARRIVAL_MS && mayBeLink && !message.ephemeral
+      ? new LimitExceededError(
+          `the link may be too slow for this message: sending it took ${Math.round(ms / 1000)} s, and stores drop one that arrives after 20 s`,
+          MAX_ARRIVAL_MS
+        )
+      : undefined
+  }
+  const hash = messageHash(pubsubTopic, message)
+  rememberOwnHash(hash, pubsubTopic)
+  return {
+    contentTopic,
+    info: { messageHash: hash, pubsubTopic, timestamp },
+    bytes: encodeWakuMessage(message),
+    hasProof: Boolean(message.rateLimitProof?.length),
+    hasChosenTime: chosen !== undefined,
+    elapsedMs,
+    checkAge,
+    checkArrival,
+    renewProof: () => encodeMessage(encoding, pubsubTopic, timestamp, true)
+  }
+}
+
+/** Returns the app's own timestamp, if the message has one. */
+function toChosenTime({ draft, options }: Encoding): bigint | undefined {
+  return options.sender ? undefined : draft.timestamp
+}

@@ -1,0 +1,142 @@
+import { whenReady } from '../../base/lib/async/when-ready.ts'
+import { copyBytes } from '../../base/lib/bytes.ts'
+import { assertObject, assertPositive, assertText } from '../../base/lib/checks.ts'
+import { fromMilliseconds, toNanoseconds } from '../../base/lib/time.ts'
+import type { Codec } from '../../base/message/codec.ts'
+import type { MaybeCodec } from '../../base/message/codec-types.ts'
+import { assertCodec, encodeContent } from '../../base/message/content.ts'
+import { assertMessage, type WakuMessage } from '../../base/message/message.ts'
+import { parseContentTopic } from '../../base/message/topics.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import type {
+  LightPushComponents,
+  OutgoingData,
+  OutgoingMessage,
+  PushOptions,
+  PushSettings
+} from '../options.ts'
+import { assertProver } from '../proof.ts'
+import { warnAboutKeys, warnAboutMessage, warnAboutSwitch, warnAboutTimestamp } from '../slips.ts'
+
+const PUSH_OPTIONS: readonly (keyof PushOptions)[] = [
+  'signal',
+  'timeoutMs',
+  'onProgress',
+  'pubsubTopic',
+  'proof',
+  'maxAttempts',
+  'retry',
+  'redundancy',
+  'confirm',
+  'sender'
+]
+
+/**
+ * Checks the arguments of a push and copies the message, before any I/O.
+ *
+ * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError}
+ */
+export function checkMessage(
+  message: OutgoingMessage,
+  options: PushOptions,
+  { store }: LightPushComponents,
+  settings: PushSettings
+): WakuMessage {
+  assertObject('message', message)
+  assertObject('options', options)
+  if (message.payload === undefined && 'data' in message) {
+    throw new InvalidArgumentError(
+      'message.payload',
+      'is missing; to send data, pass a codec, as in push(message, { codec: json() })'
+    )
+  }
+  const copy = copyMessage(message, settings)
+  if (copy.timestamp === 0n) {
+    // nodes replace 0 with their own time, which changes the hash
+    throw new InvalidArgumentError(
+      'message.timestamp',
+      'must not be 0; omit it to use the current time'
+    )
+  }
+  const { pubsubTopic, proof, maxAttempts = 1, redundancy = 1, confirm = 'published' } = options
+  if (pubsubTopic === undefined) {
+    parseContentTopic(copy.contentTopic, 'message.contentTopic')
+  } else {
+    assertText('pubsubTopic', pubsubTopic)
+  }
+  assertProver(proof)
+  assertPositive({ maxAttempts, redundancy }, ['maxAttempts', 'redundancy'])
+  const canConfirm = confirm === 'stored' && store !== undefined && copy.ephemeral !== true
+  if (confirm !== 'published' && !canConfirm) {
+    throw new InvalidArgumentError(
+      'confirm',
+      "can only be 'stored' with a store, and for a message that is not ephemeral"
+    )
+  }
+  warnAboutMessage(message, pubsubTopic)
+  if (options.sender === undefined) {
+    warnAboutTimestamp(copy, settings.now())
+  }
+  warnAboutKeys(options, [...PUSH_OPTIONS, 'codec'], 'the push option ')
+  warnAboutSwitch('retry', options.retry)
+  return copy
+}
+
+/**
+ * Like {@link checkMessage}, for a push with a codec. Returns a promise only if the codec does.
+ *
+ * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError}, or what the codec throws
+ */
+export function encodeData(
+  message: OutgoingData<unknown>,
+  options: PushOptions & { readonly codec?: MaybeCodec | undefined },
+  components: LightPushComponents,
+  settings: PushSettings
+): WakuMessage | Promise<WakuMessage> {
+  assertCodec(options.codec, 'encode')
+  assertObject('message', message)
+  const { data, contentTopic, timestamp, meta, ephemeral, ...others } = message
+  // Sending the payload as it is could publish what the app means to encrypt.
+  if (!('data' in message) || (others as Partial<OutgoingMessage>).payload !== undefined) {
+    throw new InvalidArgumentError(
+      'message.data',
+      'must be given instead of payload if there is a codec'
+    )
+  }
+  const empty = { ...others, contentTopic, timestamp, meta, ephemeral, payload: new Uint8Array() }
+  const draft = checkMessage(empty, options, components, settings)
+  const content = encodeContent(options.codec as Codec<unknown>, data, {
+    contentTopic,
+    writtenAt: draft.timestamp ?? settings.createTimestamp(),
+    ephemeral: ephemeral === true,
+    maxPayloadBytes: settings.maxMessageBytes
+  })
+  return whenReady(content, (ready) => copyMessage({ ...draft, ...ready }, settings))
+}
+
+/**
+ * Copies a message, and checks its fields and its size.
+ *
+ * @throws {@link InvalidArgumentError}, {@link MessageTooLargeError}
+ */
+export function copyMessage(message: OutgoingMessage, settings: PushSettings): WakuMessage {
+  const { payload, contentTopic, timestamp, meta, version, ephemeral } = message
+  const copy = {
+    payload: copyBytes(payload),
+    contentTopic,
+    version,
+    timestamp: timestamp === undefined ? undefined : toNanoseconds(timestamp, 'message.timestamp'),
+    meta: meta === undefined ? undefined : copyBytes(meta),
+    ephemeral
+  }
+  assertMessage(
+    { ...copy, timestamp: copy.timestamp ?? fromMilliseconds(settings.now()) },
+    settings.maxMessageBytes
+  )
+  return copy
+}
+
+/** Copies the options, including inherited ones, because the caller may reuse the object during the push. */
+export function copyOptions(options: PushOptions): PushOptions {
+  return Object.fromEntries(PUSH_OPTIONS.map((name) => [name, options[name]]))
+}

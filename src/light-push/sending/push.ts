@@ -1,0 +1,550 @@
+import { backoffMs } from '../../base/lib/async/backoff.ts'
+import { monotonicNow } from '../../base/lib/async/clock.ts'
+import { type Caller, Deadline } from '../../base/lib/async/deadline.ts'
+import { hedge } from '../../base/lib/async/hedge.ts'
+import { report } from '../../base/lib/listeners.ts'
+import { judge } from '../../base/lib/verdict.ts'
+import type { WakuMessage } from '../../base/message/message.ts'
+import { toPubsubTopic } from '../../base/message/topics.ts'
+import { type Turn, takePlace } from '../../base/peers/limits/pace.ts'
+import type {
+  ManagedServicePeers,
+  ServicePeer,
+  ServicePeers
+} from '../../base/peers/service-peers.ts'
+import { hasErrorCode, NoUsablePeerError, type PeerFailure, TimeoutError } from '../../errors.ts'
+import { toTimeLeft } from '../deprecated.ts'
+import type { PushOptions, PushSettings } from '../options.ts'
+import { isProofRefused, isProofTaken, toWaitUntilMs } from '../proof.ts'
+import type { SharedPause } from '../queues/shared-pause.ts'
+import type { PendingPush } from '../queues/topic-order.ts'
+import type { PushResult } from '../result.ts'
+import { askNode, type Slot, toStatus, toUnsent } from './attempt.ts'
+import { AttemptLog, isUnknown } from './attempt-log.ts'
+import { isClockBehind } from './clock-report.ts'
+import type { Confirmation } from './confirmation.ts'
+import type { EncodedMessage } from './encoded-message.ts'
+import { Route } from './route.ts'
+import { Stamper } from './stamper.ts'
+
+/** What a push is doing. With `redundancy`, it has one state for each node that must accept the message. */
+type State =
+  /** Waits behind earlier pushes. */
+  | { readonly name: 'queued' }
+  /** Waits for the network and a connection. */
+  | { readonly name: 'connecting'; readonly hasPaused?: boolean }
+  /** Pauses with other pushes, because no node could be reached or the quota of proofs is used up. */
+  | {
+      readonly name: 'held'
+      readonly pause: SharedPause
+      readonly ms: number
+      readonly next: State
+    }
+  /** Waits for the prover to be free and ready. */
+  | { readonly name: 'proving' }
+  /** Picks the next node, a pause, or the end. */
+  | { readonly name: 'choosing'; readonly hasPaused?: boolean | undefined }
+  /** Waits for a turn in that node's queue. */
+  | { readonly name: 'waiting'; readonly peer: ServicePeer; readonly hasPaused: boolean }
+  /** Sets the timestamp and makes the proof, as late as possible. */
+  | { readonly name: 'stamping'; readonly slot: Slot }
+  /** Asks the node, and a second one if it is silent. */
+  | { readonly name: 'sending'; readonly slot: Slot; readonly message: EncodedMessage }
+  | { readonly name: 'pausing'; readonly pauseMs: number; readonly next: State }
+  /** Asks a store node for a message that may have been sent, before it is sent again. */
+  | { readonly name: 'checking' }
+  | { readonly name: 'done' }
+
+const QUEUED: State = { name: 'queued' }
+const CONNECTING: State = { name: 'connecting' }
+const RECONNECTING: State = { name: 'connecting', hasPaused: true }
+const DONE: State = { name: 'done' }
+
+/** One call of {@link LightPushClient.push}. Nothing else changes its state. */
+export class Push {
+  readonly #peers: ServicePeers & Partial<ManagedServicePeers>
+  readonly #settings: PushSettings
+  readonly #options: PushOptions
+  readonly #stamper: Stamper
+  readonly #pending: PendingPush
+  readonly #confirmation: Confirmation | undefined
+  readonly #protocols: readonly string[]
+  readonly #place = takePlace()
+  readonly #queuedAtMs = monotonicNow()
+  readonly #startedAtMs: number
+  readonly #timeoutMs: number
+  readonly #deadline: Deadline
+  readonly #timeLeftMs: () => number
+  /** Comes when a node has published the message, and ends all pauses. */
+  readonly #published = new Deadline()
+  readonly #log: AttemptLog
+  /** Given back when the push ends, in case it has not used them. */
+  readonly #turns: Turn[] = []
+  /** Its waits for a turn. */
+  readonly #waits = new Set<Deadline>()
+  #state = QUEUED
+  /** Undefined until the network is known. */
+  #route: Route | undefined
+  #mayAskSecond = true
+  #pauses = 0
+
+  /** @throws {@link InvalidArgumentError} for an invalid signal or timeout */
+  constructor(
+    peers: ServicePeers,
+    settings: PushSettings,
+    options: PushOptions,
+    draft: WakuMessage,
+    confirmation?: Confirmation
+  ) {
+    const { signal, sender, timeoutMs = settings.given.timeoutMs } = options
+    this.#peers = peers
+    this.#settings = settings
+    this.#options = options
+    const { contentTopic, payload } = draft
+    const wake = (): unknown =>
+      this.#candidates.length > 1 && this.#waits.forEach((wait) => wait.abort(null))
+    this.#pending = {
+      contentTopic,
+      bytes: payload.length,
+      needsProof: this.#needsProver,
+      wake,
+      isFixed: () => this.#stamper.isFixed
+    }
+    this.#confirmation = confirmation
+    this.#protocols = settings.protocols.map(({ protocol }) => protocol)
+    this.#startedAtMs = settings.clock.now()
+    this.#timeoutMs = timeoutMs ?? settings.timeoutMs
+    const limit = { signal, timeoutMs: sender ? undefined : timeoutMs }
+    this.#deadline = Deadline.start('push', limit, this.#timeoutMs, peers.closing)
+    this.#timeLeftMs = toTimeLeft(this.#deadline, settings.clock)
+    this.#log = new AttemptLog(options, settings)
+    this.#stamper = new Stamper({
+      draft,
+      options,
+      settings,
+      pending: this.#pending,
+      deadline: this.#deadline,
+      log: this.#log
+    })
+  }
+
+  get #message(): EncodedMessage | undefined {
+    return this.#stamper.message
+  }
+
+  /** See {@link LightPushClient.push}. */
+  async run(): Promise<PushResult> {
+    const log = this.#log
+    let error: unknown
+    const { queue } = this.#settings
+    queue.count(1)
+    if (this.#options.sender === undefined) {
+      queue.order.add(this.#pending) // A sender keeps its own order.
+    }
+    try {
+      await this.#deadline.run(async (deadline) => {
+        await this.#walk(this.#state)
+        queue.settle(this.#pending)
+        await Promise.all(log.running.values())
+        if (this.#message !== undefined && toStatus(log.ended) !== 'failed') {
+          await this.#confirmation?.run(this.#message, log.ended, deadline.signal)
+        }
+      })
+    } catch (reason) {
+      error = reason
+      this.#deadline.abort(reason)
+      await Promise.all(log.running.values())
+      const isSent = log.ended.some((attempt) => attempt.reason !== 'not-sent')
+      const isOutcome =
+        hasErrorCode(reason, 'ERR_TIMEOUT', 'ERR_NO_USABLE_PEER') ||
+        toWaitUntilMs(reason) !== undefined
+      if (!isSent && (!isOutcome || this.#options.signal?.aborted)) {
+        throw reason
+      }
+      this.#addFailuresOf(reason)
+    } finally {
+      this.#release()
+      queue.settle(this.#pending)
+      queue.count(-1)
+    }
+    const findCause = (): unknown => this.#route?.toCause(this.#peers.candidates(this.#protocols))
+    return log.toResult(this.#message, this.#confirmation?.stored, error, findCause)
+  }
+
+  /** Goes from state to state, until one node has accepted the message or nothing is left to try. */
+  async #walk(state: State): Promise<void> {
+    while (state.name !== 'done') {
+      this.#state = state
+      try {
+        this.#deadline.throwIfAborted()
+        state = await this.#step(state)
+      } catch (error) {
+        state = this.#recover(error)
+      }
+    }
+  }
+
+  #step(state: Exclude<State, { name: 'done' }>): State | Promise<State> {
+    switch (state.name) {
+      case 'queued':
+        return this.#queue()
+      case 'held':
+        return state.pause.join(state.ms, this.#place, this.#deadline.signal).then(() => state.next)
+      case 'connecting':
+        return this.#connect(state.hasPaused)
+      case 'proving':
+        return this.#waitForProver()
+      case 'choosing':
+        return this.#choose(state.hasPaused === true)
+      case 'waiting':
+        return this.#take(state.peer, this.#deadline).then((slot) =>
+          slot ? { name: 'stamping', slot } : { name: 'connecting', hasPaused: state.hasPaused }
+        )
+      case 'stamping':
+        return this.#stamp(state.slot)
+      case 'sending':
+        return this.#send(state.slot, state.message)
+      case 'pausing':
+        return this.#pause(state.pauseMs).then(() => (this.#published.aborted ? DONE : state.next))
+      case 'checking':
+        return this.#check()
+    }
+  }
+
+  /** Before there is a message, a pause may bring a node or a new quota of proofs. Throws any other error. */
+  #recover(error: unknown): State {
+    const waitUntilMs = toWaitUntilMs(error)
+    if (this.#deadline.aborted) {
+      this.#release() // The step may have got a turn after the push had ended.
+    }
+    if (this.#deadline.aborted || this.#message !== undefined) {
+      throw error
+    }
+    if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
+      const pauseMs = backoffMs(this.#settings, this.#pauses++)
+      if (
+        judge(error) === 'later' &&
+        this.#pauses < this.#log.left &&
+        pauseMs < this.#timeLeftMs()
+      ) {
+        this.#addFailuresOf(error)
+        return this.#redial(pauseMs)
+      }
+    } else if (waitUntilMs !== undefined && this.#options.sender === undefined) {
+      const pauseMs = Math.max(this.#settings.minBackoffMs, waitUntilMs - this.#settings.now())
+      if (pauseMs < this.#timeLeftMs()) {
+        return this.#waitForQuota(pauseMs)
+      }
+    }
+    throw error
+  }
+
+  async #queue(): Promise<State> {
+    const { queue, maxBackoffMs } = this.#settings
+    await queue.enter(queue.choosing, this.#pending, this.#deadline)
+    const pause = queue.redialing
+    const mustPause = pause.includes(this.#place) && this.#log.left > 1
+    return mustPause ? { name: 'held', pause, ms: maxBackoffMs, next: RECONNECTING } : CONNECTING
+  }
+
+  async #connect(hasPaused: boolean | undefined): Promise<State> {
+    const peers = this.#peers
+    const { proof, sender } = this.#options
+    const { signal } = this.#deadline
+    if (this.#route === undefined) {
+      const network = await peers.network(signal)
+      const pubsubTopic =
+        this.#options.pubsubTopic ??
+        toPubsubTopic(this.#pending.contentTopic, network, 'message.contentTopic')
+      this.#route = new Route(pubsubTopic, network, this.#settings.queue, this.#log)
+    }
+    const { queue } = this.#settings
+    if (
+      queue.choosing.has(this.#deadline) &&
+      this.#route.isSplit(peers.candidates(this.#protocols))
+    ) {
+      await queue.enterShard(this.#route.pubsubTopic, this.#pending, this.#deadline)
+    }
+    await peers.waitForConnection?.(signal, this.#protocols)
+    if (
+      this.#message === undefined &&
+      (proof ?? sender?.beforeSend) &&
+      peers.isConnected === false
+    ) {
+      await peers.connect?.(signal) // A proof uses up quota, sent or not, and a sender takes its message for sent.
+    }
+    const isFirst = this.#message === undefined && !this.#settings.proofs.has(this.#deadline)
+    return isFirst && this.#needsProver ? { name: 'proving' } : { name: 'choosing', hasPaused }
+  }
+
+  /** A sender limits its own pushes, and may repeat a proof that it has. */
+  get #needsProver(): boolean {
+    const { proof, sender } = this.#options
+    return proof !== undefined && (sender === undefined || proof.prepare !== undefined)
+  }
+
+  async #waitForProver(): Promise<State> {
+    const { proof, sender } = this.#options
+    const { queue, proofs } = this.#settings
+    this.#release()
+    await queue.enter(proofs, this.#pending, this.#deadline)
+    // The new quota belongs to the pushes that wait for it, even if it has just begun.
+    const { leftMs = Infinity } = proofs.quotaPauseOf(proof)
+    if (sender === undefined && leftMs < this.#timeLeftMs()) {
+      return this.#waitForQuota(leftMs)
+    }
+    await proofs.prepare(this.#deadline, proof, (sender ?? this.#settings).now)
+    return { name: 'choosing' }
+  }
+
+  #waitForQuota(ms: number): State {
+    this.#release()
+    this.#reportPause(ms)
+    const pause = this.#settings.proofs.quotaPauseOf(this.#options.proof)
+    return { name: 'held', pause, ms, next: QUEUED }
+  }
+
+  #choose(hasPaused: boolean): State {
+    const log = this.#log
+    const candidates = this.#candidates
+    if (candidates.length === 0 && this.#message === undefined) {
+      throw new NoUsablePeerError([])
+    }
+    // A node that could not be reached a moment ago is still better than giving up.
+    const peer =
+      log.next(candidates) ?? (this.#published.aborted ? undefined : log.next(this.#ofShard))
+    // A refusal is not kept from the app for long because of a node that keeps failing.
+    const isLimited = peer && (!this.#stamper.mayRestamp || (log.isRefused && log.needsPause(peer)))
+    const tooOld = isLimited && this.#message?.checkAge()
+    this.#log.tooOld ??= tooOld || undefined
+    if (peer === undefined || tooOld) {
+      return DONE
+    }
+    const attempts = log.at(peer)
+    const mustPause = !hasPaused && log.needsPause(peer)
+    const pauseMs = mustPause ? backoffMs(this.#settings, this.#pauses++) : 0
+    const waitMs = Math.max(pauseMs, this.#waitMs(peer))
+    const isRetry = this.#message !== undefined || log.ended.length > 0
+    if (isRetry && (waitMs >= this.#timeLeftMs() || (waitMs > 0 && this.#published.aborted))) {
+      return DONE
+    }
+    if (mustPause) {
+      this.#settings.queue.order.moveTo(this.#pending, undefined)
+      const next: State = attempts.some(isUnknown) ? { name: 'checking' } : RECONNECTING
+      const isDown = next === RECONNECTING && this.#peers.isConnected === false
+      return isDown ? this.#redial(pauseMs) : { name: 'pausing', pauseMs, next }
+    }
+    log.waiting.add(peer)
+    return { name: 'waiting', peer, hasPaused }
+  }
+
+  /** Waits for a turn at a node. Returns undefined if another node may be the better choice now. */
+  async #take(peer: ServicePeer, caller: Deadline | AbortSignal): Promise<Slot | undefined> {
+    const { order, paceOf } = this.#settings.queue
+    const pace = paceOf(peer)
+    const callers: Caller[] = [caller]
+    if (peer.pace === undefined && peer.retryAfterMs && !pace.isLimited) {
+      await this.#pause(this.#waitMs(peer)) // The app's own service peers know of a limit.
+    } else if (this.#waitMs(peer) > 0) {
+      this.#reportPause(this.#waitMs(peer))
+      callers.push(this.#published)
+    }
+    const waiting = new Deadline(callers)
+    this.#waits.add(waiting)
+    const ticket = {
+      place: this.#place,
+      queuedAtMs: this.#log.ended.length === 0 ? this.#queuedAtMs : undefined,
+      bytes: () => this.#pending.bytes,
+      mayPass: () => order.mayPass(this.#pending, pace),
+      isHeld: () => order.isHeld(this.#pending, pace),
+      onRefusal: this.#pending.wake
+    }
+    try {
+      const entering = pace.enter(ticket, waiting)
+      if (this.#log.running.size + this.#log.waiting.size <= 1) {
+        order.moveTo(this.#pending, pace, true) // A further copy of the message holds nobody up.
+      }
+      const turn = await entering
+      order.moveTo(this.#pending, pace)
+      this.#turns.push(turn)
+      return { peer, turn }
+    } catch (error) {
+      this.#log.waiting.delete(peer)
+      if (caller.aborted || hasErrorCode(error, 'ERR_CLOSED')) {
+        throw error
+      }
+      if (!waiting.aborted) {
+        const failure = { peerId: peer.peerId, error: error as Error }
+        this.#log.ended.push(toUnsent(failure, this.#settings.now()))
+      }
+      return undefined
+    } finally {
+      this.#waits.delete(waiting)
+      waiting.close()
+    }
+  }
+
+  async #stamp(slot: Slot): Promise<State> {
+    const current = this.#message
+    const proofMs = this.#settings.proofs.proofMsSince(this.#startedAtMs)
+    if (this.#needsProver && current === undefined && proofMs >= this.#timeLeftMs()) {
+      const message = 'the push has no time left for a proof'
+      throw Object.assign(new TimeoutError('push', this.#timeoutMs), { message })
+    }
+    const message = await this.#stamper.next((this.#route as Route).pubsubTopic, slot.turn.pace)
+    const tooOld = !this.#stamper.mayRestamp && this.#message?.checkAge()
+    if (tooOld) {
+      this.#log.tooOld ??= tooOld
+      slot.turn.cancel()
+      return DONE
+    }
+    const sending: State = { name: 'sending', slot, message }
+    const { redundancy = 1 } = this.#options
+    if (current !== undefined || redundancy <= 1) {
+      return sending
+    }
+    const length = Math.min(this.#candidates.length, Math.ceil(redundancy)) - 1
+    const others = Array.from({ length }, (): State => ({ name: 'choosing' }))
+    await Promise.all([sending, ...others].map((state) => this.#walk(state)))
+    return DONE
+  }
+
+  async #send(slot: Slot, message: EncodedMessage): Promise<State> {
+    const askSecond = async (signal: AbortSignal): Promise<true | undefined> => {
+      this.#mayAskSecond = false // Later attempts of this push are not hedged.
+      const peer = this.#log.next(this.#candidates)
+      if (peer === undefined || this.#waitMs(peer) > 0) {
+        return undefined
+      }
+      this.#log.waiting.add(peer)
+      const second = await this.#take(peer, signal)
+      return second && (await this.#ask(second, message, signal))
+    }
+    const isPublished = await hedge(
+      (signal) => this.#ask(slot, message, signal),
+      this.#mayAskSecond && this.#candidates.length > 1 ? askSecond : undefined,
+      { signal: this.#deadline.signal }
+    )
+    // After a success elsewhere, "unknown" often means that the node has the message already.
+    const isKnown = this.#published.aborted && this.#log.at(slot.peer).some(isUnknown)
+    return isPublished || isKnown ? DONE : CONNECTING
+  }
+
+  /**
+   * Asks a node to publish the message.
+   *
+   * @returns true if the node published the message, otherwise undefined
+   * @throws {@link ClosedError}
+   */
+  async #ask(slot: Slot, message: EncodedMessage, signal: AbortSignal): Promise<true | undefined> {
+    const { peer } = slot
+    const { onProgress } = this.#options
+    const log = this.#log
+    report(onProgress, { type: 'light-push:attempt', detail: { peerId: peer.peerId } })
+    const asking = askNode(slot, message.contentTopic, {
+      servicePeers: this.#peers,
+      settings: this.#settings,
+      signal,
+      take: () => {
+        message = this.#stamper.refresh(message, slot.turn.pace)
+        log.written.add(peer)
+        return message
+      },
+      mayBeKnown: () => toStatus(log.ended) !== 'failed'
+    }).then((ended) => {
+      log.running.delete(peer)
+      log.written.delete(peer)
+      log.ended.push(ended)
+      this.#route?.record(peer, ended)
+      this.#settings.queue.report(peer, ended)
+      if (ended.status !== 'failed' && !this.#published.aborted) {
+        this.#log.tooOld = message.checkArrival(ended)
+      }
+      report(onProgress, { type: 'light-push:attempted', detail: ended })
+      return ended
+    })
+    log.waiting.delete(peer)
+    log.running.set(peer, asking)
+    const attempt = await asking
+    if (hasErrorCode(attempt.error, 'ERR_CLOSED')) {
+      throw attempt.error
+    }
+    const isFirstProof = message.hasProof && !this.#stamper.isProofRenewed
+    if (isFirstProof && isProofRefused(attempt) && !log.at(peer).some(isProofTaken)) {
+      log.outdated.add(attempt)
+    }
+    if (attempt.status !== 'published') {
+      return undefined
+    }
+    if (isClockBehind(attempt, message)) {
+      this.#settings.queue.order.hasLostToClock = true
+    }
+    this.#settings.queue.settle(this.#pending)
+    this.#published.abort(null) // Without a reason, it would create a costly error.
+    return true
+  }
+
+  /** Waits, at most until a node has published the message. */
+  async #pause(pauseMs: number): Promise<void> {
+    this.#reportPause(pauseMs)
+    await new Deadline([this.#deadline, this.#published])
+      .run(({ signal }) => this.#settings.sleep(pauseMs, signal))
+      .catch(() => this.#deadline.throwIfAborted())
+  }
+
+  #redial(pauseMs: number): State {
+    this.#reportPause(pauseMs)
+    return { name: 'held', pause: this.#settings.queue.redialing, ms: pauseMs, next: RECONNECTING }
+  }
+
+  #reportPause(pauseMs: number): void {
+    report(this.#options.onProgress, { type: 'light-push:pause', detail: { pauseMs } })
+  }
+
+  async #check(): Promise<State> {
+    const message = this.#message as EncodedMessage
+    const isStored = await this.#confirmation?.lookUp(
+      message,
+      this.#log.ended,
+      this.#deadline.signal
+    )
+    return isStored ? DONE : RECONNECTING
+  }
+
+  get #candidates(): readonly ServicePeer[] {
+    return this.#settings.queue.select(this.#ofShard)
+  }
+
+  get #ofShard(): readonly ServicePeer[] {
+    const peers = this.#peers.candidates(this.#protocols)
+    return this.#route?.select(peers) ?? peers
+  }
+
+  /** How long a node must be left alone because of its rate limit, in milliseconds. */
+  #waitMs(peer: ServicePeer): number {
+    const { queue, maxBackoffMs } = this.#settings
+    const pace = queue.paceOf(peer)
+    return queue.order.mayPass(this.#pending, pace)
+      ? 0
+      : Math.max(pace.retryAfterMs, Math.min(peer.retryAfterMs ?? 0, maxBackoffMs))
+  }
+
+  #release(): void {
+    this.#settings.queue.leave(this.#deadline)
+    this.#settings.proofs.leave(this.#deadline)
+    this.#settings.queue.order.moveTo(this.#pending, undefined)
+    this.#log.waiting.clear()
+    this.#turns.splice(0).forEach((turn) => turn.cancel())
+  }
+
+  /** Records the nodes that were not asked because of an error. */
+  #addFailuresOf(error: unknown): void {
+    let failures: readonly PeerFailure[] = []
+    if (hasErrorCode(error, 'ERR_NO_USABLE_PEER')) {
+      failures = error.failures
+    } else if (this.#state.name !== 'queued' && this.#route === undefined) {
+      failures = this.#peers.candidates().map(({ peerId }) => ({ peerId, error: error as Error }))
+    }
+    this.#log.addUnsent(failures)
+  }
+}

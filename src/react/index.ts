@@ -1,9 +1,0 @@
-/**
- * `waku-light/react`: a channel as the state of a component.
- *
- * @packageDocumentation
- */
-'use client'
-
-export type { ChannelState } from './channel-source.ts'
-export { useChannel } from './use-channel.ts'

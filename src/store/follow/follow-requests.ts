@@ -1,0 +1,209 @@
+import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
+import { Deadline } from '../../base/lib/async/deadline.ts'
+import { isRateLimit, judge } from '../../base/lib/verdict.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import { hasErrorCode } from '../../errors.ts'
+import { STORE_DEFAULTS } from '../defaults.ts'
+import type { Criteria } from '../model/criteria.ts'
+import type { MessagePage, StoreProgress } from '../model/page.ts'
+import type { StoreProtocol } from '../model/protocol-version.ts'
+import { reportExpiry } from '../session/expiry.ts'
+import { findVersion } from '../session/session.ts'
+
+/** How long to wait without progress for one particular node. No other can step in for it, as it can for a download. */
+const PATIENCE_MS = 5_000
+
+/** The options of a call that `follow` sets itself. */
+interface OwnOptions {
+  readonly signal?: AbortSignal
+  readonly onProgress?: (event: StoreProgress) => void
+  readonly peerId?: string
+  readonly position?: string | undefined
+  readonly direction?: 'backward'
+  readonly pageLimit?: number
+}
+
+/** The calls of a client, with the options that the app has given to `follow`. */
+export interface FollowStore {
+  readonly protocols: readonly StoreProtocol[]
+  download(criteria: Criteria, options: OwnOptions): AsyncIterable<MessagePage>
+  /** Its messages have a hash and nothing else. It offers the versions of {@link toListing}. */
+  list(criteria: Criteria, options: OwnOptions): AsyncIterable<MessagePage>
+  lookUp(hashes: readonly Uint8Array[], options: OwnOptions): AsyncIterable<StoredMessage>
+}
+
+/**
+ * Lets a node of any version answer a list, so that a list goes to the same node as a download would, and fails over in the same way. If
+ * the version cannot list hashes, the page is empty, and only its `protocol` counts.
+ */
+export function toListing(version: StoreProtocol): StoreProtocol {
+  return version.looksUpHashes
+    ? version
+    : {
+        ...version,
+        looksUpHashes: true,
+        encode: (query, requestId) => version.encode({ ...query, limit: 1 }, requestId),
+        decode(bytes, context) {
+          version.decode(bytes, context) // throws if the node refuses
+          return { entries: [], completeness: 'complete' }
+        }
+      }
+}
+
+/** A time range. */
+export interface Span {
+  readonly from: bigint
+  /** Exclusive. */
+  readonly until?: bigint | undefined
+}
+
+export interface RequestsInit {
+  readonly store: FollowStore
+  readonly criteria: Criteria
+  readonly pageLimit?: number | undefined
+  readonly options: { signal: AbortSignal; onProgress: (event: StoreProgress) => void }
+  /** Waits before the next attempt, or throws. */
+  readonly recover: (error: unknown) => Promise<void>
+}
+
+/** The requests of `follow`, and what their answers say about the nodes. */
+export class FollowRequests {
+  /** The node that has answered last. */
+  peerId: string | undefined
+  /** Whether its list of hashes shows all that a download would bring. */
+  canList = false
+  answeredAtMs = -Infinity
+  /** Set when a node says "too many requests". */
+  isLimited = false
+  /** As the last full page of a list has shown it. */
+  hashesPerPage: number
+  readonly #init: RequestsInit
+  readonly #pageLimit: number
+
+  constructor(init: RequestsInit) {
+    const onProgress = (event: StoreProgress): void => {
+      this.isLimited ||= event.type === 'store:peer-failed' && isRateLimit(event.detail.error)
+      init.options.onProgress(event)
+    }
+    this.#init = { ...init, options: { ...init.options, onProgress } }
+    // An app lowers the limit because of large messages, which is no reason to list fewer hashes.
+    this.#pageLimit = Math.max(init.pageLimit ?? 0, STORE_DEFAULTS.pageLimit)
+    this.hashesPerPage = this.#pageLimit
+  }
+
+  /** @param hasBegun - true if the reading has got an answer. From then on, a download that fails continues from where it stopped */
+  async *download(span: Span, hasBegun: boolean): AsyncGenerator<MessagePage> {
+    const { store, options, recover } = this.#init
+    const criteria = this.#toCriteria(span)
+    for (let position: string | undefined; ; ) {
+      try {
+        for await (const page of store.download(criteria, { ...options, position })) {
+          hasBegun = true
+          this.#noteAnswer(page)
+          yield page
+        }
+        return
+      } catch (error) {
+        if (!hasBegun || !hasErrorCode(error, 'ERR_INCOMPLETE_HISTORY')) {
+          throw error
+        }
+        await recover(error)
+        position = error.position
+      }
+    }
+  }
+
+  /**
+   * Lists the hashes of the best node. Ends with undefined if that does not work.
+   *
+   * @param hasBegun - true if the reading has got an answer. Otherwise it throws if no node answers, as a download would
+   */
+  async *list(span: Span, hasBegun: boolean): AsyncGenerator<MessagePage | undefined> {
+    const { store, options } = this.#init
+    const own = { ...options, pageLimit: this.#pageLimit }
+    try {
+      for await (const page of store.list(this.#toCriteria(span), own)) {
+        hasBegun = true
+        this.#noteAnswer(page)
+        this.hashesPerPage =
+          page.completeness === 'more' ? page.messages.length : this.hashesPerPage
+        yield this.canList ? page : undefined
+      }
+    } catch (error) {
+      if (!hasBegun && judge(error) === 'later') {
+        throw error
+      }
+      yield undefined
+    }
+  }
+
+  /** Asks the node that has listed the hashes, since no other may have them. Gives up quietly, since a download follows. */
+  async *lookUp(hashes: readonly Uint8Array[], peerId: string): AsyncGenerator<StoredMessage> {
+    try {
+      yield* this.#askOnly(peerId, (own) => this.#init.store.lookUp(hashes, own))
+    } catch {
+      return
+    }
+  }
+
+  hasTopicsOf({ contentTopic, pubsubTopic }: StoredMessage): boolean {
+    const { criteria } = this.#init
+    return (
+      (criteria.pubsubTopic ?? pubsubTopic) === pubsubTopic &&
+      (criteria.contentTopics.length === 0 || criteria.contentTopics.includes(contentTopic))
+    )
+  }
+
+  /** Asks for older messages if the first page of a download should have begun with our last one, but has not. */
+  async checkExpiry(last: bigint | undefined, { from }: Span, page: MessagePage): Promise<void> {
+    const { store, criteria, options } = this.#init
+    if (
+      last !== undefined &&
+      last >= from &&
+      page.messages.every(({ timestamp = 0n }) => timestamp > last)
+    ) {
+      const back = { ...options, direction: 'backward', pageLimit: 1 } as const
+      const readBack = (timeEnd: bigint): AsyncIterable<MessagePage> =>
+        store.download({ ...criteria, timeStart: undefined, timeEnd }, back)
+      await reportExpiry(last, readBack, options)
+    }
+  }
+
+  /** The time that the app takes for an answer does not count against the node. */
+  async *#askOnly<T>(
+    peerId: string,
+    ask: (own: OwnOptions) => AsyncIterable<T>
+  ): AsyncGenerator<T> {
+    const { options } = this.#init
+    const call = new Deadline([options.signal])
+    const answers = ask({ ...options, peerId, signal: call.signal })[Symbol.asyncIterator]()
+    try {
+      for (;;) {
+        const patience = Deadline.start('follow', {}, PATIENCE_MS).follow(call)
+        const next = await patience.run(() => answers.next())
+        if (next.done) {
+          return
+        }
+        yield next.value
+      }
+    } finally {
+      call.abort()
+      call.close()
+      await answers.return?.()
+    }
+  }
+
+  #noteAnswer(page: MessagePage): void {
+    const version = findVersion(this.#init.store.protocols, page.protocol)
+    this.peerId = page.peerId
+    // One node's list says nothing about a page that a strategy has merged from several.
+    this.canList = version?.looksUpHashes === true && !('sources' in page)
+    this.answeredAtMs = monotonicNowWithSleep()
+  }
+
+  #toCriteria({ from, until }: Span): Criteria {
+    const { criteria } = this.#init
+    // The first page of a history starts before 1970, and older nodes ignore such a bound.
+    return { ...criteria, timeStart: from > 0n ? from : criteria.timeStart, timeEnd: until }
+  }
+}

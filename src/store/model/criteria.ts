@@ -1,0 +1,126 @@
+import { sha256 } from '@noble/hashes/sha2.js'
+import { encodeText, toHex } from '../../base/lib/bytes.ts'
+import { assertText } from '../../base/lib/checks.ts'
+import { groupBy } from '../../base/lib/group-by.ts'
+import { type TimeInput, toNanoseconds } from '../../base/lib/time.ts'
+import { type NetworkConfig, toContentTopics, toPubsubTopic } from '../../base/message/topics.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+
+/** Largest number of content topics in one request (13/WAKU2-STORE). */
+const MAX_CONTENT_TOPICS = 10
+
+/** Which messages to read. Without any criteria, nodes send their whole archive. */
+export interface StoreCriteria {
+  /** Messages with one of these topics. There is no limit to their number. An empty list matches all topics, and prints a warning. */
+  readonly contentTopics?: readonly string[] | undefined
+  /** @default derived from each content topic */
+  readonly pubsubTopic?: string | undefined
+  /** The start of the time range, inclusive. */
+  readonly timeStart?: TimeInput | undefined
+  /** The end of the time range, exclusive. */
+  readonly timeEnd?: TimeInput | undefined
+}
+
+/** The empty list of topics, where the library itself asks for all of them. Any other empty list gets a warning. */
+export const ALL_TOPICS: readonly string[] = []
+
+/** Validated criteria: unique sorted content topics, times in nanoseconds. */
+export interface Criteria {
+  readonly contentTopics: readonly string[]
+  readonly pubsubTopic?: string
+  readonly timeStart?: bigint
+  readonly timeEnd?: bigint
+}
+
+/** Longest time range that nodes accept if both bounds are given: 24 hours, in nanoseconds (logos-delivery 0.39.1). */
+const MAX_RANGE = 86_400_000_000_000n
+
+/** True if nodes refuse the time range. They accept it if one bound is left out. */
+export function isLongRange({
+  timeStart,
+  timeEnd
+}: Pick<Criteria, 'timeStart' | 'timeEnd'>): boolean {
+  return timeStart !== undefined && timeEnd !== undefined && timeEnd - timeStart > MAX_RANGE
+}
+
+/** The topics of one request. */
+export interface SubQuery {
+  readonly pubsubTopic?: string
+  readonly contentTopics: readonly string[]
+}
+
+/**
+ * Validates the values of criteria.
+ *
+ * @throws {@link InvalidArgumentError} naming the invalid field
+ */
+export function normalizeCriteria(input: StoreCriteria): Criteria {
+  const { contentTopics = [], pubsubTopic, timeStart, timeEnd } = input
+  // Sorted, so that the same topics are always split into the same requests. Cursors are valid for the same request
+  // only.
+  const topics = toContentTopics(contentTopics, pubsubTopic, 'criteria.contentTopics')
+  if (pubsubTopic !== undefined) {
+    assertText('criteria.pubsubTopic', pubsubTopic)
+  }
+  const start = timeStart === undefined ? undefined : toNanoseconds(timeStart, 'criteria.timeStart')
+  const end = timeEnd === undefined ? undefined : toNanoseconds(timeEnd, 'criteria.timeEnd')
+  if (start !== undefined && end !== undefined && end < start) {
+    throw new InvalidArgumentError('criteria.timeEnd', 'must not be before timeStart')
+  }
+  return {
+    contentTopics: topics.length > 0 ? topics : ALL_TOPICS,
+    pubsubTopic,
+    timeStart: start,
+    timeEnd: end
+  }
+}
+
+/**
+ * Splits criteria into requests: one for each pubsub topic and ten content topics. Content topics are never sent
+ * without their pubsub topic (13/WAKU2-STORE).
+ *
+ * @throws {@link InvalidArgumentError} if a pubsub topic cannot be derived
+ */
+export function toSubQueries(
+  { contentTopics, pubsubTopic }: Criteria,
+  network: NetworkConfig
+): SubQuery[] {
+  if (contentTopics.length === 0) {
+    return [{ pubsubTopic, contentTopics }]
+  }
+  const groups = groupBy(
+    contentTopics,
+    (topic) => pubsubTopic ?? toPubsubTopic(topic, network, 'criteria.contentTopics')
+  )
+  const subQueries: SubQuery[] = []
+  for (const [topic, topics] of groups) {
+    for (let index = 0; index < topics.length; index += MAX_CONTENT_TOPICS) {
+      subQueries.push({
+        pubsubTopic: topic,
+        contentTopics: topics.slice(index, index + MAX_CONTENT_TOPICS)
+      })
+    }
+  }
+  return subQueries
+}
+
+/** A digest of everything that a position depends on: criteria, direction, and whether only hashes are requested. */
+export function digestCriteria(criteria: Criteria, forward: boolean, includeData: boolean): string {
+  const { contentTopics, pubsubTopic, timeStart, timeEnd } = criteria
+  return digest([
+    includeData ? forward : Number(forward),
+    pubsubTopic,
+    timeStart?.toString(),
+    timeEnd?.toString(),
+    ...contentTopics
+  ])
+}
+
+/** A digest of the requests that criteria are split into. It depends on the network's shards. */
+export function digestSplit(subQueries: readonly SubQuery[]): string {
+  return digest(subQueries.map(({ pubsubTopic, contentTopics }) => [pubsubTopic, ...contentTopics]))
+}
+
+function digest(value: unknown): string {
+  return toHex(sha256(encodeText(JSON.stringify(value))).subarray(0, 8))
+}

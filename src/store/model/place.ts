@@ -1,0 +1,76 @@
+import { fromBase64 } from '../../base/lib/base64url.ts'
+import { isBytes, isDate } from '../../base/lib/checks.ts'
+import { unwrap } from '../../base/lib/input.ts'
+import { type TimeInput, toNanoseconds } from '../../base/lib/time.ts'
+import { MESSAGE_VERSION, toAnchor } from '../../base/message/anchor.ts'
+import type { DecodedMessage } from '../../base/message/decoded-message.ts'
+import { MESSAGE_HASH_BYTES } from '../../base/message/message.ts'
+import type { SortKey } from '../../base/message/order.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { isPosition } from './position.ts'
+
+/** Where a page lies: an anchor of another page, a time, or a message. */
+export type PageTarget = string | TimeInput | SortKey
+
+/** A {@link PageTarget}, or a message that was read with a codec. */
+export type DecodedTarget = PageTarget | Pick<DecodedMessage, 'anchor'>
+
+/**
+ * A place between messages. Its hash has the side as a 33rd byte, so `compareMessages` orders places and messages together. A place with
+ * side 0 has no such byte, and equals its message.
+ */
+export interface Place extends SortKey {
+  readonly timestamp: bigint
+}
+
+/** The place before a message (side 0), or after it (side 1). */
+export function placeAt({ timestamp = 0n, messageHash }: SortKey, side: number): Place {
+  return { timestamp, messageHash: side ? Uint8Array.of(...messageHash, side) : messageHash }
+}
+
+/** The place before all messages of a time. */
+export function placeAtTime(timestamp: bigint): Place {
+  return { timestamp, messageHash: new Uint8Array(MESSAGE_HASH_BYTES) }
+}
+
+/**
+ * Finds the place that an option stands for.
+ *
+ * @param side - applies if the target is a message
+ * @throws {@link InvalidArgumentError} for a damaged anchor, or a value of another type
+ */
+export function toPlace(target: DecodedTarget, side: number, parameter: string): Place {
+  if (typeof target === 'bigint' || isDate(target)) {
+    return placeAtTime(toNanoseconds(target, parameter))
+  }
+  if (typeof target === 'string') {
+    const anchor = unwrap(target)
+    const bytes = /^[\w-]{64}$/.test(anchor) ? fromBase64(anchor) : new Uint8Array(48)
+    const timestamp = new DataView(bytes.buffer).getBigInt64(1)
+    const place = placeAt({ timestamp, messageHash: bytes.subarray(9, 41) }, bytes[41] as number)
+    // This checks the version and the checksum.
+    if (toAnchor(place) === anchor) {
+      return place
+    }
+    if (bytes[41] === 0 && toAnchor(place, MESSAGE_VERSION) === anchor) {
+      return placeAt(place, side)
+    }
+    if (isPosition(anchor)) {
+      const problem =
+        'is a position, which only query and queryPages take; pass an anchor such as page.older'
+      throw new InvalidArgumentError(parameter, problem)
+    }
+  } else {
+    const { timestamp = 0n, messageHash, anchor } = Object(target) as SortKey & { anchor?: unknown }
+    if (isBytes(messageHash) && messageHash.length === MESSAGE_HASH_BYTES) {
+      return placeAt({ timestamp: toNanoseconds(timestamp, parameter), messageHash }, side)
+    }
+    if (typeof anchor === 'string') {
+      return toPlace(anchor, side, parameter)
+    }
+  }
+  throw new InvalidArgumentError(
+    parameter,
+    'is not a valid anchor, Date or message; pass page.older or page.newer, or new Date(time)'
+  )
+}

@@ -1,0 +1,269 @@
+import { toString as toText } from 'uint8arrays/to-string'
+import { fromBase64, toBase64 } from '../../base/lib/base64url.ts'
+import { compareBytes, encodeText, isSame } from '../../base/lib/bytes.ts'
+import { unwrap } from '../../base/lib/input.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import { compareMessages, type SortKey } from '../../base/message/order.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import type { StoreProtocol } from './protocol-version.ts'
+
+/**
+ * How many hashes a position remembers for one timestamp. Timestamps are nanoseconds, so more than one is
+ * rare.
+ */
+const MAX_HASHES_PER_TIMESTAMP = 32
+
+/** How far one request of a walk got. */
+export interface RequestPosition {
+  /** The cursor of the current page; undefined for the first page. */
+  readonly cursor?: Uint8Array<ArrayBuffer>
+  /** The page size that the cursor is valid with; undefined in tokens of version 1. */
+  readonly limit?: number
+  /** The time from which the node was asked, if that is not a bound of the criteria. */
+  readonly bound?: bigint
+  /** Hash of the last message of that page that was delivered; undefined if none was. */
+  readonly after?: Uint8Array<ArrayBuffer>
+}
+
+/** The part of a position that only one node understands. */
+export interface NodePosition {
+  readonly peerId: string
+  readonly protocol: string
+  /** Digest of the requests that the criteria were split into. Cursors are valid for the same requests only. */
+  readonly split: string
+  readonly requests: readonly RequestPosition[]
+}
+
+/** The last delivered message. Any node that filters by time can continue from here. */
+export interface LastDelivered {
+  /** Nanoseconds; 0 for a message without a timestamp. */
+  readonly time: bigint
+  /** The hash or digest by which the protocol sorts messages with the same timestamp. */
+  readonly tie: Uint8Array
+  readonly protocol: string
+  /** Hashes of all delivered messages with this timestamp; undefined if there are too many. */
+  readonly hashes?: readonly Uint8Array<ArrayBuffer>[]
+  /** If `hashes` is undefined: the hashes of delivered messages that may sort after `tie`. They came from another node. */
+  readonly beyond?: readonly Uint8Array<ArrayBuffer>[]
+}
+
+/** How far a walk got. */
+export interface WalkPosition {
+  /** Digest of criteria and direction. The position is invalid if either changes. */
+  readonly digest: string
+  readonly node?: NodePosition
+  readonly last?: LastDelivered
+  /** Messages after `last` that were delivered too: their names of eight characters, and times that are not before theirs. */
+  readonly recent?: ReadonlyMap<string, bigint>
+}
+
+/**
+ * Advances `before` past the newly delivered `messages`. Messages with the same timestamp may span
+ * several pages.
+ */
+export function toLastDelivered(
+  messages: readonly StoredMessage[],
+  version: Pick<StoreProtocol, 'protocol' | 'sortKey'>,
+  before: LastDelivered | undefined,
+  forward: boolean
+): LastDelivered | undefined {
+  const final = messages.at(-1)
+  if (final === undefined) {
+    return before
+  }
+  const { protocol } = version
+  const { timestamp: time = 0n, messageHash: tie } = version.sortKey(final)
+  const first = messages.findLastIndex(({ timestamp = 0n }) => timestamp !== time) + 1
+  const carried: Pick<LastDelivered, 'hashes' | 'beyond'> =
+    first === 0 && before?.time === time ? before : { hashes: [] }
+  const earlier = carried.hashes ?? carried.beyond ?? []
+  const hashes = [...earlier, ...messages.slice(first).map(({ messageHash }) => messageHash)]
+  if (carried.hashes !== undefined && hashes.length <= MAX_HASHES_PER_TIMESTAMP) {
+    return { time, tie, protocol, hashes }
+  }
+  const sign = forward ? 1 : -1
+  // A hash does not show where its message sorts by digest, so any of the earlier ones may still be ahead.
+  const beyond = isSame(tie, final.messageHash)
+    ? hashes.filter((hash) => compareBytes(hash, tie) * sign > 0)
+    : earlier
+  return {
+    time,
+    tie,
+    protocol,
+    ...(beyond.length <= MAX_HASHES_PER_TIMESTAMP ? { beyond } : undefined)
+  }
+}
+
+/** True if a walk that got to `last` has delivered this message. */
+export function wasDelivered(
+  { messageHash }: StoredMessage,
+  sortKey: SortKey,
+  last: LastDelivered,
+  forward: boolean
+): boolean {
+  const isAmong = (hashes: LastDelivered['hashes'] = []): boolean =>
+    hashes.some((hash) => isSame(hash, messageHash))
+  if ((sortKey.timestamp ?? 0n) === last.time && last.hashes !== undefined) {
+    return isAmong(last.hashes)
+  }
+  const order = compareMessages(sortKey, { timestamp: last.time, messageHash: last.tie })
+  return (forward ? order <= 0 : order >= 0) || isAmong(last.beyond)
+}
+
+const VERSION = 2
+
+export const SECOND = 1_000_000_000n
+
+/**
+ * The JSON in a token. Undefined array elements become null. Version 1 has one `bound` for all requests, and ends before `limit` and
+ * `recent`. A word of `recent` is a name, then a time in seconds in base 36.
+ */
+type TokenContent = readonly [
+  version: number,
+  digest: string,
+  node:
+    | readonly [
+        peerId: string,
+        protocol: string,
+        split: string,
+        bound: Nullable<string>,
+        requests: readonly (readonly [
+          cursor: Nullable<string>,
+          after: Nullable<string>,
+          limit?: Nullable<number>,
+          bound?: Nullable<string>
+        ])[]
+      ]
+    | null,
+  last:
+    | readonly [
+        time: string,
+        tie: string,
+        protocol: string,
+        hashes: Nullable<readonly string[]>,
+        beyond?: Nullable<readonly string[]>
+      ]
+    | null,
+  recent?: string
+]
+
+type Nullable<T> = T | null | undefined
+
+/** Encodes a position as an opaque token of URL-safe characters. */
+export function encodePosition({ digest, node, last, recent }: WalkPosition): string {
+  const content: TokenContent = [
+    VERSION,
+    digest,
+    node === undefined
+      ? null
+      : [
+          node.peerId,
+          node.protocol,
+          node.split,
+          null,
+          node.requests.map(({ cursor, after, limit, bound }) => [
+            cursor && toBase64(cursor),
+            after && toBase64(after),
+            limit,
+            bound?.toString()
+          ])
+        ],
+    last === undefined
+      ? null
+      : [
+          last.time.toString(),
+          toBase64(last.tie),
+          last.protocol,
+          last.hashes?.map(toBase64),
+          last.beyond?.map(toBase64)
+        ],
+    Array.from(
+      recent ?? [],
+      ([name, time]) => name + ((time + SECOND - 1n) / SECOND).toString(36)
+    ).join(' ')
+  ]
+  return toBase64(encodeText(JSON.stringify(content)))
+}
+
+/**
+ * Decodes a token.
+ *
+ * @param digest - the digest of the current criteria and direction
+ * @throws {@link InvalidArgumentError} if it is not a token of {@link encodePosition}, or belongs to other criteria
+ */
+export function decodePosition(token: string, digest: string): WalkPosition {
+  const position = parseToken(token)
+  if (position === undefined) {
+    throw new InvalidArgumentError(
+      'position',
+      'is not a valid position: pass all of page.position, or undefined to start. An anchor goes to store.page, as before or after'
+    )
+  }
+  if (position.digest !== digest) {
+    throw new InvalidArgumentError('position', 'belongs to other criteria or another direction')
+  }
+  return position
+}
+
+export function isPosition(text: string): boolean {
+  return parseToken(text) !== undefined
+}
+
+function parseToken(token: string): WalkPosition | undefined {
+  try {
+    // Anything that does not have this shape throws below, or its digest differs.
+    const [version, digest, node, last, recent = ''] = JSON.parse(
+      toText(fromBase64(unwrap(token)))
+    ) as TokenContent
+    return version === 1 || version === VERSION
+      ? {
+          digest,
+          node: node ? toNode(node) : undefined,
+          last: last ? toLast(last) : undefined,
+          recent: toRecent(recent)
+        }
+      : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function toNode([peerId, protocol, split, common, requests]: NonNullable<
+  TokenContent[2]
+>): NodePosition {
+  return {
+    peerId,
+    protocol,
+    split,
+    requests: requests.map(([cursor, after, limit, bound = common]) => ({
+      cursor: toBytes(cursor),
+      limit: Number.isInteger(limit) ? (limit as number) : undefined,
+      bound: typeof bound === 'string' ? BigInt(bound) : undefined,
+      after: toBytes(after)
+    }))
+  }
+}
+
+function toLast([time, tie, protocol, hashes, beyond]: NonNullable<
+  TokenContent[3]
+>): LastDelivered {
+  return {
+    time: BigInt(time),
+    tie: fromBase64(tie),
+    protocol,
+    hashes: hashes?.map(fromBase64),
+    beyond: beyond?.map(fromBase64)
+  }
+}
+
+function toRecent(words: string): WalkPosition['recent'] {
+  return new Map(
+    words
+      .match(/\S+/g)
+      ?.map((word) => [word.slice(0, 8), BigInt(parseInt(word.slice(8), 36)) * SECOND])
+  )
+}
+
+function toBytes(text: Nullable<string>): Uint8Array<ArrayBuffer> | undefined {
+  return typeof text === 'string' ? fromBase64(text) : undefined
+}

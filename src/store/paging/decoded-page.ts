@@ -1,0 +1,142 @@
+import type { MessageDecoder } from '../../base/decoding/message-decoder.ts'
+import { toHex } from '../../base/lib/bytes.ts'
+import { definedOnly } from '../../base/lib/checks.ts'
+import { toAnchor } from '../../base/message/anchor.ts'
+import type { DecodedMessage, Skipped } from '../../base/message/decoded-message.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import { compareMessages, type SortKey } from '../../base/message/order.ts'
+import type { RejectedEntry } from '../model/page.ts'
+import { placeAt } from '../model/place.ts'
+import {
+  type HistoryPage,
+  type HistoryPageInit,
+  ONE_REQUEST_SIZE,
+  readHistoryPage,
+  toBeginning
+} from './history-page.ts'
+
+/** A page stops filling in a direction when it has skipped this much there. Otherwise a wrong key would download all history. */
+const MAX_SKIPPED = 1_000
+const MAX_SKIPPED_BYTES = 5_000_000
+
+/** A page of {@link StoreClient.page} with a codec. If your data is JSON, the page equals its JSON copy. */
+export interface DecodedPage<T = unknown>
+  extends Skipped,
+    Pick<HistoryPage, 'completeness' | 'mayHaveExpired'> {
+  /** Oldest first. Fewer than `size` if history ends, or after 1,000 messages or 5 MB that do not decode. */
+  readonly messages: readonly DecodedMessage<T>[]
+  /** Pass it as `before` for the page before this one. Left out if there is nothing older, not even junk. */
+  readonly older?: string | undefined
+  /** Pass it as `after` for the page after this one. Left out if there is nothing newer. */
+  readonly newer?: string | undefined
+  /**
+   * The anchor before the first message that was delivered or skipped. Without `older`, it is the beginning of the criteria, so that
+   * `follow` also delivers a late message that sorts before all others.
+   */
+  readonly start: string
+  /** The anchor after the last message that was delivered or skipped. */
+  readonly end: string
+  /** Like {@link HistoryPage.rejected}, with hashes in hexadecimal digits. */
+  readonly rejected: readonly (Omit<RejectedEntry, 'messageHash'> & {
+    readonly messageHash?: string | undefined
+  })[]
+}
+
+/** One of the two directions in which a page grows. */
+interface Side {
+  readonly forward: boolean
+  /** Downloaded but not decoded yet, oldest first. */
+  unread: StoredMessage[]
+  /** Whether the node has messages beyond those. */
+  hasMore: boolean
+  skipped: number
+  skippedBytes: number
+}
+
+/** Reads a page and decodes it. In place of messages that do not decode, it takes those of the neighbouring pages. */
+export async function readDecodedPage(
+  init: HistoryPageInit,
+  decoder: MessageDecoder
+): Promise<DecodedPage> {
+  const { size, target } = init
+  const first = await readHistoryPage(init)
+  const pages = [first]
+  const messages: DecodedMessage[] = []
+  /** The messages that were delivered or skipped, oldest first. */
+  const passed: SortKey[] = []
+  const isAhead = (message: SortKey): boolean =>
+    target !== undefined && compareMessages(message, target.place) >= 0
+  const createSide = (forward: boolean): Side => ({
+    forward,
+    unread: first.messages.filter((message) => isAhead(message) === forward),
+    hasMore: (forward ? first.newer : first.older) !== undefined,
+    skipped: 0,
+    skippedBytes: 0
+  })
+
+  const download = async (side: Side, missing: number): Promise<void> => {
+    const { forward, skipped } = side
+    const edge = passed.at(forward ? -1 : 0) as SortKey
+    const page = await readHistoryPage({
+      ...init,
+      target: { name: forward ? 'after' : 'before', place: placeAt(edge, Number(forward)) },
+      // Where there was junk, more is likely.
+      size: Math.max(missing, Math.min(missing + 4 * skipped, ONE_REQUEST_SIZE))
+    })
+    pages.push({ ...page, messages: [] })
+    side.unread = [...page.messages]
+    side.hasMore = (forward ? page.newer : page.older) !== undefined
+  }
+
+  const fill = async (side: Side, count: number): Promise<void> => {
+    const add = side.forward ? 'push' : 'unshift'
+    while (
+      messages.length < count &&
+      side.skipped < MAX_SKIPPED &&
+      side.skippedBytes < MAX_SKIPPED_BYTES
+    ) {
+      if (side.unread.length === 0 && side.hasMore) {
+        await download(side, count - messages.length)
+      }
+      const message = side.forward ? side.unread.shift() : side.unread.pop()
+      if (message === undefined) {
+        return
+      }
+      passed[add](message)
+      const decoded = await decoder.decode(message)
+      if (decoded === undefined) {
+        side.skipped++
+        side.skippedBytes += message.payload.length
+      } else {
+        messages[add](decoded)
+      }
+    }
+  }
+
+  const [older, newer] = [createSide(false), createSide(true)]
+  if (target?.name === 'around') {
+    await fill(newer, Math.ceil(size / 2))
+    await fill(older, size)
+  }
+  await fill(target === undefined || target.name === 'before' ? older : newer, size)
+
+  const hasOlder = older.hasMore || older.unread.length > 0
+  const [oldest, newest] = [passed[0], passed.at(-1)]
+  const start = hasOlder ? (oldest ? toAnchor(oldest) : first.start) : toBeginning(init.criteria)
+  const end = newest ? toAnchor(placeAt(newest, 1)) : first.end
+  return definedOnly({
+    messages,
+    older: hasOlder ? start : undefined,
+    newer: newer.hasMore || newer.unread.length > 0 ? end : undefined,
+    start,
+    end,
+    completeness: (pages.find((page) => page.completeness !== 'complete') ?? first).completeness,
+    mayHaveExpired: first.mayHaveExpired,
+    rejected: pages
+      .flatMap((page) => page.rejected)
+      .map((one) =>
+        definedOnly({ ...one, messageHash: one.messageHash && toHex(one.messageHash) })
+      ),
+    ...decoder.skipped
+  })
+}

@@ -1,0 +1,181 @@
+import { toAnchor } from '../../base/message/anchor.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import { compareMessages } from '../../base/message/order.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import type { Criteria } from '../model/criteria.ts'
+import type { MessagePage, RejectedEntry } from '../model/page.ts'
+import { type Place, placeAt, placeAtTime, toPlace } from '../model/place.ts'
+import type { StoreProtocol } from '../model/protocol-version.ts'
+import type { PageOptions } from '../options.ts'
+import { toMessageTime } from '../session/expiry.ts'
+import { findVersion } from '../session/session.ts'
+import { MAX_TIME } from '../walk/request.ts'
+
+/**
+ * A request asks for this many more messages at the far end of a page, to show that history goes on, and again at its anchor: nodes are
+ * asked by time, so their answer starts with the anchor's own message and those that share its timestamp.
+ */
+const SPARE_MESSAGES = 5
+
+/** The largest page that takes one request, at a node that sends 100 messages at most. */
+export const ONE_REQUEST_SIZE = 90
+
+/** A page of {@link StoreClient.page}. Its anchors are strings of 64 URL-safe characters that you can store. */
+export interface HistoryPage {
+  /** Oldest first. */
+  readonly messages: readonly StoredMessage[]
+  /** Pass it as `before` for the page before this one. Undefined if there are no older messages. */
+  readonly older: string | undefined
+  /** Pass it as `after` for the page after this one. Undefined if there are no newer messages. */
+  readonly newer: string | undefined
+  /** The anchor before the first message, even if there are no older ones. */
+  readonly start: string
+  /**
+   * If there are no older messages, the anchor at the beginning of the criteria. `follow` starts there, so that it also delivers a late
+   * message that sorts before all others.
+   */
+  readonly beginning?: string | undefined
+  /** The anchor after the last message, even if there are no newer ones. Pass it as `after` to ask what has come since. */
+  readonly end: string
+  /** `unverifiable`: the node may have more than this page says, since it would answer in the same way if it had failed or lacked a shard. */
+  readonly completeness: 'complete' | 'unverifiable'
+  /** With `after`: the node has nothing as old as that message, so messages between it and this page may have expired. */
+  readonly mayHaveExpired?: true | undefined
+  /** Entries that the node sent for this page or its surroundings, and that cannot be delivered. */
+  readonly rejected: readonly RejectedEntry[]
+}
+
+export interface HistoryPageInit {
+  /** Undefined for the newest page. */
+  readonly target:
+    | { readonly name: 'before' | 'after' | 'around'; readonly place: Place }
+    | undefined
+  readonly criteria: Criteria
+  readonly size: number
+  readonly protocols: readonly StoreProtocol[]
+  readonly walk: (
+    criteria: Criteria,
+    forward: boolean,
+    pageLimit: number
+  ) => AsyncIterable<MessagePage>
+}
+
+/**
+ * Finds out where the options of a call want their page.
+ *
+ * @throws {@link InvalidArgumentError}
+ */
+export function toTarget(options: PageOptions): HistoryPageInit['target'] {
+  const [name, other] = (['before', 'after', 'around'] as const).filter(
+    (key) => options[key] !== undefined && options[key] !== null
+  )
+  if (other) {
+    throw new InvalidArgumentError(other, `cannot be combined with ${name}`)
+  }
+  return name && { name, place: toPlace(options[name] as string, Number(name === 'after'), name) }
+}
+
+/**
+ * Reads the messages next to a place. All nodes are asked by time, and the messages are sorted here, so a place means the same at each.
+ *
+ * @throws the errors of the walk
+ */
+export async function readHistoryPage(init: HistoryPageInit): Promise<HistoryPage> {
+  const { criteria, size } = init
+  const { name, place } = init.target ?? {}
+  const rejected: RejectedEntry[] = []
+  let completeness: HistoryPage['completeness'] = 'complete'
+  /** A message that a read has met on the other side of the place. */
+  let passed: StoredMessage | undefined
+
+  /** Returns the nearest messages on one side of the place, nearest first: `count` of them, and one more if history goes on. */
+  const read = async (forward: boolean, count: number): Promise<StoredMessage[]> => {
+    const sign = forward ? 1 : -1
+    const found: StoredMessage[] = []
+    const range = place ? toRange(criteria, place, forward) : criteria
+    const pageLimit = count + SPARE_MESSAGES * (place ? 2 : 1)
+    for await (const page of range ? init.walk(range, forward, pageLimit) : []) {
+      const { strictOrder, filtersByTime } = findVersion(init.protocols, page.protocol) ?? {}
+      let reached: StoredMessage | undefined
+      rejected.push(...page.rejected)
+      if (page.isUnverifiable) {
+        completeness = 'unverifiable'
+      }
+      for (const message of forward ? page.messages : page.messages.toReversed()) {
+        if (!message.timestamp && filtersByTime && !strictOrder) {
+          // Such a node files it under its time of arrival, which it does not send.
+          const { messageHash } = message
+          rejected.push({ reason: 'foreign', messageHash, detail: 'it has no timestamp' })
+        } else if (place && compareMessages(message, place) >= 0 !== forward) {
+          passed = message
+        } else {
+          found.push((reached = message))
+        }
+      }
+      found.sort((a, b) => compareMessages(a, b) * sign).splice(count + 1)
+      // Could the node still send a nearer message? Older versions order equal timestamps in another way, and the oldest ignores time.
+      const farthest = found[count - 1]
+      const isPast =
+        !farthest ||
+        (reached &&
+          (strictOrder
+            ? compareMessages(reached, farthest) * sign > 0
+            : filtersByTime && reached.timestamp !== farthest.timestamp))
+      if (found.length > count && isPast) {
+        break
+      }
+      if (page.completeness === 'unverifiable') {
+        completeness = page.completeness
+      }
+    }
+    return found
+  }
+
+  const forward = name === 'after' || name === 'around'
+  const ahead = await read(forward, size)
+  const share = name === 'around' ? size - Math.min(ahead.length, Math.ceil(size / 2)) : 0
+  const behind = passed && share === 0 ? [passed] : place ? await read(!forward, share) : []
+  const hasMoreBehind = behind.splice(share).length > 0
+  const hasMoreAhead = ahead.splice(size - behind.length).length > 0
+  const messages = [...behind, ...ahead].sort(compareMessages)
+  const edge = (message: StoredMessage | undefined, side: number): string =>
+    toAnchor(message ? placeAt(message, side) : (place ?? placeAtTime(-MAX_TIME)))
+  const hasOlder = forward ? hasMoreBehind : hasMoreAhead
+  const start = edge(messages[0], 0)
+  const lastTime = name === 'after' && place ? toMessageTime(place, criteria) : undefined
+  const mayHaveExpired = !hasOlder && lastTime !== undefined && lastTime !== messages[0]?.timestamp
+  const end = edge(messages.at(-1), 1)
+  return {
+    messages,
+    older: hasOlder ? start : undefined,
+    newer: (forward ? hasMoreAhead : hasMoreBehind) ? end : undefined,
+    start,
+    end,
+    completeness,
+    ...(!hasOlder && { beginning: toBeginning(criteria) }),
+    ...(mayHaveExpired && { mayHaveExpired }),
+    rejected
+  }
+}
+
+/** The anchor before all messages that match. */
+export function toBeginning({ timeStart = -MAX_TIME }: Criteria): string {
+  return toAnchor(placeAtTime(timeStart))
+}
+
+/**
+ * Narrows criteria to one side of a place, including its timestamp. Undefined if nothing is left. Adds no bound before 1970, since older
+ * nodes ignore those.
+ */
+function toRange(criteria: Criteria, { timestamp }: Place, forward: boolean): Criteria | undefined {
+  let { timeStart, timeEnd } = criteria
+  if (forward) {
+    timeStart = timestamp > (timeStart ?? 0n) ? timestamp : timeStart
+  } else {
+    const end = timestamp > 0n ? timestamp + 1n : 2n
+    timeEnd = end <= (timeEnd ?? MAX_TIME) ? end : timeEnd
+  }
+  return timeEnd === undefined || (timeStart ?? -MAX_TIME) < timeEnd
+    ? { ...criteria, timeStart, timeEnd }
+    : undefined
+}

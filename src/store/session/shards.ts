@@ -1,0 +1,82 @@
+import { groupBy } from '../../base/lib/group-by.ts'
+import { warnOnce } from '../../base/lib/input.ts'
+import { formatPubsubTopic, type NetworkConfig } from '../../base/message/topics.ts'
+import type { ServicePeer } from '../../base/peers/service-peers.ts'
+import { findUnserved } from '../../base/peers/shards.ts'
+import { type Criteria, type SubQuery, toSubQueries } from '../model/criteria.ts'
+import type { MessagePage } from '../model/page.ts'
+import type { StoreSession } from './session.ts'
+
+/** Splits criteria into one for each shard, so that each can go to a node that serves it. Criteria without topics match every shard. */
+export function splitByShard(criteria: Criteria, network: NetworkConfig): Criteria[] {
+  if (!hasTopics(criteria)) {
+    const pubsubTopics =
+      'shards' in network
+        ? network.shards.map((shard) => formatPubsubTopic({ ...network, shard }))
+        : network.pubsubTopics
+    return pubsubTopics.map((pubsubTopic) => ({ ...criteria, pubsubTopic }))
+  }
+  const shards = groupBy(toSubQueries(criteria, network), ({ pubsubTopic }) => pubsubTopic)
+  return Array.from(shards, ([pubsubTopic, parts]) => ({
+    ...criteria,
+    pubsubTopic,
+    contentTopics: parts.flatMap(({ contentTopics }) => contentTopics)
+  }))
+}
+
+export function hasTopics({ contentTopics, pubsubTopic }: Criteria): boolean {
+  return contentTopics.length > 0 || pubsubTopic !== undefined
+}
+
+/**
+ * Returns the nodes whose shards a query has to include. Many networks use only some of their shards, so a node that has not stated its
+ * own counts only if the app has named topics.
+ */
+export function selectServers(
+  peers: readonly ServicePeer[],
+  criteria: Criteria
+): readonly ServicePeer[] {
+  return hasTopics(criteria) ? peers : peers.filter(({ shards }) => shards?.length)
+}
+
+/** Marks a page of criteria without topics as unverifiable, and warns, if a node that was never reached may serve further shards. */
+export function withDoubt<Page extends MessagePage>(
+  page: Page,
+  peers: readonly ServicePeer[],
+  criteria: Criteria,
+  network: NetworkConfig
+): Page {
+  const known = peers.filter(({ shards, peerId }) => shards !== undefined || peerId === page.peerId)
+  const isInDoubt =
+    !hasTopics(criteria) &&
+    known.length < peers.length &&
+    findUnserved(known, splitByShard(criteria, network), network).length > 0
+  if (isInDoubt) {
+    warnOnce(
+      'history may lack some shards, because a node has not answered in time; name the contentTopics that you need'
+    )
+  }
+  const completeness = page.completeness === 'more' ? 'more' : 'unverifiable'
+  return isInDoubt ? { ...page, completeness, isUnverifiable: true } : page
+}
+
+/** A page says that it is unverifiable, but `query` and `last` have no other way to say that a topic is missing. */
+export function warnAboutUnserved({ pubsubTopic }: SubQuery): void {
+  warnOnce(
+    `history may lack some topics, because no node says that it serves ${pubsubTopic}; add a node that does, or correct the option network`
+  )
+}
+
+/** True if a node has a message of any time on these topics. Some nodes serve more than they state. */
+export async function hasAnyMessage(
+  session: StoreSession,
+  subQueries: readonly SubQuery[]
+): Promise<boolean> {
+  for (const subQuery of subQueries) {
+    const query = { ...subQuery, forward: false, limit: 1, includeData: false, messageHashes: [] }
+    if ((await session.ask(query)).entries.length > 0) {
+      return true
+    }
+  }
+  return false
+}

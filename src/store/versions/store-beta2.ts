@@ -1,0 +1,65 @@
+/**
+ * `waku-light/store/beta2`: the oldest store version with pagination, for {@link StoreClientInit.protocols}.
+ *
+ * @module store/beta2
+ */
+
+import { isSame } from '../../base/lib/bytes.ts'
+import { legacySortKey } from '../../base/message/order.ts'
+import {
+  decodeHistoryResponseBeta2,
+  encodeHistoryQueryBeta2,
+  STORE_BETA2_PROTOCOL
+} from '../../base/wire/store-beta2.ts'
+import { ProtocolViolationError } from '../../errors.ts'
+import { orderByDigest, type StoreGeneration } from '../deprecated.ts'
+import { MAX_ENTRIES, type StoreProtocol } from '../model/protocol-version.ts'
+
+/**
+ * Store 2.0.0-beta2. Nodes filter by content topic only; {@link StoreClient} filters by time. There are no error
+ * codes: the last page is empty, and so is the answer after a failure. Nodes sort messages by the time when they
+ * arrived, which they do not send.
+ *
+ * @see 13/WAKU2-STORE, version of November 2020
+ *
+ * @example
+ * ```ts
+ * const store = new StoreClient(node, { protocols: [STORE_BETA2] })
+ * ```
+ */
+export const STORE_BETA2: StoreProtocol & StoreGeneration = {
+  protocol: STORE_BETA2_PROTOCOL,
+  looksUpHashes: false,
+  filtersByTime: false,
+  strictOrder: false,
+  encode: (query, requestId) =>
+    encodeHistoryQueryBeta2({
+      requestId,
+      topics: query.contentTopics,
+      pageSize: BigInt(query.limit),
+      cursor: query.cursor,
+      forward: query.forward
+    }),
+  decode(bytes, { query, requestId, peerId }) {
+    const response = decodeHistoryResponseBeta2(bytes, MAX_ENTRIES)
+    const { messages, pagingInfo } = response
+    if (response.requestId !== requestId) {
+      throw new ProtocolViolationError('request-id', 'the response is for another request', peerId)
+    }
+    const entries = messages.map((message) => ({ message }))
+    if (messages.length === 0) {
+      return { entries, completeness: 'unverifiable' }
+    }
+    const cursor = pagingInfo?.cursor
+    if (cursor === undefined || isSame(cursor, query.cursor)) {
+      throw new ProtocolViolationError(
+        'cursor',
+        `the cursor ${cursor ? 'does not move' : 'is missing'}`,
+        peerId
+      )
+    }
+    return { entries, cursor, completeness: 'more' }
+  },
+  sortKey: legacySortKey,
+  orderKey: orderByDigest
+}

@@ -1,0 +1,84 @@
+import { isSame } from '../../base/lib/bytes.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import { compareMessages } from '../../base/message/order.ts'
+import type { StoreProtocol } from '../model/protocol-version.ts'
+
+/** Sorted messages that arrive page by page. */
+export class MessageQueue {
+  #messages: readonly StoredMessage[] = []
+  #index = 0
+  #isLastPage = false
+
+  /** The next message of the page. */
+  get head(): StoredMessage | undefined {
+    return this.#messages[this.#index]
+  }
+
+  /** The message that was taken last from this page. */
+  get taken(): StoredMessage | undefined {
+    return this.#messages[this.#index - 1]
+  }
+
+  /** True if the next message is unknown until {@link MessageQueue.fill} is called. */
+  get needsPage(): boolean {
+    return this.head === undefined && !this.#isLastPage
+  }
+
+  /** True after the last message of the last page. */
+  get isDone(): boolean {
+    return this.head === undefined && this.#isLastPage
+  }
+
+  /** Replaces the page once all its messages have been taken. */
+  fill(messages: readonly StoredMessage[], isLastPage: boolean): void {
+    this.#messages = messages
+    this.#index = 0
+    this.#isLastPage = isLastPage
+  }
+
+  /** Removes the next message. */
+  take(): void {
+    this.#index++
+  }
+}
+
+/**
+ * Takes messages in order from several queues, until one of them needs its next page or all are done. A message that
+ * several queues have is taken from each of them.
+ */
+export function* mergeQueues(
+  queues: readonly MessageQueue[],
+  compare: (a: StoredMessage, b: StoredMessage) => number
+): Generator<{ readonly message: StoredMessage; readonly holders: readonly MessageQueue[] }> {
+  while (!queues.some(({ needsPage }) => needsPage)) {
+    const message = queues.reduce<StoredMessage | undefined>(
+      (first, { head }) => (first && (!head || compare(first, head) <= 0) ? first : head),
+      undefined
+    )
+    if (message === undefined) {
+      return
+    }
+    const holders = queues.filter(({ head }) => isSame(head?.messageHash, message.messageHash))
+    for (const queue of holders) {
+      queue.take()
+    }
+    yield { message, holders }
+  }
+}
+
+/** Takes up to a page of messages from several queues, in the order of a version. */
+export function takeMerged(
+  queues: readonly MessageQueue[],
+  version: StoreProtocol,
+  { forward, pageLimit }: { readonly forward: boolean; readonly pageLimit: number }
+): StoredMessage[] {
+  const compare = (a: StoredMessage, b: StoredMessage): number =>
+    compareMessages(version.sortKey(a), version.sortKey(b)) * (forward ? 1 : -1)
+  const messages: StoredMessage[] = []
+  for (const { message } of mergeQueues(queues, compare)) {
+    if (messages.push(message) === pageLimit) {
+      break
+    }
+  }
+  return messages
+}

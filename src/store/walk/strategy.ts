@@ -1,0 +1,65 @@
+import { Deadline } from '../../base/lib/async/deadline.ts'
+import { ClosedError } from '../../errors.ts'
+import type { Criteria } from '../model/criteria.ts'
+import type { MessagePage } from '../model/page.ts'
+import type { WalkPosition } from '../model/position.ts'
+import type { FailuresInit } from '../session/failover.ts'
+
+/** The dependencies and validated options of a walk through history. */
+export interface WalkInit extends FailuresInit {
+  readonly criteria: Criteria
+  readonly forward: boolean
+  readonly pageLimit: number
+  /** False: messages have a hash and nothing else. */
+  readonly includeData: boolean
+  /** Where to start. */
+  readonly position: WalkPosition
+  /** Makes the token for a page or an error. */
+  readonly encodePosition: (position: WalkPosition) => string
+  /** The only node to ask. */
+  readonly peerId?: string
+  /** False: does not ask a second node if the first one is silent. @default true */
+  readonly mayAskSecond?: boolean
+  /** Gets the time of each message that a node is known to have, even if it is not delivered again. */
+  readonly onMet?: (timestamp: bigint) => void
+  readonly signal?: AbortSignal
+}
+
+/**
+ * A way to read the pages of a query, for the option `strategy` of {@link StoreClient}'s calls. Every strategy delivers
+ * each match once and in order, or throws an error with the position to continue from. A strategy that you do not
+ * import is not in your bundle.
+ */
+export interface WalkStrategy<Page extends MessagePage = MessagePage> {
+  /**
+   * Checks its arguments at once, and requests nothing until the result is iterated.
+   *
+   * @internal
+   */
+  readonly begin: (init: WalkInit) => AsyncGenerator<Page>
+}
+
+/** A walk whose pages can be prefetched, and which can be stopped at any time. */
+export class RunningWalk<Page extends MessagePage> {
+  readonly deadline: Deadline
+  readonly #pages: AsyncGenerator<Page>
+
+  constructor({ begin }: WalkStrategy<Page>, init: WalkInit) {
+    this.deadline = new Deadline([init.signal])
+    this.#pages = begin({ ...init, signal: this.deadline.signal })
+  }
+
+  /** Requests the next page; undefined after the last one. You may await it later: a rejection is never unhandled. */
+  ask(): Promise<Page | undefined> {
+    const page = this.#pages.next().then(({ value }) => value as Page | undefined)
+    page.catch(() => undefined)
+    return page
+  }
+
+  /** Aborts pending requests. */
+  async close(): Promise<void> {
+    this.deadline.close()
+    this.deadline.abort(new ClosedError('the walk'))
+    await this.#pages.return(undefined)
+  }
+}

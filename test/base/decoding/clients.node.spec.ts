@@ -1,0 +1,236 @@
+import { setImmediate as nextTask, setTimeout as sleep } from 'node:timers/promises'
+import { expect } from 'chai'
+import {
+  type Codec,
+  type DecodedMessage,
+  type DecodeProgress,
+  json,
+  LightPushClient,
+  StoreClient,
+  text,
+  toHex
+} from 'waku-light'
+import { openChannel } from 'waku-light/channel'
+import { createKey, createKeyPair, encrypted } from 'waku-light/encryption'
+import { FilterClient } from 'waku-light/filter'
+import { createLightNode, type LightNode } from 'waku-light/node'
+import { createReceiver } from 'waku-light/resume'
+import { z } from 'zod'
+import { toDecodingListener } from '../../../src/base/decoding/decoding-listener.ts'
+import { failureOf } from '../../helpers/collect.ts'
+import { startHistoryNode } from '../../helpers/history-node.ts'
+import { waitFor } from '../../helpers/wait-for.ts'
+import { dataOf, put } from '../../store/follow/feed.ts'
+
+describe('the clients with a codec, at a service node', () => {
+  const cleanups: (() => unknown)[] = []
+  const [key, ada, grace] = [createKey(), createKeyPair(), createKeyPair()]
+  const connect = () => createLightNode({ serviceNodes: [server.address] })
+  let server: Awaited<ReturnType<typeof startHistoryNode>>
+  let node: LightNode
+  let store: StoreClient
+  let lightPush: LightPushClient
+  let contentTopic: string
+  let criteria: { contentTopics: string[] }
+  let count = 0
+
+  before(async () => {
+    server = await startHistoryNode(0)
+  })
+  after(() => server.close())
+  beforeEach(async () => {
+    node = await connect()
+    store = new StoreClient(node)
+    lightPush = new LightPushClient(node)
+    contentTopic = `/app/1/${count++}/json`
+    criteria = { contentTopics: [contentTopic] }
+  })
+  afterEach(async () => {
+    for (const cleanup of cleanups.splice(0)) await cleanup()
+    await node.close()
+  })
+
+  const readPage = <T>(codec: Codec<T, never>, total: number) =>
+    waitFor('the stored messages', async () => {
+      const page = await store.page(criteria, { codec })
+      return page.messages.length + page.undecodable >= total && page
+    })
+
+  const numbers = json(z.string().transform(async (digits) => Number(digits)))
+  for (const [name, codec] of Object.entries({
+    plain: numbers,
+    'encrypted and signed': encrypted(numbers, { key, signingKey: ada.privateKey }),
+    private: encrypted(numbers, { privateKey: ada.privateKey, publicKey: grace.publicKey })
+  })) {
+    it(`read the same ids, data and signers as a channel, and do not merge copies: ${name}`, async () => {
+      const channel = await openChannel(contentTopic, { codec, connect })
+      cleanups.push(() => channel.close())
+      const pushed = await lightPush.push({ contentTopic, data: '1' }, { codec })
+      const sent = await channel.send('2')
+      await channel.flush()
+      await waitFor('both messages', () => channel.messages.length === 2)
+      const page = await readPage(codec, 2)
+      expect(JSON.parse(JSON.stringify(page))).to.deep.equal(page)
+      const author = name === 'plain' ? undefined : toHex(ada.publicKey)
+      const wanted = [
+        [pushed.id, 1, author],
+        [sent, 2, author]
+      ]
+      expect(page.messages.map(({ id, data, signer }) => [id, data, signer])).to.deep.equal(wanted)
+      expect(
+        channel.messages.map(({ id, data, signer }) => [id, data, signer && toHex(signer)])
+      ).to.deep.equal(wanted)
+      expect(page.messages.map(({ time, writtenAt = time }) => new Date(writtenAt))).to.deep.equal(
+        channel.messages.map(({ sentAt }) => sentAt)
+      )
+
+      const [original] = await store.last(criteria, 1)
+      await lightPush.push({ ...original!, timestamp: undefined })
+      const [, first, copy] = (await readPage(codec, 3)).messages
+      expect([copy?.id, copy?.writtenAt]).to.deep.equal([sent, first?.writtenAt])
+      expect(copy?.anchor).not.to.equal(first?.anchor)
+    })
+  }
+
+  it('name the cure for a schema in place of a codec, and for a codec in place of the options', async () => {
+    const codec = z.string() as unknown as Codec<string>
+    const receiver = createReceiver({ node, store, filter: new FilterClient(node) })
+    cleanups.push(() => receiver.close())
+    for (const [call, cure] of [
+      [() => store.page(criteria, { codec }), 'json(schema)'],
+      [() => lightPush.push({ contentTopic, data: 'a' }, { codec }), 'json(schema)'],
+      [() => receiver.subscribe({ contentTopic }, () => {}, text() as never), '{ codec }']
+    ] as const) {
+      expect((await failureOf('ERR_INVALID_ARGUMENT', call)).message).to.contain(cure)
+    }
+  })
+
+  it('read what a channel has sent with a codec that reuses its buffer', async () => {
+    const payload = new Uint8Array(1)
+    const codec: Codec<string> = {
+      ...text(),
+      encode: (data) => ({ payload: payload.fill(data.charCodeAt(0)) })
+    }
+    const channel = await openChannel(contentTopic, { codec, connect })
+    cleanups.push(() => channel.close())
+    await Promise.all([channel.send('a'), channel.send('b')])
+    expect(dataOf((await readPage(codec, 2)).messages)).to.deep.equal(['a', 'b'])
+  })
+
+  it('tell a wrong key from a message for somebody else', async () => {
+    await lightPush.push({ contentTopic, data: 'a' }, { codec: encrypted(text(), { key }) })
+    expect(await readPage(encrypted(text(), { key: createKey() }), 1)).to.nested.include({
+      undecodable: 1,
+      'error.code': 'ERR_DECRYPTION'
+    })
+    expect(
+      await readPage(encrypted(text(), { privateKey: ada.privateKey }), 1)
+    ).not.to.have.property('error')
+  })
+
+  it('follow a page through a filter, and end with the node even if a codec is stuck', async () => {
+    const codec = text()
+    let isLive = false
+    const messages = store.follow(criteria, {
+      codec,
+      after: await store.page(criteria, { codec }),
+      filter: new FilterClient(node),
+      intervalMs: Infinity,
+      onProgress: ({ type, detail }) => (isLive ||= type === 'store:caught-up' && !!detail.isLive)
+    })
+    const next = messages.next()
+    await waitFor('the subscription', () => isLive)
+    const { id } = await lightPush.push({ contentTopic, data: 'a' }, { codec })
+    expect((await next).value).to.include({ id, data: 'a' })
+
+    let waiting = 0
+    const hang = () => new Promise<never>(() => waiting++)
+    const stuck: Codec<string> = { encode: hang, decode: hang }
+    const endings = [
+      messages.next(),
+      store.page(criteria, { codec: stuck }),
+      lightPush.push({ contentTopic, data: 'a' }, { codec: stuck })
+    ].map((call) => call.catch((error) => (error.cause ?? error).code))
+    await waitFor('the codec', () => waiting === 2)
+    await node.close()
+    expect(await Promise.all(endings)).to.deep.equal(Array(3).fill('ERR_CLOSED'))
+  })
+
+  for (const kind of ['filter', 'receiver']) {
+    async function subscribe(codec: Codec<string>) {
+      const [messages, skipped] = [[] as DecodedMessage<string>[], [] as unknown[]]
+      const onMessage = (message: DecodedMessage<string>) => messages.push(message)
+      const onProgress = ({ type, detail }: { type: string; detail: unknown }) =>
+        type === 'codec:undecodable' && skipped.push(detail)
+      const filter = new FilterClient(node)
+      if (kind === 'filter') {
+        return {
+          messages,
+          skipped,
+          subscription: await filter.subscribe(criteria, onMessage, { codec, onProgress })
+        }
+      }
+      const receiver = createReceiver({ node, store, filter })
+      cleanups.push(() => receiver.close())
+      const subscription = receiver.subscribe({ contentTopic }, onMessage, { codec, onProgress })
+      await waitFor('the subscription', () => subscription.isLive())
+      return { messages, skipped, subscription }
+    }
+
+    it(`skip a message whose ephemeral flag was changed: ${kind}`, async () => {
+      await failureOf('ERR_INVALID_ARGUMENT', () => subscribe(text as never))
+      const codec = encrypted(text(), { key })
+      const { messages, skipped } = await subscribe(codec)
+      for (const ephemeral of [true, false]) {
+        const content = await codec.encode('changed', {
+          contentTopic,
+          writtenAt: 1n,
+          ephemeral: !ephemeral
+        })
+        await lightPush.push({ contentTopic, ...content, ephemeral })
+        await lightPush.push({ contentTopic, data: `${ephemeral}`, ephemeral }, { codec })
+      }
+      await waitFor('all four', () => messages.length + skipped.length === 4)
+      expect(messages.map(({ data, ephemeral }) => [data, ephemeral])).to.have.deep.members([
+        ['true', true],
+        ['false', undefined]
+      ])
+      expect(skipped).to.deep.equal([{ undecodable: 1 }, { undecodable: 2 }])
+      expect(dataOf((await readPage(codec, 2)).messages)).to.deep.equal(['false'])
+    })
+
+    it(`deliver nothing that a codec finishes after the subscription was closed: ${kind}`, async () => {
+      let finish: ((content: { data: string }) => void) | undefined
+      const { messages, subscription } = await subscribe({
+        ...text(),
+        decode: () => new Promise((resolve) => (finish = resolve))
+      })
+      await lightPush.push({ contentTopic, data: 'a' }, { codec: text() })
+      await waitFor('the codec', () => finish)
+      await subscription.close()
+      finish?.({ data: 'a' })
+      await nextTask()
+      expect(messages).to.deep.equal([])
+    })
+  }
+})
+
+describe('a subscription with a slow codec', () => {
+  it('keeps the order, and counts what comes beyond 64 MB', async () => {
+    const [times, codes] = [[] as number[], [] as unknown[]]
+    let pauseMs = 5
+    const codec = { decode: () => sleep(Math.max(0, pauseMs--), { data: '' }) }
+    const onProgress = ({ detail }: DecodeProgress) => codes.push(detail.error?.code)
+    const listener = toDecodingListener(
+      ({ time }: DecodedMessage) => times.push(time),
+      { codec, onProgress },
+      []
+    )
+    const payload = new Uint8Array(999_000)
+    for (let time = 0; time < 65; time++) listener({ ...put(undefined, time, 1), payload })
+    await waitFor('those that fit', () => times.length === 64)
+    listener({ ...put(undefined, 64, 1), payload })
+    await waitFor('a later one', () => times.length === 65)
+    expect([times, codes]).to.deep.equal([[...Array(65).keys()], ['ERR_LIMIT_EXCEEDED']])
+  })
+})

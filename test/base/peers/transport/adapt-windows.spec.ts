@@ -1,0 +1,91 @@
+import { yamux } from '@chainsafe/libp2p-yamux'
+import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface'
+import { multiaddrConnectionPair } from '@libp2p/utils'
+import { expect } from 'chai'
+import { adaptWindows } from '../../../../src/base/peers/transport/adapters.ts'
+
+/** The type of a yamux frame. */
+const WINDOW_UPDATE = 1
+
+describe('adaptWindows', () => {
+  const open: MultiaddrConnection[] = []
+
+  afterEach(() => {
+    for (const connection of open.splice(0)) {
+      connection.abort(new Error('the test is over'))
+    }
+  })
+
+  /** Connects our muxer to an unmodified one in memory. */
+  function connect(serve: (stream: Stream) => unknown): {
+    readonly muxer: StreamMuxer
+    readonly theirs: MultiaddrConnection
+    readonly theirMuxer: StreamMuxer
+  } {
+    const [ours, theirs] = multiaddrConnectionPair({ capacity: 1000 })
+    open.push(ours, theirs)
+    const create = yamux({ enableKeepAlive: false })
+    const muxer = adaptWindows(create)(undefined).createStreamMuxer(ours)
+    const theirMuxer = create().createStreamMuxer(theirs)
+    theirMuxer.addEventListener('stream', ({ detail }) => serve(detail))
+    return { muxer, theirs, theirMuxer }
+  }
+
+  it('leaves at most 256,000 bytes unacknowledged, on outgoing and incoming streams', async () => {
+    let incoming: Stream | undefined
+    const { muxer, theirMuxer } = connect((stream) => stream.pause())
+    muxer.addEventListener('stream', ({ detail }) => {
+      incoming = detail
+    })
+    const outgoing = await muxer.createStream()
+    const other = await theirMuxer.createStream()
+    other.pause()
+    other.send(Uint8Array.of(1))
+    await new Promise((resolve) => setTimeout(resolve))
+    for (const stream of [outgoing, incoming]) {
+      expect(stream?.send(new Uint8Array(300_000))).to.equal(false)
+      expect(stream?.writeBufferLength).to.equal(300_000 - 256_000)
+    }
+  })
+
+  it('sends a window update only after a quarter of the window was used', async () => {
+    const size = 1024 * 1024
+    const { muxer, theirs } = connect((stream) => {
+      const sendAll = async (): Promise<void> => {
+        for (let sent = 0; sent < size; sent += 16_384) {
+          if (!stream.send(new Uint8Array(16_384))) {
+            await stream.onDrain()
+          }
+        }
+      }
+      stream.addEventListener('message', ({ data }) => {
+        if (data.subarray()[0] === 1) {
+          stream.send(Uint8Array.of(1))
+        } else {
+          sendAll().catch(() => stream.abort(new Error('the test could not send')))
+        }
+      })
+    })
+    let updates = 0
+    theirs.addEventListener('message', ({ data }) => {
+      const [, type, , flags] = data.subarray()
+      updates += type === WINDOW_UPDATE && flags === 0 ? 1 : 0
+    })
+    const stream = await muxer.createStream()
+    let received = 0
+    const { promise, resolve } = Promise.withResolvers<void>()
+    stream.addEventListener('message', ({ data }) => {
+      received += data.byteLength
+      if (received === 1) {
+        expect(updates).to.equal(0)
+        stream.send(Uint8Array.of(2))
+      }
+      if (received === 1 + size) {
+        resolve()
+      }
+    })
+    stream.send(Uint8Array.of(1))
+    await promise
+    expect(updates).to.be.within(3, size / (64 * 1024))
+  })
+})

@@ -1,0 +1,100 @@
+import { expect } from 'chai'
+import { createMemoryArchive } from 'waku-light/archive'
+import { createSync } from 'waku-light/sync'
+import { RECONCILIATION_PROTOCOL } from 'waku-light/wire'
+import { warningsOf } from '../../helpers/warnings.ts'
+import { closeSyncs, makeMessages, NOW_MS, startSync } from './fixtures.ts'
+import { MemoryNode } from './memory-network.ts'
+
+describe('createSync, with peers that differ', () => {
+  let a: MemoryNode
+  let b: MemoryNode
+  const candidates = () => [{ peerId: 'theirs' }]
+  beforeEach(() => {
+    a = new MemoryNode('ours')
+    b = new MemoryNode('theirs')
+    a.connect(b)
+  })
+  afterEach(closeSyncs)
+
+  it('tries a peer whose identify has not finished', async () => {
+    const get = async () => ({ protocols: ['/ipfs/id/1.0.0'], metadata: new Map() })
+    Object.assign(a.streamHost.peerStore, { get })
+    await startSync(b, makeMessages(2), { serve: true })
+    const { sync } = await startSync(Object.assign(a, { servicePeers: { candidates } }), [])
+    expect(await sync.syncNow()).to.include({ received: 2 })
+  })
+
+  it('says so if the node does not offer sync, and warns about unknown options', async () => {
+    const { sync } = await startSync(Object.assign(a, { servicePeers: { candidates } }), [])
+    expect(await sync.syncNow().catch(String)).to.contain('does not offer Waku Sync')
+    const [warning] = await warningsOf(() =>
+      sync.syncNow({ timeStart: 1n } as object).catch(String)
+    )
+    expect(warning).to.match(/ignores timeStart.*from/)
+  })
+
+  it('follows a peer to another shard', async () => {
+    b.agentVersion = 'logos-delivery-v0.41.0'
+    const { sync } = await startSync(a, [])
+    for (const pubsubTopic of ['/waku/2/rs/1/1', '/waku/2/rs/1/2']) {
+      const options = { serve: true, pubsubTopics: [pubsubTopic] }
+      const theirs = await startSync(b, makeMessages(2, { pubsubTopic }), options)
+      expect(await sync.syncNow()).to.include({ outcome: 'reconciled', received: 2 })
+      await theirs.sync.close()
+    }
+  })
+
+  for (const [hours, outcome] of [
+    [6, 'in-sync'],
+    [7, 'partial'],
+    [400_000, 'partial']
+  ] as const) {
+    it(`calls ${hours} hours ${outcome} at a peer that serves six`, async () => {
+      await startSync(b, [], { serve: true })
+      const { sync } = await startSync(a, [])
+      expect(await sync.syncNow({ from: new Date(NOW_MS - hours * 3_600_000) })).to.include({
+        outcome
+      })
+      expect(a.opened).to.deep.equal([RECONCILIATION_PROTOCOL])
+    })
+  }
+
+  it('claims nothing of a window that is too old for the peer', async () => {
+    await startSync(b, [], { serve: true })
+    const { sync } = await startSync(a, [])
+    const result = await sync.syncNow({ to: new Date(NOW_MS - 7 * 3_600_000) })
+    expect(result).to.include({ outcome: 'partial', comparedSince: result.window.timeEnd })
+  })
+
+  it('transfers messages as large as the network allows, both ways', async () => {
+    const large = (ago: number) => makeMessages(1, { payload: new Uint8Array(900_000) }, ago)
+    Object.assign(a, { servicePeers: { candidates, maxMessageBytes: 1023 * 1024 } })
+    await startSync(b, large(60), { serve: true, maxTransferBytes: 1024 * 1024 })
+    const { sync } = await startSync(a, large(70), { transferIdleMs: 60_000 })
+    expect(await sync.syncNow()).to.include({ outcome: 'reconciled', received: 1, sent: 1 })
+  })
+
+  it('takes the deprecated arguments, archive and service peers', async () => {
+    await startSync(b, makeMessages(2), { serve: true })
+    a.disconnect(b)
+    const request = async () => {
+      a.connect(b)
+      return { peerId: 'theirs', protocol: '', bytes: new Uint8Array() }
+    }
+    const inner = createMemoryArchive()
+    const archive = {
+      putMany: inner.putMany.bind(inner),
+      get: inner.get.bind(inner),
+      walkKeys: inner.walkKeys.bind(inner),
+      subscribe: inner.onAdd.bind(inner)
+    }
+    const node = Object.assign(a, { servicePeers: { candidates, request } })
+    const sync = await createSync(
+      { node },
+      { archive, automatic: false, now: () => NOW_MS, locks: null }
+    )
+    await inner.putMany(makeMessages(3))
+    expect(await sync.syncNow().finally(() => sync.close())).to.include({ received: 2, sent: 3 })
+  })
+})

@@ -1,0 +1,84 @@
+// A topic with numbers and junk, for the tests of decoded pages and of `follow`.
+import { fromHex, fromMilliseconds, json } from 'waku-light/message'
+import type { FollowFilter, StoredMessage } from 'waku-light/store'
+import { decodeStoreQueryRequest, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
+import { Archive } from '../../helpers/archive.ts'
+import { messageAt } from '../../helpers/collect.ts'
+import type { FakeClock } from '../../helpers/fake-clock.ts'
+import type { FakePeer } from '../../helpers/fake-peers.ts'
+import { CONTENT_TOPIC, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
+
+export const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
+export const codec = json<number>(Number.isInteger)
+
+export const dataOf = <T>(messages: readonly { data: T }[]) => messages.map(({ data }) => data)
+
+/** Stores a number, or text as junk. Without an archive, it only returns the message. */
+export function put(
+  archive: Archive | undefined,
+  timeMs: number,
+  value: number | string,
+  bytes = 0
+): StoredMessage {
+  const message = messageAt(fromMilliseconds(timeMs), `${value}`.padEnd(bytes))
+  const { hash } = (archive ?? new Archive()).add(message, PUBSUB_TOPIC)
+  return { ...message, pubsubTopic: PUBSUB_TOPIC, messageHash: fromHex(hash) }
+}
+
+/** The way to the nodes. It delays their answers, and counts those that arrive. */
+export class Link {
+  roundTripMs = 0
+  kbit = Infinity
+  requests = 0
+  bytes = 0
+  /** The bytes of those answers that are not lists of hashes. */
+  contentBytes = 0
+  readonly #clock: FakeClock
+
+  constructor(clock: FakeClock) {
+    this.#clock = clock
+  }
+
+  to(peer: FakePeer): FakePeer {
+    return {
+      ...peer,
+      answer: async (request) => {
+        this.requests++
+        const answer = await peer.answer(request)
+        const isList =
+          request.protocol === STORE_QUERY_3_PROTOCOL &&
+          !decodeStoreQueryRequest(request.bytes, 100).includeData
+        const ms = this.roundTripMs + Math.round((8 * answer.length) / this.kbit)
+        if (ms > 0) await this.#clock.sleep(ms, request.signal)
+        this.bytes += answer.length
+        this.contentBytes += isList ? 0 : answer.length
+        return answer
+      }
+    }
+  }
+}
+
+/** A filter that pushes what the test tells it to. */
+export class FakeFilter implements FollowFilter {
+  /** Set while there is a subscription. */
+  push: ((message: StoredMessage) => void) | undefined
+  notify: (() => void) | undefined
+  state = { missingTopics: [] as string[] }
+  isRefusing = false
+  calls = 0
+
+  async subscribe(_: unknown, onMessage: (message: StoredMessage) => void) {
+    this.calls++
+    if (this.isRefusing) throw new Error('refused')
+    this.push = onMessage
+    return this
+  }
+
+  onStateChange(listener: () => void) {
+    this.notify = listener
+  }
+
+  async close() {
+    this.push = undefined
+  }
+}

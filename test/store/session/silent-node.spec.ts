@@ -1,0 +1,144 @@
+import { expect } from 'chai'
+import { parallel, StoreClient, type WalkOptions } from 'waku-light/store'
+import { Archive } from '../../helpers/archive.ts'
+import { collect, hashesOf, messageAt } from '../../helpers/collect.ts'
+import { type FakePeer, FakePeers, never } from '../../helpers/fake-peers.ts'
+import { archivePeer, CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
+import { settle } from '../round-trips.ts'
+
+const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
+const messages = Array.from({ length: 6 }, (_, index) => messageAt(BigInt(index + 1), `${index}`))
+const all = hashesOf(messages.map((message) => ({ messageHash: hashOf(message) })))
+
+const nodeWith = (peerId: string, stored = messages): FakePeer => {
+  const archive = new Archive()
+  for (const message of stored) {
+    archive.add(message, PUBSUB_TOPIC)
+  }
+  return archivePeer(archive, peerId)
+}
+const silent = (peerId: string): FakePeer => ({
+  ...nodeWith(peerId),
+  answer: ({ signal }) => never(signal)
+})
+
+/** A client whose pauses end when the test ends them. */
+function clientOf(peers: FakePeers) {
+  const pauses: (() => void)[] = []
+  const sleep = (): Promise<void> => new Promise((resolve) => pauses.push(resolve))
+  return {
+    client: new StoreClient(peers, { platform: { sleep } }),
+    endPause: async () => {
+      await settle()
+      pauses.shift()?.()
+      await settle()
+    }
+  }
+}
+
+const askedOf = ({ requests }: FakePeers): string[] => requests.map(({ peerId }) => peerId)
+
+describe('StoreClient, if the first node does not respond', () => {
+  const calls: Record<string, (client: StoreClient) => Promise<unknown>> = {
+    query: async (client) => hashesOf(await collect(client.query(CRITERIA))),
+    queryHashes: async (client) => hashesOf(await collect(client.queryHashes(CRITERIA))),
+    lookup: async (client) =>
+      hashesOf(await collect(client.lookup(messages.map((message) => hashOf(message)))))
+  }
+  for (const [name, call] of Object.entries(calls)) {
+    it(`queries a second node after one second, and no third one: ${name}`, async () => {
+      const peers = new FakePeers([silent('one'), nodeWith('two'), nodeWith('three')])
+      const { client, endPause } = clientOf(peers)
+      const found = call(client)
+      await settle()
+      expect(askedOf(peers)).to.deep.equal(['one'])
+      await endPause()
+      expect(askedOf(peers)).to.deep.equal(['one', 'two'])
+      expect(await found).to.deep.equal(all)
+      expect(askedOf(peers)).to.not.include('three')
+      expect(peers.pending).to.equal(0)
+    })
+  }
+
+  it('prefers a page with messages to an empty one that arrives first', async () => {
+    let answer = (): void => undefined
+    const slow = nodeWith('one')
+    const peers = new FakePeers([
+      {
+        ...slow,
+        answer: async (request) => {
+          await new Promise<void>((resolve) => {
+            answer = resolve
+          })
+          return await slow.answer(request)
+        }
+      },
+      nodeWith('two', [])
+    ])
+    const { client, endPause } = clientOf(peers)
+    const found = collect(client.query(CRITERIA))
+    await endPause()
+    expect(askedOf(peers)).to.deep.equal(['one', 'two'])
+    answer()
+    expect(hashesOf(await found)).to.deep.equal(all)
+  })
+
+  it('accepts an empty page after another second, or if both nodes send one', async () => {
+    const peers = new FakePeers([silent('one'), nodeWith('two', [])])
+    const { client, endPause } = clientOf(peers)
+    let isDone = false
+    const found = collect(client.queryPages(CRITERIA)).finally(() => {
+      isDone = true
+    })
+    await endPause()
+    expect(isDone).to.equal(false)
+    await endPause()
+    expect((await found)[0]).to.include({ completeness: 'complete', peerId: 'two' })
+    expect(peers.pending).to.equal(0)
+  })
+
+  it('continues with a third node if both fail', async () => {
+    const broken: FakePeer = { ...nodeWith('two'), answer: () => Uint8Array.of(0xff) }
+    let fail = (): void => undefined
+    const late: FakePeer = {
+      ...nodeWith('one'),
+      answer: async () => {
+        await new Promise<void>((resolve) => {
+          fail = resolve
+        })
+        return Uint8Array.of(0xff)
+      }
+    }
+    const peers = new FakePeers([late, broken, nodeWith('three')])
+    const { client, endPause } = clientOf(peers)
+    const found = collect(client.query(CRITERIA))
+    await endPause()
+    fail()
+    expect(hashesOf(await found)).to.deep.equal(all)
+    expect(askedOf(peers)).to.deep.equal(['one', 'two', 'three'])
+  })
+
+  it('waits for the node if no other one may be queried', async () => {
+    for (const options of [{ peerId: 'one' }, {}] as WalkOptions[]) {
+      const peers = new FakePeers(
+        options.peerId === undefined ? [silent('one')] : [silent('one'), nodeWith('two')]
+      )
+      const { client, endPause } = clientOf(peers)
+      const controller = new AbortController()
+      const found = collect(client.query(CRITERIA, { ...options, signal: controller.signal }))
+      found.catch(() => undefined)
+      await endPause()
+      expect(askedOf(peers)).to.deep.equal(['one'])
+      controller.abort()
+    }
+  })
+
+  it('queries one extra node per call, not per walk of parallel()', async () => {
+    const peers = new FakePeers([silent('one'), nodeWith('two'), nodeWith('three')])
+    const { client, endPause } = clientOf(peers)
+    const found = collect(client.query(CRITERIA, { pageLimit: 1, strategy: parallel(4) }))
+    await endPause()
+    expect(hashesOf(await found)).to.deep.equal(all)
+    expect(askedOf(peers)).to.not.include('three')
+  })
+})
