@@ -1,36 +1,88 @@
 // The import direction of the library, as rules. Type-only imports count, except where a rule excludes them.
+const { readdirSync } = require('node:fs')
 
-/** Imports run downwards: a layer may import the layers after it. Rooms that share a layer do not import each other. */
-const LAYERS = [
-  ['cli/'],
-  ['bundle.ts'],
-  ['index.ts'],
-  ['sqlite/', 'react/', 'key-file/'],
-  ['channel/'],
-  ['outbox/', 'resume/', 'sync/', 'files/'],
-  ['archive/', 'store/', 'light-push/', 'filter/', 'encryption/', 'networks/', 'node/'],
-  ['peers/', 'decoding/'],
-  ['wire/'],
-  ['message/'],
-  ['lib/'],
-  ['options.ts'],
-  ['errors.ts']
-]
+/**
+ * The parts of each folder, from top to bottom. A part may import the rows after its own. It may not import the rows before it,
+ * or its neighbours. Files that are not listed may import all parts of their folder.
+ */
+const LAYERS = {
+  src: [
+    ['cli/'],
+    ['bundle.ts'],
+    ['extras/', 'index.ts'],
+    ['light-push/', 'store/', 'node/'],
+    ['base/'],
+    ['options.ts'],
+    ['errors.ts']
+  ],
+  'src/light-push': [['light-push-client.ts', 'pusher.ts'], ['sending/'], ['queues/']],
+  'src/store': [
+    ['store-reader.ts'],
+    ['store-client.ts'],
+    ['paging/', 'follow/', 'strategies/', 'versions/'],
+    ['walk/'],
+    ['session/'],
+    ['model/']
+  ],
+  'src/base': [['peers/', 'decoding/'], ['wire/'], ['message/'], ['lib/']],
+  'src/base/peers': [
+    ['dialing/'],
+    ['requests/'],
+    ['events/'],
+    ['model/'],
+    ['limits/'],
+    ['transport/']
+  ],
+  'src/extras': [
+    ['sqlite/', 'react/', 'key-file/'],
+    ['channel/'],
+    ['outbox/', 'resume/', 'sync/', 'files/'],
+    ['archive/', 'filter/', 'encryption/', 'networks/'],
+    ['lib/']
+  ],
+  'src/extras/channel': [
+    ['calls/'],
+    ['deletion/'],
+    ['view/'],
+    ['session/'],
+    ['connector/'],
+    ['tabs/']
+  ]
+}
 
-/** The same within src/extras/channel. */
-const CHANNEL_PARTS = ['calls', 'deletion', 'view', 'session', 'connector', 'tabs']
+const pattern = (folder, parts) => `^${folder}/(${parts.join('|').replaceAll('.', '\\.')})`
 
-const pattern = (entries) => `^src/(${entries.join('|').replaceAll('.', '\\.')})`
+const layers = Object.entries(LAYERS).flatMap(([folder, rows]) => {
+  checkParts(folder, rows.flat())
+  return rows.flatMap((row, index) =>
+    row.map((part) => ({
+      name: 'layers',
+      severity: 'error',
+      comment: 'imports run downwards',
+      from: { path: pattern(folder, [part]) },
+      to: {
+        path: pattern(folder, rows.slice(0, index + 1).flat()),
+        pathNot: pattern(folder, [part])
+      }
+    }))
+  )
+})
 
-const layers = LAYERS.flatMap((layer, index) =>
-  layer.map((room) => ({
-    name: `below-${room.replace(/\W.*/, '')}`,
-    severity: 'error',
-    comment: `src/${room} imports only itself and the layers below it`,
-    from: { path: pattern([room]) },
-    to: { path: '^src/', pathNot: pattern([room, ...LAYERS.slice(index + 1).flat()]) }
-  }))
-)
+/** Throws if a part has moved or has no layer. Otherwise no rule would apply to it, and nobody would notice. */
+function checkParts(folder, listed) {
+  const found = readdirSync(`${__dirname}/${folder}`, { withFileTypes: true }).map((entry) =>
+    entry.isDirectory() ? `${entry.name}/` : entry.name
+  )
+  const gone = listed.find((part) => !found.includes(part))
+  if (gone !== undefined) {
+    throw new Error(`LAYERS lists ${folder}/${gone}, which does not exist`)
+  }
+  const needsLayer = (part) => part.endsWith('/') || (folder === 'src' && part.endsWith('.ts'))
+  const unlisted = found.find((part) => needsLayer(part) && !listed.includes(part))
+  if (unlisted !== undefined) {
+    throw new Error(`give ${folder}/${unlisted} a place in LAYERS`)
+  }
+}
 
 /** Matches a package by the name that was written in the import. */
 const packages = (names) => `(^|/)node_modules/(${names})(/|$)`
@@ -52,13 +104,13 @@ module.exports = {
       to: { couldNotResolve: true }
     },
     ...layers,
-    ...CHANNEL_PARTS.slice(1).map((part, index) => ({
-      name: `below-channel-${part}`,
+    {
+      name: 'small-extras-without-clients',
       severity: 'error',
-      comment: `src/extras/channel/${part} imports only the parts below it`,
-      from: { path: `^src/extras/channel/${part}/` },
-      to: { path: `^src/extras/channel/(${CHANNEL_PARTS.slice(0, index + 1).join('|')})/` }
-    })),
+      comment: 'these extras need only base/, so they bring no client into a bundle',
+      from: { path: '^src/extras/(archive|filter|encryption|networks|lib)/' },
+      to: { path: '^src/(light-push|store|node)/' }
+    },
     {
       name: 'command-uses-public-api',
       severity: 'error',
@@ -66,8 +118,12 @@ module.exports = {
       from: { path: '^src/cli/' },
       to: {
         path: '^src/',
-        pathNot:
-          '^src/(cli/|(lib/clock|lib/deadline|key-file/key-text)\\.ts$|errors\\.ts$|index\\.ts$|[^/]+/index\\.ts$)'
+        pathNot: [
+          '^src/cli/',
+          '^src/(errors|index|.+/index)\\.ts$',
+          '^src/base/lib/async/(clock|deadline)\\.ts$',
+          '^src/extras/key-file/key-text\\.ts$'
+        ]
       }
     },
     {
@@ -81,7 +137,7 @@ module.exports = {
       name: 'no-node-built-ins',
       severity: 'error',
       comment: 'the library runs in browsers',
-      from: { path: '^src/', pathNot: '^src/(cli|key-file|sqlite)/' },
+      from: { path: '^src/', pathNot: '^src/(cli|extras/key-file|extras/sqlite)/' },
       to: { dependencyTypes: ['core'] }
     },
     {
@@ -95,7 +151,7 @@ module.exports = {
       name: 'pure-rooms',
       severity: 'error',
       comment: 'message/ and wire/ use no libp2p value, and only packages that are pure',
-      from: { path: '^src/(message|wire|lib)/' },
+      from: { path: '^src/(base/(message|wire|lib)|extras/lib)/' },
       to: {
         path: packages('libp2p|@libp2p/[^/]+|@chainsafe/[^/]+|@multiformats/[^/]+'),
         dependencyTypesNot: ['type-only']
@@ -114,7 +170,7 @@ module.exports = {
     {
       name: 'only-peers-use-libp2p-utils',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/(peers|node)/' },
+      from: { path: '^src/', pathNot: '^src/(base/peers|node)/' },
       to: { path: packages('@libp2p/utils'), dependencyTypesNot: ['type-only'] }
     },
     {
