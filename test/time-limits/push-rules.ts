@@ -58,14 +58,11 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     const stored = sent.flatMap(
       (attempts) => attempts.find(({ message }) => message?.isStored)?.message ?? []
     )
-    const hasDied = records.sockets.some(
-      ({ diedAtMs = Infinity, closedAtMs = Infinity }) => diedAtMs <= toMs && closedAtMs >= fromMs
-    )
-    // A message that is too large, or waits at a dead node, may need a new timestamp after a later one has been stored.
+    // A message that was overtaken may need a new timestamp before a node takes it. docs/publishing.md describes this exception.
     const hasExpired = stored.some(({ timestamp }, index) =>
       stored.slice(index + 1).some((later) => timestamp - later.timestamp > EXPIRY)
     )
-    if (hasExpired && (mayPass || hasDied)) {
+    if (hasExpired && (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent))) {
       continue
     }
     const swapped = stored.find(
@@ -76,6 +73,41 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
       yield { rule: '6 order', text, fromMs, toMs }
     }
   }
+}
+
+function hasOutage({ sockets, incidents }: Records, fromMs: number, toMs: number): boolean {
+  return (
+    sockets.some(
+      ({ diedAtMs = Infinity, closedAtMs = Infinity }) => diedAtMs <= toMs && closedAtMs >= fromMs
+    ) ||
+    incidents.some(
+      ({ kind, atMs, untilMs = atMs }) => kind === 'death' && atMs <= toMs && untilMs >= fromMs
+    )
+  )
+}
+
+/**
+ * True if a push took the place of an earlier one, although the client knew that a node had refused that one. While no answer has come,
+ * the client cannot know that a node will refuse the first and take the second.
+ *
+ * @param sent - the attempts of each push, in the order of the calls
+ */
+function jumpsQueue(sent: readonly Exchange[][]): boolean {
+  const taken = sent.map((attempts) => attempts.find(({ message }) => message?.isStored))
+  const standsRefused = (attempts: Exchange[], atMs: number): boolean => {
+    const before = attempts.filter(({ sentAtMs }) => sentAtMs <= atMs)
+    return before.length > 0 && before.every((one) => one.status === 429 && endOf(one) < atMs)
+  }
+  return sent.some((attempts, index) =>
+    taken
+      .slice(index + 1)
+      .some(
+        (later) =>
+          later !== undefined &&
+          later.message!.timestamp < (taken[index]?.message?.timestamp ?? 0n) &&
+          standsRefused(attempts, later.sentAtMs)
+      )
+  )
 }
 
 /** A small message does not wait because a node has refused a large one. */

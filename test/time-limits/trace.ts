@@ -73,5 +73,11 @@ function formatExchange(exchange: Exchange, startMs: number): string {
       ? 'no answer'
       : `${answerBytes} B at ${toSeconds(answeredAtMs - startMs)}`
   const dropped = status === 200 && message?.isStored === false ? ', not stored' : ''
-  return `  socket ${socket.id}: ${service} ${name}, ${requestBytes} B → ${status}${dropped}, ${answer}`
+  const stamp = message ? `, stamped ${formatTimestamp(message.timestamp)}` : ''
+  return `  socket ${socket.id}: ${service} ${name}${stamp}, ${requestBytes} B → ${status}${dropped}, ${answer}`
+}
+
+/** Returns the minutes and seconds, which are enough to compare the messages of a run. */
+function formatTimestamp(timestamp: bigint): string {
+  return new Date(Number(timestamp / 1_000_000n)).toISOString().slice(14, -1)
 }
