@@ -14,8 +14,8 @@ import type { View } from '../view/view.ts'
  */
 export function toStatus<T>(
   { tabs: { state }, stores, key, topic, decoder, settings }: ChannelContext<T>,
-  { list, since }: View<T>,
-  { checked, unread, forgotten, holes }: Feed<T>,
+  { list, since, holes }: View<T>,
+  { checked, unread, forgotten }: Feed<T>,
   ownError: Error | undefined
 ): ChannelStatus {
   const { status = 'offline', error } = state.topics[key] ?? {}

@@ -21,6 +21,7 @@ import {
 } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
 import { EarlySearch } from './early-search.ts'
+import { Holes } from './holes.ts'
 import { MessageList } from './message-list.ts'
 import { findOriginal } from './originals.ts'
 import { MIN_RELATED_BYTES, toRelatedBytes } from './related-items.ts'
@@ -34,6 +35,7 @@ const USUAL_PAGE = 50
 /** The decoded messages of a channel: a window on the newest part of the archive, and the messages of the outbox. */
 export class View<T> {
   readonly list = new MessageList<T>()
+  readonly holes = new Holes()
   /** The list has every message of the archive since this time, in nanoseconds. */
   since = MAX_TIME
   isChanging = false
@@ -131,6 +133,7 @@ export class View<T> {
         this.isChanging = false
         this.#receipts.clear()
         this.#trim()
+        this.holes.cutOff(this.since)
         notify()
       }
     }, signal)
@@ -268,10 +271,10 @@ export class View<T> {
     await (content && this.#insert(message, copy, content))
   }
 
-  /** The list has what a store node has since this time. */
+  /** The list has what a store node has since this time. After retention, it can reach further back than the archive. */
   get #fetchedSince(): bigint {
     const { tabs, key } = this.#context
-    return later(this.since, tabs.state.topics[key]?.readSince ?? MAX_TIME)
+    return later(this.since, this.holes.reachFrom(tabs.state.topics[key]?.readSince ?? MAX_TIME))
   }
 
   /** Adds the copies whose original should be in the list by now. It may be gone, here and at the nodes. */
