@@ -19,6 +19,9 @@ const ATTEMPT_MS = 15_000
 const NOTICE_MS = 60_000
 const PAUSE_MS = 30_000
 
+/** A request waits at most this long for an answer that is stuck behind other downloads. */
+const MAX_BACKLOG_MS = 300_000
+
 /** No call times out while its work or its queue moves, unless nodes refuse it. No limit runs out early. */
 export function* findEarlyTimeouts(records: Records): Generator<Violation> {
   for (const call of records.calls) {
@@ -83,7 +86,7 @@ function findMoving(
   )
 }
 
-/** A call succeeds if the link is alive, nobody refuses anything, and the clock is right. */
+/** A call succeeds if the link is alive and not blocked for minutes, nobody refuses anything, and the clock is right. */
 export function* findNeedlessFailures(records: Records): Generator<Violation> {
   const { calls, incidents, steps, skewMs } = records
   for (const call of calls) {
@@ -96,7 +99,11 @@ export function* findNeedlessFailures(records: Records): Generator<Violation> {
       steps.some((atMs) => atMs <= toMs) || (skewMs < 0 && call.name === 'uploadFile')
     const mayBeDropped = call.services.includes('push') && isClockWrong
     const hasFailed = outcome?.kind === 'failed' || outcome?.kind === 'timeout'
-    if (hasFailed && !isDisturbed && !mayBeDropped) {
+    const isStuck = (one: Exchange): boolean =>
+      call.services.includes(one.service) &&
+      endOf(one) > fromMs &&
+      Math.min(endOf(one), toMs) - one.sentAtMs > MAX_BACKLOG_MS
+    if (hasFailed && !isDisturbed && !mayBeDropped && !records.exchanges.some(isStuck)) {
       yield { rule: '1 failure', text: `${describe(call)} failed without a fault`, fromMs, toMs }
     }
   }
@@ -104,7 +111,7 @@ export function* findNeedlessFailures(records: Records): Generator<Violation> {
 
 /**
  * Once nothing moves, a call ends within its limit plus the time of one attempt that began before the limit ran out. If such an attempt
- * gets no answer, the call has its limit once more, to try another connection.
+ * gets no answer, the call has its limit once more, to try another connection. That can happen a second time, but not a third.
  */
 export function* findEndlessCalls(records: Records): Generator<Violation> {
   for (const call of records.calls) {
@@ -131,13 +138,16 @@ export function* findEndlessCalls(records: Records): Generator<Violation> {
 }
 
 function findLatestEnd({ exchanges }: Records, call: Call, movedAtMs: number): number {
-  const lostAtMs = exchanges
-    .filter((one) => call.services.includes(one.service) && one.answeredAtMs === undefined)
-    .filter(({ sentAtMs }) => sentAtMs <= movedAtMs + call.limitMs)
-    .map(({ socket: { closedAtMs = -Infinity, diedAtMs = -Infinity } }) =>
-      Math.min(closedAtMs, diedAtMs + NOTICE_MS)
-    )
-  const dueAtMs = Math.max(movedAtMs, ...lostAtMs) + call.limitMs
+  const extend = (dueAtMs: number): number => {
+    const lostAtMs = exchanges
+      .filter((one) => call.services.includes(one.service) && one.answeredAtMs === undefined)
+      .filter(({ sentAtMs }) => sentAtMs <= dueAtMs)
+      .map(({ socket: { closedAtMs = -Infinity, diedAtMs = -Infinity } }) =>
+        Math.min(closedAtMs, diedAtMs + NOTICE_MS)
+      )
+    return Math.max(movedAtMs, ...lostAtMs) + call.limitMs
+  }
+  const dueAtMs = extend(extend(movedAtMs + call.limitMs))
   const attemptsMs = exchanges
     .filter((one) => call.services.includes(one.service) && one.sentAtMs <= dueAtMs + SLACK_MS)
     .map(({ sentAtMs, answeredAtMs, socket: { closedAtMs = Infinity, diedAtMs = Infinity } }) => {

@@ -128,12 +128,29 @@ export function* findHeldUpMessages(records: Records): Generator<Violation> {
       !records.incidents.some(
         ({ kind, atMs }) => atMs <= toMs && (kind === 'death' || kind === 'sleep')
       )
-    const idleMs = isOnlyReason ? countIdleMs(before, fromMs, toMs) : 0
+    const freeAtMs = Math.max(fromMs, findEndOfDoubt(records, call, before))
+    const idleMs = isOnlyReason ? countIdleMs(before, freeAtMs, toMs) : 0
     if (idleMs > MAX_IDLE_MS) {
       const text = `${describe(call)} waited for ${toSeconds(idleMs)} on an idle link`
       yield { rule: '6 held up', text, fromMs: fromMs - 10_000, toMs }
     }
   }
+}
+
+/**
+ * The nodes give no reason for a refusal. So for a minute after one has taken a large message, it may as well limit their number, and a
+ * small message stays behind the earlier ones of its own topic. Returns when that ends.
+ */
+function findEndOfDoubt({ calls, endMs }: Records, call: Call, exchanges: Exchange[]): number {
+  const earlier = calls.slice(0, call.id).filter(({ app, payload }) => payload && app === call.app)
+  const taken = exchanges.filter(
+    ({ service, status, requestBytes }) =>
+      service === 'push' && status === 200 && requestBytes >= LARGE_BYTES
+  )
+  return Math.min(
+    Math.max(...earlier.map(({ endedAtMs = endMs }) => endedAtMs)),
+    Math.max(...taken.map(endOf)) + 60_000
+  )
 }
 
 function countIdleMs(exchanges: Exchange[], fromMs: number, toMs: number): number {
