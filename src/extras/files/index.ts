@@ -1,5 +1,5 @@
 /**
- * Files of up to 25 MB, as encrypted parts that store nodes keep, and a short reference that fits into any message.
+ * `waku-light/files`: sends files of up to 25 MB as encrypted parts that store nodes keep, with a short reference that fits into any message.
  *
  * @example
  * ```ts
