@@ -47,6 +47,7 @@ export default defineConfig(
       '**/node_modules/',
       '**/dist/',
       '.cache/',
+      'site/.vitepress/.temp/', // exists while the website is built
       'scripts/lib/doc-samples.d.ts', // globals that nothing else may see
       'test/interop/**/*.go',
       'test/reach/project/', // an app with settings of its own

@@ -1,5 +1,6 @@
 // Runs the specs that work in browsers: in Chromium, and in Firefox if it is installed. SPECS=glob selects some of them.
-// BROWSERS=Chromium,Firefox,WebKit names the browsers, and fails if one is missing. `--quick` leaves out the tests with [slow].
+// BROWSERS=Chromium,Firefox,WebKit names the browsers, and fails if one is missing. `--quick` leaves out the tests with [slow],
+// and EXCEPT=glob leaves out specs.
 const { mkdtempSync, rmSync } = require('node:fs')
 const { tmpdir } = require('node:os')
 const { join } = require('node:path')
@@ -7,8 +8,6 @@ const { build } = require('esbuild')
 const { listSpecs, QUICK_TITLES, TIMEOUT_MS } = require('./test/specs.cjs')
 
 const ALL_SPECS = '{test,*/test}/**/*.spec.ts'
-/** With `--short`, as in `npm test`: the specs that Node.js cannot run. `--rest` runs the others. */
-const SHORT_SPECS = '{test,*/test}/**/*.browser.spec.ts'
 
 module.exports = async (config) => {
   await import('./scripts/use-sources.js')
@@ -23,9 +22,9 @@ module.exports = async (config) => {
     process.env.FIREFOX_BIN = firefox
     installed.push('Firefox')
   }
-  const leftOut = config.rest ? listSpecs(SHORT_SPECS) : []
+  const leftOut = listSpecs(process.env.EXCEPT ?? [])
   const bundle = await bundleSpecs(
-    listSpecs(process.env.SPECS ?? (config.short ? SHORT_SPECS : ALL_SPECS)).filter(
+    listSpecs(process.env.SPECS ?? ALL_SPECS).filter(
       (spec) => !spec.endsWith('.node.spec.ts') && !leftOut.includes(spec)
     )
   )

@@ -3,20 +3,21 @@ import { exec } from 'node:child_process'
 import { packages, TSC } from './lib/package.js'
 
 const sources = packages.map((folder) => `${folder}/src`).join(' ')
+/** The slow ones come first, so that none runs alone at the end. */
 const gates = {
+  docs: 'typedoc && node scripts/docs.js --check && node scripts/site.js --check',
   lint: 'eslint --max-warnings=0 . && oxlint --deny-warnings',
-  types: ['.', 'examples/chat', 'examples/inbox']
-    .map((folder) => `${TSC} -p ${folder}`)
-    .join(' && '),
-  generated: 'node scripts/generate.js --check',
-  format: 'biome check',
-  layers: `depcruise --config .dependency-cruiser.cjs ${sources} examples bench test`,
-  unused: 'knip --no-progress --no-config-hints',
   sizes: 'node bench/sizes.js',
   package: packages
     .map((folder) => `publint --strict ${folder} && attw --profile esm-only --pack ${folder}`)
     .join(' && '),
-  docs: 'typedoc && node scripts/docs.js --check && node scripts/site.js --check'
+  types: ['.', 'examples/chat', 'examples/inbox']
+    .map((folder) => `${TSC} -p ${folder}`)
+    .join(' && '),
+  layers: `depcruise --config .dependency-cruiser.cjs ${sources} examples bench test`,
+  unused: 'knip --no-progress --no-config-hints',
+  format: 'biome check',
+  generated: 'node scripts/generate.js --check'
 }
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(gates)

@@ -10,27 +10,44 @@ import { runJobs } from './lib/jobs.ts'
 const NODE_SPECS = listSpecs('{test,*/test}/**/*.spec.ts').filter(
   (spec) => !spec.endsWith('.browser.spec.ts')
 )
-/** The specs of storage and tabs. */
-const WEBKIT_SPECS =
-  '{{test,*/test}/**/*.browser,test/extras/{outbox/storage,outbox/tabs,channel/channel}}.spec.ts'
+/** Node.js cannot run these. */
+const BROWSER_SPECS = ['{test,*/test}/**/*.browser.spec.ts']
+/** Further specs of storage and tabs. */
+const STORAGE_SPECS = [
+  'test/extras/outbox/storage.spec.ts',
+  'test/extras/outbox/tabs.spec.ts',
+  'test/extras/channel/channel.spec.ts'
+]
+/** These use no socket, storage or WebCrypto. Chromium has the engine of Node.js, so only Firefox repeats them. */
+const PURE_SPECS = [
+  'test/light-push/*/*.spec.ts',
+  'test/store/*/*.spec.ts',
+  'test/extras/sync/*.spec.ts'
+]
+/** These simulate many histories on code that other specs run in browsers too. */
+const SIMULATIONS = [
+  'test/light-push/**/*.property.spec.ts',
+  'test/store/**/*.property.spec.ts',
+  'test/store/follow/follow-costs.spec.ts'
+]
 /** Without a seed, these commands draw one. */
 const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
 
 const QUICK = {
   // Most specs also wait for timers and sockets, so more processes than cores help.
   node: mocha(`--grep "${QUICK_TITLES}" --jobs ${Math.max(6, availableParallelism())}`, NODE_SPECS),
-  chromium: karma('Chromium', '--short')
+  chromium: karma('Chromium', { only: BROWSER_SPECS })
 }
 
 /** Parts that can use only one core come first. The specs for Node come last, and keep all cores busy until the end. */
 const LONG = {
   reach: script('test/reach/main.ts'),
   interop: interop(),
-  firefox: karma('Firefox', '--quick'),
+  firefox: karma('Firefox', { except: SIMULATIONS }, '--quick'),
   'chaos-pages': script(`test/chaos/main.ts --channel --messages 150${SEED}`),
   chaos: script(`test/chaos/main.ts --count 3${SEED}`),
-  chromium: karma('Chromium', '--rest'),
-  webkit: { ...karma('WebKit', '--quick'), env: { BROWSERS: 'WebKit', SPECS: WEBKIT_SPECS } },
+  chromium: karma('Chromium', { except: [...BROWSER_SPECS, ...PURE_SPECS, ...SIMULATIONS] }),
+  webkit: karma('WebKit', { only: [...BROWSER_SPECS, ...STORAGE_SPECS] }, '--quick'),
   'webkit-pages': { command: 'mocha "test/webkit/*.spec.ts"' },
   fuzz: script(`--expose-gc test/fuzz/main.ts --frames 5000${SEED}`),
   mini: {
@@ -61,8 +78,24 @@ function mocha(args, specs) {
   return { command: `mocha --parallel --require test/progress.ts ${args}`, specs }
 }
 
-function karma(browser, flag = '') {
-  return { command: `karma start karma.conf.cjs ${flag}`, env: { BROWSERS: browser } }
+function karma(browser, { only, except }, flag = '') {
+  return {
+    command: `karma start karma.conf.cjs ${flag}`,
+    env: {
+      BROWSERS: browser,
+      ...(only && { SPECS: joinGlobs(only) }),
+      ...(except && { EXCEPT: joinGlobs(except) })
+    }
+  }
+}
+
+/** Throws if a pattern matches nothing, since a spec that has moved would otherwise drop out unnoticed. */
+function joinGlobs(globs) {
+  const stale = globs.find((glob) => listSpecs(glob).length === 0)
+  if (stale !== undefined) {
+    throw new Error(`no spec matches ${stale}`)
+  }
+  return globs.length === 1 ? globs[0] : `{${globs.join()}}`
 }
 
 function script(args) {

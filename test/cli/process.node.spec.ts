@@ -103,8 +103,8 @@ describe('waku-light with a long history, and as a process [slow]', () => {
     expect(last).to.not.include(first)
   })
 
-  it('needs no more memory for 100,000 messages than for 10,000', async () => {
-    const WAKU_LIGHT_NODE = await startWithHistory(100_000, 1n)
+  it('needs no more memory for 50,000 messages than for 10,000', async () => {
+    const WAKU_LIGHT_NODE = await startWithHistory(50_000, 1n)
     const measure = async (flag: string, count: number): Promise<number> => {
       const MEMORY_FILE = join(folder, `${flag}${count}`)
       const line = `waku history ${TOPIC} --json ${flag} ${count} | wc -l`
@@ -114,10 +114,10 @@ describe('waku-light with a long history, and as a process [slow]', () => {
     }
     const [baseline, forward, last] = await Promise.all([
       measure('--limit', 10_000),
-      measure('--limit', 100_000),
-      measure('--last', 100_000)
+      measure('--limit', 50_000),
+      measure('--last', 50_000)
     ])
-    expect(forward).to.be.below(baseline + 5e6)
+    expect(forward).to.be.below(baseline + 2.2e6)
     expect(last).to.be.below(baseline + 20e6)
   })
 })

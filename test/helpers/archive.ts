@@ -1,4 +1,5 @@
 import { sha256 } from '@noble/hashes/sha2.js'
+import { hexToBytes } from '@noble/hashes/utils.js'
 import { messageHash, toHex, type WakuMessage } from 'waku-light/message'
 import {
   decodeHistoryIndex,
@@ -75,9 +76,6 @@ interface Page {
 }
 
 type Order = (a: Stored, b: Stored) => number
-
-const toKey = (text: string): Uint8Array<ArrayBuffer> =>
-  Uint8Array.from(text.match(/../g) ?? [], (digits) => Number.parseInt(digits, 16))
 
 const byText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0)
 const byTime = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)
@@ -207,11 +205,11 @@ export class Archive {
       statusDesc: 'OK',
       messages: rows.map(({ hash, message, pubsubTopic }) =>
         encodeWakuMessageKeyValue({
-          messageHash: toKey(hash),
+          messageHash: hexToBytes(hash),
           ...(query.includeData ? { message: encodeWakuMessage(message), pubsubTopic } : undefined)
         })
       ),
-      paginationCursor: more && final ? toKey(final.hash) : undefined
+      paginationCursor: more && final ? hexToBytes(final.hash) : undefined
     })
   }
 
@@ -234,7 +232,7 @@ export class Archive {
     const next =
       final &&
       encodeHistoryIndex({
-        digest: toKey(final.digest),
+        digest: hexToBytes(final.digest),
         receiverTime: final.storedTime,
         senderTime: final.message.timestamp ?? 0n,
         pubsubTopic: final.pubsubTopic
@@ -265,7 +263,7 @@ export class Archive {
         forward,
         cursor: final
           ? encodeHistoryIndexBeta2({
-              digest: toKey(final.digest),
+              digest: hexToBytes(final.digest),
               receivedTime: final.receivedTime
             })
           : cursor
