@@ -54,6 +54,21 @@ describe('a default time limit', () => {
     expect(await caught(wait(link, sendAt(2_500, link)))).to.include({ code: 'ERR_TIMEOUT' })
   })
 
+  it('waits five minutes for an answer that is stuck behind other downloads', async () => {
+    const waitBehind = (seconds: number) => {
+      const link = new Link({ ping: () => new Promise(() => {}) })
+      return wait(link, async (_, signal) => {
+        for (let second = 0; second < seconds; second++) {
+          await delay(1_000, signal)
+          link.hear(6_000)
+        }
+        return 'done'
+      })
+    }
+    expect(await waitBehind(300)).to.equal('done')
+    expect(await caught(waitBehind(330))).to.include({ code: 'ERR_TIMEOUT' })
+  })
+
   it('allows for the size of an upload, until a ping shows that it has arrived', async () => {
     const upload = async (transfer: Transfer, signal: AbortSignal) => {
       transfer.send(150_000)
