@@ -137,19 +137,35 @@ export function* findEndlessCalls(records: Records): Generator<Violation> {
   }
 }
 
-function findLatestEnd({ exchanges }: Records, call: Call, movedAtMs: number): number {
+/** Returns when the client stopped waiting for a request without an answer, or -Infinity if it got one. */
+function findLostAtMs({ calls }: Records, exchange: Exchange): number {
+  const { closedAtMs = -Infinity, diedAtMs = -Infinity } = exchange.socket
+  if (exchange.answeredAtMs === undefined) {
+    return Math.min(closedAtMs, diedAtMs + NOTICE_MS)
+  }
+  const push = isLarge(exchange)
+    ? calls.find((one) => one.payload && isOwn(exchange, one))
+    : undefined
+  const { endedAtMs = Infinity, outcome } = push ?? {}
+  return outcome?.kind === 'timeout' && endedAtMs < exchange.answeredAtMs ? endedAtMs : -Infinity
+}
+
+function findLatestEnd(records: Records, call: Call, movedAtMs: number): number {
+  const exchanges = records.exchanges.filter((one) => call.services.includes(one.service))
   const extend = (dueAtMs: number): number => {
+    // The call waits for the attempts that are under way, and the next in the queue starts as they end.
+    const lastStartMs = Math.max(
+      dueAtMs,
+      ...exchanges.filter(({ sentAtMs }) => sentAtMs <= dueAtMs).map(endOf)
+    )
     const lostAtMs = exchanges
-      .filter((one) => call.services.includes(one.service) && one.answeredAtMs === undefined)
-      .filter(({ sentAtMs }) => sentAtMs <= dueAtMs)
-      .map(({ socket: { closedAtMs = -Infinity, diedAtMs = -Infinity } }) =>
-        Math.min(closedAtMs, diedAtMs + NOTICE_MS)
-      )
+      .filter(({ sentAtMs }) => sentAtMs <= lastStartMs + 1)
+      .map((one) => findLostAtMs(records, one))
     return Math.max(movedAtMs, ...lostAtMs) + call.limitMs
   }
   const dueAtMs = extend(extend(movedAtMs + call.limitMs))
   const attemptsMs = exchanges
-    .filter((one) => call.services.includes(one.service) && one.sentAtMs <= dueAtMs + SLACK_MS)
+    .filter((one) => one.sentAtMs <= dueAtMs + SLACK_MS)
     .map(({ sentAtMs, answeredAtMs, socket: { closedAtMs = Infinity, diedAtMs = Infinity } }) => {
       // An attempt on a dead link lasts until that is noticed, which has a rule of its own.
       const endMs = answeredAtMs ?? Math.min(closedAtMs, diedAtMs + NOTICE_MS)

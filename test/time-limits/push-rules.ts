@@ -13,8 +13,8 @@ import {
 /** How long a small message may wait while the link is idle. */
 const MAX_IDLE_MS = 3_000
 
-/** A timestamp that was not used within this time is replaced, in nanoseconds. */
-const EXPIRY = 14_000_000_000n
+/** A timestamp that was not used within this time is replaced. */
+const EXPIRY_MS = 14_000
 
 /** Each push that is published, and not reported as late, is stored. None is stored twice. */
 export function* findWrongCounts(records: Records): Generator<Violation> {
@@ -55,12 +55,11 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     )
     const ordered = calls.filter(({ payload }) => !mayPass || payload!.bytes < LARGE_BYTES)
     const sent = ordered.map((call) => records.exchanges.filter((one) => isOwn(one, call)))
-    const stored = sent.flatMap(
-      (attempts) => attempts.find(({ message }) => message?.isStored)?.message ?? []
-    )
+    const taken = sent.flatMap((attempts) => attempts.find(isStored) ?? [])
+    const stored = taken.map(({ message }) => message!)
     // A message that was overtaken may need a new timestamp before a node takes it. docs/publishing.md describes this exception.
-    const hasExpired = stored.some(({ timestamp }, index) =>
-      stored.slice(index + 1).some((later) => timestamp - later.timestamp > EXPIRY)
+    const hasExpired = taken.some((one, index) =>
+      stored.slice(index + 1).some((later) => isTooLateFor(later.timestamp, one))
     )
     if (hasExpired && (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent))) {
       continue
@@ -73,6 +72,13 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
       yield { rule: '6 order', text, fromMs, toMs }
     }
   }
+}
+
+/** True if a push has a newer timestamp than this one, with which it might have arrived too late. A large upload counts towards that. */
+function isTooLateFor(timestamp: bigint, push: Exchange): boolean {
+  const ageMs = Number(push.message!.timestamp - timestamp) / 1e6
+  const uploadMs = push.requestBytes >= LARGE_BYTES ? endOf(push) - push.sentAtMs : 0
+  return ageMs > 0 && ageMs + uploadMs > EXPIRY_MS
 }
 
 function hasOutage({ sockets, incidents }: Records, fromMs: number, toMs: number): boolean {
@@ -93,7 +99,7 @@ function hasOutage({ sockets, incidents }: Records, fromMs: number, toMs: number
  * @param sent - the attempts of each push, in the order of the calls
  */
 function jumpsQueue(sent: readonly Exchange[][]): boolean {
-  const taken = sent.map((attempts) => attempts.find(({ message }) => message?.isStored))
+  const taken = sent.map((attempts) => attempts.find(isStored))
   const standsRefused = (attempts: Exchange[], atMs: number): boolean => {
     const before = attempts.filter(({ sentAtMs }) => sentAtMs <= atMs)
     return before.length > 0 && before.every((one) => one.status === 429 && endOf(one) < atMs)
@@ -183,6 +189,10 @@ function hadToBeOld(push: Exchange, { exchanges }: Records): boolean {
       )
     })
   )
+}
+
+function isStored({ message }: Exchange): boolean {
+  return message?.isStored === true
 }
 
 function isDropped({ status, message }: Exchange): boolean {
