@@ -1,6 +1,9 @@
 import { expect } from 'chai'
 import { toDate, toPubsubTopic } from 'waku-light/message'
 import { createIdentity } from '../../../src/base/message/identity.ts'
+import type { Content, Copy } from '../../../src/extras/channel/view/channel-message.ts'
+import { HiddenCopies } from '../../../src/extras/channel/view/hidden-copies.ts'
+import { MessageList } from '../../../src/extras/channel/view/message-list.ts'
 import { NETWORK } from '../../helpers/fake-peers.ts'
 import { stored } from '../archive/messages.ts'
 import { inBothRoles, MINUTE, TOPIC } from './simulated-world.ts'
@@ -20,5 +23,25 @@ inBothRoles('a message whose first attempt was pruned, and is at no node', (test
     const channel = await open()
     await world.pass(MINUTE)
     expect(channel.messages.map(({ sentAt }) => sentAt)).to.eql([toDate(last.timestamp!)])
+  })
+})
+
+describe('hidden copies', () => {
+  const MS = 1_000_000n
+  const copyOf = (id: string, ms: bigint) => ({ id, replayId: id, timestamp: ms * MS }) as Copy
+  const content = { data: '', sizeBytes: 0 } as Content<string>
+
+  it('leave a gap only after the first message, and until they are listed or removed', () => {
+    const list = new MessageList<string>()
+    const hidden = new HiddenCopies()
+    list.addCopy(copyOf('first', 20n), content)
+    hidden.add(copyOf('older', 90n), 10n * MS)
+    hidden.add(copyOf('listed', 90n), 30n * MS)
+    hidden.add(copyOf('removed', 90n), 40n * MS)
+    expect(hidden.findGap(list)).to.eql({ from: 30n * MS, to: 41n * MS })
+    list.addCopy(copyOf('listed', 30n), content)
+    expect(hidden.findGap(list)).to.eql({ from: 40n * MS, to: 41n * MS })
+    list.remove('removed')
+    expect(hidden.findGap(list)).to.equal(undefined)
   })
 })

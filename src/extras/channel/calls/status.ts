@@ -14,14 +14,17 @@ import type { View } from '../view/view.ts'
  */
 export function toStatus<T>(
   { tabs: { state }, stores, key, topic, decoder, settings }: ChannelContext<T>,
-  { list, since, holes }: View<T>,
-  { checked, unread, forgotten }: Feed<T>,
+  { list, since, hidden }: View<T>,
+  { checked, unread, forgotten, holes }: Feed<T>,
   ownError: Error | undefined
 ): ChannelStatus {
   const { status = 'offline', error } = state.topics[key] ?? {}
   const { completeSince, checkedUntil, gaps = [] } = checked ?? {}
   const decodeError = list.othersCount === 0 ? decoder.error : undefined
-  const missing = list.size > (settings.about ? 0 : 1) ? holes.after(list.firstTime, since) : []
+  const missing =
+    list.size > (settings.about ? 0 : 1)
+      ? holes.after(list.firstTime, since).concat(hidden?.findGap(list) ?? [])
+      : []
   const loss = forgotten?.isLost ? toNotStoredError([], undefined, forgotten) : undefined
   const isChosen = topic.pubsubTopic !== undefined // The shards of the nodes do not move this topic.
   const networkError = isChosen ? undefined : state.networkError

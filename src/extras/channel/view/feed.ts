@@ -16,6 +16,7 @@ import type { TabMessage } from '../tabs/tab-messages.ts'
 import { isOnTopic, OVERFLOW, toKey } from '../topics.ts'
 import { type ChannelMessage, type Content, type Copy, fromCopy } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
+import { Holes } from './holes.ts'
 import { Recount } from './recount.ts'
 import { Unread } from './unread.ts'
 import type { View } from './view.ts'
@@ -56,6 +57,7 @@ export class Feed<T> {
   hasOverflowed = false
   /** Own messages that the outbox had to forget. */
   forgotten: Forgotten | undefined
+  readonly holes = new Holes()
   /** See {@link MessageList.removed}. */
   readonly removed: Set<string>
   /** How many ids the topic had lost at the last update. */
@@ -166,7 +168,6 @@ export class Feed<T> {
   async #update(): Promise<void> {
     const { stores, tabs, topic, key, settings } = this.#context
     const { archive } = stores
-    const { holes } = this.#view
     if (this.unread.cleared.aborted) {
       this.arrival = 0
       this.#removals = 0
@@ -197,8 +198,8 @@ export class Feed<T> {
         undefined,
         this.#fresh
       )
-      if (arrivals.some(({ timestamp = 0n }) => holes.isBefore(timestamp))) {
-        holes.close((await loadScope(archive, topic)).saved?.compared ?? [])
+      if (arrivals.some(({ timestamp = 0n }) => this.holes.isBefore(timestamp))) {
+        this.holes.close((await loadScope(archive, topic)).saved?.compared ?? [])
       }
       const end = arrivals.at(-1)?.arrival ?? last
       if (end - after > arrivals.length) {
@@ -227,7 +228,7 @@ export class Feed<T> {
         forgotten?.ids.forEach((id) => this.#view.list.forgetEntry(id))
       }
       if (isStale && state !== undefined) {
-        holes.update(state, isWhole)
+        this.holes.update(state, this.#view.since, isWhole)
       }
     })
     this.#updates.emit()

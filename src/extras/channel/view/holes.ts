@@ -1,6 +1,5 @@
 import {
   addRange,
-  earlier,
   intersectRanges,
   subtractRanges,
   type TimeRange
@@ -21,24 +20,15 @@ export class Holes {
    * Takes a new state.
    *
    * @param state - of the topic
+   * @param since - the list has no message of the archive from before this time
    * @param isWhole - whether all messages of that state have reached the list
    */
-  update(state: FollowerState, isWhole: boolean): void {
+  update(state: FollowerState, since: bigint, isWhole: boolean): void {
     const { keptSince = 0n, checkedUntil, gaps, unverified = [] } = state
     const tail = { from: checkedUntil ?? 0n, to: NO_END }
     const left = intersectRanges(this.#open, [{ from: 0n, to: isWhole ? keptSince : NO_END }])
-    this.#open = [...gaps, ...unverified, tail].reduce(addRange, left)
+    this.#open = [...gaps, ...unverified, tail, { from: 0n, to: since }].reduce(addRange, left)
     this.#keptSince = keptSince
-  }
-
-  /** Notes that the list has no message of the archive from before a time. */
-  cutOff(since: bigint): void {
-    this.#open = addRange(this.#open, { from: 0n, to: since })
-  }
-
-  /** Returns how far back from a time the list has no hole. */
-  reachFrom(time: bigint): bigint {
-    return earlier(time, this.#open.findLast(({ from }) => from < time)?.to ?? 0n)
   }
 
   /** Whether a message is older than all that the last state has claimed. */

@@ -1,6 +1,6 @@
 import { Semaphore } from '../../../base/lib/async/concurrency.ts'
 import type { Deadline } from '../../../base/lib/async/deadline.ts'
-import { earlier, later, type TimeRange } from '../../../base/lib/ranges.ts'
+import { earlier, later } from '../../../base/lib/ranges.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../../base/lib/time.ts'
 import { replayId } from '../../../base/message/identity.ts'
 import type { WakuMessage } from '../../../base/message/message.ts'
@@ -21,7 +21,7 @@ import {
 } from './channel-message.ts'
 import { toCopy } from './decoder.ts'
 import { EarlySearch } from './early-search.ts'
-import { Holes } from './holes.ts'
+import { HiddenCopies } from './hidden-copies.ts'
 import { MessageList } from './message-list.ts'
 import { findOriginal } from './originals.ts'
 import { MIN_RELATED_BYTES, toRelatedBytes } from './related-items.ts'
@@ -35,7 +35,6 @@ const USUAL_PAGE = 50
 /** The decoded messages of a channel: a window on the newest part of the archive, and the messages of the outbox. */
 export class View<T> {
   readonly list = new MessageList<T>()
-  readonly holes = new Holes()
   /** The list has every message of the archive since this time, in nanoseconds. */
   since = MAX_TIME
   isChanging = false
@@ -58,8 +57,7 @@ export class View<T> {
   #maxBytes: number
   /** The receipts that the running change has looked up, by replay id. Otherwise each copy in a flood would read them all. */
   readonly #receipts = new Map<string, Receipt[]>()
-  /** The time in which copies are hidden, because their original is not in the list, and the time of the newest such original. */
-  #hidden: (TimeRange & { readonly originalAt: bigint }) | undefined
+  hidden: HiddenCopies | undefined
 
   constructor(context: ChannelContext<T>) {
     const { history, pageSize, maxMessages, maxListBytes, about } = context.settings
@@ -133,7 +131,6 @@ export class View<T> {
         this.isChanging = false
         this.#receipts.clear()
         this.#trim()
-        this.holes.cutOff(this.since)
         notify()
       }
     }, signal)
@@ -271,21 +268,21 @@ export class View<T> {
     await (content && this.#insert(message, copy, content))
   }
 
-  /** The list has what a store node has since this time. After retention, it can reach further back than the archive. */
+  /** The list has what a store node has since this time. */
   get #fetchedSince(): bigint {
     const { tabs, key } = this.#context
-    return later(this.since, this.holes.reachFrom(tabs.state.topics[key]?.readSince ?? MAX_TIME))
+    return later(this.since, tabs.state.topics[key]?.readSince ?? MAX_TIME)
   }
 
   /** Adds the copies whose original should be in the list by now. It may be gone, here and at the nodes. */
   async #retryReplays(): Promise<void> {
     const { decoder } = this.#context
-    const hidden = this.#hidden
+    const hidden = this.hidden
     if (hidden === undefined || hidden.originalAt < this.#fetchedSince) {
       return
     }
     const timeStart = earlier(later(hidden.from, this.since), hidden.to)
-    this.#hidden = undefined
+    this.hidden = undefined
     try {
       for await (const message of this.#walk(timeStart, hidden.to)) {
         // Also if the list has got a copy by now, because this one may be better.
@@ -294,7 +291,7 @@ export class View<T> {
         }
       }
     } catch (error) {
-      this.#hidden = hidden
+      this.hidden = hidden
       throw error
     }
   }
@@ -316,12 +313,8 @@ export class View<T> {
       (await findOriginal(this.#context, copy, content, this.#receipts).catch(() => undefined))
     if (original) {
       if (!original.isPruned || original.timestamp < this.#fetchedSince) {
-        const { from = MAX_TIME, to = 0n, originalAt = 0n } = this.#hidden ?? {}
-        this.#hidden = {
-          from: earlier(from, copy.timestamp),
-          to: later(to, copy.timestamp + 1n),
-          originalAt: later(originalAt, original.timestamp)
-        }
+        this.hidden ??= new HiddenCopies()
+        this.hidden.add(copy, original.timestamp)
         return
       }
       // Anybody can write a message that is not encrypted, so there it matters more that all readers agree on its time.

@@ -7,7 +7,7 @@ const RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 20 : 3))
 const RELATED_RUNS = Number(process.env['CHANNEL_RUNS'] ?? (isLong ? 6 : 1))
 /** Earlier versions hid a gap or an error, or gave a late consumer too little, with these seeds. */
 const INSTRUCTIVE = [19, 45, 47, 51, 370, 1109]
-/** Earlier versions sent a deleted message again, lost one whose deletion was cancelled, or hid a resent one, with these seeds. */
+/** Earlier versions sent a deleted message again, lost one whose deletion was cancelled, or hid a gap, with these seeds. */
 const INSTRUCTIVE_RELATED = [26, 241, 286, 429]
 
 describe('openChannel with tiny limits, in simulated time', () => {
