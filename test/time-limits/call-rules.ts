@@ -95,8 +95,13 @@ export function* findNeedlessFailures(records: Records): Generator<Violation> {
       ({ atMs, untilMs = -Infinity }) => atMs <= toMs && untilMs + NOTICE_MS + PAUSE_MS > fromMs
     )
     // Stores drop the messages of a wrong clock. Reading does not depend on the clock.
-    const isClockWrong =
-      steps.some((atMs) => atMs <= toMs) || (skewMs < 0 && call.name === 'uploadFile')
+    const uploads =
+      call.name === 'uploadFile' ||
+      (call.name === 'flush' &&
+        records.exchanges.some(
+          (one) => isOwn(one, call) && isLarge(one) && one.message?.isStored === false
+        ))
+    const isClockWrong = steps.some((atMs) => atMs <= toMs) || (skewMs < 0 && uploads)
     const mayBeDropped = call.services.includes('push') && isClockWrong
     const hasFailed = outcome?.kind === 'failed' || outcome?.kind === 'timeout'
     const isStuck = (one: Exchange): boolean =>
