@@ -12,8 +12,8 @@ const MAX_WORK_MS = 3_600_000
 /** A dead link takes up to 60 s to notice, and the next dial may be 30 s away. */
 const RECOVERY_MS = 100_000
 
-/** A node that has refused a subscription again and again is left alone for this long. */
-const REFUSED_SUBSCRIPTION_MS = 300_000
+/** A node that has refused a subscription again and again, or has forbidden an outbox's look-up, is left alone for this long. */
+const REFUSED_MS = 300_000
 
 export interface Run {
   readonly scenario: Scenario
@@ -92,9 +92,10 @@ async function recover(world: World, app: App): Promise<string[]> {
   let waiting = app.watched
   const check = (): boolean => (waiting = waiting.filter((one) => !one.works())).length === 0
   const wasRefused = world.network.exchanges.some(
-    (one) => one.service === 'filter' && one.refusedBy
+    ({ service, refusedBy }) =>
+      (service === 'filter' && refusedBy) || (service === 'store' && refusedBy === 'forbidden')
   )
-  await world.passUntil(check, wasRefused ? REFUSED_SUBSCRIPTION_MS : RECOVERY_MS, 5_000)
+  await world.passUntil(check, wasRefused ? REFUSED_MS : RECOVERY_MS, 5_000)
 
   const { length } = app.calls
   const acting = Promise.all([
