@@ -39,7 +39,7 @@ export function* findEarlyTimeouts(records: Records): Generator<Violation> {
         fromMs,
         toMs
       }
-    } else if (moving !== undefined) {
+    } else if (moving !== undefined && !isStuck(records, call)) {
       const at = toSeconds(moving.sentAtMs - records.startMs)
       yield {
         rule: '1 timeout',
@@ -49,6 +49,17 @@ export function* findEarlyTimeouts(records: Records): Generator<Violation> {
       }
     }
   }
+}
+
+/** True if a request that the call may have waited for was given up behind other downloads. */
+function isStuck({ exchanges }: Records, call: Call): boolean {
+  const { services, startedAtMs, endedAtMs = Infinity } = call
+  return exchanges.some(
+    (one) =>
+      services.includes(one.service) &&
+      endOf(one) > startedAtMs &&
+      Math.min(endOf(one), endedAtMs) - one.sentAtMs > MAX_BACKLOG_MS
+  )
 }
 
 /** Finds a request that must have renewed the limit of a call in this period. */
@@ -104,11 +115,11 @@ export function* findNeedlessFailures(records: Records): Generator<Violation> {
     const isClockWrong = steps.some((atMs) => atMs <= toMs) || (skewMs < 0 && uploads)
     const mayBeDropped = call.services.includes('push') && isClockWrong
     const hasFailed = outcome?.kind === 'failed' || outcome?.kind === 'timeout'
-    const isStuck = (one: Exchange): boolean =>
-      call.services.includes(one.service) &&
-      endOf(one) > fromMs &&
-      Math.min(endOf(one), toMs) - one.sentAtMs > MAX_BACKLOG_MS
-    if (hasFailed && !isDisturbed && !mayBeDropped && !records.exchanges.some(isStuck)) {
+    // The rules of the link say when a connection may be taken for dead.
+    const isCutOff = records.exchanges.some(
+      (one) => isOwn(one, call) && one.answeredAtMs === undefined && endOf(one) <= toMs
+    )
+    if (hasFailed && !isDisturbed && !mayBeDropped && !isCutOff && !isStuck(records, call)) {
       yield { rule: '1 failure', text: `${describe(call)} failed without a fault`, fromMs, toMs }
     }
   }

@@ -59,7 +59,7 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     const stored = taken.map(({ message }) => message!)
     // A message that was overtaken may need a new timestamp before a node takes it. docs/publishing.md describes this exception.
     const hasExpired = taken.some((one, index) =>
-      stored.slice(index + 1).some((later) => isTooLateFor(later.timestamp, one))
+      stored.slice(index + 1).some((later) => hadToFollow(one, later.timestamp, records))
     )
     if (hasExpired && (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent))) {
       continue
@@ -74,11 +74,15 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
   }
 }
 
-/** True if a push has a newer timestamp than this one, with which it might have arrived too late. A large upload counts towards that. */
-function isTooLateFor(timestamp: bigint, push: Exchange): boolean {
-  const ageMs = Number(push.message!.timestamp - timestamp) / 1e6
+/** True if a push has given up its place before a timestamp, because it might have arrived too late. A large upload counts towards that. */
+function hadToFollow(push: Exchange, timestamp: bigint, { exchanges }: Records): boolean {
+  const own = push.message!
+  const previous = exchanges.findLast(
+    ({ message }) => message?.tag === own.tag && message.timestamp < timestamp
+  )
+  const ageMs = Number(own.timestamp - (previous?.message?.timestamp ?? timestamp)) / 1e6
   const uploadMs = push.requestBytes >= LARGE_BYTES ? endOf(push) - push.sentAtMs : 0
-  return ageMs > 0 && ageMs + uploadMs > EXPIRY_MS
+  return own.timestamp > timestamp && ageMs + uploadMs > EXPIRY_MS
 }
 
 function hasOutage({ sockets, incidents }: Records, fromMs: number, toMs: number): boolean {
