@@ -246,7 +246,9 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       const connect = (): Promise<ReadyConnection> =>
         this.#connector.connectTo(peer, deadline.signal)
       const trace = this.#monitor.trace(peer, protocols[0] ?? '', given.contentTopics)
-      const request = { ...given, protocols, trace }
+      const isOnlyNode = (): boolean =>
+        this.#peers.usable.every((one) => one === peer || !one.mayOffer(protocols))
+      const request = { ...given, protocols, trace, isOnlyNode }
       return await requestService(peer.forService(protocols), connect, request, deadline)
     })
   }

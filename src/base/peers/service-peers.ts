@@ -62,6 +62,8 @@ export interface PeerRequest extends DeprecatedPeerRequest {
   readonly contentTopics?: readonly string[] | undefined
   /** Counts the bytes for the request's event. @internal */
   readonly trace?: RequestTrace | undefined
+  /** Returns true while no other node could be asked instead. @internal */
+  readonly isOnlyNode?: (() => boolean) | undefined
   /** True if the response may take long on a slow link. @internal */
   readonly isResponseLarge?: boolean | undefined
   /** True if the request asks for the page after the one before. @internal */

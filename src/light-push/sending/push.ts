@@ -479,6 +479,8 @@ export class Push {
     if (isClockBehind(attempt, message)) {
       this.#settings.queue.order.hasLostToClock = true
     }
+    // The queue of a node that has failed moves too, if its pushes succeed at another one.
+    this.#turns.forEach(({ pace }) => pace.renewBehind(this.#place))
     this.#settings.queue.settle(this.#pending)
     this.#published.abort(null) // Without a reason, it would create a costly error.
     return true

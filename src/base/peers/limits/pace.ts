@@ -299,7 +299,7 @@ export class Pace {
         if (error === undefined) {
           this.#limit.count()
           this.#window += WINDOW_GROWTH
-          this.#renewBehind(request)
+          this.renewBehind(request.place)
         }
         this.report(error, bytes)
         turn.cancel()
@@ -332,8 +332,11 @@ export class Pace {
     }
   }
 
-  /** A request that is refused again and again stays ahead, so the success of those that pass it does not keep it alive. */
-  #renewBehind({ place }: Request): void {
+  /**
+   * Counts the success of a request as useful work for those that wait behind its place. A request that is refused again and again stays
+   * ahead, so the success of those that pass it does not keep it alive.
+   */
+  renewBehind(place: number): void {
     if (this.#queue.length > 0 && monotonicNow() - this.#renewedAtMs >= RENEW_MS) {
       this.#renewedAtMs = monotonicNow()
       for (const waiting of this.#queue) {

@@ -1,7 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { ConnectionError, hasErrorCode } from '../../../errors.ts'
 import { monotonicNow } from '../../lib/async/clock.ts'
-import { type Deadline, withSignals } from '../../lib/async/deadline.ts'
+import { Deadline, withSignals } from '../../lib/async/deadline.ts'
 import type { DeliveryState, PeerRequest, PeerResponse, ServicePeer } from '../service-peers.ts'
 import {
   hooksOf,
@@ -114,8 +114,27 @@ async function exchangeOnBestStream(
   if (optimistic !== undefined) {
     return await exchangeOptimistically(connection, optimistic, request, deadline)
   }
-  const stream = await openStream(connection, request.protocols, deadline.signal)
+  const stream = await negotiate(connection, request, deadline)
   return await exchangeOnStream(connection, stream, 'negotiated', request, deadline)
+}
+
+/**
+ * Opens a stream. The node's consent can be stuck behind other transfers, like an answer. But the request has not left yet, so waiting for
+ * those is worth it only while there is no other node to ask.
+ */
+function negotiate(
+  connection: Connection,
+  { protocols, isOnlyNode }: PeerRequest,
+  deadline: Deadline
+): Promise<Stream> {
+  const open = (): Promise<Stream> => openStream(connection, protocols, deadline.signal)
+  if (!isOnlyNode?.()) {
+    return open()
+  }
+  const step = new Deadline([deadline])
+  return linkOf(connection)
+    .carry(step, open, { mayWait: isOnlyNode })
+    .finally(() => step.close())
 }
 
 /** Sends the request before the node has agreed to the protocol, and falls back to the next protocol if it refuses. */

@@ -51,6 +51,8 @@ export interface Expectation {
   readonly isLarge?: boolean
   /** True if the node has just been heard. */
   readonly isAlive?: boolean
+  /** While this returns false, the transfer has no allowance. */
+  readonly mayWait?: () => boolean
 }
 
 interface Pinging {
@@ -200,13 +202,16 @@ export class Link {
   async carry<T>(
     deadline: Deadline,
     run: (transfer: Transfer) => Promise<T>,
-    { isLarge = false, isAlive = false }: Expectation
+    { isLarge = false, isAlive = false, mayWait }: Expectation
   ): Promise<T> {
     const transfer = new Transfer(this, deadline, isLarge, isAlive ? -1 : this.#signs)
     let checks = 0
     const check = (): void => {
       cancel = after(CHECK_MS, check)
       this.#check(transfer)
+      if (mayWait?.() === false) {
+        deadline.judge(false)
+      }
       if (++checks >= SLOW_CHECKS && transfer.isSlow) {
         this.#slowUntilMs = monotonicNow() + SLOW_MS
       }
