@@ -84,16 +84,11 @@ function findMoving(
     status === 200 && answeredAtMs > fromMs + SLACK_MS && answeredAtMs < toMs
   const isUnderWay = (one: Exchange): boolean =>
     one.sentAtMs < toMs - SLACK_MS && endOf(one) > toMs && one.socket.crawledAtMs < one.sentAtMs
-  // The call may have waited at a dead node, whose queue does not move when that of another node does.
-  const mayWaitElsewhere = records.sockets.some(
-    ({ diedAtMs = Infinity, closedAtMs = Infinity }) =>
-      records.nodeCount > 1 && diedAtMs < toMs && closedAtMs > fromMs
-  )
   // A channel also polls and reads pages for reasons of its own.
   const isWork = (one: Exchange): boolean => call.name !== 'flush' || one.service === 'push'
   return (
     own.find((one) => isWork(one) && (hasSucceeded(one) || isUnderWay(one))) ??
-    recent.find((one) => !mayWaitElsewhere && isWork(one) && isAhead(one) && hasSucceeded(one))
+    recent.find((one) => isWork(one) && isAhead(one) && hasSucceeded(one))
   )
 }
 
@@ -130,11 +125,14 @@ export function* findNeedlessFailures(records: Records): Generator<Violation> {
  * gets no answer, the call has its limit once more, to try another connection. That can happen a second time, but not a third.
  */
 export function* findEndlessCalls(records: Records): Generator<Violation> {
+  const refused = new Set(
+    records.exchanges.filter((one) => one.refusedBy !== undefined && !isGivenUp(records, one))
+  )
   for (const call of records.calls) {
     const { startedAtMs, endedAtMs: toMs = records.endMs } = call
     // Whatever may have moved the call counts: its service, and large transfers, which it may have to wait for.
     const moves = records.exchanges
-      .filter((one) => one.refusedBy === undefined && one.sentAtMs < toMs)
+      .filter((one) => one.sentAtMs < toMs && !refused.has(one))
       .filter((one) => isLarge(one) || (call.services.includes(one.service) && one.status === 200))
       .filter((one) => endOf(one) > one.sentAtMs)
       .sort((a, b) => a.sentAtMs - b.sentAtMs)
@@ -153,30 +151,31 @@ export function* findEndlessCalls(records: Records): Generator<Violation> {
   }
 }
 
-/** Returns when the client stopped waiting for a request without an answer, or -Infinity if it got one. */
-function findLostAtMs({ calls }: Records, exchange: Exchange): number {
-  const { closedAtMs = -Infinity, diedAtMs = -Infinity } = exchange.socket
-  if (exchange.answeredAtMs === undefined) {
-    return Math.min(closedAtMs, diedAtMs + NOTICE_MS)
-  }
-  const push = isLarge(exchange)
-    ? calls.find((one) => one.payload && isOwn(exchange, one))
-    : undefined
-  const { endedAtMs = Infinity, outcome } = push ?? {}
-  return outcome?.kind === 'timeout' && endedAtMs < exchange.answeredAtMs ? endedAtMs : -Infinity
+/** True if the call of a push ended during its upload. The client then sees no refusal, and the bytes hold up the calls behind it. */
+function isGivenUp({ calls }: Records, exchange: Exchange): boolean {
+  const endsMeanwhile = ({ endedAtMs = Infinity }: Call): boolean =>
+    endedAtMs >= exchange.sentAtMs && endedAtMs < endOf(exchange)
+  return calls.some((call) => isOwn(exchange, call) && endsMeanwhile(call))
 }
 
 function findLatestEnd(records: Records, call: Call, movedAtMs: number): number {
   const exchanges = records.exchanges.filter((one) => call.services.includes(one.service))
+  const jumps = records.incidents.filter(({ kind }) => kind === 'sleep' || kind === 'step')
   const extend = (dueAtMs: number): number => {
-    // The call waits for the attempts that are under way, and the next in the queue starts as they end.
-    const lastStartMs = Math.max(
-      dueAtMs,
-      ...exchanges.filter(({ sentAtMs }) => sentAtMs <= dueAtMs).map(endOf)
+    const unanswered = exchanges
+      .filter(({ sentAtMs, answeredAtMs }) => sentAtMs <= dueAtMs && answeredAtMs === undefined)
+      .map(({ socket }) => socket)
+    // After a jump of the clock, an attempt at the only node waits for its negotiation, of which a dead link leaves no record.
+    const negotiating = records.sockets.filter(
+      ({ establishedAtMs = Infinity, diedAtMs = Infinity, closedAtMs = Infinity }) =>
+        records.nodeCount === 1 &&
+        diedAtMs <= dueAtMs &&
+        jumps.some(({ atMs }) => atMs >= establishedAtMs && atMs <= Math.min(dueAtMs, closedAtMs))
     )
-    const lostAtMs = exchanges
-      .filter(({ sentAtMs }) => sentAtMs <= lastStartMs + 1)
-      .map((one) => findLostAtMs(records, one))
+    const lostAtMs = [...unanswered, ...negotiating].map(
+      ({ closedAtMs = -Infinity, diedAtMs = -Infinity }) =>
+        Math.min(closedAtMs, diedAtMs + NOTICE_MS)
+    )
     return Math.max(movedAtMs, ...lostAtMs) + call.limitMs
   }
   const dueAtMs = extend(extend(movedAtMs + call.limitMs))

@@ -4,6 +4,7 @@ import {
   endOf,
   isLarge,
   LARGE_BYTES,
+  MIN_BYTES_PER_MS,
   type Records,
   type SocketRecord,
   toSeconds,
@@ -61,13 +62,23 @@ function findRow(socket: SocketRecord, diedAtMs: number, exchanges: Exchange[]):
       ? ['during an upload on a fast link', 30_000]
       : ['during a first or slow upload', 60_000]
   }
+  const isArriving = ({ sentAtMs, answeredAtMs = Infinity }: Exchange): boolean =>
+    sentAtMs < diedAtMs && answeredAtMs > diedAtMs - BLUR_MS
+  if (exchanges.some((one) => one.service === 'live' && isLarge(one) && isArriving(one))) {
+    return ['during a large live message', 60_000]
+  }
   const request = exchanges.find(
     ({ service, sentAtMs }) => service !== 'live' && sentAtMs >= diedAtMs
   )
   const requestMs = (request?.sentAtMs ?? Infinity) - diedAtMs + 7_000
+  // The ping of an idle connection has to wait for a request that leaves just before it.
+  const uploadMs =
+    request && !isUpload(request) && requestMs >= 20_000
+      ? request.requestBytes / MIN_BYTES_PER_MS
+      : 0
   return socket.movedAtMs < diedAtMs - BLUR_MS && requestMs < 20_000
     ? ['before a request', requestMs]
-    : ['while idle or before a short answer', 20_000]
+    : ['while idle or before a short answer', 20_000 + uploadMs]
 }
 
 /** A link that is alive is not taken for dead while requests run, however slow it becomes. */

@@ -16,6 +16,13 @@ const MAX_IDLE_MS = 3_000
 /** A timestamp that was not used within this time is replaced. */
 const EXPIRY_MS = 14_000
 
+/** How long a timestamp that was used is kept, and how old it may be at its first use. */
+const MAX_AGE_MS = 18_000
+const FRESH_MS = 1_000
+
+/** This long after a refusal, the client may take the rate limit for over. */
+const MEMORY_MS = 60_000
+
 /** Each push that is published, and not reported as late, is stored. None is stored twice. */
 export function* findWrongCounts(records: Records): Generator<Violation> {
   const pushes = records.calls.filter(({ payload }) => payload !== undefined)
@@ -61,7 +68,14 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     const hasExpired = taken.some((one, index) =>
       stored.slice(index + 1).some((later) => hadToFollow(one, later.timestamp, records))
     )
-    if (hasExpired && (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent))) {
+    // If a timestamp expires before the node has answered, the unsent messages after it are renewed too.
+    const hasExpiredUnderWay = sent.some((attempts) =>
+      attempts.some((one) => outlivesStamp(one, attempts))
+    )
+    if (
+      (hasExpired || hasExpiredUnderWay) &&
+      (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent))
+    ) {
       continue
     }
     const swapped = stored.find(
@@ -85,6 +99,12 @@ function hadToFollow(push: Exchange, timestamp: bigint, { exchanges }: Records):
   return own.timestamp > timestamp && ageMs + uploadMs > EXPIRY_MS
 }
 
+/** True if a repeated push is still on its way when its timestamp has become too old to be used again. */
+function outlivesStamp(push: Exchange, attempts: Exchange[]): boolean {
+  const first = attempts.find(({ message }) => message!.timestamp === push.message!.timestamp)!
+  return first !== push && endOf(push) - first.sentAtMs > MAX_AGE_MS - FRESH_MS
+}
+
 function hasOutage({ sockets, incidents }: Records, fromMs: number, toMs: number): boolean {
   return (
     sockets.some(
@@ -106,7 +126,10 @@ function jumpsQueue(sent: readonly Exchange[][]): boolean {
   const taken = sent.map((attempts) => attempts.find(isStored))
   const standsRefused = (attempts: Exchange[], atMs: number): boolean => {
     const before = attempts.filter(({ sentAtMs }) => sentAtMs <= atMs)
-    return before.length > 0 && before.every((one) => one.status === 429 && endOf(one) < atMs)
+    return (
+      before.some((one) => endOf(one) > atMs - MEMORY_MS) &&
+      before.every((one) => one.status === 429 && endOf(one) < atMs)
+    )
   }
   return sent.some((attempts, index) =>
     taken

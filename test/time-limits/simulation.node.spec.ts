@@ -1,6 +1,6 @@
 // TIME_LIMITS_SEEDS=2000 runs that many seeds, from FC_SEED on. TIME_LIMITS_TRACE=1 prints all that happens in each.
 import { expect } from 'chai'
-import { runs } from '../helpers/property.ts'
+import { isLong, runs } from '../helpers/property.ts'
 import { findViolations } from './rules.ts'
 import { simulate } from './simulation.ts'
 import { type StoredFiles, storeFiles } from './stored-files.ts'
@@ -10,6 +10,11 @@ const { FC_SEED = 1, TIME_LIMITS_SEEDS, TIME_LIMITS_TRACE } = process.env
 const seed = Number(FC_SEED)
 const count = Number(TIME_LIMITS_SEEDS ?? runs(100))
 
+/** Seeds with rare cases, each of which has shown a fault in the library or in a rule. */
+const RARE_SEEDS = [867058, 867159, 901743, 902728, 910465, 910857, 913883, 915096]
+const counted = Array.from({ length: count }, (_, index) => seed + index)
+const seeds = isLong && !TIME_LIMITS_SEEDS ? [...counted, ...RARE_SEEDS] : counted
+
 describe('time limits, in a simulation [long]', () => {
   let stored: StoredFiles
 
@@ -17,7 +22,7 @@ describe('time limits, in a simulation [long]', () => {
     stored = await storeFiles()
   })
 
-  for (let current = seed; current < seed + count; current++) {
+  for (const current of seeds) {
     it(`keeps the rules with FC_SEED=${current}`, async () => {
       const run = await simulate(current, stored)
       if (TIME_LIMITS_TRACE !== undefined) {
