@@ -52,6 +52,8 @@ export class TopicOrder {
   readonly #topics = new Map<string, Map<PendingPush, Stamp | undefined>>()
   /** The node at which each push waits or is being sent. */
   readonly #nodes = new Map<PendingPush, { readonly pace: Pace; readonly isWaiting: boolean }>()
+  /** The nodes at which a push was held since the last move. It may be a further copy of a message, which `#nodes` does not list. */
+  readonly #holding = new Set<Pace>()
 
   add(push: PendingPush): void {
     this.#topics.set(push.contentTopic, this.#topicOf(push).set(push, undefined))
@@ -86,7 +88,12 @@ export class TopicOrder {
       this.#nodes.forEach((at, other) => at.isWaiting && topic.has(other) && other.wake())
     }
     if (before !== undefined) {
-      new Set(Array.from(this.#nodes.values(), (at) => at.pace)).forEach((one) => one.admit())
+      const paces = new Set([
+        ...Array.from(this.#nodes.values(), (at) => at.pace),
+        ...this.#holding
+      ])
+      this.#holding.clear()
+      paces.forEach((one) => one.admit())
     }
   }
 
@@ -105,6 +112,7 @@ export class TopicOrder {
       // Size is no reason to overtake one that is small too. At one node, the queue sees to that.
       const isSmallElsewhere = at.pace !== pace && at.pace.sizeLimit.letsPass(earlier.bytes)
       if (isDelayed && (isSmallElsewhere || !this.mayPass(push, at.pace))) {
+        this.#holding.add(pace)
         return true
       }
     }
