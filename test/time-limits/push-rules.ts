@@ -16,9 +16,8 @@ const MAX_IDLE_MS = 3_000
 /** A timestamp that was not used within this time is replaced. */
 const EXPIRY_MS = 14_000
 
-/** How long a timestamp that was used is kept, and how old it may be at its first use. */
+/** How long a timestamp that was used is kept. */
 const MAX_AGE_MS = 18_000
-const FRESH_MS = 1_000
 
 /** This long after a refusal, the client may take the rate limit for over. */
 const MEMORY_MS = 60_000
@@ -66,20 +65,15 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     const stored = taken.map(({ message }) => message!)
     // A message that was overtaken may need a new timestamp before a node takes it. docs/publishing.md describes this exception.
     const hasExpired = taken.some((one, index) =>
-      stored.slice(index + 1).some((later) => hadToFollow(one, later.timestamp, records))
+      taken.slice(index + 1).some((later) => hadToFollow(one, later, records))
     )
-    // If a timestamp expires before the node has answered, the unsent messages after it are renewed too.
-    const hasExpiredUnderWay = sent.some((attempts) =>
-      attempts.some((one) => outlivesStamp(one, attempts))
-    )
-    if (
-      (hasExpired || hasExpiredUnderWay) &&
-      (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent))
-    ) {
+    if (hasExpired && (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent))) {
       continue
     }
     const swapped = stored.find(
-      ({ timestamp }, index) => timestamp <= (stored[index - 1]?.timestamp ?? 0n)
+      ({ timestamp }, index) =>
+        timestamp <= (stored[index - 1]?.timestamp ?? 0n) &&
+        !followsExpiry(taken[index - 1]!, taken[index]!, sent)
     )
     if (swapped !== undefined) {
       const text = `${swapped.tag} is not stored after the push before it`
@@ -89,20 +83,31 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
 }
 
 /** True if a push has given up its place before a timestamp, because it might have arrived too late. A large upload counts towards that. */
-function hadToFollow(push: Exchange, timestamp: bigint, { exchanges }: Records): boolean {
+function hadToFollow(push: Exchange, later: Exchange, { exchanges }: Records): boolean {
+  const { timestamp } = later.message!
   const own = push.message!
   const previous = exchanges.findLast(
     ({ message }) => message?.tag === own.tag && message.timestamp < timestamp
   )
   const ageMs = Number(own.timestamp - (previous?.message?.timestamp ?? timestamp)) / 1e6
   const uploadMs = push.requestBytes >= LARGE_BYTES ? endOf(push) - push.sentAtMs : 0
-  return own.timestamp > timestamp && ageMs + uploadMs > EXPIRY_MS
+  const waitedMs = Math.max(ageMs, push.sentAtMs - later.sentAtMs)
+  return own.timestamp > timestamp && waitedMs + uploadMs > EXPIRY_MS
 }
 
-/** True if a repeated push is still on its way when its timestamp has become too old to be used again. */
-function outlivesStamp(push: Exchange, attempts: Exchange[]): boolean {
-  const first = attempts.find(({ message }) => message!.timestamp === push.message!.timestamp)!
-  return first !== push && endOf(push) - first.sentAtMs > MAX_AGE_MS - FRESH_MS
+/** True if the timestamp of an earlier push expired while `later` was on its way. That renews those after it that no node has accepted. */
+function followsExpiry(push: Exchange, later: Exchange, sent: readonly Exchange[][]): boolean {
+  const index = sent.findIndex((attempts) => attempts.includes(push))
+  const expiredBefore = push.message!.timestamp - BigInt(MAX_AGE_MS) * 1_000_000n
+  return sent
+    .slice(0, index)
+    .flat()
+    .some(
+      (one) =>
+        one.message!.timestamp < expiredBefore &&
+        endOf(one) > later.sentAtMs &&
+        one.sentAtMs < endOf(later)
+    )
 }
 
 function hasOutage({ sockets, incidents }: Records, fromMs: number, toMs: number): boolean {
@@ -199,7 +204,10 @@ function countIdleMs(exchanges: Exchange[], fromMs: number, toMs: number): numbe
 /** True if a push is large or follows a large one, may have left before, or has kept its timestamp because a later one has overtaken it. */
 function hadToBeOld(push: Exchange, { exchanges }: Records): boolean {
   const { tag, timestamp } = push.message!
-  const before = exchanges.slice(0, exchanges.indexOf(push)).filter(({ app }) => app === push.app)
+  const position = exchanges.indexOf(push) // They are in the order of arrival, which can differ between nodes.
+  const before = exchanges.filter(
+    (one, index) => one.app === push.app && (index < position || one.sentAtMs < push.sentAtMs)
+  )
   return (
     exchanges.some(
       (one) =>
