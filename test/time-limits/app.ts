@@ -106,8 +106,15 @@ export class App {
         const tag = `${app}.${isRepeated ? 'same' : index}`
         const client = hasOwnClients ? new LightPushClient(this.#node) : this.#clients.lightPush
         const message = { contentTopic: topicOf(app), payload: createPayload(tag, size) }
-        const push = async (): Promise<Outcome> => toPushOutcome(await client.push(message))
-        await this.#call('push', app, push, { tag, bytes: size, burst })
+        const attemptsAtMs: number[] = []
+        const onProgress = ({ type }: { type: string }): void => {
+          if (type === 'light-push:attempt') {
+            attemptsAtMs.push(performance.now())
+          }
+        }
+        const push = async (): Promise<Outcome> =>
+          toPushOutcome(await client.push(message, { onProgress }))
+        await this.#call('push', app, push, { tag, bytes: size, burst, attemptsAtMs })
       })
     )
   }

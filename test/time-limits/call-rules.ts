@@ -162,8 +162,13 @@ function findLatestEnd(records: Records, call: Call, movedAtMs: number): number 
   const exchanges = records.exchanges.filter((one) => call.services.includes(one.service))
   const jumps = records.incidents.filter(({ kind }) => kind === 'sleep' || kind === 'step')
   const extend = (dueAtMs: number): number => {
+    // After the comparison, a sync waits for the node's transfers as for an answer.
     const unanswered = exchanges
-      .filter(({ sentAtMs, answeredAtMs }) => sentAtMs <= dueAtMs && answeredAtMs === undefined)
+      .filter(
+        ({ answeredAtMs, service, socket: { diedAtMs = Infinity } }) =>
+          answeredAtMs === undefined || (service === 'sync' && diedAtMs <= dueAtMs)
+      )
+      .filter(({ sentAtMs }) => sentAtMs <= dueAtMs)
       .map(({ socket }) => socket)
     // After a jump of the clock, an attempt at the only node waits for its negotiation, of which a dead link leaves no record.
     const negotiating = records.sockets.filter(

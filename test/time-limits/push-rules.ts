@@ -4,6 +4,7 @@ import {
   type Call,
   type Exchange,
   endOf,
+  isLarge,
   LARGE_BYTES,
   type Records,
   toSeconds,
@@ -67,7 +68,7 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     const hasExpired = taken.some((one, index) =>
       taken.slice(index + 1).some((later) => hadToFollow(one, later, records))
     )
-    if (hasExpired && (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent))) {
+    if (hasExpired && (mayPass || hasOutage(records, fromMs, toMs) || !jumpsQueue(sent, calls))) {
       continue
     }
     const swapped = stored.find(
@@ -90,9 +91,9 @@ function hadToFollow(push: Exchange, later: Exchange, { exchanges }: Records): b
     ({ message }) => message?.tag === own.tag && message.timestamp < timestamp
   )
   const ageMs = Number(own.timestamp - (previous?.message?.timestamp ?? timestamp)) / 1e6
-  const uploadMs = push.requestBytes >= LARGE_BYTES ? endOf(push) - push.sentAtMs : 0
-  const waitedMs = Math.max(ageMs, push.sentAtMs - later.sentAtMs)
-  return own.timestamp > timestamp && waitedMs + uploadMs > EXPIRY_MS
+  const ageAtArrivalMs =
+    Math.max(ageMs, push.sentAtMs - later.sentAtMs) + endOf(push) - push.sentAtMs
+  return own.timestamp > timestamp && (isLarge(push) ? ageAtArrivalMs : ageMs) > EXPIRY_MS
 }
 
 /** True if the timestamp of an earlier push expired while `later` was on its way. That renews those after it that no node has accepted. */
@@ -127,7 +128,12 @@ function hasOutage({ sockets, incidents }: Records, fromMs: number, toMs: number
  *
  * @param sent - the attempts of each push, in the order of the calls
  */
-function jumpsQueue(sent: readonly Exchange[][]): boolean {
+function jumpsQueue(sent: readonly Exchange[][], calls: Call[]): boolean {
+  // A request leaves only after the dial and the negotiation, but the client has decided on it before.
+  const beganAtMs = (push: Exchange): number => {
+    const { attemptsAtMs } = calls.find((call) => isOwn(push, call))!.payload!
+    return attemptsAtMs.findLast((atMs) => atMs <= push.sentAtMs)!
+  }
   const taken = sent.map((attempts) => attempts.find(isStored))
   const standsRefused = (attempts: Exchange[], atMs: number): boolean => {
     const before = attempts.filter(({ sentAtMs }) => sentAtMs <= atMs)
@@ -143,7 +149,7 @@ function jumpsQueue(sent: readonly Exchange[][]): boolean {
         (later) =>
           later !== undefined &&
           later.message!.timestamp < (taken[index]?.message?.timestamp ?? 0n) &&
-          standsRefused(attempts, later.sentAtMs)
+          standsRefused(attempts, beganAtMs(later))
       )
   )
 }

@@ -74,7 +74,13 @@ export interface Call {
   readonly limitMs: number
   readonly startedAtMs: number
   /** Of a push. */
-  readonly payload?: { readonly tag: string; readonly bytes: number; readonly burst: number }
+  readonly payload?: {
+    readonly tag: string
+    readonly bytes: number
+    readonly burst: number
+    /** When each attempt began. */
+    readonly attemptsAtMs: readonly number[]
+  }
   endedAtMs?: number
   outcome?: Outcome
 }
