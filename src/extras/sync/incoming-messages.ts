@@ -213,9 +213,11 @@ export class RecentSessions {
     this.#sessions = [session, ...this.#current()]
   }
 
-  /** Returns the sessions with a peer, newest first. */
+  /** Returns the sessions with a peer, newest first. Those that have ended come last, so that they take no transfer from a running one. */
   forPeer(peerId: string): readonly IncomingMessages[] {
-    return this.#current().filter((session) => session.peerId === peerId)
+    return this.#current()
+      .filter((session) => session.peerId === peerId)
+      .sort((a, b) => Number(a.closesAtMs !== undefined) - Number(b.closesAtMs !== undefined))
   }
 
   #current(): readonly IncomingMessages[] {

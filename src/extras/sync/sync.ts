@@ -21,6 +21,7 @@ import {
   type SyncOptions,
   toSyncSettings
 } from './options.ts'
+import { repeatAfterOverlap } from './overlaps.ts'
 import type { Emit, SyncProgress, SyncResult } from './progress.ts'
 import { sessionOptions } from './reconcile.ts'
 import { answerSession, runSession } from './run-session.ts'
@@ -151,9 +152,11 @@ export async function createSync(
         (within) =>
           withSignals([signal, within], async (linked) => {
             const session = { signal: linked, timeoutMs: Infinity, emit: emitToAll }
-            return peer === undefined
-              ? await scheduler.syncWithAny(window, session)
-              : await runSession(context, peer, window, session)
+            return await repeatAfterOverlap(context, linked, () =>
+              peer === undefined
+                ? scheduler.syncWithAny(window, session)
+                : runSession(context, peer, window, session)
+            )
           })
       )
     },
