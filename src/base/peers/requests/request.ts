@@ -128,13 +128,12 @@ function negotiate(
   deadline: Deadline
 ): Promise<Stream> {
   const open = (): Promise<Stream> => openStream(connection, protocols, deadline.signal)
-  if (!isOnlyNode?.()) {
+  const link = linkOf(connection)
+  if (!link.isCarrying || !isOnlyNode?.()) {
     return open()
   }
   const step = new Deadline([deadline])
-  return linkOf(connection)
-    .carry(step, open, { mayWait: isOnlyNode })
-    .finally(() => step.close())
+  return link.carry(step, open, { mayWait: isOnlyNode }).finally(() => step.close())
 }
 
 /** Sends the request before the node has agreed to the protocol, and falls back to the next protocol if it refuses. */

@@ -136,6 +136,11 @@ export class Link {
     return monotonicNow() < this.#slowUntilMs
   }
 
+  /** True while a transfer is under way. */
+  get isCarrying(): boolean {
+    return this.#transfers.size > 0
+  }
+
   get isPinging(): boolean {
     return this.#ping !== undefined
   }
