@@ -30,7 +30,7 @@ const shapeOfCode = [
 
 const tooNew = ['groupBy', 'isWellFormed', 'toWellFormed', 'fromAsync'].map((property) => ({
   property,
-  message: 'Older browsers lack it, and the polyfills in docs/platforms.md do not add it.'
+  message: 'Older browsers lack it, and the polyfills in docs/reference/platforms.md do not add it.'
 }))
 
 const impure = [

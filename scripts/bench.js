@@ -26,4 +26,4 @@ for (const file of files) {
   })
   if (status !== 0) process.exitCode = 1
 }
-console.log('\nkept in bench/results; npm run docs puts it into docs/benchmarks.md')
+console.log('\nkept in bench/results; npm run docs puts it into docs/reference/sizes-and-speed.md')

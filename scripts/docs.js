@@ -128,12 +128,14 @@ function checkRequirements() {
   ]
 }
 
-/** Checks that the files named in docs/architecture.md exist, in the project or in src/. */
+/** Checks that the files named in docs/contributing/architecture.md exist, in the project or in src/. */
 function checkPaths() {
-  const paths = readFileSync('docs/architecture.md', 'utf8').match(/(?<=`)[\w-]+\/[\w./-]*(?=`)/g)
+  const paths = readFileSync('docs/contributing/architecture.md', 'utf8').match(
+    /(?<=`)[\w-]+\/[\w./-]*(?=`)/g
+  )
   return paths
     .filter((path) => !existsSync(path) && !existsSync(`src/${path}`))
-    .map((path) => `docs/architecture.md: there is no ${path}`)
+    .map((path) => `docs/contributing/architecture.md: there is no ${path}`)
 }
 
 /** Checks that the files and headings exist to which the documentation links. */

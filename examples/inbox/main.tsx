@@ -74,7 +74,7 @@ function NodeForm(): ReactNode {
         {recipient !== null && <input type="hidden" name="to" value={recipient} />}
         <label>
           Address of a service node
-          <input name="node" required placeholder="/ip4/127.0.0.1/tcp/8100/ws" />
+          <input name="node" required placeholder="ws://127.0.0.1:8100" />
         </label>
         <button className="primary">Connect</button>
       </form>

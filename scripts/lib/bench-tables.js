@@ -1,4 +1,4 @@
-// Turns bench/results into the tables of docs/benchmarks.md.
+// Turns bench/results into the tables of docs/reference/sizes-and-speed.md.
 import { readFileSync } from 'node:fs'
 
 /**

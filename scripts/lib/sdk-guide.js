@@ -1,4 +1,4 @@
-// Reads the samples of docs/from-waku-sdk.md, so that tests and measurements use the code that readers see.
+// Reads the samples of sdk/README.md, so that tests and measurements use the code that readers see.
 import { readFileSync } from 'node:fs'
 
 /**
@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs'
  * @returns {string}
  */
 export function readSdkSample(text) {
-  const guide = readFileSync(new URL('../../docs/from-waku-sdk.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../sdk/README.md', import.meta.url), 'utf8')
   const samples = [...guide.matchAll(/^```\w+\n([^]*?)^```/gm)].map(([, code]) => code)
   const sample = samples.find((code) => code.includes(text))
   if (sample === undefined) {

@@ -74,7 +74,7 @@ async function readApp(root: string, defaultManager: string): Promise<App> {
   const manager = findManager(root) ?? defaultManager
   if (manager !== 'npm' && manager !== 'pnpm') {
     throw new Error(
-      `${root} uses ${manager}, and this command supports only npm and pnpm. Use a bundler alias instead: see docs/from-waku-sdk.md.`
+      `${root} uses ${manager}, and this command supports only npm and pnpm. Use a bundler alias instead: see sdk/README.md.`
     )
   }
   const members = manager === 'npm' ? listNpmWorkspaces(root) : await listPnpmWorkspaces(root)

@@ -69,9 +69,7 @@ To undo it, revert these files, delete ${VENDOR}/ and node_modules, and run \`${
   if (libraries.length > 0) {
     console.log(`${toList('Do the same in these linked libraries:', libraries)}\n`)
   }
-  console.log(
-    `Next, choose your nodes with setDefaultBootstrap from '${SDK}': see docs/from-waku-sdk.md.`
-  )
+  console.log(`Next, choose your nodes with setDefaultBootstrap from '${SDK}': see sdk/README.md.`)
 }
 
 /** Starts with the last backup, because an earlier one may have an earlier state of the same files. Returns the outcome. */

@@ -25,7 +25,7 @@ export function assertSwitched({ root }: App, { ofApp }: Installed): void {
   const failed = users.filter(({ isSwitched }) => !isSwitched).map(({ id }) => id)
   if (failed.length > 0) {
     throw new Error(
-      `Not switched: ${failed.join(', ')}. A library that bundles or shrinkwraps its own SDK cannot be overridden. Use a bundler alias instead: see docs/from-waku-sdk.md.`
+      `Not switched: ${failed.join(', ')}. A library that bundles or shrinkwraps its own SDK cannot be overridden. Use a bundler alias instead: see sdk/README.md.`
     )
   }
 }

@@ -47,7 +47,7 @@ describe('the deployment of the guide', () => {
   })
 
   it('is restarted without end, but with a pause', () => {
-    const guide = readFileSync(new URL('../../docs/operating.md', import.meta.url), 'utf8')
+    const guide = readFileSync(new URL('../docs/deploying.md', import.meta.url), 'utf8')
     expect(guide).to.match(/^\[Unit]\n(.+\n)*StartLimitIntervalSec=0$/m)
     expect(guide).to.match(/^Restart=always\nRestartSec=[1-9]$/m)
   })

@@ -52,7 +52,7 @@ describe('an operator who follows the guides [slow]', () => {
     app.host = `127.0.0.1:${(server.address() as AddressInfo).port}`
   }
 
-  /** Opens the page of docs/access.md. */
+  /** Opens the page of service-node/docs/access.md. */
   async function openPage(): Promise<Channel<string>> {
     const [, page] = blocksOf('access', 'Only my users', 'ts')
     const chat = (await runSample(`${page}\nreturn chat`, {
@@ -82,12 +82,12 @@ describe('an operator who follows the guides [slow]', () => {
     ])
 
     // One node.
-    const [unit] = blocksOf('operating', 'Start a node as a service', 'ini')
+    const [unit] = blocksOf('deploying', 'Start a node as a service', 'ini')
     const first = new Machine(resources, unit!, names)
     await first.serve('node1.example')
     await first.run('systemctl enable --now waku')
     await first.health()
-    const [check] = blocksOf('operating', 'Encrypt the connections', 'sh')
+    const [check] = blocksOf('deploying', 'Encrypt the connections', 'sh')
     expect(await first.run(check!)).to.include('The node works')
 
     app.nodes = [first.localize('wss://node1.example/waku')]
@@ -130,26 +130,26 @@ describe('an operator who follows the guides [slow]', () => {
     await converse('the start')
 
     // A login.
-    const [script] = blocksOf('operating', 'Add a login', 'js')
+    const [script] = blocksOf('deploying', 'Add a login', 'js')
     const install = (machine: Machine): void =>
       writeFileSync(machine.localize('/opt/waku/login.mjs'), machine.localize(script!))
     install(first)
-    first.change(blocksOf('operating', 'Add a login', 'diff')[0]!)
+    first.change(blocksOf('deploying', 'Add a login', 'diff')[0]!)
     await first.run(RESTART)
     await converse('adding the login')
     await logIn()
 
     // A backup.
     const { messages: stored } = await first.health()
-    await first.run(blocksOf('node-storage', 'Back up', 'sh')[0]!)
+    await first.run(blocksOf('database', 'Back up', 'sh')[0]!)
     const backup = new DatabaseSync(first.localize('/var/backups/waku.sqlite'), { readOnly: true })
     expect(backup.prepare('SELECT count(*) AS n FROM messages').get()?.n).to.be.at.least(stored)
     backup.close()
 
     // PostgreSQL.
-    const [toPostgres, toPeers] = blocksOf('operating', 'Add nodes', 'diff')
+    const [toPostgres, toPeers] = blocksOf('deploying', 'Add nodes', 'diff')
     first.change(toPostgres!)
-    await first.run(blocksOf('operating', 'Add nodes', 'sh')[0]!)
+    await first.run(blocksOf('deploying', 'Add nodes', 'sh')[0]!)
     await converse('the move')
 
     // Two nodes. The pages get the second address with their next node.

@@ -109,7 +109,7 @@ describe('an office behind one address', () => {
   })
 
   describe("through a model of the guide's nginx, which also counts attempts while the node is away", () => {
-    const guide = readFileSync(new URL('../../docs/operating.md', import.meta.url), 'utf8')
+    const guide = readFileSync(new URL('../docs/deploying.md', import.meta.url), 'utf8')
     const [rate = 0, burst = 0] = [/rate=(\d+)r\/s/, /burst=(\d+)/].map((pattern) =>
       Number(pattern.exec(guide)?.[1])
     )

@@ -56,7 +56,7 @@ interface Attempt {
  *
  * If a peer cannot handle it, the handshake is repeated at once with waiting, and later streams of the connection wait.
  *
- * @see docs/round-trips.md
+ * @see docs/contributing/round-trips.md
  */
 export class OptimisticNegotiation {
   readonly #handshakeTimeoutMs: number

@@ -80,7 +80,7 @@ describe('an older browser [slow]', () => {
 
   it("runs everything with the guide's polyfills", async () => {
     const [, polyfills] = /## Older browsers[^]*?```js\n([^]*?)```/.exec(
-      readFileSync('docs/platforms.md', 'utf8')
+      readFileSync('docs/reference/platforms.md', 'utf8')
     )!
     expect(await runWithout([...SPARE, ...NEEDED], polyfills)).to.deep.equal({})
   })

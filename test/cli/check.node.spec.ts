@@ -248,7 +248,7 @@ describe('waku-light check', () => {
 
   it("fails at a full disk with the guide's flags, and says why", async () => {
     const [, flags] = /waku-light check wss:\S+ \\\n +(.*)/.exec(
-      readFileSync('docs/operating.md', 'utf8')
+      readFileSync('service-node/docs/deploying.md', 'utf8')
     )!
     const { service, url } = await startNode({ database: join(createFolder(), 'node.sqlite') })
     const other = await createLightNode({ serviceNodes: [url] })

@@ -137,7 +137,9 @@ describe('the times of the command', () => {
   })
 
   it('reads the examples of the guide', () => {
-    const [table] = /^\| you can write[^]*?\n\n/m.exec(readFileSync('docs/command.md', 'utf8'))!
+    const [table] = /^\| you can write[^]*?\n\n/m.exec(
+      readFileSync('docs/more/command.md', 'utf8')
+    )!
     const cells = table.match(/[^|]+(?=\|$)/gm)!.join('')
     const examples = [...cells.matchAll(/`(.+?)`/g)].map(([, text]) => text!)
     expect(examples).to.have.length.above(10)

@@ -81,7 +81,7 @@ describe('waku-light: usage', () => {
   })
 
   it('has every flag that the guide names', () => {
-    const named = findFlags(readFileSync('docs/command.md', 'utf8'))
+    const named = findFlags(readFileSync('docs/more/command.md', 'utf8'))
     expect(named).to.include('node')
     expect([...Object.keys(FLAGS), 'no']).to.include.members(named)
   })

@@ -15,7 +15,7 @@ import { waitFor } from '../helpers/wait-for.ts'
 
 const NETWORK = { clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] }
 const ROUND_TRIP_MS = 300
-const README_ADDRESS = "'/ip4/127.0.0.1/tcp/8100/ws'"
+const README_ADDRESS = "'ws://127.0.0.1:8100'"
 const END = 'the program has ended'
 
 /** How long a history needs on its link. At 1,600 kbit/s, it must fit into the 50 messages that both programs show. */

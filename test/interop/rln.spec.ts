@@ -119,7 +119,7 @@ describe('rate limit proofs and the crate rln', () => {
   })
 
   it('runs the first sample of the guide in Node, from the packed package, and lets the process end', async () => {
-    const guide = await readFile(new URL('../../docs/rln.md', import.meta.url), 'utf8')
+    const guide = await readFile(new URL('../../rln/README.md', import.meta.url), 'utf8')
     const sample = /```ts\n(.*?)```/s.exec(guide)![1]!
     await writeFile(
       join(app.folder, 'sample.ts'),

@@ -7,7 +7,7 @@ import * as ours from 'waku-light-sdk'
 import { BEHAVIOURS } from '../../sdk/test/behaviours/index.ts'
 
 describe('waku-light-sdk beside @waku/sdk', () => {
-  const guide = readFileSync('docs/from-waku-sdk.md', 'utf8')
+  const guide = readFileSync('sdk/README.md', 'utf8')
   let original: ChildProcess
   let names: Record<'sdk' | 'utils' | 'waku', string[]>
 

@@ -28,7 +28,7 @@ for (const host of HOST_NAMES) {
         )
         expect(error).to.include({ code: 'ERR_UNSUPPORTED' })
         expect(String(error)).to.match(/jsdom.*@vitest-environment happy-dom/)
-        expect(String(error)).to.include('docs/platforms.md#tests-with-jest')
+        expect(String(error)).to.include('docs/more/testing.md#tests-with-jest')
       })
     }
 

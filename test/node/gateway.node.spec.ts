@@ -36,7 +36,7 @@ const TAKES_SECOND_CONNECTION = { connectionsPerPeer: Infinity }
 
 /** Returns the arguments of the guide's command, with local peers, and a websocket on loopback that needs no certificate. */
 function readArguments(peers: readonly string[]): string[] {
-  const guide = readFileSync('docs/which-node.md', 'utf8')
+  const guide = readFileSync('service-node/docs/gateway.md', 'utf8')
   const [, command = ''] = /## The Logos fleets[^]*?waku-light-service-node ([^`]*)```/.exec(guide)!
   expect(command.match(/--peer /g)).to.have.length(peers.length)
   const left = [...peers]
@@ -48,7 +48,7 @@ function readArguments(peers: readonly string[]): string[] {
     .filter(Boolean)
 }
 
-describe('the gateway of docs/which-node.md, at a fleet that has only TCP', () => {
+describe('the gateway of service-node/docs/gateway.md, at a fleet that has only TCP', () => {
   const cleanUps: (() => unknown)[] = []
   afterEach(async () => {
     for (const cleanUp of cleanUps.splice(0).reverse()) {
@@ -119,7 +119,7 @@ describe('the gateway of docs/which-node.md, at a fleet that has only TCP', () =
   })
 })
 
-describe('the gateway of docs/which-node.md, in simulated time [slow]', () => {
+describe('the gateway of service-node/docs/gateway.md, in simulated time [slow]', () => {
   const resources = new Resources()
   afterEach(() => resources.release())
 

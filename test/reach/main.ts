@@ -1,5 +1,5 @@
 // `npm run test:reach`: installs the packed package into a project, and runs the same few lines in every set-up: they publish a
-// message and read it back. `-- Deno` runs the set-ups with this word in their name. `-- all` runs all, which docs/platforms.md
+// message and read it back. `-- Deno` runs the set-ups with this word in their name. `-- all` runs all, which docs/reference/platforms.md
 // sums up, and compares the sizes of their bundles. Only `-- all` installs the newest versions; other runs install those of a fixed date.
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -276,7 +276,7 @@ function install(): void {
   pack('service-node')
   cpSync(join(root, 'rln/test/vectors/rln-keystore.json'), join(project, 'keystore.json'))
   writeFileSync(join(project, 'sdk/alias.js'), readSdkSample('alias'))
-  const platforms = readFileSync(join(root, 'docs/platforms.md'), 'utf8')
+  const platforms = readFileSync(join(root, 'docs/reference/platforms.md'), 'utf8')
   writeFileSync(
     join(project, 'jsdom-setup.js'),
     /```js\n([^`]*'ws'[^`]*)/.exec(platforms)?.[1] ?? ''

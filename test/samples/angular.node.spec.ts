@@ -1,4 +1,4 @@
-// Runs the Angular service of docs/channel.md as it stands there, in an app with zone.js.
+// Runs the Angular service of docs/channels/frameworks.md as it stands there, in an app with zone.js.
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -91,7 +91,9 @@ describe("the channel guide's Angular service", () => {
 })
 
 async function bundleApp(): Promise<string> {
-  const contents = APP.replace('SAMPLE', () => readSample('docs/channel.md', '@angular/core'))
+  const contents = APP.replace('SAMPLE', () =>
+    readSample('docs/channels/frameworks.md', '@angular/core')
+  )
   const { outputFiles } = await build({
     stdin: { contents, loader: 'ts', resolveDir: import.meta.dirname },
     tsconfig: 'tsconfig.json',

@@ -9,7 +9,7 @@ export function writeFeedApp(folder: string, address: string, topic: string): vo
   mkdirSync(folder, { recursive: true })
   for (const name of ['room.ts', 'page.tsx', 'feed.tsx']) {
     const code = readSample(FEED_GUIDE, `// app/${name}`)
-      .replace('/ip4/127.0.0.1/tcp/8100/ws', address)
+      .replace('ws://127.0.0.1:8100', address)
       .replace('/team-chat/1/feed/json', topic)
     writeFileSync(join(folder, name), code)
   }

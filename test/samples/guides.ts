@@ -8,25 +8,27 @@ const GUIDES: Record<string, readonly Expectation[]> = {
     { shows: /published[^]*earlier[^]*hello/ },
     { shows: /Grace: earlier[^]*Ada: hello/ }
   ],
-  'docs/bots.md': [{ shows: /You said: earlier/, isEndless: true }, {}],
-  'docs/channel.md': [{ shows: /earlier[^]*"stored"/ }],
+  'docs/channels/bots.md': [{ shows: /You said: earlier/, isEndless: true }, {}],
+  'docs/channels/channel.md': [{ shows: /earlier[^]*"stored"/ }],
   'docs/connections.md': [{ append: 'retryButton.onclick(); await node.close()', shows: /closed/ }],
-  'docs/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
-  'docs/hiding.md': [], // It needs proxies, so it has a spec of its own.
+  'docs/more/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
+  'docs/more/hiding.md': [], // It needs proxies, so it has a spec of its own.
   'docs/history.md': [{ shows: /earlier/ }, { shows: /earlier[^]*later/, isEndless: true }],
-  'docs/live-messages.md': [{ shows: /later/, isEndless: true }, {}],
-  'docs/operating.md': [CONNECTS],
-  'docs/outbox.md': [{ shows: /stored/ }],
-  'docs/porting.md': [{ append: 'show(status)', shows: /published/ }],
+  'docs/more/live-messages.md': [{ shows: /later/, isEndless: true }, {}],
+  'service-node/docs/deploying.md': [CONNECTS],
+  'docs/more/outbox.md': [{ shows: /stored/ }],
+  'sdk/README.md': [{ append: 'show(status)', shows: /published/ }],
   'docs/publishing.md': [{ append: 'show(status)', shows: /published/ }],
-  'docs/related.md': [{ shows: /Helo[^]*Hello 👋[^]*> Ada: Hello[^]*Anybody here[^]*was deleted/ }],
-  'docs/resume.md': [{ shows: /earlier[^]*later/, isEndless: true }],
-  'docs/rln.md': [], // It needs the crate, so test/interop runs it.
-  'docs/shared-state.md': [{ shows: /1 for pizza/ }],
-  'docs/storage.md': [{ shows: /earlier/ }],
-  'docs/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
+  'docs/channels/related.md': [
+    { shows: /Helo[^]*Hello 👋[^]*> Ada: Hello[^]*Anybody here[^]*was deleted/ }
+  ],
+  'docs/more/resume.md': [{ shows: /earlier[^]*later/, isEndless: true }],
+  'rln/README.md': [], // It needs the crate, so test/interop runs it.
+  'docs/channels/shared-state.md': [{ shows: /1 for pizza/ }],
+  'docs/channels/storage.md': [{ shows: /earlier/ }],
+  'docs/more/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
   'docs/troubleshooting.md': [{ shows: /recentDurationMs/ }],
-  'docs/which-node.md': [CONNECTS],
+  'docs/connections.md': [CONNECTS],
   'docs/your-data.md': [{ shows: /earlier[^]*hello/ }, { shows: /ERR_DECRYPTION/ }, {}],
   'service-node/README.md': [{ shows: /\/ws\/p2p\// }]
 }

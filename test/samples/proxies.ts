@@ -1,4 +1,4 @@
-// Runs the proxies of docs/hiding.md on loopback, and records what passes through them.
+// Runs the proxies of docs/more/hiding.md on loopback, and records what passes through them.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { waitFor } from '../helpers/wait-for.ts'
 import { selfSignedCertificate } from '../node/helpers/certificate.ts'
 import { startProxy } from '../node/helpers/raw-server.ts'
 
-export const GUIDE = 'docs/hiding.md'
+export const GUIDE = 'docs/more/hiding.md'
 
 /** The proxies connect from this address, and the clients from 127.0.0.1. */
 export const PROXY_ADDRESS = '127.0.0.2'

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { build } from 'esbuild'
 
-const README_ADDRESS = "'/ip4/127.0.0.1/tcp/8100/ws'"
+const README_ADDRESS = "'ws://127.0.0.1:8100'"
 
 /**
  * Bundles the program in a region of the README.

@@ -1,4 +1,4 @@
-// Checks what docs/security.md says about peer ids and buckets.
+// Checks what docs/more/security.md says about peer ids and buckets.
 import { createHash } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -74,7 +74,7 @@ describe('what a service node learns', () => {
   })
 
   it('sees one topic for the rooms of a bucket, which each show only their own messages', async () => {
-    const recipe = `${readRecipe('docs/security.md', 'openRoom')}\nreturn openRoom`
+    const recipe = `${readRecipe('docs/more/security.md', 'openRoom')}\nreturn openRoom`
     const openRoom = await run(recipe, { openChannel, encrypted, json, connect })
     const open = async (key: Uint8Array) => closeLater<string>(await openRoom(key))
     const [quietKey, busyKey] = [keyInFirstBucket(), keyInFirstBucket()]

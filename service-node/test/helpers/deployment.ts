@@ -1,4 +1,4 @@
-// Runs the deployment of docs/operating.md on loopback.
+// Runs the deployment of service-node/docs/deploying.md on loopback.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ import type { Resources } from './resources.ts'
 export const NGINX = '/usr/sbin/nginx'
 
 /** The text of the guide. */
-const GUIDE = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
+const GUIDE = readFileSync(new URL('../../docs/deploying.md', import.meta.url), 'utf8')
 
 /** The arguments of the node in the guide's systemd unit. */
 export const GUIDE_FLAGS = (/^ExecStart=\S+ \S+((?:.*\\\n)*.*)/m.exec(GUIDE)?.[1] ?? '')

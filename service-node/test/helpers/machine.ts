@@ -19,7 +19,7 @@ const SYSTEMCTL = 'systemctl() { echo "$@" >&3; read -r; }'
 
 /** Returns the code blocks in one language from a section of a guide. */
 export function blocksOf(guide: string, heading: string, language: string): string[] {
-  const text = readFileSync(new URL(`docs/${guide}.md`, ROOT), 'utf8')
+  const text = readFileSync(new URL(`service-node/docs/${guide}.md`, ROOT), 'utf8')
   const section = text.split(/^## /m).find((one) => one.startsWith(`${heading}\n`)) ?? ''
   const blocks = [...section.matchAll(/^```(\w+)\n(.*?)^```/gms)]
     .filter(([, name]) => name === language)

@@ -1,6 +1,6 @@
 import { UnsupportedError } from '../../errors.ts'
 
-/** The functions that we need and that browsers from before 2024 may lack. docs/platforms.md has their polyfills. */
+/** The functions that we need and that browsers from before 2024 may lack. docs/reference/platforms.md has their polyfills. */
 export type Feature = 'Promise.withResolvers' | 'AbortSignal.any'
 
 /**
@@ -18,7 +18,7 @@ export function assertPlatform(further?: Feature): void {
   const missing = Object.keys(found).filter((name) => !found[name as Feature])
   if (missing.some((name) => name === 'Promise.withResolvers' || name === further)) {
     throw new UnsupportedError(
-      `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills from docs/platforms.md`
+      `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills from docs/reference/platforms.md`
     )
   }
 }

@@ -1,4 +1,4 @@
-// Saves the results of a message's curve arithmetic. docs/security.md describes the construction, which is part of the format.
+// Saves the results of a message's curve arithmetic. docs/more/security.md describes the construction, which is part of the format.
 import { concatBytes } from '@noble/hashes/utils.js'
 import { copyBytes, encodeText, isSame } from '../../base/lib/bytes.ts'
 import type { MemoSlot } from '../../base/message/memo.ts'

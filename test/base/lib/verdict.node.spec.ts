@@ -5,7 +5,7 @@ import { judgeStatus } from '../../../src/base/lib/verdict.ts'
 const ADVICE = { later: 'yes, later', login: 'after a login', elsewhere: 'no', final: 'no' }
 
 describe("the reference on a node's refusal", () => {
-  const reference = readFileSync('docs/reference.md', 'utf8')
+  const reference = readFileSync('docs/reference/imports-and-errors.md', 'utf8')
 
   it('says for each status whether the library itself would try again', () => {
     const rows = [...reference.matchAll(/^\| (\d{3}.*?) \| (.+?) \|/gm)]

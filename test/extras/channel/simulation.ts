@@ -584,7 +584,7 @@ class Conversation {
 
   /**
    * A full storage without a consumer keeps only the ten newest messages that it cannot decode. If those are junk, it never learns that
-   * the others can be decoded now. docs/security.md says so.
+   * the others can be decoded now. docs/more/security.md says so.
    */
   async #droppedBehindJunk(browser: Browser): Promise<string[]> {
     const receipts = browser === this.#botBrowser ? [] : await browser.archive.receipts()

@@ -1,4 +1,4 @@
-// The titles name the claims under "Who can do what" in docs/security.md.
+// The titles name the claims under "Who can do what" in docs/more/security.md.
 import { expect } from 'chai'
 import { type Channel, type Codec, text } from 'waku-light/channel'
 import { createKey, createKeyPair, encrypted } from 'waku-light/encryption'

@@ -23,7 +23,7 @@ async function read(codec: Codec<string>, message: WakuMessage, saved?: Uint8Arr
   return { content, fresh: slot.fresh }
 }
 
-/** Follows docs/security.md. */
+/** Follows docs/more/security.md. */
 async function toMemoKey(secret: Uint8Array): Promise<CryptoKey> {
   const info = new TextEncoder().encode('waku-light memo 1')
   const base = await crypto.subtle.importKey('raw', secret.slice(), 'HKDF', false, ['deriveBits'])

@@ -28,7 +28,7 @@ const REDIAL_MS = 5_000
 /** The longest pause between two calls of `connect` in a tab that stands by. */
 const MAX_STANDBY_PAUSE_MS = 20_000
 
-/** docs/architecture.md has the table of these states. */
+/** docs/contributing/architecture.md has the table of these states. */
 type State =
   /** Another tab leads. This one calls `connect` only if that one asks. */
   | 'following'

@@ -5,7 +5,7 @@ import { HOUR, SECOND, TOPIC } from '../simulated-world.ts'
 import { type Room, toText } from './room.ts'
 import type { Account, Visit } from './user.ts'
 
-/** docs/bots.md promises a new consumer the messages of this time. */
+/** docs/channels/bots.md promises a new consumer the messages of this time. */
 const WINDOW_MS = 6 * HOUR
 
 /** A consumer in one storage, and what its guide promises it. */
