@@ -1,4 +1,4 @@
-/** What went wrong. The guide to rate limit proofs says what to do about each code. */
+/** What went wrong. waku-light-rln/README.md#errors says what to do about each code. */
 export type RlnErrorCode =
   | 'ERR_RLN_ARGUMENT'
   | 'ERR_RLN_KEYSTORE'

@@ -146,7 +146,7 @@ function warnAboutOptions(options: SdkOptions): void {
     'websocketsOnly'
   ]
   const groups = ['discovery', 'libp2p', 'connectionManager', 'filter', 'store', 'lightPush']
-  warnAboutOthers('', options, [...known, ...groups], 'see "Options" in from-waku-sdk.md')
+  warnAboutOthers('', options, [...known, ...groups], 'see waku-light-sdk/README.md#options')
   if (libp2p?.transports) {
     warnUnsupported(
       'the option libp2p.transports',

@@ -51,7 +51,7 @@ describe('apps for @waku/sdk, on waku-light-sdk', () => {
 
   /** Serves the guide's `setDefaultBootstrap` and an app as two bundles. Returns a function that opens them in a new profile. */
   async function serve(app: string, alias: Record<string, string> = {}) {
-    const setup = readSdkSample('setDefaultBootstrap').replace(/\['\/ip4.*\]/, 'serviceNodes')
+    const setup = readSdkSample('setDefaultBootstrap').replace(/\['ws:.*\]/, 'serviceNodes')
     const bundles = await Promise.all(
       [setup, app].map((contents) =>
         build({

@@ -11,7 +11,9 @@ const USAGE = `Usage: waku-light-rln FOLDER [--crate FILE]
 Writes the files that createProver needs into FOLDER, such as public/rln.
 The key and the circuit come from the crate rln ${CRATE_VERSION}, through cargo.
 
-  --crate FILE  take them from rln-${CRATE_VERSION}.crate or its unpacked folder, without cargo`
+  --crate FILE  take them from rln-${CRATE_VERSION}.crate or its unpacked folder, without cargo
+
+Check the licence of these files before you serve them: see waku-light-rln/README.md#install`
 
 const CRATE_KEY: KnownFile = {
   name: 'rln_final.arkzkey',
