@@ -80,8 +80,13 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
    */
   readonly proof?: RateLimitProver | undefined
   /**
-   * Limit of entries that wait to be published. As many again may wait for a store node that does not answer; further ones end as
-   * `published` with the reason `unconfirmed`. @default 1000
+   * Limit of entries that wait to be published.
+   *
+   * Beyond it, {@link Outbox.enqueue} rejects with `ERR_LIMIT_EXCEEDED`. As many again may wait for
+   * a store node that does not answer; further ones end as `published` with the reason
+   * `unconfirmed`.
+   *
+   * @default 1000
    */
   readonly maxEntries?: number | undefined
   /** Like `maxEntries` and `maxFinished`, for the size of the messages that are kept, in bytes. @default 16777216, 16 MiB */
@@ -91,8 +96,13 @@ export interface OutboxOptions extends DeprecatedOutboxOptions {
   /** How long an entry is retried, in milliseconds. @default 86400000, one day */
   readonly maxAgeMs?: number | undefined
   /**
-   * How many finished entries to remember of each kind: delivered, unconfirmed, and those that need a retry. Their ids are still
-   * recognised by {@link Outbox.enqueue}. A warning says when one of the last kind is forgotten. @default 1000
+   * How many finished entries to remember of each kind: delivered, unconfirmed, and those that need
+   * a retry.
+   *
+   * Their ids are still recognised by {@link Outbox.enqueue}. Beyond the limit, the outbox forgets
+   * the oldest ones. It prints a warning if it forgets an entry that needs a retry.
+   *
+   * @default 1000
    */
   readonly maxFinished?: number | undefined
   /** Limit of concurrent requests. @default 4, and 64 more for entries with `ordered: false` */

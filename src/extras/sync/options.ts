@@ -134,7 +134,14 @@ export interface SyncOptions {
   readonly session?: Partial<SyncSessionOptions> | undefined
   /** Start no session while the page is hidden. @default false */
   readonly pauseWhileHidden?: boolean | undefined
-  /** Of all tabs that use the same name, one syncs automatically. @default 'waku-light:sync' */
+  /**
+   * Of all tabs that use the same name, one syncs automatically.
+   *
+   * If a page syncs several archives, pass a different name for each. Otherwise only one of the
+   * archives is synced automatically.
+   *
+   * @default 'waku-light:sync'
+   */
   readonly lockName?: string | undefined
   /**
    * Replacements for what the platform provides.

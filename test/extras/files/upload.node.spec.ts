@@ -293,6 +293,16 @@ describe('uploadFile', () => {
     expect(waits).to.contain(epoch() * 600_000)
   })
 
+  it('needs as many messages without proofs as the guide says [long]', async () => {
+    await uploadInFullParts({})
+    expect(node.pushed).to.have.length(9)
+    if (isLong) {
+      node = new ScriptedNode()
+      await uploadInFullParts({}, createBlob(25_000_000))
+      expect(node.pushed).to.have.length(167)
+    }
+  })
+
   it('needs as many proofs as the guide says [long]', async () => {
     const costs = [
       [150_000, 1],
