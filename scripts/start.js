@@ -65,9 +65,9 @@ try {
     'build and serve the example pages',
     () => Promise.all(['chat', 'shared-text', 'inbox', 'history'].map(servePage))
   )
-  console.log(
-    '\nOpen both links to chat with yourself, through different nodes. Press Ctrl-C to stop. The nodes forget all messages then.\n'
-  )
+  console.log(`\nOpen this link to page through the ${MESSAGE_COUNT} messages from above:\n`)
+  printLink(historyUrl, { topic: contentTopic, node: readAddress })
+  console.log('Or open both of these to chat with yourself, through different service nodes:\n')
   const name = `demo-${id}`
   printLink(chatUrl, { room: name, nick: 'Ada', node: pushAddress })
   printLink(chatUrl, { room: name, nick: 'Grace', node: readAddress })
@@ -76,10 +76,11 @@ try {
   printLink(textUrl, { name, node: readAddress })
   console.log('Or open a support inbox, which shows the link for its visitors:\n')
   printLink(inboxUrl, { node: pushAddress })
-  console.log(`Or page through the ${MESSAGE_COUNT} messages from above:\n`)
-  printLink(historyUrl, { topic: contentTopic, node: readAddress })
   console.log(
     `Or start a bot that answers in the room "bots":\n\n  npx node examples/bot.ts ${readAddress}\n`
+  )
+  console.log(
+    `Press Ctrl-C to stop.${nodes ? ' The service nodes forget all messages then.' : ''}\n`
   )
   for (const warning of portWarnings) console.warn(`${warning}\n`) // It has scrolled away by now.
 } catch (error) {

@@ -107,6 +107,7 @@ describe('npm start [slow]', () => {
 
       const links = output.match(/http:\S+/g) ?? []
       expect(links).to.have.length(6)
+      expect(links[0], 'the history viewer').to.include('?topic=/waku-light-start/')
       for (const link of links) {
         const [, script = ''] = /src="(.+?)"/.exec(await (await fetch(link)).text()) ?? []
         const response = await fetch(new URL(script, link))
