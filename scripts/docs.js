@@ -1,12 +1,11 @@
-// `npm run docs`: writes the generated tables of the documentation, and checks its requirements, links and code samples.
+// `npm run docs`: writes the generated tables of the documentation, and checks its requirements and code samples.
 // With --check it fails if a table is outdated, instead of writing it.
 import { spawnSync } from 'node:child_process'
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
 import { ERROR_CODES } from '../dist/errors.js'
 import { readBenchTables } from './lib/bench-tables.js'
-import { toHeadingId } from './lib/headings.js'
 import { readInlineCalls } from './lib/inline-calls.js'
+import { listGuides } from './lib/manual.ts'
 import { TSC, TSC_6 } from './lib/package.js'
 
 /** For one sample of an earlier release, which tests our API but does not fit React's types. */
@@ -19,14 +18,8 @@ const RETRY_DEPENDS_ON = {
   ERR_INCOMPLETE_HISTORY: 'depends on `cause`'
 }
 
-const documents = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...globSync('docs/*.md')]
-const problems = [
-  ...updateTables(),
-  ...checkRequirements(),
-  ...checkPaths(),
-  ...checkLinks(),
-  ...checkSamples()
-]
+const documents = ['CHANGELOG.md', 'CONTRIBUTING.md', ...listGuides()]
+const problems = [...updateTables(), ...checkRequirements(), ...checkPaths(), ...checkSamples()]
 if (problems.length > 0) {
   console.error(problems.join('\n'))
   process.exitCode = 1
@@ -138,22 +131,6 @@ function checkPaths() {
     .map((path) => `docs/contributing/architecture.md: there is no ${path}`)
 }
 
-/** Checks that the files and headings exist to which the documentation links. */
-function checkLinks() {
-  return documents.flatMap((document) =>
-    [...readFileSync(document, 'utf8').matchAll(/\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)/g)]
-      .filter(([, path, heading]) => {
-        const target = path === '' ? document : join(dirname(document), path)
-        return !existsSync(target) || (heading !== '' && !headingIds(target).includes(heading))
-      })
-      .map(([link]) => `${document}: broken link ${link}`)
-  )
-}
-
-function headingIds(file) {
-  return (readFileSync(file, 'utf8').match(/(?<=^#+ ).+/gm) ?? []).map(toHeadingId)
-}
-
 /** With both compilers, compiles each code sample as a strict TypeScript module, with the globals of lib/doc-samples.d.ts; also the samples and names of earlier releases. */
 function checkSamples() {
   const folder = '.cache/samples'
@@ -172,7 +149,7 @@ function checkSamples() {
     )
   }
   const earlier = globSync('test/releases/*/samples.md')
-  for (const document of [...documents, ...globSync('{site/*,*/README}.md'), ...earlier]) {
+  for (const document of [...documents, ...globSync('{site/*,bench/README}.md'), ...earlier]) {
     const text = readFileSync(document, 'utf8')
     const fence = earlier.includes(document)
       ? /^```(tsx?)\n([^]*?)^```/gm

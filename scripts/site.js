@@ -13,6 +13,8 @@ import {
 } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { buildExamplePage } from './lib/example-page.ts'
+import { toHeadingId } from './lib/headings.js'
+import { listGuides, PAGE_IN_PACKAGE, readHeadings, toRepositoryPath } from './lib/manual.ts'
 import { checkReference } from './lib/reference-checks.js'
 import { checkInBrowser } from './lib/site-browser-checks.js'
 
@@ -25,8 +27,9 @@ rmSync(PAGES, { recursive: true, force: true })
 await buildExamplePage(`${PAGES}/public/chat`)
 for (const file of globSync('docs/*.{svg,webp}')) cpSync(file, join(PAGES, file))
 cpSync('.cache/reference', `${PAGES}/api`, { recursive: true })
-for (const file of globSync('{*,docs/*,service-node/*,bench/*}.md'))
-  writePage(file, linkToCode(file))
+for (const file of [...listGuides(), 'CHANGELOG.md', 'CONTRIBUTING.md', 'bench/README.md']) {
+  writePage(file, linkToPackages(linkToCode(file)))
+}
 for (const file of globSync('site/*.md')) cpSync(file, join(PAGES, basename(file)))
 run(`vitepress build site --outDir ${SITE}`)
 const problems = [...findBrokenLinks(), ...checkReference(`${PAGES}/api`)]
@@ -47,6 +50,17 @@ function linkToCode(file) {
     writePage(`${path.replaceAll('.', '-')}.md`, showCode(path))
     return `](${target.replace(/\b\./, '-')}.md)`
   })
+}
+
+/** Turns the paths of pages in other packages into links. "Get started" stands in for the README. */
+function linkToPackages(text) {
+  return text
+    .replaceAll('](../README.md#try-it)', '](/start.md)')
+    .replace(PAGE_IN_PACKAGE, (_, path, id) => {
+      const page = toRepositoryPath(path)
+      const title = readHeadings(page).find((heading) => !id || toHeadingId(heading) === id)
+      return `[${title}](/${page}${id ? `#${id}` : ''})`
+    })
 }
 
 function showCode(path) {

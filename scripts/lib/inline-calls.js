@@ -1,12 +1,11 @@
 // Collects the calls that stand in the sentences and tables of a guide, so that scripts/docs.js compiles them like its samples.
 import { readFileSync } from 'node:fs'
-import { basename } from 'node:path'
 
 /** A call with arguments, such as `store.has(hashes)`. With empty parentheses, a guide only names a method. */
 const CALL = /(?<=`)(?:await )?(?:store|lightPush|chat|outbox|resume|archive)\.\w+\(.+?\)(?=`)/g
 
 /** These also show calls of earlier versions, or of `@waku/sdk`. */
-const ABOUT_OTHER_APIS = ['CHANGELOG.md', 'upgrading.md', 'from-waku-sdk.md', 'porting.md']
+const ABOUT_OTHER_APIS = ['CHANGELOG.md', 'docs/reference/upgrading.md', 'sdk/README.md']
 
 /** What such a call may pass, besides the globals of doc-samples.d.ts. */
 const PLACEHOLDERS = {
@@ -31,7 +30,7 @@ const PLACEHOLDERS = {
  * @returns {string}
  */
 export function readInlineCalls(document) {
-  const text = ABOUT_OTHER_APIS.includes(basename(document)) ? '' : readFileSync(document, 'utf8')
+  const text = ABOUT_OTHER_APIS.includes(document) ? '' : readFileSync(document, 'utf8')
   const calls = text.split('\n').map((line) => (line.match(CALL) ?? []).join('; '))
   const declarations = Object.entries(PLACEHOLDERS).map(
     ([name, type]) => `declare const ${name}: ${type}`

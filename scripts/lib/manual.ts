@@ -3,9 +3,6 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { toHeadingId } from './headings.js'
 
-/** The page that lists all others. */
-export const MAP = 'docs/README.md'
-
 /**
  * A relative link cannot leave an installed package. So the other three packages name a page outside
  * of themselves by its path in `node_modules`, such as `waku-light/docs/history.md#limits`.
@@ -23,6 +20,25 @@ export function listGuides(): string[] {
   return globSync(['{,sdk/,rln/,service-node/}README.md', '{,service-node/}docs/**/*.md'])
     .map((path) => path.replaceAll('\\', '/'))
     .sort()
+}
+
+interface Group {
+  readonly title: string
+  readonly pages: readonly { title: string; path: string }[]
+}
+
+/** Returns the sections of the map, each with the pages that start the items of its list. */
+export function readMap(): Group[] {
+  const [, ...sections] = readFileSync('docs/README.md', 'utf8').split(/^## /m)
+  return sections
+    .map((section) => ({
+      title: section.slice(0, section.indexOf('\n')).trim(),
+      pages: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, title = '', link = '']) => ({
+        title,
+        path: posix.join('docs', link)
+      }))
+    }))
+    .filter(({ pages }) => pages.length > 0)
 }
 
 /** Turns a path in `node_modules` into the path in this repository, and leaves any other as it is. */
@@ -55,7 +71,7 @@ interface Link {
 }
 
 /** Returns the links of a page, or the pages that a source file names. */
-export function readLinks(file: string): Link[] {
+function readLinks(file: string): Link[] {
   const content = readFileSync(file, 'utf8')
   const find = (pattern: RegExp, resolve: (path: string) => string): Link[] =>
     [...content.matchAll(pattern)].map(([text, path = '', heading = '']) => ({

@@ -14,7 +14,7 @@ const SEARCHES = {
   cursor: '/docs/history.html',
   pagination: '/docs/history.html',
   logging: '/docs/troubleshooting.html',
-  encrypt: '/docs/encryption.html', // although a function has this name
+  encrypt: '/docs/more/encryption.html', // although a function has this name
   StoreClient: '/api/store/StoreClient.html',
   LightNode: '/api/node/LightNode.html',
   openChannel: '/api/channel/openChannel.html'

@@ -1,7 +1,7 @@
 // The search of the website, and how it ranks pages.
 import { GUIDES } from './sidebar.js'
 
-const guides = Object.values(GUIDES).flatMap((pages) => pages.map((page) => `/${page}.html`))
+const guides = GUIDES.map((page) => `/${page}.html`)
 
 /** @type {import('vitepress').DefaultTheme.Config['search']} */
 export const search = {

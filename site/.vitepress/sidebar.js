@@ -1,5 +1,5 @@
 // The sidebars: one for the guides, and one for each subpath in the API reference.
-import { globSync, readFileSync } from 'node:fs'
+import { readMap } from '../../scripts/lib/manual.ts'
 import { subpaths } from '../../scripts/lib/package.js'
 import { readOverview } from '../../scripts/lib/reference-pages.js'
 
@@ -7,36 +7,16 @@ import { readOverview } from '../../scripts/lib/reference-pages.js'
 
 export const PAGES = '.cache/pages'
 
-/** @param {string[]} names */
-const docs = (...names) => names.map((name) => `docs/${name}`)
+const GROUPS = readMap()
 
-/** The pages that explain how to do something, by the titles of their groups. */
-export const GUIDES = {
-  Start: ['start', 'docs/concepts', 'live', ...docs('from-waku-sdk', 'porting')],
-  'The two clients': docs(
-    'publishing',
-    'history',
-    'feed',
-    'your-data',
-    'live-messages',
-    'encryption'
-  ),
-  Channels: docs(
-    'channel',
-    'related',
-    'react',
-    'storage',
-    'bots',
-    'shared-state',
-    'files',
-    'security'
-  ),
-  Connect: docs('which-node', 'rln', 'connections', 'hiding', 'troubleshooting', 'slow-links'),
-  'Parts of a channel': docs('outbox', 'resume', 'sync'),
-  'Run a node': docs('operating', 'access', 'node-storage', 'command')
-}
-const LOOK_UP = docs('reference', 'client-limits', 'channel-limits', 'service-node')
-const CONTRIBUTE = docs('architecture', 'conformance', 'interop', 'round-trips')
+/** The pages that explain how to do something, without `.md`. */
+export const GUIDES = [
+  'start',
+  'live',
+  ...GROUPS.filter(({ title }) => !['Reference', 'Contributing'].includes(title)).flatMap(
+    ({ pages }) => pages.map(({ path }) => path.slice(0, -3))
+  )
+]
 const OVERVIEWS = subpaths
   .map(({ subpath, specifier }) => ({
     overview: subpath.slice(2) || 'index',
@@ -48,31 +28,24 @@ const OVERVIEWS = subpaths
 export const sidebar = {
   ...Object.fromEntries(OVERVIEWS.map(({ overview }) => [`/api/${overview}`, listApi(overview)])),
   '/': [
-    ...Object.entries(GUIDES).map(([title, pages]) => group(title, pages)),
-    group('Look something up', [...LOOK_UP, ...findUnlisted(), 'CHANGELOG']),
-    { text: 'API', items: OVERVIEWS.map(linkToOverview), collapsed: true },
-    { ...group('Contribute', ['CONTRIBUTING', ...CONTRIBUTE]), collapsed: true }
+    {
+      text: 'Start',
+      items: [
+        { text: 'Get started', link: '/start' },
+        { text: 'Live chat', link: '/live' },
+        { text: 'All pages', link: '/docs/README' }
+      ]
+    },
+    ...GROUPS.map(({ title, pages }, index) => ({
+      text: title,
+      items: pages.map(({ title, path }) => ({
+        text: title.replaceAll('`', ''),
+        link: `/${path}`
+      })),
+      collapsed: index > 0
+    })),
+    { text: 'API', items: OVERVIEWS.map(linkToOverview), collapsed: true }
   ]
-}
-
-/** @returns {string[]} the pages in docs/ that no list in this file names */
-function findUnlisted() {
-  const listed = [...Object.values(GUIDES).flat(), ...LOOK_UP, ...CONTRIBUTE]
-  const all = globSync('docs/*.md', { cwd: PAGES }).map((file) => file.slice(0, -3))
-  return all.filter((page) => !listed.includes(page)).sort()
-}
-
-/**
- * @param {string} text
- * @param {string[]} pages - without `.md`. Their first headings are the titles.
- * @returns {DefaultTheme.SidebarItem}
- */
-function group(text, pages) {
-  const items = pages.map((page) => {
-    const [, title] = /^# (.+)/m.exec(readFileSync(`${PAGES}/${page}.md`, 'utf8'))
-    return { text: title.replaceAll('`', ''), link: `/${page}` }
-  })
-  return { text, items }
 }
 
 /**

@@ -1,6 +1,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { expect } from 'chai'
+import { findDeadLinks, listGuides, readMap } from '../../scripts/lib/manual.ts'
 
 /** The target of a link or an image that is no URL, without its heading. */
 const LOCAL_LINK = /(?<=\]\(|<img src=")(?![a-z]+:)[^)"#\s]+/g
@@ -23,8 +24,32 @@ for (const folder of ['.', 'sdk', 'rln', 'service-node']) {
           .filter((link) => !packed.includes(posix.join(posix.dirname(document), link)))
           .map((link) => `${document}: ${link}`)
       })
+      const guides = listGuides().map((guide) => posix.relative(folder, guide))
+      expect(documents).to.include.members(guides.filter((guide) => !guide.startsWith('..')))
       expect(documents).to.include('README.md')
       expect(dead).to.deep.equal([])
     })
   })
 }
+
+describe('the manual', () => {
+  it('has each guide on its map once', () => {
+    const listed = readMap().flatMap(({ pages }) => pages.map(({ path }) => path))
+    expect([...listed, 'README.md', 'docs/README.md']).to.have.members([
+      ...listGuides(),
+      'CHANGELOG.md',
+      'CONTRIBUTING.md'
+    ])
+  })
+
+  it('links only to files and headings that exist', () => {
+    const others = globSync(['C*.md', 'bench/README.md', 'test/{*,interop/*}/README.md'])
+    expect([...listGuides(), ...others].flatMap(findDeadLinks)).to.deep.equal([])
+  })
+
+  it('has each page and heading that an error, a help text or a comment names', () => {
+    const files = globSync('{src,*/src,scripts,examples}/**/*.{ts,tsx,js,html}')
+    expect(files).to.not.deep.equal([])
+    expect(files.flatMap(findDeadLinks)).to.deep.equal([])
+  })
+})

@@ -31,7 +31,7 @@ describe("the website's tables at a width of 360 px [slow]", () => {
       String(new URL('../../site/.vitepress/markdown.js', import.meta.url))
     )
     const renderer = await createMarkdownRenderer('.', markdown)
-    const guides = globSync('{*,docs/*,service-node/*,bench/*}.md')
+    const guides = globSync('{*,*/README,docs/**/*,service-node/docs/*}.md')
     const tables = guides.flatMap((file) => readFileSync(file, 'utf8').match(/(^\|.*\n)+/gm) ?? [])
     const html = await renderer.renderAsync([...tables, REFERENCE].join('\n'))
     browser = await chromium.launch(chromiumOptions())

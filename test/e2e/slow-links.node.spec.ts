@@ -1,5 +1,4 @@
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -12,10 +11,10 @@ import { chromiumOptions } from '../helpers/browsers.ts'
 import { isLong } from '../helpers/property.ts'
 import { SlowLink } from '../helpers/slow-link.ts'
 import { waitFor } from '../helpers/wait-for.ts'
+import { readFirstProgram } from '../samples/first-programs.ts'
 
 const NETWORK = { clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] }
 const ROUND_TRIP_MS = 300
-const README_ADDRESS = "'ws://127.0.0.1:8100'"
 const END = 'the program has ended'
 
 /** How long a history needs on its link. At 1,600 kbit/s, it must fit into the 50 messages that both programs show. */
@@ -45,7 +44,7 @@ interface Program {
   lines(texts: readonly string[]): string[]
 }
 
-/** In the order of the README. */
+/** In the order of `servePrograms`. */
 const PROGRAMS: readonly Program[] = [
   {
     name: 'the two clients',
@@ -68,7 +67,7 @@ const PROGRAMS: readonly Program[] = [
   }
 ]
 
-describe("the README's programs in Chromium, with a history of large messages [slow]", () => {
+describe("the manual's first programs in Chromium, with a history of large messages [slow]", () => {
   let server: Server
   let browser: Browser
   const cases = PROGRAMS.flatMap((program) => LINKS.map((speeds) => ({ program, speeds })))
@@ -168,12 +167,9 @@ function addHistory(node: ReferenceNode, program: Program, bytes: number): strin
 
 /** Serves the programs at `/0` and `/1`. They take the address of their node from the fragment of the URL. */
 async function servePrograms(): Promise<Server> {
-  const samples = [...readFileSync('README.md', 'utf8').matchAll(/^```ts\n([^]*?)^```/gm)]
   const files = new Map<string | undefined, string | undefined>()
-  for (const index of PROGRAMS.keys()) {
-    const code = samples[index]?.[1] ?? ''
-    expect(code).to.include(README_ADDRESS)
-    const contents = `${code.replace(README_ADDRESS, 'location.hash.slice(1)')}\nconsole.log('${END}')`
+  for (const [index, region] of ['clients', 'chat'].entries()) {
+    const contents = `${readFirstProgram(region, 'location.hash.slice(1)')}\nconsole.log('${END}')`
     const { outputFiles } = await build({
       stdin: { contents, loader: 'ts', resolveDir: import.meta.dirname },
       tsconfig: 'tsconfig.json',

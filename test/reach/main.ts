@@ -276,13 +276,10 @@ function install(): void {
   pack('service-node')
   cpSync(join(root, 'rln/test/vectors/rln-keystore.json'), join(project, 'keystore.json'))
   writeFileSync(join(project, 'sdk/alias.js'), readSdkSample('alias'))
-  const platforms = readFileSync(join(root, 'docs/reference/platforms.md'), 'utf8')
-  writeFileSync(
-    join(project, 'jsdom-setup.js'),
-    /```js\n([^`]*'ws'[^`]*)/.exec(platforms)?.[1] ?? ''
-  )
+  const guide = readFileSync(join(root, 'docs/more/testing.md'), 'utf8')
+  writeFileSync(join(project, 'jsdom-setup.js'), /```js\n([^`]*'ws'[^`]*)/.exec(guide)?.[1] ?? '')
   const [, jestSetup = '', jestConfig = ''] =
-    /## Tests with Jest[^]*?```js\n([^`]*)[^]*?```json\n([^`]*)/.exec(platforms) ?? []
+    /## Tests with Jest[^]*?```js\n([^`]*)[^]*?```json\n([^`]*)/.exec(guide) ?? []
   writeFileSync(join(project, 'jest.setup.cjs'), jestSetup)
   writeFileSync(join(project, 'jest.config.json'), jestConfig)
   const others = setups.some((setup) => OTHERS.includes(setup)) ? OTHER_PACKAGES : []

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import type * as TabPage from '../extras/channel/tab-page.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { bundleReadme } from '../samples/readme.ts'
+import { bundleFirstProgram } from '../samples/first-programs.ts'
 import { type SeededNode, startSeededNode } from '../samples/seeded-node.ts'
 import type * as RemotePage from './remote-page.ts'
 import { openTwoTabs, type Tab, type TwoTabs } from './tabs.ts'
@@ -43,7 +43,7 @@ describe('pages in WebKit', () => {
   async function runReadme(region: string): Promise<void> {
     await first.evaluate(
       (code) => import(URL.createObjectURL(new Blob([code], { type: 'text/javascript' }))),
-      await bundleReadme(region, JSON.stringify(node.address))
+      await bundleFirstProgram(region, JSON.stringify(node.address))
     )
   }
 
@@ -71,7 +71,7 @@ describe('pages in WebKit', () => {
     expect(await first.evaluate(() => page.printed.join())).to.match(/^published.*earlier.*hello$/)
   })
 
-  it("run the README's chat", async () => {
+  it("run the manual's first chat", async () => {
     await runReadme('chat')
     const shown = /^live\s+Grace: earlier \(received\)\s+Ada: hello \(stored\)/
     await waitFor(`the page to show ${shown}`, async () =>

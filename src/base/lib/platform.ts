@@ -18,7 +18,7 @@ export function assertPlatform(further?: Feature): void {
   const missing = Object.keys(found).filter((name) => !found[name as Feature])
   if (missing.some((name) => name === 'Promise.withResolvers' || name === further)) {
     throw new UnsupportedError(
-      `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills from docs/reference/platforms.md`
+      `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills from waku-light/docs/reference/platforms.md`
     )
   }
 }

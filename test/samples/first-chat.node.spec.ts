@@ -5,16 +5,16 @@ import { expect } from 'chai'
 import { type Browser, chromium } from 'playwright-core'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { bundleReadme } from './readme.ts'
+import { bundleFirstProgram } from './first-programs.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
 
-describe("the README's chat", () => {
+describe("the manual's first chat", () => {
   let node: SeededNode
   let server: Server
   let browser: Browser
 
   before(async () => {
-    const script = await bundleReadme('chat', 'location.hash.slice(1)')
+    const script = await bundleFirstProgram('chat', 'location.hash.slice(1)')
     server = createServer(({ url }, response) => {
       response.setHeader('content-type', url === '/main.js' ? 'text/javascript' : 'text/html')
       response.end(url === '/main.js' ? script : '<body><script type=module src=main.js></script>')
