@@ -119,12 +119,19 @@ export interface ChannelOptions<T, Input = T> {
    */
   readonly ownSigner?: Uint8Array | undefined
   /**
-   * Returns the id of the message that some data is about, as with a reaction or an edit, and nothing for a post. Such a message is in
-   * the `related` of its target instead of in `messages`. It is never unread, and does not count towards `pageSize`. Consumers and
-   * `for await` get it like any other. If the function throws, the message is undecodable.
+   * Returns the id of the message that some data is about, as with a reaction or an edit, and
+   * nothing for a post. Such a message is in the `related` of its target instead of in `messages`.
+   * It is never unread, and does not count towards `pageSize`. Consumers and `for await` get it
+   * like any other. If the function throws, the message is undecodable.
    *
-   * A page ends early after 20 KiB of related messages for each message that it should have, but not before 1,000 KiB. One message keeps
-   * up to 1,000 related ones, and all of them together up to `maxListBytes`. Each counts as at least 512 bytes.
+   * A page ends early after 2,000 related messages, or after 1,000 KiB of them, and `loadOlder`
+   * continues from there. For a page of more than 50 posts, both limits grow in proportion.
+   * Messages with the same timestamp are always loaded together.
+   *
+   * One message keeps up to 1,000 related ones. All related messages together can take up
+   * `maxListBytes` in memory, and each counts as at least 512 bytes. Beyond these limits, the
+   * channel first drops those whose target is not in `messages`, then those from anybody but the
+   * user and the target's author, and then the rest. In each group, the oldest go first.
    *
    * @default every message is a post
    */

@@ -9,8 +9,9 @@ export interface ChannelStatus {
    */
   readonly connection: 'live' | 'polling' | 'offline'
   /**
-   * From this time until `checkedUntil`, `messages` has everything that the store nodes had. `new Date(0)` means the whole history.
-   * Undefined until a store node has been asked.
+   * From this time until `checkedUntil`, `messages` has everything that the store nodes had.
+   * `new Date(0)` means the whole history. Undefined until a store node has answered, even if
+   * `messages` already has saved messages.
    */
   readonly completeSince: Date | undefined
   /** The channel has received every message before this time that a store node had, except in `gaps`. */
@@ -26,9 +27,23 @@ export interface ChannelStatus {
    */
   readonly clockSkewMs: number | undefined
   /**
-   * How many messages of others, except related ones, have arrived since {@link Channel.markRead} was called in any tab. Late messages count, and so do those
-   * that only a new version of your app could decode. A first visit counts what it fetches: up to a few hundred messages of the last
-   * six hours. If over a hundred stored messages have to be counted again, it grows in the background; {@link Channel.synced} waits for that.
+   * How many messages of others, except related ones, have arrived since {@link Channel.markRead}
+   * was called in any tab. Late messages count, and so do those that only a new version of your app
+   * could decode. A first visit counts what it fetches: up to a few hundred messages of the last
+   * six hours.
+   *
+   * After an upgrade of the library or a change of the channel's options, the messages may have to
+   * be counted again. If there are more than a hundred, `openChannel` does not wait. The count then
+   * grows in the background, and {@link Channel.synced} waits for it. Messages that a full storage
+   * had removed before this recount are missing until `loadOlder` fetches them again.
+   *
+   * A message that its author has deleted leaves the count when it is erased. It counts until the
+   * next `markRead` if a full storage had removed it before the deletion came, or if it arrived
+   * before the last `markRead` and could only be decoded afterwards.
+   *
+   * If more than 1,000 messages have arrived since the last `markRead`, or more than 50 of them are
+   * deleted, a channel that opens subtracts the deleted ones in the background. Neither
+   * `openChannel` nor `synced` waits for that, so the count starts too high.
    */
   readonly unread: number
   /** How many messages the codec could not decode. They are not in the list. */
@@ -48,7 +63,14 @@ export type EphemeralMessage<T> = Pick<
 
 /** Options of {@link Channel.send}. */
 export interface SendOptions {
-  /** Sends the message now or never. It is not queued or stored, and only reaches {@link Channel.onEphemeral}. @default false */
+  /**
+   * Sends the message now or never. It is not queued or stored, and only reaches
+   * {@link Channel.onEphemeral}.
+   *
+   * If `send` rejects, an ephemeral message may still have been sent.
+   *
+   * @default false
+   */
   readonly ephemeral?: boolean | undefined
   /**
    * Makes the call safe to repeat: for 30 days, another call with this key on this topic sends nothing, and returns the id of the first
@@ -101,13 +123,22 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
   /** Calls a listener with each ephemeral message, your own too. Returns a function that removes it. Works without `this`. */
   readonly onEphemeral: (listener: (message: EphemeralMessage<T>) => void) => () => void
   /**
-   * Sends a message, as soon as there is a connection. Encodes it at once. If the outbox is full, waits for room while messages leave
-   * it, or while a consumer's handler runs.
+   * Sends a message, as soon as there is a connection. Encodes it at once.
    *
-   * @returns the id of the message, once it is stored in this browser and in `messages`; if it is ephemeral, once it is published
-   * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError}, {@link StorageFullError},
-   * {@link StorageError} or {@link ClosedError}. In all these cases nothing is sent, unless the message is ephemeral
-   * @throws {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral message within five seconds
+   * In one storage, up to 1,000 messages or 16 MiB can wait to be sent. If that queue is full, the
+   * call waits for room. It rejects if no message has left the queue for five seconds. In a
+   * consumer's handler, it keeps waiting instead.
+   *
+   * A message is saved before it is sent. In a `pagehide` listener, the page usually ends before
+   * that, and the message is lost.
+   *
+   * @returns the id of the message, once it is stored in this browser and in `messages`; if it is
+   * ephemeral, once it is published
+   * @throws the codec's error; {@link MessageTooLargeError}, {@link LimitExceededError},
+   * {@link StorageFullError}, {@link StorageError} or {@link ClosedError}. In all these cases
+   * nothing is sent, unless the message is ephemeral
+   * @throws {@link ConnectionError} or {@link TimeoutError} if no node accepts an ephemeral message
+   * within five seconds
    */
   send(data: Input, options?: SendOptions): Promise<string>
   /**
@@ -126,22 +157,32 @@ export interface Channel<T, Input = T> extends AsyncIterable<ChannelMessage<T>> 
   /** Resends a message that is `unknown`, `failed`, or `published` with a `reason`. Recipients do not see it twice. */
   retry(id: string): Promise<void>
   /**
-   * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless the outcome is `cancelled`.
-   * If it has not left, your unsent messages that are `about` it are withdrawn too, except deletions. If it may have left, only its edits are.
-   * Other messages are still sent, and {@link Channel.flush} does not wait for this one.
+   * Stops sending a message, in whichever tab. Only {@link Channel.retry} sends it again, unless
+   * the outcome is `cancelled`. Other messages are still sent, and {@link Channel.flush} does not
+   * wait for this one.
+   *
+   * You may have unsent messages that are `about` this one. If it was not sent yet, they are
+   * dropped too, except deletions. If it may have been sent, only its edits are dropped. That needs
+   * the option `deletion`, without which the channel cannot tell which messages are edits. If a
+   * service node has accepted the message, its edits are still sent.
    *
    * @throws {@link InvalidArgumentError} if there is no such message
    * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}
    */
   cancel(id: string): Promise<CancelOutcome>
   /**
-   * Deletes a message from this device, in all tabs, and stops sending it. It is never fetched again. If the storage does not have it
-   * yet, it is refused when it arrives. Nodes and other readers keep their copies.
+   * Deletes a message from this device, in all tabs, and stops sending it. It is never fetched
+   * again. If the storage does not have it yet, it is refused when it arrives. Service nodes and
+   * other readers keep their copies.
    *
-   * `remove` and `cancel` have to write, so a storage reserves 256 KiB for them in case the disk fills up (32 KiB in SQLite, which also
-   * needs room for its log). Chromium frees deleted records late, so there the reserve may last for only one message.
+   * For your unsent messages that are `about` this one, the rules of {@link Channel.cancel} apply.
    *
-   * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}; the message may still be there
+   * `remove` and `cancel` have to write, so a storage reserves 256 KiB for them in case the disk
+   * fills up (32 KiB in SQLite, which also needs room for its log). Chromium frees deleted records
+   * late, so there the reserve may last for only one message.
+   *
+   * @throws {@link StorageError}, {@link StorageFullError} or {@link ClosedError}; the message may
+   * still be there
    */
   remove(id: string): Promise<void>
   /**

@@ -27,7 +27,14 @@ export interface ChannelMessage<T> {
   readonly isOwn: boolean
   /** True if the message was inserted above messages that the user may have read already. Never set for your own messages. */
   readonly isLate?: boolean | undefined
-  /** Public key of the author, if the codec checks signatures. */
+  /**
+   * Public key of the author, if the codec checks signatures.
+   *
+   * Your own codec's `decode` can return a `signer` of any length. The channel compares all bytes
+   * of two signers, and treats an empty one as no signature. The compressed and the uncompressed
+   * form of a secp256k1 or P-256 key count as the same signer. With any other signature scheme,
+   * always return a key in the same form.
+   */
   readonly signer?: Uint8Array | undefined
   /** Only set for your own messages. */
   readonly status?: MessageStatus | undefined
@@ -49,8 +56,16 @@ export interface ChannelMessage<T> {
    */
   readonly related?: readonly ChannelMessage<T>[] | undefined
   /**
-   * True if `related` may be incomplete for another reason: there were too many, or the message is not in `messages`. It is also set for
-   * a message that was sent later than it was written, until the time in between is loaded. That may be a replay of a deleted message.
+   * True if `related` may be incomplete. The channel may have dropped related messages because
+   * there were too many, or the message comes from `get` and is not in `messages`.
+   *
+   * It is also set for a message that was sent more than a second after it was written, until the
+   * time in between is loaded. That may be a replay of a deleted message, or a genuine message that
+   * had to wait. Messages that do not carry the time when they were written are not flagged for
+   * this reason. Messages from a consumer or from `for await` never have the flag.
+   *
+   * Even without the flag, related messages are missing if they lie in `status.gaps` or before
+   * `status.completeSince`.
    */
   readonly mayLackRelated?: boolean | undefined
   /** True if the author has deleted the message; see {@link deleteForEveryone}. `data` is then your `placeholder`. */
