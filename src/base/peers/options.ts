@@ -47,14 +47,29 @@ export interface ServicePeersOptions extends NetworkOptions {
   /** The cluster, and how its traffic is sharded. @default as stated by the first service node that answers */
   readonly network?: Network | undefined
   /**
-   * Multiaddrs or `wss://` URLs of the service nodes, in order of preference. Addresses with the same peer id belong to one node. Outside browsers,
-   * a multiaddr may be plain TCP; it is dialed if the node has no websocket that answers. Required unless the
-   * network has a `discovery`. One string may hold several addresses, separated by commas or line ends.
+   * Multiaddrs or websocket URLs of the service nodes, in order of preference. Required unless the
+   * network has a `discovery`. One string may hold several addresses, separated by commas or line
+   * ends.
+   *
+   * Addresses with the same peer id belong to one node. Outside browsers, a multiaddr may be plain
+   * TCP, as in `/dns4/a.example/tcp/60000`. It is dialed only after the node's websocket addresses
+   * have failed.
+   *
+   * If an address has a peer id, the connection fails unless the server proves that it has the
+   * matching key. That includes a peer id in the middle, as in `wss://a.example/p2p/16Uiu2…/waku`.
+   * An address with a damaged peer id is refused.
    */
   readonly serviceNodes?: readonly string[] | undefined
   /** Where to remember nodes that were found and answered, for the next start. @default `localStorage` in a page, else nowhere */
   readonly nodeStorage?: NodeStorage | undefined
-  /** Allows addresses of private networks. Loopback is always allowed. @default false */
+  /**
+   * Allows addresses of private networks. Loopback is always allowed.
+   *
+   * With your own libp2p, an address without a host, such as a `/dnsaddr` address, counts as
+   * private.
+   *
+   * @default false
+   */
   readonly allowPrivateAddresses?: boolean | undefined
   /** Timeout for dialing one address, in milliseconds. @default 10000 */
   readonly dialTimeoutMs?: number | undefined

@@ -8,6 +8,9 @@ import type { ErrorCode } from '../../../errors.ts'
  * - `failed`: no valid answer came, or the connection broke
  * - `overtaken`: it was given up, because a node that was asked later answered first
  * - `cancelled`: it was no longer needed, for example after an abort or `close()`
+ *
+ * For a request, `ok` only means that the node accepted it. If the client then finds something
+ * wrong with the messages in the answer, it reports that to the `onProgress` of the call.
  */
 export type NodeOutcome = 'ok' | 'refused' | 'failed' | 'overtaken' | 'cancelled'
 
@@ -16,6 +19,7 @@ export interface NodeResult {
   readonly outcome: NodeOutcome
   /** The status code of the node's answer, if its protocol has one. */
   readonly statusCode?: number
+  /** The library's error code. */
   readonly errorCode?: ErrorCode
   /** The cause in words, which may change between versions. It never repeats the node's own description. */
   readonly reason?: string
@@ -25,7 +29,10 @@ export interface NodeResult {
 export interface BaseNodeEvent extends NodeResult {
   /** The service node's peer id, or its address as long as no peer id is known. */
   readonly peerId: string
-  /** The service node's first address. A path is replaced by `…`, since it may be a secret. */
+  /**
+   * The service node's first address, as a multiaddr even if you gave a URL. A path is replaced by
+   * `…`, since it may be a secret.
+   */
   readonly address: string
   /** When `durationMs` began, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number
@@ -38,7 +45,10 @@ export interface NodeConnectionEvent extends BaseNodeEvent {
   readonly type: 'dial' | 'disconnect'
 }
 
-/** A request to a node has ended. One call may make many: for its pages, its retries, and at other nodes. */
+/**
+ * A request to a node has ended. One call may make many: for its pages, its retries, and at other
+ * nodes. A whole session of sync counts as one request.
+ */
 export interface NodeRequestEvent extends BaseNodeEvent {
   readonly type: 'request'
   /** `light-push`, `store`, `filter`, `sync`, or a protocol id. */
