@@ -414,7 +414,8 @@ describe('the events of a light node', () => {
   it("become spans of OpenTelemetry with the guide's sample", async () => {
     const exporter = new InMemorySpanExporter()
     const trace = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
-    const serviceNodes = [await startService({ authorize: () => sleep(100, false) })]
+    const address = await startService({ authorize: () => sleep(100, false) })
+    const serviceNodes = [`ws://127.0.0.1:${address.split('/')[4]}`]
     const code = `${readRecipe('docs/troubleshooting.md', 'getTracer')}; return node`
     const node = await run(code, {
       trace,
@@ -428,9 +429,15 @@ describe('the events of a light node', () => {
     await trace.forceFlush()
     const find = (name: string) => exporter.getFinishedSpans().find((span) => span.name === name)!
     const { attributes, status, duration } = find('waku store')
-    expect(attributes).to.include({ statusCode: 403, address: serviceNodes[0] })
+    expect(attributes).to.include({
+      statusCode: 403,
+      address,
+      'server.address': '127.0.0.1',
+      'error.type': 'ERR_REMOTE_STATUS'
+    })
     expect(status.code).to.equal(SpanStatusCode.ERROR)
     expect(duration[0] * 1e3 + duration[1] / 1e6).to.be.closeTo(Number(attributes['durationMs']), 1)
     expect(find('waku dial').status.code).to.equal(SpanStatusCode.UNSET)
+    expect(find('waku dial').attributes).not.to.have.property('error.type')
   })
 })
