@@ -57,6 +57,17 @@ const TABLES = {
       fastestMessagesPerSecond: 'messages read a second'
     }
   },
+  history: {
+    files: ['history-far'],
+    columns: { way: 'strategy', seconds: 'time (s)', requests: 'requests' }
+  },
+  idle: {
+    columns: { topics: 'calls of `createResume`', megabytesPerDay: 'data (MB a day)' }
+  },
+  sync: {
+    shows: ({ side, entries }) => side === 'waku-light' && entries === 100_000,
+    columns: { differences: 'messages that differ', rounds: 'round trips', bytes: 'data (bytes)' }
+  },
   links: {
     shows: (row) => ['50', '1,600'].includes(row.kbitPerSecond) && !row.case.includes('channel'),
     joins: joinClients,
@@ -123,7 +134,7 @@ function joinClients(rows) {
 }
 
 /**
- * Returns each table as rows of cells, with the command, date and machine of its measurement.
+ * Returns each table as rows of cells, with the command, versions, date and machine of its measurement.
  *
  * @returns {{ name: string, cells: string[][], source: string }[]}
  */
@@ -133,7 +144,11 @@ export function readBenchTables() {
     const results = files.map((file) =>
       JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
     )
-    const [{ date, machine }] = results
+    const [{ date, machine, versions }] = results
+    const measured = ['waku-light', '@waku/sdk']
+      .filter((client) => client in versions)
+      .map((client) => `${client} ${versions[client]}`)
+      .join(' and ')
     const shown = results.flatMap((result) => result.rows).filter(shows ?? Boolean)
     const rows = joins?.(shown) ?? shown
     const turned = Object.entries(columns).map(([key, heading]) => {
@@ -144,7 +159,7 @@ export function readBenchTables() {
     return {
       name,
       cells: isTurned ? turned : turned[0].map((_, index) => turned.map((column) => column[index])),
-      source: `\`npm run bench -- ${name}\`, ${date}, ${machine.cores} cores of ${machine.cpu}.`
+      source: `\`npm run bench -- ${name}\`, ${measured}, ${date}, ${machine.cores} cores of ${machine.cpu}.`
     }
   })
 }
