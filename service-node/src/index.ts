@@ -1,5 +1,6 @@
 /**
- * A small Waku service node to embed: relay, light push, store and filter for development, tests and small private networks.
+ * A Waku service node to embed: relay, light push, store and filter for development, tests and your
+ * own app's users.
  *
  * @packageDocumentation
  */

@@ -183,6 +183,14 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
   readonly idleTimeoutMs?: number
   /** The node's clock, for tests. */
   readonly now?: Clock
+  /**
+   * Receives the node's log. Without a logger, the node logs nothing.
+   *
+   * The logger gets the details first and the message second, so `pino()` and `console` work as
+   * they are. For a logger that expects the message first, swap the two arguments, as in
+   * `warn: (details, message) => log.warn(message, details)`. A light node's logger has the
+   * opposite order.
+   */
   readonly logger?: Logger
 }
 

@@ -9,9 +9,10 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { expect } from 'chai'
 import { type Channel, json, openChannel } from 'waku-light/channel'
 import { createLightNode } from 'waku-light/node'
+import { findPort } from '../../scripts/lib/ports.ts'
 import { createDatabase, findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
-import { readFixture } from './helpers/fixtures.ts'
+import { fixturePath, readFixture } from './helpers/fixtures.ts'
 import { blocksOf, Machine } from './helpers/machine.ts'
 import { Resources } from './helpers/resources.ts'
 
@@ -64,6 +65,27 @@ describe('an operator who follows the guides [slow]', () => {
     resources.add(() => chat.close())
     return chat
   }
+
+  it('serves clients without a proxy', async function () {
+    if (process.platform !== 'linux') {
+      this.skip()
+    }
+    const port = await findPort()
+    const names = new Map([
+      ['/0.0.0.0/tcp/443/', `/127.0.0.1/tcp/${port}/`],
+      ['node1.example/waku', `127.0.0.1:${port}`],
+      ['fullchain.pem', fixturePath('cert.pem')],
+      ['privkey.pem', fixturePath('key.pem')]
+    ])
+    const [unit] = blocksOf('deploying', 'Start a node as a service', 'ini')
+    const machine = new Machine(resources, unit!, names)
+    machine.change(blocksOf('deploying', 'Without a proxy', 'diff')[0]!)
+    await machine.choosePorts()
+    await machine.run('systemctl enable --now waku')
+    await machine.health()
+    const [check] = blocksOf('deploying', 'Encrypt the connections', 'sh')
+    expect(await machine.run(check!)).to.include('The node works')
+  })
 
   it('gets from one node to a login, a backup, PostgreSQL, two nodes and a rolling restart', async function () {
     const home = findPostgres()

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -19,7 +19,9 @@ import {
 import { createServiceNode } from 'waku-light-service-node'
 import { parseCommand, type RunCommand } from '../../service-node/src/cli/cli-options.ts'
 import { CLI } from '../../service-node/test/helpers/cli.ts'
+import { GUIDE_FLAGS } from '../../service-node/test/helpers/deployment.ts'
 import { startFaultyLink } from '../../service-node/test/helpers/faulty-link.ts'
+import { applyDiff, blocksOf } from '../../service-node/test/helpers/machine.ts'
 import { makeMessage } from '../../service-node/test/helpers/messages.ts'
 import { push } from '../../service-node/test/helpers/push.ts'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
@@ -34,16 +36,16 @@ const criteria = { contentTopics: [contentTopic] }
 /** Unlike logos-delivery, such a peer lets the gateway back in while it still holds the dead connection. */
 const TAKES_SECOND_CONNECTION = { connectionsPerPeer: Infinity }
 
-/** Returns the arguments of the guide's command, with local peers, and a websocket on loopback that needs no certificate. */
+/** Returns the flags of the systemd unit as the guide changes them, with local peers and free ports. */
 function readArguments(peers: readonly string[]): string[] {
-  const guide = readFileSync('service-node/docs/gateway.md', 'utf8')
-  const [, command = ''] = /## The Logos fleets[^]*?waku-light-service-node ([^`]*)```/.exec(guide)!
+  const [diff] = blocksOf('gateway', 'The Logos fleets', 'diff')
+  const command = applyDiff(GUIDE_FLAGS.join(' '), diff!)
   expect(command.match(/--peer /g)).to.have.length(peers.length)
   const left = [...peers]
   return command
     .replace(/--peer \S+/g, () => `--peer ${left.shift()}`)
     .replace(/--listen \S+/, '--listen /ip4/127.0.0.1/tcp/0/ws')
-    .replace(/--tls-\w+ \S+/g, '')
+    .replace(/--admin-port \S+/, '--admin-port 0')
     .split(/[\s\\]+/)
     .filter(Boolean)
 }

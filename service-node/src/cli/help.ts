@@ -17,7 +17,8 @@ export const HELP = `Usage: waku-light-service-node [options]
        waku-light-service-node backup --database <file> --to <file>
        waku-light-service-node copy --database <file|url> --to <file|url>
 
-A small Waku service node (relay, light push, store, filter) for development, tests and small private networks.
+A Waku service node (relay, light push, store, filter) for development, tests and your own app's users.
+Before you put it on the internet, read waku-light-service-node/docs/deploying.md in node_modules.
 
 Network
   --listen <multiaddr>            address to listen on; may be repeated

@@ -28,6 +28,13 @@ export function blocksOf(guide: string, heading: string, language: string): stri
   return blocks
 }
 
+/** Replaces the one line that a guide's diff removes with the lines that it adds. */
+export function applyDiff(text: string, diff: string): string {
+  const [, from = '', to = ''] = /^- (.+)\n((?:\+ .*\n)+)$/.exec(diff) ?? expect.fail(diff)
+  expect(text).to.include(from)
+  return text.replace(from, to.replace(/^\+ /gm, '').trimEnd())
+}
+
 export class Machine {
   /** The text of the unit file. */
   unit: string
@@ -51,9 +58,14 @@ export class Machine {
     resources.add(() => this.#stop('SIGKILL'))
   }
 
+  /** Finds free ports for the node. */
+  async choosePorts(): Promise<void> {
+    Object.assign(this.#ports, { node: await findPort(), admin: await findPort() })
+  }
+
   /** Starts the guide's nginx under a host name. */
   async serve(host: string): Promise<void> {
-    Object.assign(this.#ports, { node: await findPort(), admin: await findPort() })
+    await this.choosePorts()
     this.#names.set(host, `127.0.0.1:${await startNginx(this.#resources, this.#ports.node)}`)
   }
 
@@ -72,11 +84,9 @@ export class Machine {
     return local
   }
 
-  /** Applies a guide's diff of one line to the unit. */
+  /** Applies a guide's diff to the unit. */
   change(diff: string): void {
-    const [, from = '', to = ''] = /^- (.*)\n\+ (.*)\n$/.exec(diff) ?? []
-    expect(this.unit).to.include(from)
-    this.unit = this.unit.replace(from, to)
+    this.unit = applyDiff(this.unit, diff)
   }
 
   /** Runs commands in a shell, and returns what they print. */
