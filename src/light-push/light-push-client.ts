@@ -58,7 +58,10 @@ export class LightPushClient {
   }
 
   /**
-   * Encodes your data, and publishes it like any other message. Later pushes of its topic wait while an asynchronous codec works.
+   * Encodes your data, and publishes it like any other message.
+   *
+   * While an asynchronous codec is encoding a message, later pushes to the same topic wait, so that
+   * they keep their order. That wait counts towards their `timeoutMs`.
    *
    * @throws what the codec throws, before any I/O
    */

@@ -101,7 +101,15 @@ export interface PushOptions extends CallOptions<PushProgress> {
    * - If the prover throws any other error before something was sent, the push rejects with it.
    */
   readonly proof?: RateLimitProver | undefined
-  /** Maximum number of attempts across all nodes. @default the client's `maxAttempts` */
+  /**
+   * Maximum number of attempts across all nodes.
+   *
+   * By default, asking a service node of other shards does not use up an attempt, as long as
+   * another node may serve the shard. It does count if you have set `maxAttempts` or
+   * `retry: false`.
+   *
+   * @default the client's `maxAttempts`
+   */
   readonly maxAttempts?: number | undefined
   /** `false`: one attempt, or one for each node of `redundancy`. @default true */
   readonly retry?: boolean | undefined

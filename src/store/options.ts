@@ -27,8 +27,11 @@ export interface WalkOptions extends StoreCallOptions {
   /** `forward`: oldest message first; `backward`: newest first. @default 'forward' */
   readonly direction?: 'forward' | 'backward' | undefined
   /**
-   * Largest number of messages in a page, 1 to 1000. Most nodes send 100 at most. Pages have fewer messages if they would exceed 15 MB,
-   * or take more than about five seconds on a slow link.
+   * Largest number of messages in a page, 1 to 1000. Most nodes send 100 at most. Pages have fewer
+   * messages if they would exceed 15 MB, or take more than about five seconds on a slow link.
+   *
+   * To save round trips, a forward query that continues from a `position` may request up to 100
+   * messages at once, even if this limit is lower.
    *
    * @default 100
    */
@@ -57,7 +60,14 @@ export interface PageOptions
   extends Pick<WalkOptions, keyof StoreCallOptions | 'peerId' | 'strategy'> {
   /** Time limit of the whole call, in milliseconds. @default 30000 without progress */
   readonly timeoutMs?: number | undefined
-  /** The number of messages, 1 to 1000. @default 20 */
+  /**
+   * The number of messages, 1 to 1000.
+   *
+   * For a size of up to 90, the next page takes one request for each shard. It takes more if many
+   * messages have the same timestamp.
+   *
+   * @default 20
+   */
   readonly size?: number | undefined
   /** The page ends before this anchor, time or message. */
   readonly before?: PageTarget | null | undefined
@@ -83,11 +93,27 @@ export interface CountOptions extends Pick<WalkOptions, keyof StoreCallOptions |
 /** Options of {@link StoreClient.follow}. */
 export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position' | 'onProgress'> {
   /**
-   * After a page, you get all messages from its `start` on that it lacks, and earlier ones too if it was the oldest page. After an anchor, a message or a time, you get what
-   * {@link StoreClient.page} would give you. `null` counts as not given. @default `timeStart` of the criteria, or now
+   * Where to start. After an anchor, a message or a time, you get what {@link StoreClient.page}
+   * would give you. `null` counts as not given.
+   *
+   * After a page, you get every message from `page.start` on that the page does not contain. A late
+   * message that has its place before `page.start` is not delivered, because it belongs to the
+   * older page. If there was no older page, `follow` starts at the beginning of the page's
+   * criteria. Without a codec, that anchor is `page.beginning`.
+   *
+   * @default `timeStart` of the criteria, or now
    */
   readonly after?: FollowStart | null | undefined
-  /** A `FilterClient`. With it, the store is asked as soon as there is a new message. The criteria need `contentTopics`. */
+  /**
+   * A `FilterClient`. With it, the store is asked as soon as there is a new message. The criteria
+   * need `contentTopics`.
+   *
+   * The regular query then runs only every 10 seconds. In between, `follow` asks for just the new
+   * messages whenever it is told about one, but at most twice a second.
+   *
+   * A message can still take a few seconds if the store node limits the rate of requests, or if the
+   * topic is busy and the clocks of its senders differ.
+   */
   readonly filter?: FollowFilter | undefined
   /** Pause between two regular queries, in milliseconds. @default 3000, or 10000 while `filter` works */
   readonly intervalMs?: number | undefined
@@ -106,7 +132,13 @@ export interface LookupOptions extends StoreCallOptions {
   readonly peerId?: string | undefined
   /** Peer ids of nodes not to ask. */
   readonly exceptPeerIds?: readonly string[] | undefined
-  /** Where to search for the messages if no node can look up hashes. Give content topics and times. Nodes of other shards are then not needed. */
+  /**
+   * Where to search for the messages if no node can look up hashes. Give content topics and times.
+   *
+   * The topics also limit the call to their shards, so store nodes of other shards are not needed.
+   * You need not name them for that purpose if you pass the `messageHash` that `push` has returned,
+   * rather than a copy of it.
+   */
   readonly within?: StoreCriteria | undefined
   /** The shard of the messages, for a caller that wants no search. @internal */
   readonly pubsubTopic?: string | undefined

@@ -141,8 +141,14 @@ export class StoreClient {
     options: WithCodec<PageOptions, C, DecodedPageOptions>
   ): Promise<IfCodec<C, DecodedPage<OutputOf<C>>, HistoryPage>>
   /**
-   * Reads one page of history: the newest, or the one next to an anchor, a time or a message. It has `size` messages unless history ends.
-   * The call keeps no state, so you can repeat it after a failure.
+   * Reads one page of history: the newest, or the one next to an anchor, a time or a message. It
+   * has `size` messages unless history ends. The call keeps no state, so you can repeat it after a
+   * failure.
+   *
+   * A page takes two requests instead of one if you use `around`. It usually also takes two if you
+   * pass a `Date`, or use an anchor against its direction, as in `after: page.start`. Each request
+   * also downloads up to ten messages next to the page, so use {@link query} to read a long history
+   * of large messages.
    *
    * @throws {@link InvalidArgumentError} before any request, also for a damaged anchor
    * @throws {@link NoUsablePeerError} if no node answers, or the node's own error if there is only one
@@ -365,6 +371,9 @@ export class StoreClient {
   /**
    * Follows your data. Messages that do not decode are skipped, and reported to `onProgress`.
    *
+   * The loop throws the same errors as it does without a codec. If the light node closes while the
+   * codec is at work, it throws `ERR_CLOSED`.
+   *
    * @example
    * ```ts
    * const page = await store.page({ contentTopics }, { codec })
@@ -381,7 +390,9 @@ export class StoreClient {
    * reported to `onProgress`. The iterator's `return()` ends it at once, even while it waits.
    *
    * @throws {@link InvalidArgumentError} before any request
-   * @throws the signal's own reason, and errors that a retry cannot fix
+   * @throws {@link IncompleteHistoryError} if a retry cannot help, for example with
+   * `ERR_CLUSTER_MISMATCH`, `ERR_UNSUPPORTED` or `ERR_CLOSED` as the cause
+   * @throws the signal's own reason
    */
   follow<_C extends MaybeCodec = MaybeCodec>(
     criteria: Omit<StoreCriteria, 'timeEnd'>,

@@ -61,8 +61,12 @@ export interface Codec<T, Input = T> {
 }
 
 /**
- * Encodes data as JSON, and checks it with a schema of zod, valibot, arktype or another Standard Schema library. Senders pass the
- * schema's input, which is sent as it is, and readers get its output. The schema may be asynchronous.
+ * Encodes data as JSON, and checks it with a schema of zod, valibot, arktype or another Standard
+ * Schema library. Senders pass the schema's input, which is sent as it is, and readers get its
+ * output. The schema may be asynchronous.
+ *
+ * The schema checks your data after it has been converted to JSON. After a refusal, it may run
+ * again on the data as you passed it, to find out whether JSON is the cause.
  *
  * @example
  * ```ts
@@ -71,7 +75,12 @@ export interface Codec<T, Input = T> {
  */
 export function json<T, Input = T>(schema: StandardSchema<Input, T>): Codec<T, Input>
 /**
- * Encodes data as JSON. Data that is nested more than 1,000 levels deep is neither encoded nor decoded.
+ * Encodes data as JSON. Data that is nested more than 1,000 levels deep is neither encoded nor
+ * decoded.
+ *
+ * After a refusal, `isValid` may run again on the data as you passed it, to find out whether JSON
+ * is the cause. It may see that data in other cases too, so that it can remove fields or convert a
+ * `Date`. Its changes are sent.
  *
  * @param isValid - checks that a value is a message of this app; anybody can publish anything on a topic. It must accept the value
  * after JSON, also at the sender, where a `Date` has become a string

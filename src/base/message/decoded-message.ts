@@ -7,14 +7,15 @@ export interface DecodedMessage<T = unknown> {
   readonly id: string
   /** The sender's timestamp, by which history is sorted, in milliseconds since the Unix epoch. 0 if the message has none. */
   readonly time: number
+  /** Your data, as the codec has decoded it. */
   readonly data: T
   /** Stands for this message as `before`, `after` or `around`. No two messages have the same. */
   readonly anchor: string
   readonly contentTopic: string
   readonly pubsubTopic: string
-  /** In hexadecimal digits. */
+  /** In hexadecimal digits. Convert it with `fromHex` for `store.has` and `store.lookup`. */
   readonly messageHash: string
-  /** In hexadecimal digits. */
+  /** In hexadecimal digits, if the sender has set it. */
   readonly meta?: string | undefined
   /** Public key of the author in hexadecimal digits, if the codec checks signatures. */
   readonly signer?: string | undefined
@@ -26,7 +27,10 @@ export interface DecodedMessage<T = unknown> {
 
 /** What a call with a codec has skipped. */
 export interface Skipped {
-  /** The number of messages that the codec has refused. */
+  /**
+   * The number of messages that the codec has refused. That includes messages that were encrypted
+   * for another person, although those do not set `error`.
+   */
   readonly undecodable: number
   /**
    * The first of their errors, except those of messages for other people. A wrong key gives `ERR_DECRYPTION`. An error without a code

@@ -41,7 +41,10 @@ export interface HistoryPage {
   readonly completeness: 'complete' | 'unverifiable'
   /** With `after`: the node has nothing as old as that message, so messages between it and this page may have expired. */
   readonly mayHaveExpired?: true | undefined
-  /** Entries that the node sent for this page or its surroundings, and that cannot be delivered. */
+  /**
+   * Entries that the store node sent for this page or its surroundings, and that cannot be
+   * delivered because they were broken, altered, or not what you asked for.
+   */
   readonly rejected: readonly RejectedEntry[]
 }
 
