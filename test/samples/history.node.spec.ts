@@ -150,7 +150,7 @@ describe('the recipes for reading history', () => {
     tab.on('pageerror', (error) => errors.push(error))
     tab.setDefaultTimeout(150_000)
     const recipe = readRecipe(guide, 'useInfiniteQuery', 'tsx')
-      .replace(/(?<=serviceNodes: \[')[^']+/, node.address)
+      .replace(/(?<=serviceNodes: \[")[^"]+/, node.address)
       .replace('/team-chat/1/feed/json', TOPIC)
       .replace(/export function \w+/, 'function Feed')
     const open = async (cache?: string) => {
