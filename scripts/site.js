@@ -55,7 +55,7 @@ function linkToCode(file) {
 /** Turns the paths of pages in other packages into links. "Get started" stands in for the README. */
 function linkToPackages(text) {
   return text
-    .replaceAll('](../README.md#try-it)', '](/start.md)')
+    .replace(/\]\([./]+README\.md#(try|use)-it\)/g, '](/start.md)')
     .replace(PAGE_IN_PACKAGE, (_, path, id) => {
       const page = toRepositoryPath(path)
       const title = readHeadings(page).find((heading) => !id || toHeadingId(heading) === id)

@@ -15,7 +15,7 @@ export type HostName = keyof typeof HOSTS
 
 export const HOST_NAMES: readonly HostName[] = ['libp2p', 'mini']
 
-/** Creates an app's own libp2p, as docs/connections.md shows it. */
+/** Creates an app's own libp2p, as docs/more/own-libp2p.md shows it. */
 export function createOwnLibp2p() {
   return createLibp2p({
     transports: [webSockets()],

@@ -1,19 +1,31 @@
-import { globSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+import { listGuides } from '../../scripts/lib/manual.ts'
 import { CONNECTS, readExamples } from './examples.ts'
 import type { Expectation, Sample } from './run.ts'
 
 /** What the first samples of each guide do. The first one of a guide that is not listed has to run to its end. */
 const GUIDES: Record<string, readonly Expectation[]> = {
-  'README.md': [
-    { shows: /published[^]*earlier[^]*hello/ },
-    { shows: /Grace: earlier[^]*Ada: hello/ }
+  'README.md': [{ shows: /published[^]*earlier[^]*hello/ }],
+  'docs/channels/bots.md': [{ shows: /You said: earlier/, isEndless: true }],
+  'docs/channels/channel.md': [{ shows: /Grace: earlier[^]*Ada: hello \(stored/ }],
+  'docs/channels/frameworks.md': [], // These need their frameworks, so they have specs of their own.
+  'docs/connections.md': [
+    CONNECTS,
+    CONNECTS,
+    { append: 'retryButton.onclick(); await node.close()', shows: /closed/ },
+    {},
+    {}
   ],
-  'docs/channels/bots.md': [{ shows: /You said: earlier/, isEndless: true }, {}],
-  'docs/channels/channel.md': [{ shows: /earlier[^]*"stored"/ }],
-  'docs/connections.md': [{ append: 'retryButton.onclick(); await node.close()', shows: /closed/ }],
+  'docs/feed.md': [], // history.node.spec.ts and feed.node.spec.ts run these.
+  'docs/more/public-networks.md': [], // No test may contact them.
+  'docs/more/testing.md': [{}, {}],
   'docs/more/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
   'docs/more/hiding.md': [], // It needs proxies, so it has a spec of its own.
-  'docs/history.md': [{ shows: /earlier/ }, { shows: /earlier[^]*later/, isEndless: true }],
+  'docs/history.md': [
+    { shows: /earlier/ },
+    { append: 'await loadOlder()', shows: /earlier[^]*no older messages/ },
+    { shows: /earlier[^]*later/, isEndless: true }
+  ],
   'docs/more/live-messages.md': [{ shows: /later/, isEndless: true }, {}],
   'service-node/docs/deploying.md': [CONNECTS],
   'docs/more/outbox.md': [{ shows: /stored/ }],
@@ -28,16 +40,14 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/channels/storage.md': [{ shows: /earlier/ }],
   'docs/more/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
   'docs/troubleshooting.md': [{ shows: /recentDurationMs/ }],
-  'docs/connections.md': [CONNECTS],
-  'docs/your-data.md': [{ shows: /earlier[^]*hello/ }, { shows: /ERR_DECRYPTION/ }, {}],
+  'docs/your-data.md': [{ shows: /earlier[^]*hello/ }, { shows: /ERR_DECRYPTION/ }],
+  'service-node/docs/gateway.md': [], // It needs the preset of a public network.
   'service-node/README.md': [{ shows: /\/ws\/p2p\// }]
 }
 
 /** Returns the first samples of each guide, and the examples. */
 export function readGuides(): Sample[] {
-  const guides = globSync(['README.md', 'service-node/README.md', 'docs/*.md'])
-  const samples = guides.sort().flatMap((path) => {
-    const guide = path.replaceAll('\\', '/')
+  const samples = listGuides().flatMap((guide) => {
     const expectations = GUIDES[guide] ?? [{}]
     return [...readFileSync(guide, 'utf8').matchAll(/^```[jt]s\n([^]*?)^```/gm)]
       .map(([, code = '']) => code)

@@ -25,7 +25,7 @@ type Row = readonly [situation: string, limitMs: number]
 
 const PAGE_ROW: Row = ['during a page of history', 60_000]
 
-/** A dead link is noticed within the time that docs/connections.md states. */
+/** A dead link is noticed within the time that docs/reference/limits.md states. */
 export function* findUnnoticedDeaths(records: Records): Generator<Violation> {
   for (const socket of records.sockets) {
     const { diedAtMs: fromMs, establishedAtMs, closedAtMs: toMs = records.endMs } = socket

@@ -64,7 +64,7 @@ export function* findWrongOrders(records: Records): Generator<Violation> {
     const sent = ordered.map((call) => records.exchanges.filter((one) => isOwn(one, call)))
     const taken = sent.flatMap((attempts) => attempts.find(isStored) ?? [])
     const stored = taken.map(({ message }) => message!)
-    // A message that was overtaken may need a new timestamp before a node takes it. docs/publishing.md describes this exception.
+    // A message that was overtaken may need a new timestamp before a node takes it. docs/reference/limits.md describes this exception.
     const hasExpired = taken.some((one, index) =>
       taken.slice(index + 1).some((later) => hadToFollow(one, later, records))
     )
