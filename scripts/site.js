@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { buildExamplePage } from './lib/example-page.ts'
-import { toHeadingId } from './lib/headings.js'
+import { toHeadingId } from './lib/headings.ts'
 import { listGuides, PAGE_IN_PACKAGE, readHeadings, toRepositoryPath } from './lib/manual.ts'
 import { checkReference } from './lib/reference-checks.js'
 import { checkInBrowser } from './lib/site-browser-checks.js'

@@ -1,7 +1,7 @@
 // Finds the pages of the manual in all four packages, and the links between them.
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
-import { toHeadingId } from './headings.js'
+import { toHeadingId } from './headings.ts'
 
 /**
  * A relative link cannot leave an installed package. So the other three packages name a page outside

@@ -1,5 +1,5 @@
 // How the website renders Markdown.
-import { toHeadingId } from '../../scripts/lib/headings.js'
+import { toHeadingId } from '../../scripts/lib/headings.ts'
 
 /** A phone has room for a column of names and two of cells this short. Sentences leave room for only one. */
 const MAX_SHORT_CHARACTERS = 10

@@ -1,4 +1,5 @@
 // The sidebars: one for the guides, and one for each subpath in the API reference.
+import { readFileSync } from 'node:fs'
 import { readMap } from '../../scripts/lib/manual.ts'
 import { subpaths } from '../../scripts/lib/package.js'
 import { readOverview } from '../../scripts/lib/reference-pages.js'
@@ -46,6 +47,19 @@ export const sidebar = {
     })),
     { text: 'API', items: OVERVIEWS.map(linkToOverview), collapsed: true }
   ]
+}
+
+/**
+ * @param {string} text
+ * @param {string[]} pages - without `.md`. Their first headings are the titles.
+ * @returns {DefaultTheme.SidebarItem}
+ */
+function group(text, pages) {
+  const items = pages.map((page) => {
+    const [, title] = /^# (.+)/m.exec(readFileSync(`${PAGES}/${page}.md`, 'utf8'))
+    return { text: title.replaceAll('`', ''), link: `/${page}` }
+  })
+  return { text, items }
 }
 
 /**
