@@ -1,5 +1,4 @@
 // The sidebars: one for the guides, and one for each subpath in the API reference.
-import { readFileSync } from 'node:fs'
 import { readMap } from '../../scripts/lib/manual.ts'
 import { subpaths } from '../../scripts/lib/package.js'
 import { readOverview } from '../../scripts/lib/reference-pages.js'
@@ -37,29 +36,21 @@ export const sidebar = {
         { text: 'All pages', link: '/docs/README' }
       ]
     },
-    ...GROUPS.map(({ title, pages }, index) => ({
-      text: title,
-      items: pages.map(({ title, path }) => ({
-        text: title.replaceAll('`', ''),
-        link: `/${path}`
-      })),
-      collapsed: index > 0
-    })),
+    ...GROUPS.map((group, index) => ({ ...listGroup(group), collapsed: index > 0 })),
     { text: 'API', items: OVERVIEWS.map(linkToOverview), collapsed: true }
   ]
 }
 
 /**
- * @param {string} text
- * @param {string[]} pages - without `.md`. Their first headings are the titles.
+ * @param {ReturnType<typeof readMap>[number]} group - a section of the map
  * @returns {DefaultTheme.SidebarItem}
  */
-function group(text, pages) {
-  const items = pages.map((page) => {
-    const [, title] = /^# (.+)/m.exec(readFileSync(`${PAGES}/${page}.md`, 'utf8'))
-    return { text: title.replaceAll('`', ''), link: `/${page}` }
-  })
-  return { text, items }
+function listGroup({ title, pages }) {
+  const items = pages.map((page) => ({
+    text: page.title.replaceAll('`', ''),
+    link: `/${page.path}`
+  }))
+  return { text: title, items }
 }
 
 /**
@@ -94,6 +85,6 @@ function listApi(current) {
       text: 'Other imports',
       items: OVERVIEWS.filter(({ overview }) => overview !== current).map(linkToOverview)
     },
-    group('Look something up', LOOK_UP)
+    listGroup(GROUPS.find(({ title }) => title === 'Reference'))
   ]
 }

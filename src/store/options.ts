@@ -108,8 +108,8 @@ export interface FollowOptions extends Omit<WalkOptions, 'direction' | 'position
    * A `FilterClient`. With it, the store is asked as soon as there is a new message. The criteria
    * need `contentTopics`.
    *
-   * The regular query then runs only every 10 seconds. In between, `follow` asks for just the new
-   * messages whenever it is told about one, but at most twice a second.
+   * While the filter works, the regular query runs only every 10 seconds by default. In between,
+   * `follow` asks for just the new messages whenever it is told about one, but at most twice a second.
    *
    * A message can still take a few seconds if the store node limits the rate of requests, or if the
    * topic is busy and the clocks of its senders differ.

@@ -61,8 +61,9 @@ export interface ChannelMessage<T> {
    *
    * It is also set for a message that was sent more than a second after it was written, until the
    * time in between is loaded. That may be a replay of a deleted message, or a genuine message that
-   * had to wait. Messages that do not carry the time when they were written are not flagged for
-   * this reason. Messages from a consumer or from `for await` never have the flag.
+   * had to wait. Messages that do not carry the time when they were written, such as encrypted ones
+   * from other Waku libraries, are not flagged for this reason. The posts of an `initialPage` have
+   * the flag if there is a newer page. Messages from a consumer or from `for await` never have it.
    *
    * Even without the flag, related messages are missing if they lie in `status.gaps` or before
    * `status.completeSince`.
