@@ -128,6 +128,12 @@ describe('PostgreSQL as it is deployed [slow]', () => {
     expect(await node.resumed).to.deep.equal({ status: 'done', added: 3 })
   })
 
+  it('says what a role needs to create the tables', async () => {
+    await run('CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC')
+    const { message } = await failureOf(open(database.replace('postgres@', 'guest@')))
+    expect(message).to.include('make it the owner of the database')
+  })
+
   it('adopts tables without a version, during a VACUUM, with a role that does not own them', async () => {
     await (await open()).insert(row())
     await run(

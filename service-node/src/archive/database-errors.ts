@@ -13,7 +13,8 @@ const ADVICE: Readonly<Record<number | string, string>> = {
   [SQLITE_IOERR]: 'The disk may be full, over its quota, read-only or broken',
   [SQLITE_CANTOPEN]: 'Name a file in a directory that exists, and that the node may write to',
   25006: 'Connect to the primary server, and turn default_transaction_read_only off',
-  42501: 'The role needs SELECT, INSERT, UPDATE and DELETE on the tables messages and marks'
+  42501:
+    'The role needs SELECT, INSERT, UPDATE and DELETE on the tables messages and marks. If they do not exist yet, make it the owner of the database'
 }
 
 /** PgBouncer has one code for all its errors. These do not pass by waiting. */
