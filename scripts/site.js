@@ -58,7 +58,10 @@ function linkToPackages(text) {
     .replace(/\]\([./]+README\.md#(try|use)-it\)/g, '](/start.md)')
     .replace(PAGE_IN_PACKAGE, (_, path, id) => {
       const page = toRepositoryPath(path)
-      const title = readHeadings(page).find((heading) => !id || toHeadingId(heading) === id)
+      const headings = readHeadings(page)
+      const title = headings
+        .filter((heading, index) => index === 0 || toHeadingId(heading) === id)
+        .join(': ')
       return `[${title}](/${page}${id ? `#${id}` : ''})`
     })
 }

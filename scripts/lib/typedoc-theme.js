@@ -57,7 +57,9 @@ class SiteContext extends MarkdownThemeContext {
       ...helpers,
       // Properties get headings like the methods next to them, so that the outline and the search have both.
       useTableFormat: (key, kind) =>
-        key === 'properties' && hasMethods(model) ? false : helpers.useTableFormat(key, kind)
+        key === 'properties' && (hasMethods(model) || hasParagraphs(model))
+          ? false
+          : helpers.useTableFormat(key, kind)
     }
   }
 
@@ -79,6 +81,14 @@ export function toOriginal(reflection) {
 /** @param {DeclarationReflection} reflection */
 function hasMethods(reflection) {
   return reflection.children?.some((child) => child.kindOf(ReflectionKind.Method)) ?? false
+}
+
+/**
+ * Whether the comment of a member has several paragraphs, which a table cell would run together.
+ * @param {DeclarationReflection} reflection
+ */
+function hasParagraphs({ children = [] }) {
+  return children.some(({ comment }) => comment?.summary.some(({ text }) => text.includes('\n\n')))
 }
 
 /** @param {Reflection} overview */
