@@ -8,7 +8,7 @@ import {
 } from '@tanstack/react-query'
 import { createElement, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
-import { byHistoryOrder, json, StoreClient } from 'waku-light'
+import { byHistoryOrder, isWakuLightError, json, StoreClient } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
 import { createLightNode } from 'waku-light/node'
 import { z } from 'zod'
@@ -38,6 +38,7 @@ export async function mount(recipe: string, cache = '{}') {
     useEffect,
     useState,
     byHistoryOrder,
+    isWakuLightError,
     json,
     StoreClient,
     FilterClient,

@@ -186,6 +186,10 @@ describe('the recipes for reading history', () => {
     await shows(30, 50)
     await tab.getByRole('button', { name: 'Newer' }).click()
     await shows(30, 70)
+
+    await tab.getByLabel('Jump to').fill('0202-01-01T00:00')
+    await tab.locator('p:not(:empty)').waitFor()
+    expect(await tab.evaluate(() => page.client.isFetching()), 'retries').to.equal(0)
     expect(errors).to.deep.equal([])
   })
 

@@ -15,7 +15,7 @@ import {
 } from './simulated-login.ts'
 import { MINUTE, SECOND, type World } from './simulated-world.ts'
 
-/** Plays a user's days with some tabs: sessions end, nodes go down, and tabs come and go. Checks the promises of service-node/docs/access.md. */
+/** Plays a user's days with some tabs: sessions end, nodes go down, and tabs come and go. Checks the promises of service-node/docs/access.md and behaviour.md. */
 export async function runDays(world: World, random: Random): Promise<void> {
   const days = new Days(world, random)
   await days.play().catch((error) => {

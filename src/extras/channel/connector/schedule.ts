@@ -20,7 +20,7 @@ export interface Outcome {
   readonly hasHelped: boolean
 }
 
-/** Decides when refusals lead to a call of `connect`. service-node/docs/access.md lists the rules. */
+/** Decides when refusals lead to a call of `connect`. service-node/docs/behaviour.md lists the rules. */
 export class Schedule {
   readonly #refusals: Refusals
   /** Set while `connect` throws in some tab. */
