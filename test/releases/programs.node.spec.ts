@@ -13,6 +13,12 @@ const SDK_CHAT = {
   prepend: "const show = console.log, onSend = (send) => send('hello')",
   shows: /earlier[^]*hello/
 }
+const TRACES = {
+  prepend: `const startSpan = (name) => ({ setStatus() {}, end: () => show(name) })
+    trace.setGlobalTracerProvider({ getTracer: () => ({ startSpan }) })`,
+  append: 'await new StoreClient(node).page(criteria)',
+  shows: /waku store/
+}
 
 /** What the samples of each release do. Those that are not listed have to run to their end. */
 const RELEASES: Record<string, Record<string, Expectation>> = {
@@ -274,15 +280,33 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
       ...READS
     },
     'docs/troubleshooting.md:10': { shows: /recentDurationMs/ },
-    'docs/troubleshooting.md:142': {
-      prepend: `const startSpan = (name) => ({ setStatus() {}, end: () => show(name) })
-        trace.setGlobalTracerProvider({ getTracer: () => ({ startSpan }) })`,
-      append: 'await new StoreClient(node).page(criteria)',
-      shows: /waku store/
-    },
+    'docs/troubleshooting.md:142': TRACES,
     'docs/which-node.md:98': CONNECTS,
     'docs/your-data.md:6': { shows: /earlier[^]*hello/ },
     'docs/your-data.md:66': { shows: /ERR_DECRYPTION/ }
+  },
+  '9e9cf52': {
+    'docs/channels/channel.md:17': { shows: /Grace: earlier[^]*Ada: hello \(stored/ },
+    'docs/feed.md:11': { shows: /hello/, isEndless: true },
+    'docs/history.md:126': {
+      prepend: `const render = (message) => (show(message), controller.abort())
+        setInterval(() => lightPush.push(message), 500)`,
+      shows: /payload/
+    },
+    'docs/history.md:224': {
+      prepend: `localStorage.setItem('lobby', (await store.page(criteria)).end)
+        await lightPush.push({ contentTopic, payload: new TextEncoder().encode('since then') })`,
+      append: 'show(page.messages)',
+      shows: /since then/
+    },
+    'docs/more/hiding.md:113': {
+      append: 'show((await lightPush.push(message)).status, await store.last(criteria, 100))',
+      shows: /published[^]*earlier/
+    },
+    'docs/publishing.md:6': PUBLISHES,
+    'docs/publishing.md:108': PUBLISHES,
+    'docs/troubleshooting.md:131': CONNECTS,
+    'docs/troubleshooting.md:156': TRACES
   }
 }
 
@@ -337,6 +361,43 @@ NOT_RUN.push(
     'which-node.md:225',
     'which-node.md:248'
   ].map((name) => `docs/${name} of 65bfeb9`)
+)
+// These are part of an app, or need a bridge or a proxy.
+NOT_RUN.push(
+  ...['feed.md:156', 'more/hiding.md:28', 'more/hiding.md:52'].map(
+    (name) => `docs/${name} of 9e9cf52`
+  )
+)
+// These differ from a sample of an earlier release only in comments, types or addresses.
+NOT_RUN.push(
+  ...[
+    'README.md:22',
+    'docs/channels/bots.md:6',
+    'docs/channels/bots.md:84',
+    'docs/channels/related.md:21',
+    'docs/channels/shared-state.md:9',
+    'docs/channels/storage.md:6',
+    'docs/connections.md:11',
+    'docs/connections.md:59',
+    'docs/connections.md:140',
+    'docs/history.md:8',
+    'docs/more/encryption.md:9',
+    'docs/more/files.md:7',
+    'docs/more/live-messages.md:7',
+    'docs/more/outbox.md:9',
+    'docs/more/public-networks.md:36',
+    'docs/more/resume.md:10',
+    'docs/more/sync.md:14',
+    'docs/more/testing.md:12',
+    'docs/more/testing.md:96',
+    'docs/troubleshooting.md:10',
+    'docs/your-data.md:6',
+    'rln/README.md:17',
+    'sdk/README.md:27',
+    'sdk/README.md:223',
+    'sdk/README.md:275',
+    'service-node/README.md:52'
+  ].map((name) => `${name} of 9e9cf52`)
 )
 
 /** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */
