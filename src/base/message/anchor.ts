@@ -5,10 +5,15 @@
 // Version 2 is the message itself, so that both `before` and `after` leave it out. Its side is 0.
 
 import { sha256 } from '@noble/hashes/sha2.js'
-import type { SortKey } from './order.ts'
+import { compareMessages, type SortKey } from './order.ts'
 
 const PLACE_VERSION = 1
 export const MESSAGE_VERSION = 2
+
+const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
+/** The characters in this range hold only the timestamp, without its sign, and the hash. */
+const SORTED_FROM = 2
+const SORTED_UNTIL = 54
 
 /** Encodes a place or a message as 64 URL-safe characters. */
 export function toAnchor(
@@ -24,6 +29,17 @@ export function toAnchor(
   return btoa(String.fromCharCode(...bytes))
     .replaceAll('+', '-')
     .replaceAll('/', '_')
+}
+
+/** Compares the timestamps and hashes in two anchors. Decoding them is slow, and seldom needed. */
+export function compareAnchors(a: string, b: string): number {
+  let index = 0
+  while (index < SORTED_UNTIL && a[index] === b[index]) {
+    index++
+  }
+  return index >= SORTED_FROM && index < SORTED_UNTIL
+    ? Math.sign(DIGITS.indexOf(a.charAt(index)) - DIGITS.indexOf(b.charAt(index)))
+    : compareMessages(readAnchor(a), readAnchor(b))
 }
 
 /** The timestamp and hash in an anchor, which is not checked. */

@@ -1,4 +1,4 @@
-import { readAnchor } from './anchor.ts'
+import { compareAnchors, readAnchor } from './anchor.ts'
 import type { DecodedMessage } from './decoded-message.ts'
 import { compareMessages, type SortKey } from './order.ts'
 
@@ -15,7 +15,9 @@ export function byHistoryOrder(
   a: SortKey | Pick<DecodedMessage, 'anchor'>,
   b: SortKey | Pick<DecodedMessage, 'anchor'>
 ): number {
-  return compareMessages(toSortKey(a), toSortKey(b))
+  return 'anchor' in a && 'anchor' in b
+    ? compareAnchors(a.anchor, b.anchor)
+    : compareMessages(toSortKey(a), toSortKey(b))
 }
 
 function toSortKey(message: SortKey | Pick<DecodedMessage, 'anchor'>): SortKey {
