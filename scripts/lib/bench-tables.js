@@ -43,6 +43,7 @@ const TABLES = {
   },
   follow: {
     columns: {
+      node: 'service node',
       topic: 'topic',
       way: '',
       megabytesPerHour: 'download (MB an hour)',

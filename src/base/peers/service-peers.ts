@@ -68,6 +68,8 @@ export interface PeerRequest extends DeprecatedPeerRequest {
   readonly isResponseLarge?: boolean | undefined
   /** True if the request asks for the page after the one before. @internal */
   readonly isContinued?: boolean | undefined
+  /** True if a round trip less is not worth the filler of `node/nagle.ts`. @internal */
+  readonly savesBytes?: boolean | undefined
   /** Called for each part of the response, with the time since the first. `totalBytes` is 0 until it is known. Throw to end the request. @internal */
   readonly onReceive?: ((bytes: number, totalBytes: number, ms: number) => void) | undefined
 }

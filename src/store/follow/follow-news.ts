@@ -76,7 +76,7 @@ export class FollowNews {
     return this.#pushed.size > 0
   }
 
-  /** A copy of the pushed message with this hash. Other listeners have got the same object, and an app's own filter may not check hashes. */
+  /** A copy of the pushed message with this hash. Other listeners have got the same bytes, and an app's own filter may not check hashes. */
   find(hash: Uint8Array): StoredMessage | undefined {
     const message = this.#pushed.get(toHex(hash))?.message
     try {

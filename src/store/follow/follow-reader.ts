@@ -1,4 +1,4 @@
-import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
+import { monotonicNow, monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { toHex } from '../../base/lib/bytes.ts'
 import { earlier } from '../../base/lib/ranges.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
@@ -8,11 +8,16 @@ import type { Completeness } from '../model/protocol-version.ts'
 import type { FollowNews } from './follow-news.ts'
 import type { FollowRequests, Span } from './follow-requests.ts'
 import type { FollowWindow } from './follow-window.ts'
+import { MissingMessages } from './missing-messages.ts'
 
 /** If an answer is overdue by this much, we have been away: most messages are new, and some may have expired. */
 const AWAY_MS = 60_000
 /** The most readings that download after a comparison has failed. */
 const MAX_DOWNLOADS = 128
+/** The most late messages that are held in order to sort them. More are downloaded by time. */
+const MAX_HELD = 1_000
+/** How long new messages wait for the rest of their download. */
+const HOLD_MS = 2_000
 
 export interface ReaderInit {
   readonly requests: FollowRequests
@@ -34,6 +39,9 @@ export interface Reading extends Span {
 }
 
 export type Delivery<Result = void> = AsyncGenerator<StoredMessage, Result>
+
+/** A way to get missing messages. */
+type Way = (missing: MissingMessages) => Delivery
 
 /**
  * Delivers the messages of a time range that the window lacks. What comes after the newest known message is downloaded by time. Up to that
@@ -61,6 +69,7 @@ export class FollowReader {
     const compares = requests.canList && this.#downloads === 0 && newest >= from
     this.#downloads = Math.max(0, this.#downloads - 1)
     requests.isLimited = false
+    requests.isPolling = isSteady
     try {
       let completeness: Completeness = 'more'
       const isOneList = until === undefined && window.countFrom(from) < requests.hashesPerPage
@@ -90,14 +99,37 @@ export class FollowReader {
       }
       if (this.#findMissing(list).length > 0) {
         // A range is cheaper for a node than a look-up, but a look-up gets late and new messages at once.
-        const download = (): Delivery => this.#downloadAll({ from: newest + 1n }, false)
-        const lookUp = (): Delivery => this.#lookUp(list)
+        const download: Way = (missing) => this.#downloadNew(missing, from, newest + 1n)
+        const lookUp: Way = (missing) => this.#lookUp(missing, list)
         const ways = window.showsLate(list.messages) ? [lookUp, download] : [download, lookUp]
         yield* this.#conclude(yield* this.#fetch(list, ways), { from }, false)
       }
       return list.completeness
     }
     return 'more'
+  }
+
+  /**
+   * Downloads the messages from `split` on. If the list is not sorted, only the last page shows
+   * whether a missing message is late, and has to go first. With pictures on a slow link, that page
+   * takes too long, so the time before `split` is then compared separately.
+   */
+  async *#downloadNew(missing: MissingMessages, from: bigint, split: bigint): Delivery {
+    const { requests } = this.#init
+    const known = { from, until: split }
+    const dueAtMs = requests.areListsSorted ? Infinity : monotonicNow() + HOLD_MS
+    let isCompared = false
+    for await (const { messages, completeness } of requests.download({ from: split }, false)) {
+      const reached = messages.at(-1)?.timestamp ?? split
+      yield* this.#take(missing.add(messages))
+      if (completeness === 'more' && monotonicNow() > dueAtMs) {
+        if (!isCompared) {
+          yield* this.#conclude(yield* this.#compare(known, true), known, true)
+          isCompared = true
+        }
+        yield* this.#take(missing.held.filter(({ timestamp = 0n }) => timestamp <= reached))
+      }
+    }
   }
 
   /** Compares what lies before `split`, and downloads the rest. */
@@ -128,24 +160,30 @@ export class FollowReader {
         yield* this.#conclude(requests.canList && (yield* this.#compare(known, true)), known, true)
       }
       isFirst = false
+      const reached = page.messages.at(-1)?.timestamp // The app may change the message.
       yield* this.#takePage(page, reading)
-      onReached?.(page.messages.at(-1)?.timestamp)
+      onReached?.(reached)
     }
     return completeness
   }
 
   /** Returns false if messages may still be missing. */
   async *#compare(reading: Reading, hasBegun: boolean): Delivery<boolean> {
+    const { requests } = this.#init
     let messages: StoredMessage[] = []
-    for await (const page of this.#init.requests.list(reading, hasBegun)) {
+    for await (const page of requests.list(reading, hasBegun)) {
       if (page === undefined) {
         return false
       }
       // The late messages of several pages share a look-up.
       const list = { ...page, messages: [...messages, ...page.messages] }
       messages = this.#findMissing(list)
-      if (page.completeness !== 'more' || messages.length >= STORE_DEFAULTS.pageLimit) {
-        if (!(yield* this.#fetch(list, [() => this.#lookUp(list)]))) {
+      if (!requests.areListsSorted && messages.length > MAX_HELD) {
+        return false
+      }
+      const isFull = requests.areListsSorted && messages.length >= STORE_DEFAULTS.pageLimit
+      if (page.completeness !== 'more' || isFull) {
+        if (!(yield* this.#fetch(list, [(missing) => this.#lookUp(missing, list)]))) {
           return false
         }
       }
@@ -172,32 +210,31 @@ export class FollowReader {
     }
   }
 
-  /** Gets the missing messages of a list: from the filter, and then in one way after the other. Returns true if it got all. */
-  async *#fetch(list: MessagePage, ways: readonly (() => Delivery)[]): Delivery<boolean> {
-    for (const { messageHash } of this.#findMissing(list)) {
-      const pushed = this.#init.news.find(messageHash)
-      if (pushed === undefined || !this.#fits(pushed)) {
-        break // Later ones would overtake it.
-      }
-      yield* this.#take(pushed)
-    }
+  /**
+   * Gets the missing messages of a list: from the filter, and then in one way after the other.
+   * Returns false if any is lacking. Those that might overtake it are then left to a download.
+   */
+  async *#fetch(list: MessagePage, ways: readonly Way[]): Delivery<boolean> {
+    const { requests, window, news } = this.#init
+    const missing = new MissingMessages(window, this.#findMissing(list), requests.areListsSorted)
+    const pushed = missing.awaited.flatMap((hash) => news.find(hash) ?? [])
+    yield* this.#take(missing.add(pushed.filter((message) => this.#fits(message))))
     for (const way of ways) {
-      if (this.#findMissing(list).length > 0) {
-        yield* way()
+      if (missing.awaited.length > 0) {
+        yield* way(missing)
       }
     }
-    return this.#findMissing(list).length === 0
+    return missing.awaited.length === 0
   }
 
   #findMissing({ messages }: MessagePage): StoredMessage[] {
     return messages.filter(({ messageHash }) => !this.#init.window.has(toHex(messageHash)))
   }
 
-  async *#lookUp(list: MessagePage): Delivery {
-    const hashes = this.#findMissing(list).map(({ messageHash }) => messageHash)
-    for await (const message of this.#init.requests.lookUp(hashes, list.peerId)) {
+  async *#lookUp(missing: MissingMessages, { peerId }: MessagePage): Delivery {
+    for await (const message of this.#init.requests.lookUp(missing.awaited, peerId)) {
       if (this.#fits(message)) {
-        yield* this.#take(message)
+        yield* this.#take(missing.add([message]))
       }
     }
   }
@@ -217,19 +254,19 @@ export class FollowReader {
   async *#takePage(page: MessagePage, { between }: Reading): Delivery {
     const { window } = this.#init
     const { newest } = window
-    for (const message of page.messages) {
-      yield* this.#take(message)
-    }
+    yield* this.#take(page.messages)
     if (page.completeness === 'more' && window.newest === newest && between) {
       yield* between()
     }
   }
 
-  *#take(message: StoredMessage): Generator<StoredMessage> {
+  *#take(messages: readonly StoredMessage[]): Generator<StoredMessage> {
     const { window, isWanted, signal } = this.#init
-    signal.throwIfAborted()
-    if (window.add(message) && isWanted(message)) {
-      yield message
+    for (const message of messages) {
+      signal.throwIfAborted()
+      if (window.add(message) && isWanted(message)) {
+        yield message
+      }
     }
   }
 }

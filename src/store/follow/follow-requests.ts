@@ -2,13 +2,15 @@ import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { isRateLimit, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
+import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
-import type { Criteria } from '../model/criteria.ts'
+import { type Criteria, toSubQueries } from '../model/criteria.ts'
 import type { MessagePage, StoreProgress } from '../model/page.ts'
 import type { StoreProtocol } from '../model/protocol-version.ts'
 import { reportExpiry } from '../session/expiry.ts'
-import { findVersion } from '../session/session.ts'
+import { findVersion, IS_POLL } from '../session/session.ts'
+import { hasTopics } from '../session/shards.ts'
 
 /** How long to wait without progress for one particular node. No other can step in for it, as it can for a download. */
 const PATIENCE_MS = 5_000
@@ -21,6 +23,7 @@ interface OwnOptions {
   readonly position?: string | undefined
   readonly direction?: 'backward'
   readonly pageLimit?: number
+  readonly [IS_POLL]?: boolean
 }
 
 /** The calls of a client, with the options that the app has given to `follow`. */
@@ -59,6 +62,7 @@ export interface Span {
 
 export interface RequestsInit {
   readonly store: FollowStore
+  readonly servicePeers: Pick<ServicePeers, 'network'>
   readonly criteria: Criteria
   readonly pageLimit?: number | undefined
   readonly options: { signal: AbortSignal; onProgress: (event: StoreProgress) => void }
@@ -72,6 +76,10 @@ export class FollowRequests {
   peerId: string | undefined
   /** Whether its list of hashes shows all that a download would bring. */
   canList = false
+  /** Hashes have no timestamps, so a list that is merged from several requests is not sorted. */
+  areListsSorted = false
+  /** False while catching up, at the start or after a break. */
+  isPolling = false
   answeredAtMs = -Infinity
   /** Set when a node says "too many requests". */
   isLimited = false
@@ -97,7 +105,8 @@ export class FollowRequests {
     const criteria = this.#toCriteria(span)
     for (let position: string | undefined; ; ) {
       try {
-        for await (const page of store.download(criteria, { ...options, position })) {
+        const own = { ...options, position, [IS_POLL]: this.isPolling }
+        for await (const page of store.download(criteria, own)) {
           hasBegun = true
           this.#noteAnswer(page)
           yield page
@@ -119,12 +128,14 @@ export class FollowRequests {
    * @param hasBegun - true if the reading has got an answer. Otherwise it throws if no node answers, as a download would
    */
   async *list(span: Span, hasBegun: boolean): AsyncGenerator<MessagePage | undefined> {
-    const { store, options } = this.#init
-    const own = { ...options, pageLimit: this.#pageLimit }
+    const { store, options, criteria, servicePeers } = this.#init
+    const own = { ...options, pageLimit: this.#pageLimit, [IS_POLL]: this.isPolling }
     try {
       for await (const page of store.list(this.#toCriteria(span), own)) {
         hasBegun = true
         this.#noteAnswer(page)
+        const network = await servicePeers.network(options.signal)
+        this.areListsSorted = hasTopics(criteria) && toSubQueries(criteria, network).length === 1
         this.hashesPerPage =
           page.completeness === 'more' ? page.messages.length : this.hashesPerPage
         yield this.canList ? page : undefined
@@ -176,7 +187,8 @@ export class FollowRequests {
   ): AsyncGenerator<T> {
     const { options } = this.#init
     const call = new Deadline([options.signal])
-    const answers = ask({ ...options, peerId, signal: call.signal })[Symbol.asyncIterator]()
+    const own = { ...options, peerId, signal: call.signal, [IS_POLL]: this.isPolling }
+    const answers = ask(own)[Symbol.asyncIterator]()
     try {
       for (;;) {
         const patience = Deadline.start('follow', {}, PATIENCE_MS).follow(call)

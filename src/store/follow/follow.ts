@@ -9,6 +9,7 @@ import { fromMilliseconds } from '../../base/lib/time.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { compareMessages } from '../../base/message/order.ts'
+import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import type { ProgressEvent } from '../../options.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -58,6 +59,7 @@ export type FollowStart =
 
 export interface FollowInit extends ScheduleInit {
   readonly store: FollowStore
+  readonly servicePeers: ServicePeers
   readonly criteria: Criteria
   readonly after?: FollowStart | null | undefined
   readonly filter?: FollowFilter | undefined

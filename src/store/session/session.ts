@@ -35,6 +35,9 @@ const SLOW_MS = 10_000
 /** Why the requests of an ended session fail. No app sees it, and a new error for each page would be costly. */
 let ended: Error | undefined
 
+/** The option that marks the recurring queries of `follow`. It is a symbol, so that apps cannot pass it. */
+export const IS_POLL: unique symbol = /* @__PURE__ */ Symbol('poll')
+
 /** Dependencies and settings shared by all store requests. */
 export interface RequestContext {
   readonly servicePeers: ServicePeers
@@ -44,6 +47,7 @@ export interface RequestContext {
   /** Undefined: the default, which starts again with progress. */
   readonly requestTimeoutMs: number | undefined
   readonly priority?: 'auto' | 'low' | undefined
+  readonly [IS_POLL]?: boolean
   readonly onProgress?: ((event: StoreProgress) => void) | undefined
 }
 
@@ -140,7 +144,8 @@ export class StoreSession {
     turn: Turn,
     deadline: Deadline
   ): Promise<KeptAnswer | undefined> {
-    const { servicePeers, requestTimeoutMs, onProgress } = this.#context
+    const { servicePeers, requestTimeoutMs, onProgress, priority } = this.#context
+    const isContinued = query.includeData && query.cursor !== undefined
     const requestId = createRequestId(4)
     let sentAtMs = Infinity
     const isSlow = (): boolean => monotonicNow() - sentAtMs > SLOW_MS
@@ -164,7 +169,9 @@ export class StoreSession {
       isIdempotent: true,
       turn,
       isResponseLarge: query.includeData,
-      isContinued: query.includeData && query.cursor !== undefined,
+      isContinued,
+      // A poll that finds more than a page of messages has to catch up.
+      savesBytes: priority === 'low' || (this.#context[IS_POLL] === true && !isContinued),
       onReceive: (bytes, totalBytes, ms) => {
         if (bytes >= LARGE_BYTES) {
           this.onLargePage?.()

@@ -1,8 +1,9 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { toDate } from 'waku-light/message'
+import { toDate, toHex } from 'waku-light/message'
 import {
   type DecodedPageOptions,
+  type FollowProgress,
   readAhead,
   STORE_BETA4,
   STORE_QUERY_3,
@@ -18,7 +19,7 @@ import { FakePeers } from '../../helpers/fake-peers.ts'
 import { runs, seed } from '../../helpers/property.ts'
 import { archivePeer } from '../../helpers/store-peers.ts'
 import { FAULTS, faultyPeer } from '../random-walks.ts'
-import { CRITERIA, codec, dataOf, FakeFilter, Link, put } from './feed.ts'
+import { CRITERIA, codec, dataOf, FakeFilter, Link, put, TOPIC_SETS } from './feed.ts'
 
 const NOW = 1_700_000_000_000
 const HOUR = 3_600_000
@@ -34,10 +35,23 @@ const history = fc.array(fc.record({ second: fc.nat(12), isJunk: fc.boolean() })
 const size = fc.integer({ min: 1, max: 8 })
 const maxPage = fc.constantFrom(3, 100)
 
-const fill = (archive: Archive, rows: { second: number; isJunk: boolean }[]) =>
+/** Spreads consecutive messages over the requests. */
+const pickTopic = (topics: string[], index: number) => topics[(7 * index) % topics.length]
+
+const fill = (
+  archive: Archive,
+  rows: { second: number; isJunk: boolean }[],
+  topics = TOPIC_SETS.one
+) =>
   rows
     .map(({ second, isJunk }, index) =>
-      put(archive, NOW - second * 1_000, isJunk ? `x${index}` : index, PAYLOAD_BYTES)
+      put(
+        archive,
+        NOW - second * 1_000,
+        isJunk ? `x${index}` : index,
+        PAYLOAD_BYTES,
+        pickTopic(topics, index)
+      )
     )
     .sort(compareMessages)
 const numbersOf = (messages: StoredMessage[]) =>
@@ -93,6 +107,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
     history,
     size,
     maxPage,
+    topics: fc.constantFrom('one', 'one', 'many', 'shards'),
     after: fc.constantFrom('page', 'older page', 'anchor'),
     followsAfterMs: fc.constantFrom(0, 0, 5_000, 86_400_000),
     roundTripMs: fc.constantFrom(0, 700),
@@ -130,23 +145,26 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
     )
   })
 
-  it("delivers each valid message from the page's start on once, however late it comes and whichever node fails, and downloads little else", () =>
+  it("delivers each valid message from the page's start on once and in order, however late it comes and whichever node fails, and downloads little else", () =>
     fc.assert(
       fc.asyncProperty(story, async (given) => {
         clock.reset()
         const archive = new Archive(given)
-        const all = fill(archive, given.history)
+        const contentTopics = TOPIC_SETS[given.topics]
+        const criteria = { contentTopics }
+        const all = fill(archive, given.history, contentTopics)
         const server = new StoreClient(new FakePeers([archivePeer(archive)]))
-        let page = await server.page(CRITERIA, { codec, size: given.size })
+        let page = await server.page(criteria, { codec, size: given.size })
         let count = page.messages.length + page.undecodable
         if (given.after === 'older page' && page.older) {
-          page = await server.page(CRITERIA, { codec, size: given.size, before: page.older })
+          page = await server.page(criteria, { codec, size: given.size, before: page.older })
           count += page.messages.length + page.undecodable
         }
         const single = given.after === 'anchor' ? page.messages[0] : undefined
         const first = single
           ? all.find((one) => numbersOf([one])[0] === single.data)
           : page.older && all.at(-count)
+        const isWanted = (one: StoredMessage) => !first || compareMessages(one, first) >= 0
         const seen = dataOf(single ? [single] : page.messages)
 
         const faults = [...given.faults]
@@ -174,6 +192,23 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         )
         const filter = given.hasFilter ? new FakeFilter() : undefined
         const events = new Set<string>()
+        /** The wanted messages that were stored when the current reading began. */
+        let due: StoredMessage[] | undefined
+        let newestSeen = 0n
+        const overtaken: number[] = []
+        link.onRequest = () => {
+          due ??= all.filter(
+            // A reading for the filter's news need not look for late messages.
+            (one) => isWanted(one) && (!filter || one.timestamp! > newestSeen)
+          )
+        }
+        const checkOrder = (message: StoredMessage) => {
+          // beta4 sorts equal timestamps in its own way.
+          const earlier = due!.filter((one) =>
+            isCurrent ? compareMessages(one, message) < 0 : one.timestamp! < message.timestamp!
+          )
+          overtaken.push(...numbersOf(earlier).filter((number) => !seen.includes(number)))
+        }
         const leaving = new AbortController()
         const { signal } = leaving
         const following = failure(async () => {
@@ -181,17 +216,31 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
           const after = JSON.parse(JSON.stringify(single?.anchor ?? page))
           const platform = { now: () => clock.nowMs + given.skewMs }
           const store = new StoreClient(new FakePeers(peers), { platform })
-          const onProgress = ({ type }: { type: string }) => events.add(type)
+          const onProgress = (event: FollowProgress) => {
+            events.add(event.type)
+            if (event.type === 'store:caught-up') {
+              due = undefined
+              newestSeen = event.detail.newest ?? 0n
+            }
+          }
           const options = { codec, after, filter, strategy, signal, onProgress }
-          for await (const { data } of store.follow(CRITERIA, options)) {
+          for await (const { data, messageHash } of store.follow(criteria, options)) {
+            checkOrder(all.find((one) => toHex(one.messageHash) === messageHash)!)
             seen.push(data)
             await clock.sleep(given.handlingMs, signal)
           }
         })
         const arrive = (timeMs: number, isJunk = false) =>
-          all.push(put(archive, timeMs, isJunk ? `x${all.length}` : all.length, PAYLOAD_BYTES))
-        const listWanted = () =>
-          numbersOf(all.filter((one) => !first || compareMessages(one, first) >= 0))
+          all.push(
+            put(
+              archive,
+              timeMs,
+              isJunk ? `x${all.length}` : all.length,
+              PAYLOAD_BYTES,
+              pickTopic(contentTopics, all.length)
+            )
+          )
+        const listWanted = () => numbersOf(all.filter(isWanted))
         const waitFor = async (isDone: () => boolean) => {
           for (let minutes = 0; !isDone() && minutes < 90; minutes++) await clock.pass(60_000)
         }
@@ -222,6 +271,7 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
         leaving.abort('enough')
         expect(await following).to.equal('enough')
         expect(sorted(seen)).to.deep.equal(sorted(listWanted()))
+        expect(overtaken, 'overtaken').to.deep.equal([])
 
         if (given.faults.length === 0) {
           expect(events).not.to.include('store:may-have-expired')

@@ -1,14 +1,20 @@
 // A topic with numbers and junk, for the tests of decoded pages and of `follow`.
-import { fromHex, fromMilliseconds, json } from 'waku-light/message'
+import { fromHex, fromMilliseconds, json, toPubsubTopic } from 'waku-light/message'
 import type { FollowFilter, StoredMessage } from 'waku-light/store'
 import { decodeStoreQueryRequest, STORE_QUERY_3_PROTOCOL } from 'waku-light/wire'
 import { Archive } from '../../helpers/archive.ts'
 import { messageAt } from '../../helpers/collect.ts'
 import type { FakeClock } from '../../helpers/fake-clock.ts'
-import type { FakePeer } from '../../helpers/fake-peers.ts'
-import { CONTENT_TOPIC, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
+import { type FakePeer, NETWORK } from '../../helpers/fake-peers.ts'
+import { CONTENT_TOPIC } from '../../helpers/store-peers.ts'
 
 export const CRITERIA = { contentTopics: [CONTENT_TOPIC] }
+/** All but the first take several requests. */
+export const TOPIC_SETS = {
+  one: [CONTENT_TOPIC],
+  many: Array.from({ length: 15 }, (_, index) => `/app/22/room${index}/proto`),
+  shards: [CONTENT_TOPIC, '/app/23/a/proto', '/app/24/a/proto']
+}
 export const codec = json<number>(Number.isInteger)
 
 export const dataOf = <T>(messages: readonly { data: T }[]) => messages.map(({ data }) => data)
@@ -18,11 +24,13 @@ export function put(
   archive: Archive | undefined,
   timeMs: number,
   value: number | string,
-  bytes = 0
+  bytes = 0,
+  contentTopic = CONTENT_TOPIC
 ): StoredMessage {
-  const message = messageAt(fromMilliseconds(timeMs), `${value}`.padEnd(bytes))
-  const { hash } = (archive ?? new Archive()).add(message, PUBSUB_TOPIC)
-  return { ...message, pubsubTopic: PUBSUB_TOPIC, messageHash: fromHex(hash) }
+  const message = messageAt(fromMilliseconds(timeMs), `${value}`.padEnd(bytes), contentTopic)
+  const pubsubTopic = toPubsubTopic(contentTopic, NETWORK)
+  const { hash } = (archive ?? new Archive()).add(message, pubsubTopic)
+  return { ...message, pubsubTopic, messageHash: fromHex(hash) }
 }
 
 /** The way to the nodes. It delays their answers, and counts those that arrive. */
@@ -33,6 +41,7 @@ export class Link {
   bytes = 0
   /** The bytes of those answers that are not lists of hashes. */
   contentBytes = 0
+  onRequest: (() => void) | undefined
   readonly #clock: FakeClock
 
   constructor(clock: FakeClock) {
@@ -44,6 +53,7 @@ export class Link {
       ...peer,
       answer: async (request) => {
         this.requests++
+        this.onRequest?.()
         const answer = await peer.answer(request)
         const isList =
           request.protocol === STORE_QUERY_3_PROTOCOL &&

@@ -20,7 +20,7 @@ import { collect, failure, messageAt } from '../../helpers/collect.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../../helpers/fake-peers.ts'
 import { archivePeer, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
-import { CRITERIA, codec, FakeFilter, Link, put } from './feed.ts'
+import { CRITERIA, codec, FakeFilter, Link, put, TOPIC_SETS } from './feed.ts'
 
 const NOW = 1_700_000_000_000
 const MINUTE = 60_000
@@ -32,11 +32,18 @@ describe('StoreClient.follow, its costs and delays', () => {
   interface Init {
     readonly options?: FollowOptions
     readonly skewMs?: number
+    /** The messages go to them in turn. */
+    readonly contentTopics?: string[]
     readonly peers?: (archive: Archive) => FakePeer[]
   }
 
   /** Follows a topic whose messages are numbered. */
-  async function start({ options, skewMs = 0, peers = (one) => [archivePeer(one)] }: Init = {}) {
+  async function start({
+    options,
+    skewMs = 0,
+    contentTopics = TOPIC_SETS.one,
+    peers = (one) => [archivePeer(one)]
+  }: Init = {}) {
     const [archive, link, leaving] = [new Archive(), new Link(clock), new AbortController()]
     const servicePeers = new FakePeers(peers(archive).map((peer) => link.to(peer)))
     const store = new StoreClient(servicePeers, { platform: { now: () => clock.nowMs + skewMs } })
@@ -45,16 +52,20 @@ describe('StoreClient.follow, its costs and delays', () => {
     const types: string[] = []
     const ended = failure(async () => {
       const all = { ...options, codec, after: new Date(NOW - HOUR), signal: leaving.signal }
-      for await (const { data } of store.follow(CRITERIA, {
-        ...all,
-        onProgress: ({ type }) => types.push(type)
-      })) {
+      for await (const { data } of store.follow(
+        { contentTopics },
+        {
+          ...all,
+          onProgress: ({ type }) => types.push(type)
+        }
+      )) {
         expect(delays.has(data), 'twice').to.equal(false)
         delays.set(data, clock.nowMs - sentAtMs[data]!)
       }
     })
     const send = (bytes: number, timeMs = clock.nowMs, to = archive) => {
-      const message = put(to, timeMs, sentAtMs.push(clock.nowMs) - 1, bytes)
+      const index = sentAtMs.push(clock.nowMs) - 1
+      const message = put(to, timeMs, index, bytes, contentTopics[index % contentTopics.length])
       ;(options?.filter as FakeFilter | undefined)?.push?.(message)
     }
     /** Sends for a while. Every other message is late by `lateMs`. */
@@ -78,7 +89,8 @@ describe('StoreClient.follow, its costs and delays', () => {
       return { bytes: link.bytes - bytes, requests: link.requests - requests }
     }
     await clock.pass(0)
-    return { archive, link, servicePeers, store, types, send, run, stop, measure }
+    const order = () => [...delays.keys()]
+    return { order, archive, link, servicePeers, store, types, send, run, stop, measure }
   }
 
   const old = (archive: Archive) => [archivePeer(archive, 'old', [STORE_BETA4.protocol])]
@@ -130,6 +142,39 @@ describe('StoreClient.follow, its costs and delays', () => {
       await clock.pass(2 * MINUTE)
       send(0, aheadMs > 0 ? clock.nowMs : NOW - 20_000)
       await stop()
+    })
+  }
+
+  for (const [name, lateCount, hasFilter] of [
+    ['a few late messages', 2, false],
+    ['pushed messages', 2, true],
+    ['more late messages than a look-up takes', 250, false],
+    ['more late messages than it holds [slow]', 1_100, false]
+  ] as const) {
+    it(`keeps the order across shards, with ${name}`, async () => {
+      const options = { filter: hasFilter ? new FakeFilter() : undefined }
+      const { order, send, run, stop } = await start({ options, contentTopics: TOPIC_SETS.shards })
+      await run(10, 1, 0)
+      send(0, NOW + 5_000)
+      await clock.pass(4_000)
+      for (let index = -lateCount; index < 10; index++) send(0, NOW + 5_001 + 2 * index)
+      await stop()
+      expect(order()).to.deep.equal(order().sort((a, b) => a - b))
+    })
+  }
+
+  for (const topics of ['one', 'shards'] as const) {
+    it(`does not hold the first pictures back for the last on a slow link: ${topics}`, async () => {
+      const init = { options: { pageLimit: 2 }, contentTopics: TOPIC_SETS[topics] }
+      const { order, link, send, run, stop } = await start(init)
+      await run(10, 1, 0)
+      await clock.pass(4_000)
+      link.kbit = 50
+      if (topics === 'shards') send(0, NOW)
+      await run(48, 1, 10_000)
+      const delays = await stop(2 * MINUTE)
+      expect(delays.at(-48)).to.be.below(delays.at(-1)! / 3)
+      expect(order()).to.deep.equal(order().sort((a, b) => a - b))
     })
   }
 

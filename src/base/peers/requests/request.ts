@@ -224,7 +224,9 @@ async function exchangeOnStream(
       .write(body, deadline.signal, transfer)
       .then(() => stream.close())
       .catch(() => undefined)
-    onRequest?.(state === 'new' || needsPing)
+    if (request.savesBytes !== true) {
+      onRequest?.(state === 'new' || needsPing)
+    }
     const bytes = await readFrame(frames, deadline.signal)
     turn?.measure(body.length + bytes.length, monotonicNow() - startedAtMs, transfer.isSlow)
     return bytes
