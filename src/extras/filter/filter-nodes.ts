@@ -413,7 +413,7 @@ export class FilterNodes implements PushReceiver, Work {
     const key = keyOf(topic)
     for (const subscriber of this.#subscribers) {
       if (subscriber.topics.has(key)) {
-        subscriber.deliver(message)
+        subscriber.deliver({ ...message }) // The app may change it.
       }
     }
   }

@@ -76,7 +76,8 @@ export function takeMerged(
     compareMessages(version.sortKey(a), version.sortKey(b)) * (forward ? 1 : -1)
   const messages: StoredMessage[] = []
   for (const { message } of mergeQueues(queues, compare)) {
-    if (messages.push(message) === pageLimit) {
+    // The app may change its message, and the walk still needs the fields of ours.
+    if (messages.push({ ...message }) === pageLimit) {
       break
     }
   }

@@ -60,11 +60,12 @@ export async function* readPages<Page extends MessagePage>(
     for (;;) {
       const page = await walk.next()
       signal?.throwIfAborted()
+      const isLast = page.completeness !== 'more'
       if (!isEmpty(page)) {
         yield page
         signal?.throwIfAborted()
       }
-      if (page.completeness !== 'more') {
+      if (isLast) {
         return
       }
     }

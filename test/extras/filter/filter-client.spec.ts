@@ -27,6 +27,19 @@ const makeMessage = (index: number, contentTopic = TOPIC, timeMs = START_MS) => 
 })
 
 describe('FilterClient, with scripted nodes', () => {
+  it('gives each subscription a message of its own, with the same payload', async () => {
+    const world = new FilterWorld('a')
+    const messages: StoredMessage[] = []
+    const subscribe = () => world.createClient().subscribe(ON_SHARD_0, (one) => messages.push(one))
+    const subscriptions = [await subscribe(), await subscribe()]
+    await world.push('a', makeMessage(1))
+    await world.clock.pass(0)
+    Object.assign(messages[0]!, { timestamp: 'changed' })
+    expect(messages[1]!.timestamp).to.equal(fromMilliseconds(START_MS))
+    expect(messages[1]!.payload).to.equal(messages[0]!.payload)
+    await Promise.all(subscriptions.map((one) => one.close()))
+  })
+
   describe('requests', () => {
     it('splits topics by shard and into groups of a hundred, with an id each [FI-9] [FI-10]', async () => {
       const world = new FilterWorld('a')
