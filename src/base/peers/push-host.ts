@@ -91,6 +91,30 @@ export class PushHost {
     return (this.#opened ??= this.#open())
   }
 
+  /**
+   * Opens a stream on which logos-delivery can push, unless there is one. The node would otherwise
+   * open it for the first message. If we are offline by then, it waits 20 s with each message of our
+   * topics, and then finds the message too old to store. The specification has no such stream.
+   */
+  offerStream(peerId: string): void {
+    for (const connection of this.#libp2p.getConnections().filter(isUsable)) {
+      if (connection.remotePeer.toString() === peerId) {
+        this.#offerOn(connection).catch(() => undefined) // The node then opens its own.
+      }
+    }
+  }
+
+  async #offerOn(connection: Connection): Promise<void> {
+    const hooks = hooksOf(connection)
+    if (hooks.agentVersion === undefined) {
+      await new Promise<void>((resolve) => (hooks.onIdentified ??= resolve))
+    }
+    const hasStream = connection.streams.some(({ protocol }) => protocol === FILTER_PUSH_PROTOCOL)
+    if (hooks.agentVersion?.startsWith('logos-delivery') === true && !hasStream) {
+      await this.#receive(await connection.newStream(FILTER_PUSH_PROTOCOL), connection)
+    }
+  }
+
   /** Closes connections once their requests have ended, so that they are dialed again. */
   async replaceConnections(
     connections = this.#libp2p.getConnections().filter(this.#ownerOf)
