@@ -76,6 +76,11 @@ export class FollowNews {
     return this.#pushed.size > 0
   }
 
+  /** True if the content of this message was pushed, and is kept. */
+  has(hash: Uint8Array): boolean {
+    return this.#pushed.get(toHex(hash))?.message !== undefined
+  }
+
   /** A copy of the pushed message with this hash. Other listeners have got the same bytes, and an app's own filter may not check hashes. */
   find(hash: Uint8Array): StoredMessage | undefined {
     const message = this.#pushed.get(toHex(hash))?.message

@@ -14,8 +14,6 @@ import { MissingMessages } from './missing-messages.ts'
 const AWAY_MS = 60_000
 /** The most readings that download after a comparison has failed. */
 const MAX_DOWNLOADS = 128
-/** The most late messages that are held in order to sort them. More are downloaded by time. */
-const MAX_HELD = 1_000
 /** How long new messages wait for the rest of their download. */
 const HOLD_MS = 2_000
 
@@ -178,8 +176,9 @@ export class FollowReader {
       // The late messages of several pages share a look-up.
       const list = { ...page, messages: [...messages, ...page.messages] }
       messages = this.#findMissing(list)
-      if (!requests.areListsSorted && messages.length > MAX_HELD) {
-        return false
+      if (!requests.areListsSorted && this.#areMostLate(messages, reading)) {
+        yield* this.#downloadAll(reading, true)
+        return true
       }
       const isFull = requests.areListsSorted && messages.length >= STORE_DEFAULTS.pageLimit
       if (page.completeness !== 'more' || isFull) {
@@ -192,6 +191,13 @@ export class FollowReader {
       }
     }
     return true
+  }
+
+  /** Unsorted messages wait for their last look-up. If they take several, and are most of the range, a download by time is sooner. */
+  #areMostLate(missing: readonly StoredMessage[], { from }: Span): boolean {
+    const { window, news } = this.#init
+    const limit = Math.max(STORE_DEFAULTS.pageLimit, window.countFrom(from))
+    return missing.filter(({ messageHash }) => !news.has(messageHash)).length > limit
   }
 
   /**

@@ -145,9 +145,16 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
     )
   })
 
+  /** Most stories have something that keeps `follow` from comparing hashes. These have not. */
+  const plainStory = fc.tuple(story, fc.constantFrom('many', 'shards')).map(([given, topics]) => ({
+    ...given,
+    ...({ topics, maxPage: 100, followsAfterMs: 0, oldNode: -1, strategy: 'none' } as const),
+    ...{ quietMs: 0, handlingMs: 0, faults: [] }
+  }))
+
   it("delivers each valid message from the page's start on once and in order, however late it comes and whichever node fails, and downloads little else", () =>
     fc.assert(
-      fc.asyncProperty(story, async (given) => {
+      fc.asyncProperty(fc.oneof(story, plainStory), async (given) => {
         clock.reset()
         const archive = new Archive(given)
         const contentTopics = TOPIC_SETS[given.topics]
@@ -286,6 +293,6 @@ describe(`a feed with a codec (seed ${seed}) [long]`, () => {
           expect(link.contentBytes).to.be.at.most((isFirstGone ? 3 : 1) * once + 30 * link.requests)
         }
       }),
-      { seed, numRuns: runs(150) }
+      { seed, numRuns: runs(300) }
     ))
 })

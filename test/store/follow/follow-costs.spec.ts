@@ -148,13 +148,12 @@ describe('StoreClient.follow, its costs and delays', () => {
   for (const [name, lateCount, hasFilter] of [
     ['a few late messages', 2, false],
     ['pushed messages', 2, true],
-    ['more late messages than a look-up takes', 250, false],
-    ['more late messages than it holds [slow]', 1_100, false]
+    ['more late messages than a look-up takes', 250, false]
   ] as const) {
     it(`keeps the order across shards, with ${name}`, async () => {
       const options = { filter: hasFilter ? new FakeFilter() : undefined }
       const { order, send, run, stop } = await start({ options, contentTopics: TOPIC_SETS.shards })
-      await run(10, 1, 0)
+      await run(10 + lateCount, 1, 0)
       send(0, NOW + 5_000)
       await clock.pass(4_000)
       for (let index = -lateCount; index < 10; index++) send(0, NOW + 5_001 + 2 * index)
@@ -162,6 +161,18 @@ describe('StoreClient.follow, its costs and delays', () => {
       expect(order()).to.deep.equal(order().sort((a, b) => a - b))
     })
   }
+
+  it('delivers a late burst across shards page by page on a slow link, and downloads it once', async () => {
+    const { order, link, send, stop } = await start({ contentTopics: TOPIC_SETS.shards })
+    send(0)
+    await clock.pass(4_000)
+    link.kbit = 100
+    for (let index = 0; index < 900; index++) send(200, NOW - 8_000 + index)
+    const delays = await stop(40_000)
+    expect(delays[1]).to.be.below(0.6 * delays.at(-1)!)
+    expect(link.contentBytes).to.be.below(900 * 350)
+    expect(order()).to.deep.equal(order().sort((a, b) => a - b))
+  })
 
   for (const topics of ['one', 'shards'] as const) {
     it(`does not hold the first pictures back for the last on a slow link: ${topics}`, async () => {
