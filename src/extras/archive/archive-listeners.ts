@@ -12,7 +12,10 @@ export class ArchiveListeners {
   toMethods(assertUsable: () => void): Pick<Archive, 'onAdd' | 'onConfirm'> {
     const add = (to: Listeners<Messages>, listener: (messages: Messages) => void): (() => void) => {
       assertUsable()
-      return to.add((messages) => messages.length > 0 && listener(messages))
+      // Each listener gets copies, which it may change.
+      return to.add(
+        (messages) => messages.length > 0 && listener(messages.map((one) => ({ ...one })))
+      )
     }
     return {
       onAdd: (listener) => add(this.added, listener),

@@ -96,7 +96,7 @@ export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean)
     // Looks up each next message by order, because the list may change between two steps.
     for (let entry = findNext(sorted, selection); entry !== undefined; ) {
       if (selection.matches(entry)) {
-        yield entry
+        yield { ...entry }
         assertUsable({ signal })
       }
       entry = findNext(sorted, selection, entry)
@@ -160,7 +160,8 @@ export function createMemoryStore(admit?: (message: ArchivedMessage) => boolean)
     },
     async get(hashes, options) {
       assertUsable(options)
-      return toHashes(hashes).map((hash) => byHash.get(toHex(hash)))
+      const entries = toHashes(hashes).map((hash) => byHash.get(toHex(hash)))
+      return entries.map((entry) => entry && { ...entry })
     },
     walk: (criteria, options) => walk(toSelection(criteria), options),
     walkKeys: (criteria, options) => toArchiveKeys(walk(toSelection(criteria), options)),

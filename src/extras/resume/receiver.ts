@@ -177,7 +177,7 @@ function startReceiving(
     const stateListeners = new Listeners<ReceiverState>()
     const isOpen = (): boolean => !closed.aborted && !signal.aborted
     const removers = [
-      topic.listeners.add(listener),
+      topic.listeners.add((message) => listener({ ...message })), // The app may change it.
       topic.stateListeners.add((state) => stateListeners.emit(state))
     ]
     topics.set(name, topic)

@@ -140,7 +140,7 @@ class ArchiveResume extends DeprecatedCalls implements Resume {
   }
 
   onEphemeral(listener: (message: StoredMessage) => void): () => void {
-    return this.#state.ephemeral.add(listener)
+    return this.#state.ephemeral.add((message) => listener({ ...message }))
   }
 
   async run(options: CallOptions<ResumeProgress> = {}): ReturnType<Resume['run']> {

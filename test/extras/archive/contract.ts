@@ -367,6 +367,17 @@ export function archiveContract(name: string, create: () => Promise<Archive>): v
         expect(changed).to.deep.equal(confirmed(many.slice(5, 10)))
       })
 
+      it('stays as it is if the app changes the messages that it gets', async () => {
+        const change = (message?: object) => Object.assign(message!, { isConfirmed: false })
+        const many = history(3)
+        const hashes = many.map(({ messageHash }) => messageHash)
+        archive.onAdd((messages) => messages.forEach(change))
+        await archive.putMany(many, { confirmed: many })
+        for await (const message of archive.walk()) change(message)
+        for (const message of await archive.get(hashes)) change(message)
+        expect(await archive.get(hashes)).to.deep.equal(confirmed(many))
+      })
+
       it('is not lost when several calls run at once', async () => {
         const many = history(20)
         await Promise.all([

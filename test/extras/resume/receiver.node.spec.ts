@@ -121,6 +121,18 @@ describe('a receiver', () => {
     })
   }
 
+  it('is not disturbed by a listener that changes its messages', async () => {
+    start()
+    receiver.subscribe({ contentTopic: TOPIC, pubsubTopic }, (message) => {
+      Object.assign(message, { payload: 'changed', timestamp: 'changed' })
+    })
+    const { texts } = subscribe()
+    await pass(1_000)
+    pushes.emit(withHash(messageAt(now(), 'live', TOPIC)))
+    await pass(1_000)
+    expect(texts).to.deep.equal(['live'])
+  })
+
   it('delivers many pages that were published before the first connection [slow]', async () => {
     start()
     publish('history', -1_000)
