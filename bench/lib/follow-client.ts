@@ -23,7 +23,7 @@ subscribe('net.client.socket', (message) => sockets.push((message as { socket: S
 const countBytes = (): number => sockets.reduce((sum, { bytesRead }) => sum + bytesRead, 0)
 
 const [address = '', contentTopic = '', way = '', seconds = ''] = process.argv.slice(2)
-const node = await createLightNode({ serviceNodes: [address] })
+const node = await createLightNode({ serviceNodes: [address], allowPrivateAddresses: true })
 const store = new StoreClient(node)
 const criteria = { contentTopics: [contentTopic] }
 let requests = 0

@@ -11,7 +11,9 @@ interface Traffic {
 }
 
 const [address = '', topics = ''] = process.argv.slice(2)
-const client = new LightPushClient(await createLightNode({ serviceNodes: [address] }))
+const client = new LightPushClient(
+  await createLightNode({ serviceNodes: [address], allowPrivateAddresses: true })
+)
 process.on('disconnect', () => process.exit())
 process.send?.('ready')
 await Promise.all((JSON.parse(topics) as Traffic[]).map(send))
