@@ -25,9 +25,10 @@ export const ERROR_CODES = {
     whatToDo: 'split the payload, or raise the limit if the network allows more'
   },
   ERR_INVALID_MESSAGE: {
-    cause: 'a service node sent bytes that cannot be decoded',
+    cause:
+      'a service node sent bytes that cannot be decoded; in `page.error`, your codec refused a message',
     retryHelps: true,
-    whatToDo: 'use another service node'
+    whatToDo: 'use another service node; for `page.error`, check the codec, since no retry helps'
   },
   ERR_PROTOCOL_VIOLATION: {
     cause: 'a service node broke the rules of a protocol',
@@ -147,8 +148,8 @@ export class InvalidArgumentError extends WakuLightError {
   /** The name of the argument, or a path such as `criteria.timeStart`. */
   readonly parameter: string
 
-  constructor(parameter: string, problem: string) {
-    super(`${parameter} ${problem}`)
+  constructor(parameter: string, problem: string, options?: { cause?: unknown }) {
+    super(`${parameter} ${problem}`, options)
     this.parameter = parameter
   }
 }

@@ -17,6 +17,7 @@ export {
   messageHash,
   type NetworkConfig,
   type OutputOf,
+  protobuf,
   type TimeInput,
   text,
   toDate,

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
+import { build } from 'esbuild'
 import { rollup } from 'rollup'
 
 const root = new URL('../../', import.meta.url)
@@ -9,6 +10,17 @@ const manifest = JSON.parse(readFileSync(new URL('package.json', root), 'utf8'))
 }
 
 describe('the built package [slow]', () => {
+  it('has the code of `protobuf` only in a bundle that imports it', async () => {
+    const hasCodec = async (names: string) => {
+      const contents = `export { ${names} } from './dist/index.js'`
+      const stdin = { contents, resolveDir: fileURLToPath(root) }
+      const { outputFiles } = await build({ stdin, bundle: true, format: 'esm', write: false })
+      return outputFiles[0]!.text.includes('function protobuf(')
+    }
+    expect(await hasCodec('json, LightPushClient, StoreClient')).to.equal(false)
+    expect(await hasCodec('protobuf')).to.equal(true)
+  })
+
   for (const [subpath, target] of Object.entries(manifest.exports)) {
     if (typeof target === 'string' || subpath === './bundle') continue // for pages without a bundler
     it(`adds no code to a bundle that imports nothing from ${subpath}`, async () => {

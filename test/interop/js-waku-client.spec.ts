@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { createServicePeers } from 'waku-light'
+import protobufjs from 'protobufjs'
+import { createServicePeers, protobuf } from 'waku-light'
 import { createMemoryArchive } from 'waku-light/archive'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
@@ -107,6 +108,21 @@ describe('js-waku: client', () => {
     }
     return messages
   }
+
+  it('exchanges protobuf payloads with our codec, in both directions', async () => {
+    const proto = 'syntax = "proto3"; message Post { string nick = 1; string text = 2; }'
+    const codec = protobuf(protobufjs.parse(proto).root.lookupType('Post'))
+    const contentTopic = freshTopic()
+    const ours = { nick: 'a', text: 'grüß 👋' }
+    const theirs = { nick: 'b', text: 'こんにちは' }
+    const writer = resources.add(await createLightNode({ serviceNodes: [addressOf(node)] }))
+    await new LightPushClient(writer).push({ contentTopic, data: ours }, { codec })
+    expect(await js.call('exchangePosts', { contentTopic, proto, post: theirs })).to.deep.equal([
+      ours
+    ])
+    const { messages } = await store.page({ contentTopics: [contentTopic] }, { codec })
+    expect(messages.map(({ data }) => ({ ...data }))).to.have.deep.members([ours, theirs])
+  })
 
   describe(METADATA_PROTOCOL, () => {
     it('uses a node only for the shards that the node reports', async () => {

@@ -16,7 +16,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
     {},
     {}
   ],
-  'docs/feed.md': [], // history.node.spec.ts and feed.node.spec.ts run these.
+  'docs/feed.md': [], // history.node.spec.ts and the two specs of feeds run these.
   'docs/more/public-networks.md': [], // No test may contact them.
   'docs/more/testing.md': [{}, {}],
   'docs/more/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
@@ -40,7 +40,16 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/channels/storage.md': [{ shows: /earlier/ }],
   'docs/more/sync.md': [{ append: 'show(outcome)', shows: /in-sync|reconciled/ }],
   'docs/troubleshooting.md': [{ shows: /recentDurationMs/ }],
-  'docs/your-data.md': [{ shows: /earlier[^]*hello/ }, { shows: /ERR_DECRYPTION/ }],
+  'docs/your-data.md': [
+    { shows: /earlier[^]*hello/ },
+    { shows: /Ada[^]*hello/ },
+    {
+      append:
+        "show(await codec.decode(await codec.encode(new URL('https://a.example'))).data.host)",
+      shows: /a\.example/
+    },
+    { shows: /ERR_DECRYPTION/ }
+  ],
   'service-node/docs/gateway.md': [], // It needs the preset of a public network.
   'service-node/README.md': [{ shows: /\/ws\/p2p\// }]
 }

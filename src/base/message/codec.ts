@@ -8,7 +8,7 @@ import { explainIssue, isSchema, parseWith, type StandardSchema } from './schema
 
 /** Deeper JSON overflows the stack of code that copies or renders it. */
 const MAX_JSON_DEPTH = 1000
-const IS_ENCRYPTED = 'the message is encrypted; use encrypted(codec, keys)'
+export const IS_ENCRYPTED = 'the message is encrypted; use encrypted(codec, keys)'
 
 /** What a client or a channel knows about the message that it asks a codec to encode. */
 export interface EncodeContext {

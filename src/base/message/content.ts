@@ -4,11 +4,13 @@ import { InvalidArgumentError, MessageTooLargeError } from '../../errors.ts'
 import { whenReady } from '../lib/async/when-ready.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { assertMethod, isBytes } from '../lib/checks.ts'
-import type { Codec, DecodedContent, EncodeContext } from './codec.ts'
+import type { Codec, DecodedContent, EncodeContext, EncodedContent } from './codec.ts'
 import type { WakuMessage } from './message.ts'
 import { isSchema } from './schema.ts'
 
 type Content = Pick<WakuMessage, 'payload' | 'version'>
+
+const USE_PROTOBUF = 'for a message type, pass protobuf(Type)'
 
 /**
  * Checks the option `codec` of a client.
@@ -34,11 +36,7 @@ export function encodeContent<Input>(
   context: EncodeContext & { readonly maxPayloadBytes: number }
 ): Content | Promise<Content> {
   const limit = context.maxPayloadBytes
-  return whenReady(codec.encode(data, context), (content) => {
-    if (!isBytes(content?.payload)) {
-      throw new InvalidArgumentError('codec.encode', 'must return { payload }')
-    }
-    const { payload, version } = content
+  return whenReady(callEncode(codec, data, context, isBytes), ({ payload, version }) => {
     if (payload.length > limit) {
       throw new MessageTooLargeError(payload.length, limit) // Hashing it could take seconds.
     }
@@ -57,15 +55,56 @@ export async function decodeContent<T>(
   message: WakuMessage,
   isEphemeral: boolean
 ): Promise<DecodedContent<T>> {
-  const content = await codec.decode(message)
-  if (!('data' in Object(content))) {
-    throw new InvalidArgumentError('codec.decode', 'must return { data }')
-  }
+  const content = await callDecode(codec, message)
   const { ephemeral = isEphemeral } = content
   if (ephemeral !== isEphemeral) {
     throw Object.assign(new Error('somebody has changed the flag'), { isForOthers: true })
   }
   return content
+}
+
+/** Calls `encode`, and checks the shape of its result. Returns a promise only if the codec does. */
+export function callEncode<Input>(
+  codec: Codec<unknown, Input>,
+  data: Input,
+  context: EncodeContext | undefined,
+  isPayload: (payload: unknown) => boolean
+): EncodedContent | Promise<EncodedContent> {
+  const encoding = explainMessageType(codec, () => codec.encode(data, context))
+  return whenReady(encoding, (content) => {
+    if (!isPayload(content?.payload)) {
+      throw new InvalidArgumentError('codec.encode', `must return { payload }; ${USE_PROTOBUF}`)
+    }
+    return content
+  })
+}
+
+/** Calls `decode`, and checks the shape of its result. */
+export async function callDecode<T>(
+  codec: Codec<T, never>,
+  message: WakuMessage
+): Promise<DecodedContent<T>> {
+  const content = await explainMessageType(codec, () => codec.decode(message))
+  if (!('data' in Object(content))) {
+    throw new InvalidArgumentError('codec.decode', `must return { data }; ${USE_PROTOBUF}`)
+  }
+  return content
+}
+
+/** A message type of protobufjs, ts-proto or protons has both methods of a codec, and throws riddles if it is used as one. */
+function explainMessageType<T>(codec: Codec<unknown, never>, call: () => T): T {
+  try {
+    return call()
+  } catch (cause) {
+    const hasMark = ['encodeDelimited', 'fromPartial', 'codec'].some(
+      (name) => typeof Reflect.get(codec, name) === 'function'
+    )
+    // An app's codec can have those too, as `{ ...Post, encode, decode }` does. But its `decode` takes only a message.
+    if (hasMark && (codec.decode?.length > 1 || cause instanceof TypeError)) {
+      throw new InvalidArgumentError('codec', 'is a message type; pass protobuf(Type)', { cause })
+    }
+    throw cause
+  }
 }
 
 /** True if a codec has refused a message only because it is meant for somebody else. */

@@ -44,7 +44,7 @@ export type DecodeProgress = ProgressEvent<'codec:undecodable', Skipped>
 
 /** The options of a call that reads messages with the codec `C`. */
 export type WithCodec<Options, C, Typed = Options> = {
-  /** Turns payloads into your data: {@link json}, {@link text}, `encrypted`, or one of your own. */
+  /** Turns payloads into your data: {@link json}, {@link protobuf}, {@link text}, `encrypted`, or one of your own. */
   readonly codec: C
 } & IfCodec<
   C,

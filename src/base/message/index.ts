@@ -39,6 +39,7 @@ export {
   messageSizeBytes,
   type WakuMessage
 } from './message.ts'
+export { type ProtobufType, protobuf } from './protobuf-codec.ts'
 export type { StandardSchema } from './schema.ts'
 export {
   type AutoSharding,

@@ -12,6 +12,7 @@ export {
   json,
   text
 } from '../../base/message/codec.ts'
+export { protobuf } from '../../base/message/protobuf-codec.ts'
 export { openChannel } from './calls/channel.ts'
 export { deleteStorage } from './calls/delete-storage.ts'
 export { deleteConsumer, forgetTopic } from './calls/forget.ts'

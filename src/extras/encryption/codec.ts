@@ -3,6 +3,7 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import { copyBytes, encodeText, isSame, toHex } from '../../base/lib/bytes.ts'
 import { assertMethod, assertObject, definedOnly } from '../../base/lib/checks.ts'
 import type { Codec, EncodedContent } from '../../base/message/codec.ts'
+import { callDecode, callEncode } from '../../base/message/content.ts'
 import { joinKeyId, toReaderId } from '../../base/message/key-id.ts'
 import { MEMO, type WithMemo } from '../../base/message/memo.ts'
 import type { WakuMessage } from '../../base/message/message.ts'
@@ -103,7 +104,7 @@ export function encrypted<T, Input = T>(
         )
       }
       const atCall = typeof context === 'object' ? { ...context } : context
-      const encoded = codec.encode(data, context)
+      const encoded = callEncode(codec, data, context, Boolean) // `sealEnvelope` also takes an array.
       // A needless `await` would give the caller time to reuse the bytes.
       const payload = (encoded as Partial<EncodedContent>).payload ?? (await encoded).payload
       return await sealEnvelope(payload, writingKeys, atCall)
@@ -116,7 +117,7 @@ export function encrypted<T, Input = T>(
         throw new DecryptionError('the message has the wrong signer')
       }
       const writtenAt = readStamp(padding, atCall.contentTopic)
-      const { data } = await codec.decode({ ...atCall, payload, version: 0 })
+      const { data } = await callDecode(codec, { ...atCall, payload, version: 0 })
       return { data, signer, ...definedOnly({ writtenAt, ephemeral: readLifetime(padding) }) }
     }
   }

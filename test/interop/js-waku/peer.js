@@ -1,6 +1,7 @@
 // js-waku as a foreign client: a light node of @waku/sdk that is driven by JSON lines. README.md has the commands.
 import { createInterface } from 'node:readline'
 import { createLightNode } from '@waku/sdk'
+import protobufjs from 'protobufjs'
 import { createDecrypter, encrypt } from './encryption.js'
 
 // without a shard count: static sharding
@@ -63,6 +64,17 @@ const commands = {
       if (pages.length === maxPages) break
     }
     return { pages }
+  },
+
+  async exchangePosts({ contentTopic, proto, post }) {
+    const Post = protobufjs.parse(proto).root.lookupType('Post')
+    const posts = []
+    await node.store.queryWithOrderedCallback([toDecoder(contentTopic)], ({ payload }) => {
+      posts.push(Post.decode(payload))
+    })
+    const payload = Post.encode(post).finish()
+    await node.lightPush.send(node.createEncoder({ contentTopic }), { payload })
+    return posts
   },
 
   async filterSubscribe({ contentTopics, shardId }) {

@@ -1,0 +1,66 @@
+import { DecryptionError, InvalidArgumentError } from '../../errors.ts'
+import { copyBytes } from '../lib/bytes.ts'
+import { assertMethod, isBytes } from '../lib/checks.ts'
+import { type Codec, IS_ENCRYPTED } from './codec.ts'
+
+/** What {@link protobuf} needs of a message type. Both methods must be synchronous. */
+export interface ProtobufType<T, Input = T> {
+  /** Returns the bytes, or a writer that has them. */
+  encode(data: Input): Uint8Array | Record<'finish', () => Uint8Array>
+  /** Throws if the bytes are not a message of this type. */
+  decode(bytes: Uint8Array): T
+}
+
+/**
+ * Encodes data with a type that protobufjs has built at run time. TypeScript does not know its
+ * fields, so name them in the type argument. The payload is exactly what the type encodes, and
+ * readers skip a message that is encrypted or does not decode.
+ *
+ * @example
+ * ```ts
+ * import protobufjs from 'protobufjs'
+ *
+ * const { root } = protobufjs.parse('syntax = "proto3"; message Post { string text = 1; }')
+ * const codec = protobuf<{ text: string }>(root.lookupType('Post'))
+ * ```
+ */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- as protobufjs types such fields
+export function protobuf<T = Record<string, any>, Input = T>(
+  type: ProtobufType<unknown, never> & { readonly fieldsArray: unknown }
+): Codec<T, Input>
+/**
+ * Encodes data with a message type of protobufjs, protons or ts-proto, or with any other object
+ * that encodes and decodes bytes. The payload is exactly what the type encodes, and readers skip a
+ * message that is encrypted or does not decode.
+ *
+ * If `encode` throws, sending throws `ERR_INVALID_ARGUMENT` with that error as its `cause`.
+ *
+ * @throws {@link InvalidArgumentError} if the type lacks `encode` or `decode`
+ */
+export function protobuf<T, Input = T>(type: ProtobufType<T, Input>): Codec<T, Input>
+export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
+  assertMethod('type', type, 'encode')
+  assertMethod('type', type, 'decode')
+  return {
+    encode(data) {
+      let payload: Uint8Array | undefined
+      try {
+        const encoded = type.encode(data)
+        payload = isBytes(encoded) ? encoded : encoded?.finish?.()
+      } catch (cause) {
+        throw new InvalidArgumentError('data', `cannot be encoded: ${String(cause)}`, { cause })
+      }
+      if (!isBytes(payload)) {
+        throw new InvalidArgumentError('type.encode', 'must return a Uint8Array or a writer')
+      }
+      return { payload: copyBytes(payload) } // Some encoders reuse their buffer.
+    },
+    decode({ payload, version }) {
+      // Protobuf checks so little that cipher text can pass for a message.
+      if (version === 1) {
+        throw new DecryptionError(IS_ENCRYPTED)
+      }
+      return { data: type.decode(payload) }
+    }
+  }
+}
