@@ -1,4 +1,5 @@
 import { createLibp2p } from 'libp2p'
+import { assertCustomEvent } from '../base/lib/platform.ts'
 import type { CreateHost } from './host.ts'
 import type { LightNode, LightNodeOptions } from './light-node.ts'
 import { startNode } from './start-node.ts'
@@ -18,7 +19,7 @@ const createHost: CreateHost = (init, addressDialTimeout) =>
  * connection: {@link LightNode.state} shows when it is there, and calls wait for it.
  *
  * @throws {@link InvalidArgumentError} for options that are invalid or conflict
- * @throws {@link UnsupportedError} if the browser is too old
+ * @throws {@link UnsupportedError} if the browser is too old, or the runtime lacks `CustomEvent`
  *
  * @example
  * ```ts
@@ -27,5 +28,6 @@ const createHost: CreateHost = (init, addressDialTimeout) =>
  * ```
  */
 export async function createLightNode(options: LightNodeOptions): Promise<LightNode> {
+  assertCustomEvent()
   return await startNode(createHost, options)
 }

@@ -101,9 +101,9 @@ export interface LightNode extends ClientComponents {
   readonly filterHost: FilterHost
   /** All known service nodes: where each comes from, why it is or is not used, and how well it serves. */
   readonly peers: readonly KnownPeer[]
-  /** Peer ids of the connected service nodes. */
+  /** Peer ids of the connected service nodes. It is the same array until it changes. */
   readonly connectedPeers: readonly string[]
-  /** The current state. */
+  /** The current state. It is the same object until it changes, as React's `useSyncExternalStore` requires. */
   readonly state: NodeState
   /** Running and waiting requests for each node and service that has any. */
   readonly queues: readonly RequestQueue[]

@@ -154,6 +154,8 @@ class StartedNode implements LightNode {
   readonly #reconnecting: Promise<unknown>
   readonly #closing = new AbortController()
   #closed: Promise<void> | undefined
+  #state: NodeState = { status: 'connecting', services: [] }
+  #connectedPeers: readonly string[] = []
   #reportedState: NodeState
   #isReporting = false
 
@@ -178,7 +180,7 @@ class StartedNode implements LightNode {
       minBackoffMs: timings.minRedialMs,
       maxBackoffMs: timings.maxRedialMs
     })
-    this.#reportedState = this.state
+    this.#reportedState = this.#currentState
     const { signal } = this.#closing
     host.addEventListener('connection:open', ({ detail }) => this.#keepAlive.watch(detail))
     pushHost.onConnectionChange((change) => this.#connectionListeners.emit(change))
@@ -200,6 +202,14 @@ class StartedNode implements LightNode {
   }
 
   get state(): NodeState {
+    const state = this.#currentState
+    if (!isSameState(this.#state, state)) {
+      this.#state = state
+    }
+    return this.#state
+  }
+
+  get #currentState(): NodeState {
     if (this.#closing.signal.aborted) {
       return { status: 'closed', services: [] }
     }
@@ -238,7 +248,11 @@ class StartedNode implements LightNode {
   }
 
   get connectedPeers(): readonly string[] {
-    return this.#pushHost.connectedPeers
+    const { connectedPeers } = this.#pushHost
+    if (connectedPeers.join() !== this.#connectedPeers.join()) {
+      this.#connectedPeers = connectedPeers
+    }
+    return this.#connectedPeers
   }
 
   async network(options: CallOptions = {}): Promise<NetworkConfig> {
@@ -340,7 +354,7 @@ class StartedNode implements LightNode {
     }
     this.#isReporting = true
     for (let { state } = this; !isSameState(this.#reportedState, state); { state } = this) {
-      this.#reportedState = state
+      this.#reportedState = this.#currentState // The app may change `state`, for example by sorting its services.
       this.#stateListeners.emit(state)
     }
     this.#isReporting = false

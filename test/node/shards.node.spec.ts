@@ -260,7 +260,7 @@ describe('nodes with different shards', () => {
     const serviceNodes = [await serve(FOUR), await serve(EIGHT)]
     const node = await start({ network, serviceNodes })
     await Promise.all(serviceNodes.map((address) => node.dial(address)))
-    const lightPush = new LightPushClient({ ...node, store: new StoreClient(node) })
+    const lightPush = new LightPushClient(node, { store: new StoreClient(node) })
     const message = { contentTopic: topicOn(5), payload: Uint8Array.of(1) }
     const result = await lightPush.push(message, { confirm: 'stored' })
     expect(result).to.include({ status: 'published', stored: true })

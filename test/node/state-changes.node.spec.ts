@@ -33,6 +33,24 @@ describe('LightNode.state', () => {
     expect(told).to.deep.equal(['ready', 'closed'])
   })
 
+  it('is the same object until it changes, as `connectedPeers` is', async () => {
+    const service = await startScriptedNode()
+    await service.libp2p.handle(STORE, () => undefined)
+    const node = await startLightNode([service.address])
+    const areSame: boolean[] = []
+    node.onStateChange((state) => areSame.push(state === node.state))
+    await until(node, ({ status }) => status === 'ready')
+    const { state, connectedPeers } = node
+    expect(node.connectedPeers).to.equal(connectedPeers).and.have.length(1)
+    await node.close()
+    expect([state.status, node.state.status, node.connectedPeers]).to.deep.equal([
+      'ready',
+      'closed',
+      []
+    ])
+    expect(areSame).to.deep.equal([true, true])
+  })
+
   it('becomes ready if only the second node offers a wanted service', async () => {
     const useless = await startScriptedNode()
     const good = await startScriptedNode()

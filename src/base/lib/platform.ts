@@ -17,8 +17,23 @@ export function assertPlatform(further?: Feature): void {
   }
   const missing = Object.keys(found).filter((name) => !found[name as Feature])
   if (missing.some((name) => name === 'Promise.withResolvers' || name === further)) {
-    throw new UnsupportedError(
-      `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills from waku-light/docs/reference/platforms.md`
-    )
+    throw createLackError(missing)
   }
+}
+
+/**
+ * Checks for the class that libp2p dispatches its events with. Some edge runtimes lack it.
+ *
+ * @throws {@link UnsupportedError}
+ */
+export function assertCustomEvent(): void {
+  if (typeof CustomEvent === 'undefined') {
+    throw createLackError(['CustomEvent'])
+  }
+}
+
+function createLackError(missing: readonly string[]): UnsupportedError {
+  return new UnsupportedError(
+    `this browser or runtime lacks ${missing.join(' and ')}; update it, or load the polyfills from waku-light/docs/reference/platforms.md`
+  )
 }

@@ -20,6 +20,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { timeoutSignal } from '../../base/lib/async/clock.ts'
 import { withSignals } from '../../base/lib/async/deadline.ts'
+import { assertCustomEvent } from '../../base/lib/platform.ts'
 import type { Host, HostComponents, HostInit } from '../host.ts'
 import { type HandshakeComponents, peerIdIn, shakeHands } from './handshake.ts'
 import { MiniConnection } from './mini-connection.ts'
@@ -131,6 +132,7 @@ class MiniHost extends TypedEventEmitter<Libp2pEvents> implements Host {
   }
 
   async #connect(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
+    assertCustomEvent()
     const connection = await this.#transport.dial(address, { signal, upgrader: this.#upgrader })
     // An address without a peer id shows only now that it leads to a peer that is connected.
     const oldest = this.#openTo(connection.remotePeer).find(({ remoteAddr }) =>
