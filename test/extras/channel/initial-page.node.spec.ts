@@ -128,13 +128,17 @@ async function visitAtRandom(world: World, random: Random): Promise<void> {
   }
   const channel = await world.open({ ...options, initialPage })
   const lists = record(channel)
+  const gaps = [channel.status.gaps]
+  channel.onChange(() => gaps.push(channel.status.gaps))
   const first = channel.messages
   if (isFirstVisit) {
     expect(first, 'the page').to.deep.equal(inPage.slice(-(options.pageSize ?? 80)))
   }
   await world.pass(random.pick([0, 5 * SECOND]))
   browser.isOffline = false
-  await world.pass(2 * MINUTE)
+  await world.pass(40 * SECOND)
+  expect(channel.status.gaps, 'filled').to.deep.equal([])
+  await world.pass(80 * SECOND)
 
   const all = await readAll(world)
   const last = channel.messages
@@ -150,6 +154,13 @@ async function visitAtRandom(world: World, random: Random): Promise<void> {
   for (const [index, list] of lists.entries()) {
     const listed = toIds(list)
     expect(listed, 'the order').to.deep.equal(toIds(all).filter((id) => listed.includes(id)))
+    const pageAt = all.findIndex(({ id }) => listed.includes(id) && toIds(inPage).includes(id))
+    const isMarked = ({ sentAt }: List[number]) =>
+      gaps[index]!.some(({ from, to }) => sentAt >= from && sentAt <= to)
+    const unmarked = all
+      .slice(toIds(all).indexOf(listed[0]!), Math.max(0, pageAt))
+      .filter((post) => !listed.includes(post.id) && !isMarked(post))
+    expect(toIds(unmarked), 'no unmarked hole before the page').to.deep.equal([])
     expect(listed, 'no flash').to.include.members(staying)
     expect(list.length, 'no bulge').to.be.at.most(Math.max(first.length, last.length))
     const deleted = toIds(lists[index - 1]?.filter(({ isDeleted }) => isDeleted) ?? [])
@@ -204,6 +215,26 @@ inBothRoles('an initial page', (test) => {
       ['ann-kept']
     ])
   })
+
+  for (const [size, gapCount] of [
+    [2, 1],
+    [4, 0]
+  ] as const) {
+    test(`has ${gapCount} gaps after three missed posts, if its size is ${size}`, async (world, open) => {
+      keep(world, 'ann-first', 20 * SECOND)
+      keep(world, 'ann-second', 10 * SECOND)
+      const earlier = await open(RULES)
+      await world.finish(earlier.synced())
+      await world.finish(earlier.close())
+      world.connectError = new Error('offline')
+      for (const ageMs of [3, 2, 1]) keep(world, `ben-${ageMs}`, ageMs)
+      const channel = await open({ ...RULES, initialPage: await readPage(world, size) })
+      expect(channel.status.gaps).to.have.length(gapCount)
+      world.connectError = undefined
+      await world.pass(2 * MINUTE)
+      expect([channel.messages.length, channel.status.gaps]).to.deep.equal([5, []])
+    })
+  }
 
   test('outlasts a check of the nodes that is older than it, and is gone after synced', async (world, open) => {
     await world.finish((await open(RULES)).synced())

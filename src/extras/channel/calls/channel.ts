@@ -151,14 +151,15 @@ class OpenChannel<T> implements Channel<T> {
       signal: this.#closing.signal,
       released: this.#releasing.signal,
       notify: () => {
-        const status = toStatus(context, this.#view, this.#feed, this.#history.error)
-        const { connection, error } = status
+        const getStatus = (): ChannelStatus =>
+          toStatus(context, this.#view, this.#feed, this.#history.error, this.#overlay.gaps)
         // Half of a change may have a message without its deletion, or posts that will not stay. Its end notifies too.
         if ((settings.deletion || !this.#overlay.isEmpty) && this.#view.isChanging) {
+          const { connection, error } = getStatus()
           this.#show(this.#messages, { ...this.#status, connection, error })
         } else {
           this.#view.list.setUnloaded(toUnloaded(this.#view, this.#feed))
-          this.#show(this.#overlay.merge(), status)
+          this.#show(this.#overlay.merge(), getStatus())
         }
       }
     }

@@ -16,7 +16,8 @@ export function toStatus<T>(
   { tabs: { state }, stores, key, topic, decoder, settings }: ChannelContext<T>,
   { list, since, hidden }: View<T>,
   { checked, unread, forgotten, holes }: Feed<T>,
-  ownError: Error | undefined
+  ownError: Error | undefined,
+  pageGaps: readonly TimeRange[] = []
 ): ChannelStatus {
   const { status = 'offline', error } = state.topics[key] ?? {}
   const { completeSince, checkedUntil, gaps = [] } = checked ?? {}
@@ -35,7 +36,7 @@ export function toStatus<T>(
         ? undefined
         : toDate(roundUp(completeSince > since ? completeSince : since)),
     checkedUntil: checkedUntil === undefined ? undefined : toDate(checkedUntil),
-    gaps: missing
+    gaps: [...missing, ...pageGaps]
       .reduce(addRange, gaps)
       .map(({ from, to }) => ({ from: toDate(from), to: toDate(to) })),
     clockSkewMs: state.clockSkewMs,

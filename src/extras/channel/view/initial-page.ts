@@ -39,6 +39,8 @@ export interface Row<T> extends Facts<T> {
   readonly order: bigint
   readonly message: ChannelMessage<T>
   readonly mayLackRelated: boolean
+  /** The time from which its page has all posts. Undefined if a channel has read the message itself. */
+  readonly pageStart?: bigint | undefined
 }
 
 /** The messages of an initial page, by id. */
@@ -83,9 +85,12 @@ export function readInitialPage<T>(contentTopic: string, options: PageOptions<T>
       rows.set(id, toRow({ ...facts, mayLackRelated: mayBeReplay || Boolean(newer) }))
     }
   }
-  for (const { id } of newestPosts(rows).slice(history ? Infinity : Math.ceil(pageSize))) {
+  const surplus = newestPosts(rows).slice(history ? Infinity : Math.ceil(pageSize))
+  for (const { id } of surplus) {
     rows.delete(id)
   }
+  const pageStart = surplus[0] ? surplus[0].copy.timestamp + 1n : start
+  rows.forEach((row, id) => rows.set(id, { ...row, pageStart }))
   return rows
 }
 

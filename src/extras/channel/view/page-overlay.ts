@@ -1,5 +1,5 @@
 import { delay } from '../../../base/lib/async/deadline.ts'
-import { isWithin } from '../../../base/lib/ranges.ts'
+import { isWithin, later, type TimeRange } from '../../../base/lib/ranges.ts'
 import type { ChannelContext } from '../context.ts'
 import { type ChannelMessage, isBetter, toPagedTime } from './channel-message.ts'
 import type { Feed } from './feed.ts'
@@ -24,6 +24,7 @@ export class PageOverlay<T> {
   #rows: Rows<T> = new Map()
   /** Whether some node has answered since the page was given. */
   #isSynced = false
+  #gaps: TimeRange[] = []
   /** Keeps `messages` the same array while nothing changes. */
   #last: { own: Messages<T>; sizes: string; shown: Messages<T> } | undefined
 
@@ -40,6 +41,28 @@ export class PageOverlay<T> {
   /** The posts that are still shown from the page, newest first. */
   get posts(): Row<T>[] {
     return newestPosts(this.#rows)
+  }
+
+  /** The time between the posts of an earlier visit and the page, unless they overlap. */
+  get gaps(): TimeRange[] {
+    // The messages of the first answer replace the page before the follower reports its own gap.
+    const { checkedAtMs, gaps = [] } = this.#feed.checked ?? {}
+    if (this.#gaps.length === 0 || checkedAtMs !== undefined || gaps.length > 0) {
+      this.#gaps = this.#findGaps()
+    }
+    return this.#gaps
+  }
+
+  #findGaps(): TimeRange[] {
+    const first = this.posts.findLast(({ pageStart }) => pageStart !== undefined)
+    if (first?.pageStart === undefined) {
+      return []
+    }
+    const from = this.#view.list.posts
+      .flatMap(({ copy }) => (copy?.isStored ? copy.timestamp + 1n : []))
+      .filter((time) => time <= first.copy.timestamp)
+      .reduce(later, 0n)
+    return from > 0n && from < first.pageStart ? [{ from, to: first.pageStart }] : []
   }
 
   /** Counts the posts that the list has yet to load, before it gets to messages that the user does not see already. */
