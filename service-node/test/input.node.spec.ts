@@ -159,6 +159,24 @@ describe('input as people type it', () => {
     ])
   })
 
+  for (const [flag, value, expected] of [
+    ['application', 'my-app', { applications: ['my-app', '#', 'checked'] }],
+    ['origin', 'https://a.example', { origins: ['https://a.example'] }],
+    ['trusted-proxy', '127.0.0.1', { trustedProxies: ['127.0.0.1'] }],
+    ['listen', A, { listen: [A] }],
+    ['peer', B, { peers: [B] }]
+  ] as const) {
+    it(`warns about a comment in --${flag}, and starts`, async () => {
+      const warnings = await warningsOf(() => {
+        const command = parseCommand([`--${flag}`, `${value} # checked`])
+        expect(command.kind === 'run' && resolveOptions(command.options)).to.deep.include(expected)
+        resolveOptions({ applications: ['c#, #1'] })
+      })
+      expect(warnings).to.have.length(1)
+      expect(warnings[0]).to.include(`'${value} # checked'`)
+    })
+  }
+
   it('goes on using a file that has a line end in its name', async function () {
     if (process.platform === 'win32') {
       this.skip()

@@ -1,4 +1,5 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
+import { setImmediate } from 'node:timers'
 import { warnOnce } from '../input/text.ts'
 import type { Archive, ArchiveInit, Marks } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { setImmediate } from 'node:timers'
 import type { Connection, PeerId } from '@libp2p/interface'
 import { toHex } from 'waku-light/message'
 import { encodeMessagePush } from 'waku-light/wire'

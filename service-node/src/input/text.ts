@@ -17,10 +17,25 @@ export function unwrap(text: string): string {
   return /^["'`‘“„«].*["'`’”“»]$/s.test(visible) ? visible.slice(1, -1).trim() : visible
 }
 
-/** Splits values at commas, semicolons and white space, and drops the quotes and brackets of a pasted array. An empty value stays. */
-export function toList(values: string | readonly string[]): string[] {
+/** A lone `#`, and the rest of its line. systemd and Docker leave such a comment in the value of an environment file. */
+const COMMENT = /(?<=^|[\s,;])#(?:[ \t].*)?$/gm
+
+/**
+ * Splits values at commas, semicolons and white space, and drops the quotes and brackets of a pasted array. An empty value stays.
+ *
+ * @param keepsComments - for a list in which any word is valid, so that a running node may depend on those after a `#`
+ */
+export function toList(values: string | readonly string[], keepsComments = false): string[] {
   return [values].flat().flatMap((value) => {
-    const list = unwrap(String(value)).replace(/^\[(.*)\]$/s, '$1')
+    const text = unwrap(String(value))
+    const uncommented = text.replace(COMMENT, '')
+    if (uncommented !== text) {
+      const effect = keepsComments ? 'count as entries' : 'are ignored'
+      warnOnce(
+        `in '${text}', the # and the words after it ${effect}. Put a comment on a line of its own`
+      )
+    }
+    const list = unwrap(keepsComments ? text : uncommented).replace(/^\[(.*)\]$/s, '$1')
     const items = list.split(/[\s,;"'‘’“”]+/).filter((item) => item !== '')
     return items.length > 0 ? items : ''
   })

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers'
 import type { Stream } from '@libp2p/interface'
 
 /** Room for one page of the store. */

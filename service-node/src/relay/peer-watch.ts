@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events'
+import { setImmediate } from 'node:timers'
 import type { Connection, PeerId } from '@libp2p/interface'
 import { linkOf, PING_PROTOCOL } from '../limits/link.ts'
 import type { Logger } from '../logger.ts'
