@@ -33,7 +33,8 @@ export class LightPushClient {
   readonly #settings: PushSettings
 
   /**
-   * @param components - a light node, or `{ ...node, store }` to use `confirm: 'stored'`
+   * @param components - a light node, or anything else with service peers
+   * @param options - pass `{ store }` to use `confirm: 'stored'`
    * @throws {@link InvalidArgumentError} for wrong components or options
    */
   constructor(components: LightPushComponents, options: LightPushClientInit = {}) {
@@ -58,12 +59,16 @@ export class LightPushClient {
   }
 
   /**
-   * Encodes your data, and publishes it like any other message.
+   * Encodes your data, and publishes it through the first service node that accepts it. If a node
+   * fails, others are asked, and after a pause the same ones again. The network sees one message.
    *
    * While an asynchronous codec is encoding a message, later pushes to the same topic wait, so that
    * they keep their order. That wait counts towards their `timeoutMs`.
    *
-   * @throws what the codec throws, before any I/O
+   * @returns the outcome, whose `status` is `published`, `failed` or `unknown`. Check it and its
+   * `error`: the call does not throw for a timeout, a refusal, or nodes that cannot be reached
+   * @throws what the codec throws, {@link InvalidArgumentError} or {@link MessageTooLargeError}, before any I/O
+   * @throws {@link ClosedError} if the node is closed, or the signal's own reason, if nothing was sent yet
    */
   push<C extends MaybeCodec = MaybeCodec>(
     message: IfCodec<C, OutgoingData<InputOf<C>>, OutgoingMessage>,

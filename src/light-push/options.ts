@@ -75,7 +75,7 @@ export interface PresenceStore {
 
 /** The dependencies of a {@link LightPushClient}. A light node is enough. */
 export interface LightPushComponents extends ClientComponents {
-  /** Required for `confirm: 'stored'`. */
+  /** For `confirm: 'stored'`. It takes the place of {@link LightPushClientInit.store}. */
   readonly store?: PresenceStore | undefined
 }
 
@@ -122,7 +122,7 @@ export interface PushOptions extends CallOptions<PushProgress> {
   readonly redundancy?: number | undefined
   /**
    * `'stored'`: looks the message up in the store afterwards, several times before it counts as missing. See
-   * {@link PushResult.stored}. Requires a `store`. @default 'published'
+   * {@link PushResult.stored}. Requires `new LightPushClient(node, { store })`. @default 'published'
    */
   readonly confirm?: 'published' | 'stored' | undefined
   /** @internal */
@@ -160,7 +160,7 @@ export interface LightPushClientInit extends DeprecatedPushOptions {
   readonly maxBackoffMs?: number | undefined
   /** @internal */
   readonly platform?: Partial<LightPushPlatform> | undefined
-  /** @deprecated Pass it with the components: `{ ...node, store }`. */
+  /** A `StoreClient`, for `confirm: 'stored'`. */
   readonly store?: PresenceStore | undefined
 }
 

@@ -68,7 +68,16 @@ export class FilterClient {
     return 'FilterClient'
   }
 
-  /** Subscribes to your data. Messages that do not decode are skipped, and reported to `onProgress`. */
+  /**
+   * Subscribes to your data, until you close the subscription. Each message is delivered once.
+   * Messages that do not decode are skipped, and reported to `onProgress`.
+   *
+   * @returns the subscription. Topics without a node are in its `state.missingTopics`, and are retried
+   * @throws {@link InvalidArgumentError} before any request
+   * @throws {@link NoUsablePeerError} if no node accepts any of the topics
+   * @throws {@link UnsupportedError} if your own libp2p has another handler for pushed messages
+   * @throws {@link ClosedError}, or the signal's own reason
+   */
   subscribe<C extends MaybeCodec = MaybeCodec>(
     criteria: FilterCriteria,
     onMessage: IfCodec<

@@ -70,7 +70,7 @@ export function checkMessage(
   if (confirm !== 'published' && !canConfirm) {
     throw new InvalidArgumentError(
       'confirm',
-      "can only be 'stored' with a store, and for a message that is not ephemeral"
+      "can only be 'stored' with a store, as in new LightPushClient(node, { store }), and for a message that is not ephemeral"
     )
   }
   warnAboutMessage(message, pubsubTopic)
