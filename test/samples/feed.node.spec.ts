@@ -12,7 +12,10 @@ import { renderToString } from 'react-dom/server'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { startHistoryNode, TOPIC, texts } from '../helpers/history-node.ts'
 import { waitFor } from '../helpers/wait-for.ts'
-import { writeFeedApp } from './feed-app.ts'
+import { FEED_GUIDE, writeFeedApp } from './feed-app.ts'
+import { readRecipe, run } from './recipes.ts'
+
+const MARKUP = '</script><script>hasRun = true</script><!--<script>'
 
 /** Hydrates the feed, and notes each post that leaves the document or moves in it. */
 const CLIENT = `
@@ -25,7 +28,7 @@ const CLIENT = `
     const nodes = changes.flatMap((change) => [...change.removedNodes])
     removed.push(...nodes.filter((node) => node.tagName).map((node) => node.textContent))
   }).observe(root, { childList: true, subtree: true })
-  hydrateRoot(root, <StrictMode><Feed {...props} /></StrictMode>)`
+  hydrateRoot(root, <StrictMode><Feed initialPage={initialPage} /></StrictMode>)`
 
 describe('the feed that a server renders [slow]', () => {
   const cleanups: (() => unknown)[] = []
@@ -58,7 +61,7 @@ describe('the feed that a server renders [slow]', () => {
   }
 
   async function start() {
-    const node = await startHistoryNode(60, {}, (text) => JSON.stringify({ text }))
+    const node = await startHistoryNode(60, {}, (text) => JSON.stringify({ text, note: MARKUP }))
     cleanups.push(() => node.close())
     const { app, readScript } = await buildApp(node.address)
     // On a busy machine, the first connection can outlast the sample's time limit.
@@ -68,8 +71,10 @@ describe('the feed that a server renders [slow]', () => {
         return element.props.initialPage && element
       })
     const element = await render()
+    const page = element.props.initialPage
+    const script = await run(`${readRecipe(FEED_GUIDE, 'u003c')}\nreturn toScript(page)`, { page })
     const html = `<!doctype html><link rel=icon href=data:,><div id=root>${renderToString(element)}</div>
-      <script>props = ${JSON.stringify(element.props)}</script><script type=module src=/client.js></script>`
+      ${script}<script type=module src=/client.js></script>`
     const server = createServer(({ url = '/' }, response) => {
       response.setHeader('content-type', url === '/' ? 'text/html' : 'text/javascript')
       response.end(url === '/' ? html : readScript(url))
@@ -112,6 +117,8 @@ describe('the feed that a server renders [slow]', () => {
     expect(renderToString(await app.default())).to.include('<ul></ul>')
     expect(app.logged.at(-1)).to.include('without posts')
     await tab.goto(url)
+    expect(await tab.evaluate('globalThis.hasRun')).to.equal(undefined)
+    expect(await tab.evaluate('initialPage.messages[0].data.note')).to.equal(MARKUP)
     await tab.locator('form button:enabled').waitFor()
     await post('during the outage')
     await shows([...texts(10, 60), 'during the outage sending'])
