@@ -177,6 +177,11 @@ describe('input as people type it', () => {
     })
   }
 
+  it('keeps the addresses after a # in the option peers', async () => {
+    const peers = [`${A} # first, ${B} # second`]
+    await warningsOf(() => expect(resolveOptions({ peers }).peers).to.include.members([A, B]))
+  })
+
   it('goes on using a file that has a line end in its name', async function () {
     if (process.platform === 'win32') {
       this.skip()

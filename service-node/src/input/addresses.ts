@@ -67,14 +67,17 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
 }
 
 /** Splits lists of addresses. White space does not part an address from its peer id, because the key would then go unchecked. */
-export function toAddressList(given: string | readonly string[]): string[] {
+export function toAddressList(given: string | readonly string[], keepsComments = false): string[] {
   const gaps = /(?<=[\w/])(?<!\/p2p\/\w+\/?)\s+(?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/)\s+(?=\w{4})/gi
-  return toList([given].flat().map((text) => String(text).replace(gaps, '')))
+  return toList(
+    [given].flat().map((text) => String(text).replace(gaps, '')),
+    keepsComments
+  )
 }
 
 /** Only warns about a bad address, because the node works with its other peers. */
 export function toPeerAddresses(given: readonly string[]): string[] {
-  return toAddressList(given).map((text) => {
+  return toAddressList(given, true).map((text) => {
     try {
       return toPeerAddress('peers', text)
     } catch (error) {

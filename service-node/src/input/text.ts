@@ -23,7 +23,7 @@ const COMMENT = /(?<=^|[\s,;])#(?:[ \t].*)?$/gm
 /**
  * Splits values at commas, semicolons and white space, and drops the quotes and brackets of a pasted array. An empty value stays.
  *
- * @param keepsComments - for a list in which any word is valid, so that a running node may depend on those after a `#`
+ * @param keepsComments - for a list that tolerates any word, so that a running node may depend on those after a `#`
  */
 export function toList(values: string | readonly string[], keepsComments = false): string[] {
   return [values].flat().flatMap((value) => {

@@ -79,13 +79,19 @@ export function callEncode<Input>(
   })
 }
 
-/** Calls `decode`, and checks the shape of its result. */
+/**
+ * Calls `decode`, and checks the shape of its result.
+ *
+ * @param mayBeEmpty - accepts `{}` as a message without data
+ */
 export async function callDecode<T>(
   codec: Codec<T, never>,
-  message: WakuMessage
+  message: WakuMessage,
+  mayBeEmpty = false
 ): Promise<DecodedContent<T>> {
   const content = await explainMessageType(codec, () => codec.decode(message))
-  if (!('data' in Object(content))) {
+  const isEmpty = mayBeEmpty && content?.constructor === Object && Object.keys(content).length === 0
+  if (!('data' in Object(content)) && !isEmpty) {
     throw new InvalidArgumentError('codec.decode', `must return { data }; ${USE_PROTOBUF}`)
   }
   return content
@@ -99,8 +105,10 @@ function explainMessageType<T>(codec: Codec<unknown, never>, call: () => T): T {
     const hasMark = ['encodeDelimited', 'fromPartial', 'codec'].some(
       (name) => typeof Reflect.get(codec, name) === 'function'
     )
-    // An app's codec can have those too, as `{ ...Post, encode, decode }` does. But its `decode` takes only a message.
-    if (hasMark && (codec.decode?.length > 1 || cause instanceof TypeError)) {
+    // An app's codec can have those too, as `{ ...Post, encode, decode }` does. But its `decode` has
+    // only one parameter. So has that of early protons, which calls a method that a message lacks.
+    const lacksMethod = cause instanceof TypeError && cause.message.includes('is not a function')
+    if (hasMark && (codec.decode?.length > 1 || lacksMethod)) {
       throw new InvalidArgumentError('codec', 'is a message type; pass protobuf(Type)', { cause })
     }
     throw cause

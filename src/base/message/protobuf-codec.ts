@@ -1,20 +1,22 @@
 import { DecryptionError, InvalidArgumentError } from '../../errors.ts'
+import { whenReady } from '../lib/async/when-ready.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { assertMethod, isBytes } from '../lib/checks.ts'
 import { type Codec, IS_ENCRYPTED } from './codec.ts'
 
-/** What {@link protobuf} needs of a message type. Both methods must be synchronous. */
+/** What {@link protobuf} needs of a message type. */
 export interface ProtobufType<T, Input = T> {
   /** Returns the bytes, or a writer that has them. */
   encode(data: Input): Uint8Array | Record<'finish', () => Uint8Array>
   /** Throws if the bytes are not a message of this type. */
-  decode(bytes: Uint8Array): T
+  decode(bytes: Uint8Array): T | Promise<T>
 }
 
 /**
- * Encodes data with a type that protobufjs has built at run time. TypeScript does not know its
- * fields, so name them in the type argument. The payload is exactly what the type encodes, and
- * readers skip a message that is encrypted or does not decode.
+ * Encodes data with a message type of protobufjs, protons or ts-proto. The payload is exactly what
+ * the type encodes, and readers skip a message that is encrypted or does not decode.
+ *
+ * If protobufjs builds the type at run time, name its fields in the type argument.
  *
  * @example
  * ```ts
@@ -60,7 +62,7 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
       if (version === 1) {
         throw new DecryptionError(IS_ENCRYPTED)
       }
-      return { data: type.decode(payload) }
+      return whenReady(type.decode(payload), (data) => ({ data }))
     }
   }
 }

@@ -117,7 +117,7 @@ export function encrypted<T, Input = T>(
         throw new DecryptionError('the message has the wrong signer')
       }
       const writtenAt = readStamp(padding, atCall.contentTopic)
-      const { data } = await callDecode(codec, { ...atCall, payload, version: 0 })
+      const { data } = await callDecode(codec, { ...atCall, payload, version: 0 }, true)
       return { data, signer, ...definedOnly({ writtenAt, ephemeral: readLifetime(padding) }) }
     }
   }

@@ -82,6 +82,18 @@ describe('protobuf', () => {
     )
   })
 
+  it('skips a message that an asynchronous `decode` refuses', async () => {
+    await push({ text: 'a' }, plain)
+    const codec = protobuf({ encode: () => key, decode: () => Promise.reject(new Error('no')) })
+    expect(await read(codec)).to.deep.include({ messages: [], undecodable: 1 })
+  })
+
+  it('still decrypts for a codec that returns no data', async () => {
+    const codec = WRAPPERS.encrypted({ ...json(), decode: () => ({}) as never })
+    await push(1, codec)
+    expect((await read(codec)).messages).to.have.length(1)
+  })
+
   it('still encrypts a payload that a codec gives as an array', async () => {
     const codec = { ...json(), encode: () => ({ payload: [0x31] as never }) }
     await push(1, WRAPPERS.encrypted(codec))
@@ -119,7 +131,13 @@ describe('protobuf', () => {
 
     it(`is named if a message type is passed as the codec: ${name}`, async () => {
       await push({ text: 'a' }, wrap(plain))
-      for (const type of [Post, PublicKey, { encode: () => key, decode: () => ({ text: 'a' }) }]) {
+      const early = { ...PublicKey, decode: (bytes: Uint8Array) => PublicKey.decode(bytes) }
+      for (const type of [
+        Post,
+        PublicKey,
+        early,
+        { encode: () => key, decode: () => ({ text: 'a' }) }
+      ]) {
         const codec = wrap<unknown>(type as never)
         for (const error of [await refusalOf(codec), (await read(codec)).error]) {
           expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT' })
@@ -132,7 +150,7 @@ describe('protobuf', () => {
       await push({ text: 'a' }, wrap(plain))
       for (const [base, own] of [
         [{ codec: plain }, new TypeError('mine')],
-        [PublicKey, new Error('mine')]
+        [PublicKey, new TypeError('mine')]
       ] as const) {
         const fail = (): never => {
           throw own

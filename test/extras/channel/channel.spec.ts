@@ -242,8 +242,12 @@ describe('openChannel', () => {
     }
     const { encode, decode } = text()
     const [status, sending] = await errors({ codec: { encode: () => 'hi', decode: () => ({}) } })
-    expect(status).to.equal('codec.decode must return { data }')
-    expect(sending).to.equal('codec.encode must return { payload }')
+    expect(status).to.equal(
+      'codec.decode must return { data }; for a message type, pass protobuf(Type)'
+    )
+    expect(sending).to.equal(
+      'codec.encode must return { payload }; for a message type, pass protobuf(Type)'
+    )
     const [thrown] = await errors({
       codec: { encode, decode },
       connect: () => {
