@@ -115,6 +115,7 @@ describe('relay between two nodes [slow]', () => {
       const peers = [await link.relay(listener.multiaddrs[1]!)]
       const nodes = [listener, await resources.node({ ...options, peers })]
       await waitFor('the relay', () => nodes.every((node) => node.relayPeerCount(TOPIC) === 1))
+      warnings.length = 0 // On a busy machine, the node rightly warns that the relay is late to start.
       link.kbitPerSecond = 80
       await push(await resources.client(), nodes[from]!.multiaddrs[0], large(0))
       await waitFor(
@@ -131,9 +132,11 @@ describe('relay between two nodes [slow]', () => {
     const link = startLink(resources)
     const peer = await resources.client({ clusterId: CLUSTER, muxers: [mplex()] })
     let received = 0
+    let isGreeted = false
     await peer.libp2p.handle(RELAY_PROTOCOL, async (stream) => {
       for (const frames = lpStream(stream); ; ) {
         const { messages } = RPC.decode(await frames.read())
+        isGreeted = true
         received += messages.length
       }
     })
@@ -141,7 +144,10 @@ describe('relay between two nodes [slow]', () => {
     await lpStream(await peer.open(await link.relay(node.multiaddrs[1]!), RELAY_PROTOCOL)).write(
       hello
     )
-    await waitFor('the relay', () => node.relayPeerCount(TOPIC) === 1)
+    await waitFor(
+      'the relay in both directions',
+      () => isGreeted && node.relayPeerCount(TOPIC) === 1
+    )
     const client = await resources.client()
     await client.dial(node.multiaddrs[0])
     link.kbitPerSecond = 400

@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
 
 /**
@@ -22,9 +23,20 @@ export function sideBySide(timeoutMs: number) {
       this.timeout(timeoutMs)
       for (const start of tests.splice(0)) {
         start()
-        await new Promise((resolve) => setTimeout(resolve, 200)) // spreads the handshakes
+        await untilCalm()
+        this.timeout(timeoutMs) // Starting the others does not count against this test.
       }
       await running[index]
     })
+  }
+}
+
+/** Spreads the handshakes. If they pile up on a busy machine, they run into libp2p's time limits. */
+async function untilCalm(): Promise<void> {
+  const endMs = performance.now() + 3000
+  for (let isBusy = true; isBusy && performance.now() < endMs; ) {
+    const before = performance.eventLoopUtilization()
+    await new Promise((resolve) => setTimeout(resolve, 200))
+    isBusy = performance.eventLoopUtilization(before).utilization > 0.7
   }
 }
