@@ -5,6 +5,7 @@ import { FilterClient } from 'waku-light/filter'
 import { FILTER_PUSH_PROTOCOL } from 'waku-light/wire'
 import { Resources } from '../../../service-node/test/helpers/resources.ts'
 import { ReferenceNode } from '../../../service-node/test/reference-node/reference-node.ts'
+import { Link } from '../../../src/base/peers/transport/link.ts'
 import type { Subscription } from '../../../src/extras/filter/subscription.ts'
 import { HOST_NAMES, HOSTS } from '../../helpers/hosts.ts'
 import { SlowLink } from '../../helpers/slow-link.ts'
@@ -22,7 +23,7 @@ for (const host of HOST_NAMES) {
     /** The node's clock stands still, until the test moves it. */
     async function subscribe(
       prepare?: (server: ReferenceNode) => Promise<void>,
-      pushTimeoutMs = 20_000
+      { pushTimeoutMs = 20_000, optimisticNegotiation = true } = {}
     ) {
       const clock = { nowMs: Date.now() }
       const server = await ReferenceNode.start({
@@ -39,6 +40,7 @@ for (const host of HOST_NAMES) {
       const node = await HOSTS[host]({
         network,
         logger,
+        optimisticNegotiation,
         serviceNodes: [await link.relay(server.address)]
       })
       resources.add(async () => {
@@ -84,7 +86,7 @@ for (const host of HOST_NAMES) {
           const refuse = (server: ReferenceNode) => server.libp2p.unhandle(FILTER_PUSH_PROTOCOL)
           const { clock, server, link, streams, publish } = await subscribe(
             isTaken ? undefined : refuse,
-            50
+            { pushTimeoutMs: 50 }
           )
           await waitFor('the stream', () => streams().length === Number(isTaken))
           await link.die()
@@ -107,6 +109,35 @@ for (const host of HOST_NAMES) {
       expect(streams().map(({ direction }) => direction)).to.deep.equal(['inbound'])
       await subscription.close()
       await waitFor('its end', () => streams().length === 0)
+    })
+
+    it('has room for a burst before its negotiation has come back to the client', async () => {
+      const room = Promise.withResolvers<number>()
+      await subscribe(
+        async ({ libp2p }) => {
+          await libp2p.unhandle(FILTER_PUSH_PROTOCOL)
+          await libp2p.handle(
+            FILTER_PUSH_PROTOCOL,
+            (stream: Stream & { sendWindowCapacity?: number }) =>
+              room.resolve(stream.sendWindowCapacity!)
+          )
+        },
+        { optimisticNegotiation: false }
+      )
+      expect(await room.promise).to.be.within(2_000_000, 2 * 1024 * 1024)
+    })
+
+    it('waits until the link is no longer slow', async () => {
+      const original = Object.getOwnPropertyDescriptor(Link.prototype, 'isSlow')!
+      resources.add(() => Object.defineProperty(Link.prototype, 'isSlow', original))
+      let isSlow = true
+      Object.defineProperty(Link.prototype, 'isSlow', { get: () => isSlow })
+      const { streams, ping } = await subscribe()
+      await ping()
+      expect(streams()).to.have.length(0)
+      isSlow = false
+      await ping()
+      await waitFor('the stream', () => streams()[0])
     })
 
     for (const [name, decline] of Object.entries({
