@@ -99,6 +99,7 @@ export class PushHost {
    * topics, and then finds the message too old to store. The specification has no such stream.
    *
    * A slow link gets none: a small window would lose a first burst, and a wide one would hold up requests.
+   * Closing the stream is no way to take its window back, since the node discards what it has queued.
    */
   offerStream(peerId: string): void {
     for (const connection of this.#libp2p.getConnections().filter(isUsable)) {

@@ -37,6 +37,7 @@ export function setWindow(stream: Stream, mode: WindowMode): void {
 export async function openWideStream(connection: Connection, protocol: string): Promise<Stream> {
   const { length } = connection.streams
   const opening = connection.newStream(protocol)
+  // With optimistic negotiation, it may not exist yet. The caller then gets it in time to widen it.
   const stream = connection.streams[length]
   await Promise.resolve() // Yamux sends the frame that opens the stream in a microtask.
   if (stream !== undefined) {
