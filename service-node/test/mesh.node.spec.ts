@@ -76,7 +76,11 @@ describe('a gateway to the reference node', () => {
       })
 
       time += 65_000_000_000n
-      await waitFor('the mesh', async () => (await meshSize(gateway)) === 1)
+      // The gateway counts the peer as soon as it has asked, so a refusal would show only later.
+      for (let beats = 0; beats < 3; beats++) {
+        await heartbeat()
+      }
+      expect(await meshSize(gateway)).to.equal(1)
       expect(await health(gateway)).to.not.have.property('warning')
       expect(peer.counts.penalties).to.equal(0)
     })

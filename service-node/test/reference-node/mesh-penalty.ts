@@ -7,6 +7,7 @@ const PENALTY_MS = 8 * 60_000
 /** The internals of gossipsub that are patched here. */
 interface Mesh extends EventTarget {
   readonly score: { score(peerId: string): number }
+  readonly mesh: Map<string, Set<string>>
   handleGraft(peerId: string, topics: readonly unknown[]): unknown
 }
 
@@ -48,6 +49,8 @@ export function penaliseRejoining(node: {
         if (node.now() - (sentAt.get(stream) ?? watch(stream)) >= node.limits.quietRelayMs) {
           node.counts.resets++
           leftAt.set(peerId, node.now())
+          // As at a disconnect. Otherwise gossipsub would add a minute of its own, which the node's clock does not move.
+          mesh.mesh.forEach((peers) => peers.delete(peerId))
           stream.abort(new Error('idle'))
         }
       }
