@@ -54,6 +54,7 @@ class Reopened {
   readonly #scenario: Scenario
   readonly #lives: number[]
   readonly #unanswered = new Map<string, string>()
+  readonly #opened: Outbox[] = []
   #tab = new Tab()
   outbox: Outbox | undefined
 
@@ -73,6 +74,7 @@ class Reopened {
     this.#world.open(tab, { restamp, confirm }, { archive }).then(
       (outbox) => {
         this.outbox = outbox
+        this.#opened.push(outbox)
         for (const [id, topic] of this.#unanswered) {
           this.#send(outbox, id, topic)
         }
@@ -89,6 +91,13 @@ class Reopened {
     this.outbox?.close().catch(() => {})
   }
 
+  /** The outboxes of crashed tabs still listen to the page. Its event `online` would make them start timers in later specs. */
+  discard(): void {
+    for (const outbox of this.#opened.splice(0)) {
+      outbox.close().catch(() => {})
+    }
+  }
+
   enqueue(id: string, topic: string): void {
     this.#unanswered.set(id, topic)
     if (this.outbox !== undefined && !this.#tab.isDead) {
@@ -100,7 +109,7 @@ class Reopened {
     outbox.enqueue(text(id, topic), { id }).then(
       () => this.#unanswered.delete(id),
       (error: unknown) => {
-        throw error
+        if (this.#opened.includes(outbox)) throw error
       }
     )
   }
@@ -130,6 +139,8 @@ async function end(world: World, tabs: readonly Reopened[]): Promise<void> {
   await flush()
   expect(world.isLocked, 'lock').to.equal(false)
   expect(world.clock.timers, 'timers').to.equal(0)
+  tabs.forEach((tab) => tab.discard())
+  await flush()
 }
 
 function assertLedger(scenario: Scenario, entries: readonly OutboxEntry[], world: World): void {

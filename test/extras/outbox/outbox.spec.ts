@@ -846,6 +846,8 @@ describe('createOutbox', () => {
       expect(world.lookupCount).to.be.greaterThan(0)
       expect(isFinished(entryOf(outbox, id))).to.equal(true)
       expect(new Set(world.departures.map(({ bytes }) => bytes)).size).to.equal(1)
+      crashed.close().catch(() => {}) // It would go on listening to the page.
+      await world.clock.pass(60_000)
     })
   })
 
