@@ -1,17 +1,17 @@
 // The page of core.bench.ts. Each task returns how many messages it has handled.
 import { load } from './clients.js'
 
-const PAYLOAD_BYTES = 200
-
 let client
 
 export async function start(name, address, contentTopic) {
   client = await (await load(name))(address, contentTopic)
 }
 
-export async function push(count) {
+export async function push(count, bytes) {
   for (let index = 0; index < count; index++) {
-    await client.push(crypto.getRandomValues(new Uint8Array(PAYLOAD_BYTES)))
+    const payload = new Uint8Array(bytes)
+    crypto.getRandomValues(payload.subarray(0, 200))
+    await client.push(payload)
   }
   return count
 }

@@ -35,6 +35,7 @@ const TABLES = {
   core: {
     columns: {
       task: '',
+      size: 'payload',
       ours: 'waku-light (µs)',
       sdk: '@waku/sdk (µs)',
       ratio: 'ratio',

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
-import { build } from 'esbuild'
+import { type BuildOptions, build } from 'esbuild'
 
 /** A page that exports functions to a test. */
 export interface TestPage {
@@ -16,14 +16,27 @@ export interface TestPage {
  *
  * @param modules - names of packages, and URLs of TypeScript files
  */
-export async function serveTestPage(...modules: readonly (string | URL)[]): Promise<TestPage> {
+export function serveTestPage(...modules: readonly (string | URL)[]): Promise<TestPage> {
+  const tsconfig = fileURLToPath(new URL('../../tsconfig.json', import.meta.url))
+  return servePage(modules, { tsconfig })
+}
+
+/** Like {@link serveTestPage}, but bundles the built packages as an app does, so with the files that they have for browsers. */
+export function serveBuiltPage(...modules: readonly (string | URL)[]): Promise<TestPage> {
+  return servePage(modules, { tsconfigRaw: {} })
+}
+
+async function servePage(
+  modules: readonly (string | URL)[],
+  options: BuildOptions
+): Promise<TestPage> {
   const names = modules.map((module) => (module instanceof URL ? fileURLToPath(module) : module))
   const { outputFiles } = await build({
     stdin: {
       contents: names.map((name) => `export * from '${name}'`).join('\n'),
       resolveDir: fileURLToPath(new URL('.', import.meta.url))
     },
-    tsconfig: fileURLToPath(new URL('../../tsconfig.json', import.meta.url)),
+    ...options,
     bundle: true,
     minify: true,
     format: 'iife',
