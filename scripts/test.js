@@ -18,6 +18,8 @@ const STORAGE_SPECS = [
   'test/extras/outbox/tabs.spec.ts',
   'test/extras/channel/channel.spec.ts'
 ]
+/** Each browser has its own WebCrypto. */
+const HASH_SPEC = 'test/store/large-messages.spec.ts'
 /** These use no socket, storage or WebCrypto. Chromium has the engine of Node.js, so only Firefox repeats them. */
 const PURE_SPECS = [
   'test/light-push/*/*.spec.ts',
@@ -47,7 +49,7 @@ const LONG = {
   'chaos-pages': script(`test/chaos/main.ts --channel --messages 150${SEED}`),
   chaos: script(`test/chaos/main.ts --count 3${SEED}`),
   chromium: karma('Chromium', { except: [...BROWSER_SPECS, ...PURE_SPECS, ...SIMULATIONS] }),
-  webkit: karma('WebKit', { only: [...BROWSER_SPECS, ...STORAGE_SPECS] }, '--quick'),
+  webkit: karma('WebKit', { only: [...BROWSER_SPECS, ...STORAGE_SPECS, HASH_SPEC] }, '--quick'),
   'webkit-pages': { command: 'mocha "test/webkit/*.spec.ts"' },
   fuzz: script(`--expose-gc test/fuzz/main.ts --frames 5000${SEED}`),
   mini: {

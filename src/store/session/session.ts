@@ -264,6 +264,12 @@ export class StoreSession {
     }
   }
 
+  /** Waits for work on an answer. It is aborted like a request. */
+  wait<T>(work: Promise<T>): Promise<T> {
+    const { closing } = this.#context.servicePeers
+    return new Deadline([this.signal, this.#ended, closing]).run(() => work)
+  }
+
   /** Reports entries of the node's answers that are not delivered. */
   reportRejected(entries: readonly RejectedEntry[]): void {
     const { peerId } = this
@@ -309,6 +315,7 @@ export function withCandidates(
 ): ServicePeers {
   return {
     maxMessageBytes: servicePeers.maxMessageBytes,
+    closing: servicePeers.closing,
     network: (signal) => servicePeers.network(signal),
     waitForConnection: async (...args) => await servicePeers.waitForConnection?.(...args),
     request: (peer, request, signal) => servicePeers.request(peer, request, signal),
