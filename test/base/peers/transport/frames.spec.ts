@@ -2,8 +2,15 @@ import { yamux } from '@chainsafe/libp2p-yamux'
 import { type Stream, StreamMessageEvent } from '@libp2p/interface'
 import { lpStream, multiaddrConnectionPair, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
+import fc from 'fast-check'
+import { Uint8ArrayList } from 'uint8arraylist'
 import { compareBytes } from '../../../../src/base/lib/bytes.ts'
-import { createFrames, PacedWriter } from '../../../../src/base/peers/transport/frames.ts'
+import {
+  createFrames,
+  encodeLength,
+  PacedWriter
+} from '../../../../src/base/peers/transport/frames.ts'
+import { runs, seed } from '../../../helpers/property.ts'
 import { countedSignal, caught as rejection } from '../../../node/helpers/caught.ts'
 
 const { signal } = new AbortController()
@@ -24,6 +31,35 @@ describe('createFrames', () => {
       expect(back).to.deep.equal(body)
     }
     expect(ours.sentBytes).to.equal(ours.receivedBytes)
+  })
+
+  it(`returns each frame in a buffer of its own size, however the bytes are cut (seed ${seed}) [long]`, async () => {
+    const lengths = fc.array(fc.oneof(fc.nat(3), fc.nat(400)))
+    const cuts = fc.infiniteStream(fc.integer({ min: 1, max: 300 }))
+    const property = fc.asyncProperty(lengths, cuts, async (sizes, pieces) => {
+      const [a, b] = await streamPair()
+      const frames = createFrames(a, 400)
+      const sent = sizes.map((size) => Uint8Array.from({ length: size }, (_, at) => size + at))
+      // The last frame has only its prefix.
+      const wire = [...sent.flatMap((body) => [...encodeLength(body.length), ...body]), 5]
+      const cut = () => Uint8Array.from(wire.splice(0, pieces.next().value))
+      const received: (Uint8Array | undefined)[] = []
+      const reading = (async () => {
+        while (received.length < sent.length) received.push(await frames.read(signal))
+      })()
+      while (wire.length > 0) {
+        a.dispatchEvent(new StreamMessageEvent(new Uint8ArrayList(cut(), cut())))
+        for (let turns = pieces.next().value; turns > 0; turns--) await Promise.resolve()
+      }
+      await reading
+      await b.close()
+      expect(await caught(frames.read(signal))).to.have.property('code', 'ERR_CONNECTION')
+      expect(frames.nextBytes).to.equal(5)
+      expect(received).to.deep.equal(sent)
+      expect(received.map((frame) => frame?.buffer.byteLength)).to.deep.equal(sizes)
+      frames.abort()
+    })
+    await fc.assert(property, { seed, numRuns: runs(100) })
   })
 
   it('reads a frame that the negotiation has put back after the end of the stream', async () => {
