@@ -12,7 +12,7 @@ export const DEFAULT_LIMITS = {
   criteriaPerPeer: 1_000,
   /** A subscription ends this long after the peer's last filter request. */
   subscriptionMs: 300_000,
-  /** A filter push that has waited this long is dropped. While it waits for a new stream, its message is not stored. */
+  /** A filter push that has waited this long is dropped. */
   pushTimeoutMs: 20_000,
   /** A stream is reset if more bytes of filter pushes wait for its flow-control window. */
   pushQueueBytes: 256_000,

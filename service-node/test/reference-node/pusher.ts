@@ -35,34 +35,16 @@ export class ReferencePusher {
     this.#now = now
   }
 
-  /** Takes a stream that the client has opened. The node uses any stream of the protocol. */
-  adopt(stream: Stream): void {
-    this.#add(stream, this.#nextRank())
-    stream.addEventListener('remoteCloseWrite', () => void stream.close().catch(() => undefined))
-  }
-
-  /** If the push needs a new stream, returns a promise that resolves when the node stops waiting for that. */
-  push(frame: Uint8Array): Promise<void> | undefined {
+  /** Resolves when the push is queued. Rejects if no stream could be opened. */
+  async push(frame: Uint8Array): Promise<void> {
     const bytes = Buffer.concat([encodeVarint(frame.length), frame])
     const push = { bytes, startedAtMs: this.#now() }
     const [negotiated] = [...this.#streams]
       .filter(({ stream }) => stream.remoteWriteStatus !== 'closed')
       .sort((a, b) => a.rank - b.rank)
-    const queue = (chosen: PushStream): void => {
-      chosen.queue.push(push)
-      this.#flush(chosen)
-    }
-    if (negotiated === undefined) {
-      return this.#open()
-        .then(queue)
-        .catch(() => undefined)
-    }
-    try {
-      queue(negotiated)
-    } catch {
-      // The node never repeats a push.
-    }
-    return undefined
+    const chosen = negotiated ?? (await this.#open())
+    chosen.queue.push(push)
+    this.#flush(chosen)
   }
 
   async #open(): Promise<PushStream> {
@@ -71,17 +53,8 @@ export class ReferencePusher {
       this.#connection.abort(error)
       throw error
     }
-    const rank = this.#nextRank()
-    const { pushTimeoutMs } = this.#limits
-    const signal = pushTimeoutMs < Infinity ? AbortSignal.timeout(pushTimeoutMs) : undefined
-    return this.#add(await this.#connection.newStream(FILTER_PUSH_PROTOCOL, { signal }), rank)
-  }
-
-  #nextRank(): number {
-    return Math.imul(++this.#opened, 0x9e3779b1)
-  }
-
-  #add(stream: Stream, rank: number): PushStream {
+    const rank = Math.imul(++this.#opened, 0x9e3779b1)
+    const stream = await this.#connection.newStream(FILTER_PUSH_PROTOCOL)
     const opened: PushStream = { stream, queue: [], rank }
     this.#streams.add(opened)
     stream.addEventListener('close', () => this.#streams.delete(opened))

@@ -44,8 +44,6 @@ export class PushStreams {
    */
   async read(stream: Stream, signal: AbortSignal): Promise<void> {
     const frames = createFrames(stream, this.#maxFrameBytes)
-    let hasData = false
-    stream.addEventListener('message', () => (hasData = true), { once: true })
     try {
       this.#windows.add(stream)
       for (let frame = await frames.read(signal); frame; frame = await frames.read(signal)) {
@@ -56,9 +54,7 @@ export class PushStreams {
       // Close our side only after the node has closed its side. Otherwise logos-delivery would open a stream for each message.
       await frames.close(signal)
     } catch (error) {
-      // The node is free to refuse or reset a stream that we have offered.
-      const isDeclined = stream.direction === 'outbound' && stream.status !== 'open' && !hasData
-      if (!isDeclined && !this.#evicted.has(stream)) {
+      if (!this.#evicted.has(stream)) {
         throw error
       }
     } finally {
