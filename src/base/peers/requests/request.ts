@@ -10,7 +10,6 @@ import {
 } from '../transport/connection-hooks.ts'
 import { createFrames, type Frames } from '../transport/frames.ts'
 import { linkOf, type Transfer } from '../transport/link.ts'
-import { grantInAdvance } from '../transport/receive-window.ts'
 import {
   createUnsupportedError,
   discardStream,
@@ -197,9 +196,6 @@ async function exchangeOnStream(
   const startedAtMs = monotonicNow()
   const link = linkOf(connection)
   const isLarge = request.isResponseLarge === true
-  if (isLarge) {
-    grantInAdvance(stream)
-  }
   // Only a sign of life earns the long wait for a large response. The negotiation gives one, and a spare stream needs a ping. At a node
   // with Nagle's algorithm, that delays the answer by 12 ms, so within a query the page that has just arrived has to do.
   const { onRequest } = hooksOf(connection)

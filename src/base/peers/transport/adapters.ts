@@ -2,7 +2,7 @@
 import type { ConnectionEncrypter, MessageStream, StreamMuxerFactory } from '@libp2p/interface'
 import type { AbstractStreamMuxer } from '@libp2p/utils'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { MAX_UNREAD_BYTES, recordWindow, type YamuxStream } from './receive-window.ts'
+import { recordWindow, type YamuxStream } from './receive-window.ts'
 
 /** An element of libp2p's `connectionEncrypters`, such as `noise()`. */
 export type CreateEncrypter<Components> = (components: Components) => ConnectionEncrypter
@@ -118,6 +118,11 @@ const MAX_UNACKNOWLEDGED_BYTES = 256_000
 const UPDATE_BYTES = 64 * 1024
 
 /**
+ * How much a peer may send before it is read. Yamux lets this grow to 16 MiB, but resets a paused stream that holds more than 4 MiB.
+ */
+const MAX_UNREAD_BYTES = 2 * 1024 * 1024
+
+/**
  * Adapts yamux to the reference node, whose receive window is 256,000 bytes instead of 256 KiB: sending more ends the connection.
  * Also bounds what a peer may send ahead, and sends fewer window updates; yamux sends one for each frame that it receives.
  *
@@ -152,8 +157,7 @@ function adaptStream(stream: YamuxStream): YamuxStream {
   const sendWindowUpdate = stream.sendWindowUpdate.bind(stream)
   let isOpened = false
   stream.sendWindowUpdate = () => {
-    const wanted = Math.min(stream.recvWindow, MAX_UNREAD_BYTES) // without the advance
-    const isDue = wanted - stream.recvWindowCapacity >= UPDATE_BYTES
+    const isDue = stream.recvWindow - stream.recvWindowCapacity >= UPDATE_BYTES
     if (isDue || !isOpened) {
       isOpened = true // the first update opens or accepts the stream
       sendWindowUpdate()

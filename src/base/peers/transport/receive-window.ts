@@ -13,14 +13,6 @@ export interface YamuxStream extends AbstractStream {
 /** A `narrow` window keeps its first size, a `growing` one starts there and follows the link's speed, and a `wide` one is the largest. */
 export type WindowMode = 'narrow' | 'growing' | 'wide'
 
-/**
- * How much a peer may send before it is read. Yamux lets this grow to 16 MiB, but resets a paused stream that holds more than 4 MiB.
- */
-export const MAX_UNREAD_BYTES = 2 * 1024 * 1024
-
-/** No more than this, because our service node expects a window update before a client has read 256 KiB. */
-const ADVANCE_BYTES = 128 * 1024
-
 /** The first and the largest receive window of each stream that `adaptWindows` has adapted, in bytes. */
 const WINDOWS = /* @__PURE__ */ new WeakMap<Stream, readonly [number, number]>()
 
@@ -38,12 +30,5 @@ export function setWindow(stream: Stream, mode: WindowMode): void {
     adapted.maxStreamWindowSize = mode === 'narrow' ? first : largest
     adapted.recvWindow = mode === 'wide' ? largest : first
     adapted.sendWindowUpdate()
-  }
-}
-
-/** Once the window has grown to its largest size, grants some bytes in advance. A long download then needs a third of the updates. */
-export function grantInAdvance(stream: Stream): void {
-  if (WINDOWS.get(stream)?.[1] === MAX_UNREAD_BYTES) {
-    ;(stream as YamuxStream).maxStreamWindowSize = MAX_UNREAD_BYTES + ADVANCE_BYTES
   }
 }

@@ -3,10 +3,6 @@ import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { adaptWindows } from '../../../../src/base/peers/transport/adapters.ts'
-import {
-  grantInAdvance,
-  type YamuxStream
-} from '../../../../src/base/peers/transport/receive-window.ts'
 
 /** The type of a yamux frame. */
 const WINDOW_UPDATE = 1
@@ -50,25 +46,6 @@ describe('adaptWindows', () => {
       expect(stream?.send(new Uint8Array(300_000))).to.equal(false)
       expect(stream?.writeBufferLength).to.equal(300_000 - 256_000)
     }
-  })
-
-  it('grants a long download 192 KiB at a time, and leaves the sender no less room', async () => {
-    const KIB = 1024
-    const accepted = Promise.withResolvers<Stream>()
-    const { muxer } = connect(accepted.resolve)
-    const stream = (await muxer.createStream()) as YamuxStream
-    const sender = await accepted.promise
-    grantInAdvance(stream)
-    stream.recvWindow = stream.maxStreamWindowSize // as after some round trips on a fast link
-    const rooms: number[] = []
-    while (rooms.length < 7) {
-      await new Promise((resolve) => {
-        stream.addEventListener('message', resolve, { once: true })
-        sender.send(new Uint8Array(32 * KIB))
-      })
-      rooms.push(stream.recvWindowCapacity / KIB - 2048)
-    }
-    expect(rooms).to.deep.equal([128, 96, 64, 32, 0, -32, 128])
   })
 
   it('sends a window update only after a quarter of the window was used', async () => {
