@@ -65,6 +65,19 @@ describe('StoreClient with large messages, which the platform hashes', () => {
     })
   }
 
+  it('delivers an answer if the app closes the node when it hears of that answer', async () => {
+    useWebCrypto(crypto.subtle)
+    const message = messageAt(1n, 'x'.repeat(10_000))
+    const closing = new AbortController()
+    const peers = new FakePeers([query3Peer(() => ({ messages: [entryOf(message)] }))])
+    const store = new StoreClient(Object.assign(peers, { closing: closing.signal }))
+    const { messages } = await store.page(
+      { contentTopics: [CONTENT_TOPIC] },
+      { onProgress: ({ type }) => type === 'store:page' && closing.abort() }
+    )
+    expect([messages.length, closing.signal.aborted]).to.deep.equal([1, true])
+  })
+
   for (const end of ['an abort', 'close()']) {
     it(`ends each call at ${end}, without waiting for a hash`, async () => {
       const { addresses, clusterId, shards, close } = await serviceNodes()

@@ -1,4 +1,5 @@
 import type { StoredMessage } from '../../base/message/message.ts'
+import type { Criteria } from '../model/criteria.ts'
 import type { Place } from '../model/place.ts'
 
 /** For each end of a page, while nothing is known about its neighbours. */
@@ -13,11 +14,25 @@ const STRICT_SPARE_MESSAGES = 2
  * shows how many of those there are. A wrong guess only costs another request.
  */
 export class SpareMessages {
+  /** Undefined if the pages say too little about their neighbours. */
+  #topics: string | undefined
   #times: readonly bigint[] = []
+  #isRegular = true
 
-  /** @param messages - a page from a node with a strict order, or none */
-  remember(messages: readonly StoredMessage[]): void {
-    this.#times = messages.map(({ timestamp = 0n }) => timestamp)
+  /** Returns what a call starts with: this object if the call goes on with the same topics, and otherwise a new one. */
+  forCall({ pubsubTopic, contentTopics, timeEnd }: Criteria, hasStrategy: boolean): SpareMessages {
+    // Messages at `timeEnd` can use up the spare ones, and a strategy makes requests of its own.
+    const isPlain = timeEnd === undefined && !hasStrategy
+    const topics = isPlain ? JSON.stringify([pubsubTopic, contentTopics]) : undefined
+    const spare = topics === this.#topics ? this : new SpareMessages()
+    spare.#topics = topics
+    return spare
+  }
+
+  /** @param isRegular - whether the node has a strict order, and no entry was rejected. If not, the guessing ends */
+  remember(messages: readonly StoredMessage[], isRegular: boolean): void {
+    this.#isRegular &&= isRegular && this.#topics !== undefined
+    this.#times = this.#isRegular ? messages.map(({ timestamp = 0n }) => timestamp) : []
   }
 
   countAt(place: Place | undefined, forward: boolean): number {

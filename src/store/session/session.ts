@@ -264,10 +264,12 @@ export class StoreSession {
     }
   }
 
-  /** Waits for work on an answer. It is aborted like a request. */
+  /** Waits for work on an answer. It is aborted like a request, unless the answer has already outlived the light node. */
   wait<T>(work: Promise<T>): Promise<T> {
     const { closing } = this.#context.servicePeers
-    return new Deadline([this.signal, this.#ended, closing]).run(() => work)
+    return new Deadline([this.signal, this.#ended, closing?.aborted ? undefined : closing]).run(
+      () => work
+    )
   }
 
   /** Reports entries of the node's answers that are not delivered. */
