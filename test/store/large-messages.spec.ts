@@ -2,10 +2,19 @@ import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import { parallel, StoreClient } from 'waku-light/store'
+import { decodeStoreQueryRequest } from 'waku-light/wire'
 import { serviceNodes } from '../browser/service-nodes.ts'
+import { Archive } from '../helpers/archive.ts'
 import { collect, failure, messageAt } from '../helpers/collect.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
-import { CONTENT_TOPIC, entryOf, hashOf, query3Peer } from '../helpers/store-peers.ts'
+import {
+  archivePeer,
+  CONTENT_TOPIC,
+  entryOf,
+  hashOf,
+  PUBSUB_TOPIC,
+  query3Peer
+} from '../helpers/store-peers.ts'
 
 describe('StoreClient with large messages, which the platform hashes', () => {
   const undo: (() => unknown)[] = []
@@ -76,6 +85,21 @@ describe('StoreClient with large messages, which the platform hashes', () => {
       { onProgress: ({ type }) => type === 'store:page' && closing.abort() }
     )
     expect([messages.length, closing.signal.aborted]).to.deep.equal([1, true])
+  })
+
+  it('makes the same parallel requests, however long WebCrypto takes', async () => {
+    const archive = new Archive()
+    for (let index = 1; index <= 60; index++) {
+      archive.add(messageAt(BigInt(index ** 3), 'x'.repeat(index % 7 ? 1 : 5_000)), PUBSUB_TOPIC)
+    }
+    const listRanges = async (subtle: object | undefined) => {
+      useWebCrypto(subtle)
+      const peers = new FakePeers([archivePeer(archive)])
+      const options = { strategy: parallel(3), pageLimit: 5 }
+      await collect(new StoreClient(peers).query({ contentTopics: [CONTENT_TOPIC] }, options))
+      return peers.requests.map(({ bytes }) => decodeStoreQueryRequest(bytes, 1).timeStart)
+    }
+    expect(await listRanges(crypto.subtle)).to.deep.equal(await listRanges(undefined))
   })
 
   for (const end of ['an abort', 'close()']) {

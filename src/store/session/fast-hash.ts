@@ -6,8 +6,12 @@ type Hash = Uint8Array<ArrayBuffer>
 /** From this size of payload on, the platform's SHA-256 saves more than calling it costs. */
 const NATIVE_BYTES = 4_096
 
-/** Like {@link messageHash}, but leaves large messages to the platform. In a page, the result is then a promise, which never rejects. */
-export function hashFast(pubsubTopic: string, message: HashedFields): Hash | Promise<Hash> {
+/** Like {@link messageHash}, but leaves large messages to the platform. In a page, the result can then be a promise, which never rejects. */
+export function hashFast(
+  pubsubTopic: string,
+  message: HashedFields,
+  mayWait = true
+): Hash | Promise<Hash> {
   if (message.payload.length < NATIVE_BYTES) {
     return messageHash(pubsubTopic, message)
   }
@@ -19,7 +23,7 @@ export function hashFast(pubsubTopic: string, message: HashedFields): Hash | Pro
     return new Uint8Array(native.digest())
   }
   // A page over plain http has no WebCrypto, and a polyfill may lack this method.
-  if (globalThis.crypto?.subtle?.digest === undefined) {
+  if (!mayWait || globalThis.crypto?.subtle?.digest === undefined) {
     return messageHash(pubsubTopic, message)
   }
   return hashWithWebCrypto(parts).catch(() => messageHash(pubsubTopic, message))

@@ -264,7 +264,7 @@ export class StoreSession {
     }
   }
 
-  /** Waits for work on an answer. It is aborted like a request, unless the answer has already outlived the light node. */
+  /** Waits for work on an answer. An abort ends the wait, and so does closing the light node in the meantime. */
   wait<T>(work: Promise<T>): Promise<T> {
     const { closing } = this.#context.servicePeers
     return new Deadline([this.signal, this.#ended, closing?.aborted ? undefined : closing]).run(

@@ -250,6 +250,7 @@ class ParallelWalk implements Walk<MessagePage> {
       servicePeers: preferPeer(servicePeers, this.#peerId),
       protocols: this.#strictVersions,
       mayAskSecond: false,
+      mayWaitForHash: false, // Answers that are out of order cause more requests.
       criteria: { ...criteria, timeStart, timeEnd },
       position: start
     }

@@ -46,7 +46,13 @@ export async function* readRequest(
         verifyPages(
           fetched,
           session,
-          { ...walk.criteria, query, network, onMet: walk.onMet },
+          {
+            ...walk.criteria,
+            query,
+            network,
+            onMet: walk.onMet,
+            mayWaitForHash: walk.mayWaitForHash
+          },
           known
         )
     ) as AsyncGenerator<VerifiedPage>

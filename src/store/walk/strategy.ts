@@ -20,6 +20,8 @@ export interface WalkInit extends FailuresInit {
   readonly peerId?: string
   /** False: does not ask a second node if the first one is silent. @default true */
   readonly mayAskSecond?: boolean
+  /** False: does without WebCrypto, so that a later answer cannot overtake one that is being hashed. @default true */
+  readonly mayWaitForHash?: boolean
   /** Gets the time of each message that a node is known to have, even if it is not delivered again. */
   readonly onMet?: (timestamp: bigint) => void
   readonly signal?: AbortSignal
