@@ -89,8 +89,14 @@ describe('StoreClient with large messages, which the platform hashes', () => {
 
   it('makes the same parallel requests, however long WebCrypto takes', async () => {
     const archive = new Archive()
-    for (let index = 1; index <= 60; index++) {
-      archive.add(messageAt(BigInt(index ** 3), 'x'.repeat(index % 7 ? 1 : 5_000)), PUBSUB_TOPIC)
+    for (let index = 1; index <= 200; index++) {
+      archive.add(
+        messageAt(
+          BigInt(Math.ceil(index / 17) * 1e6 + index * 1e4),
+          'x'.repeat(index % 7 ? 1 : 5_000)
+        ),
+        PUBSUB_TOPIC
+      )
     }
     const listRanges = async (subtle: object | undefined) => {
       useWebCrypto(subtle)
