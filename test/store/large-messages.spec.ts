@@ -2,7 +2,6 @@ import { expect } from 'chai'
 import { LightPushClient } from 'waku-light/light-push'
 import { createLightNode } from 'waku-light/node'
 import { parallel, StoreClient } from 'waku-light/store'
-import { decodeStoreQueryRequest } from 'waku-light/wire'
 import { serviceNodes } from '../browser/service-nodes.ts'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failure, messageAt } from '../helpers/collect.ts'
@@ -87,25 +86,23 @@ describe('StoreClient with large messages, which the platform hashes', () => {
     expect([messages.length, closing.signal.aborted]).to.deep.equal([1, true])
   })
 
-  it('makes the same parallel requests, however long WebCrypto takes', async () => {
+  it('lets only the first page of parallel wait for WebCrypto, since later ones could be overtaken', async () => {
     const archive = new Archive()
-    for (let index = 1; index <= 200; index++) {
-      archive.add(
-        messageAt(
-          BigInt(Math.ceil(index / 17) * 1e6 + index * 1e4),
-          'x'.repeat(index % 7 ? 1 : 5_000)
-        ),
-        PUBSUB_TOPIC
-      )
+    for (let index = 1; index <= 30; index++) {
+      archive.add(messageAt(BigInt(index * 1e6), 'x'.repeat(5_000)), PUBSUB_TOPIC)
     }
-    const listRanges = async (subtle: object | undefined) => {
-      useWebCrypto(subtle)
-      const peers = new FakePeers([archivePeer(archive)])
-      const options = { strategy: parallel(3), pageLimit: 5 }
-      await collect(new StoreClient(peers).query({ contentTopics: [CONTENT_TOPIC] }, options))
-      return peers.requests.map(({ bytes }) => decodeStoreQueryRequest(bytes, 1).timeStart)
-    }
-    expect(await listRanges(crypto.subtle)).to.deep.equal(await listRanges(undefined))
+    const { subtle } = crypto
+    let calls = 0
+    useWebCrypto({
+      digest(name: string, bytes: BufferSource) {
+        calls++
+        return subtle.digest(name, bytes)
+      }
+    })
+    const store = new StoreClient(new FakePeers([archivePeer(archive)]))
+    const options = { strategy: parallel(3), pageLimit: 5 }
+    const messages = await collect(store.query({ contentTopics: [CONTENT_TOPIC] }, options))
+    expect([messages.length, calls]).to.deep.equal([30, 5])
   })
 
   for (const end of ['an abort', 'close()']) {
