@@ -108,6 +108,16 @@ for (const name of HOST_NAMES) {
           expect(await node.dial(at(proxies[1]!.port))).to.include({ peerId: impostor.peerId })
         })
 
+        it('connects once to a second address that is also listed without the id', async () => {
+          const [service, dead] = [await startScriptedNode(), await startBlackHole()]
+          const withId = [dead, service].map(({ port }) => `${at(port)}/p2p/${service.peerId}`)
+          const { node, host } = await start({ optimisticNegotiation, serviceNodes: withId })
+          await dead.until(1)
+          await node.dial(at(service.port))
+          await dead.until(0) // The second address has won.
+          expect(host.getConnections().filter(({ status }) => status === 'open')).to.have.length(1)
+        })
+
         it('opens 64 streams of a protocol, and another when one has ended', async () => {
           const { ours } = await connect({ optimisticNegotiation })
           const streams = await openAll(ours, 64)

@@ -49,7 +49,8 @@ describe('the installed libp2p packages', () => {
           server,
           [
             'components.connectionManager.getConnectionsMap',
-            'components.transportManager.getListeners'
+            'components.transportManager.getListeners',
+            'peerStore.store.getWriteLock'
           ]
         ],
         [
