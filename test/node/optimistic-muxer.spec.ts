@@ -8,7 +8,7 @@ import {
   MAX_FIRST_STREAMS,
   OptimisticMuxer,
   PeerProtocols
-} from '../../src/node/optimistic-negotiation.ts'
+} from '../../src/node/optimistic-muxer.ts'
 import { caught } from './helpers/caught.ts'
 
 const PROTOCOL = '/waku-light/test/1.0.0'
