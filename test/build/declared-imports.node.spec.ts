@@ -1,6 +1,6 @@
 import { globSync, readFileSync } from 'node:fs'
 import { expect } from 'chai'
-import { readJson } from '../../scripts/switch/json-file.ts'
+import { readJson } from '../../sdk/switch/json-file.ts'
 
 const IMPORTED_PACKAGE =
   /(?<=^(?:import |(?:import|export|\})[^'"\n]* from )['"])(?:@[\w.-]+\/)?\w[\w.-]*(?=[/'"])/gm

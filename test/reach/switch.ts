@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createSandbox, snapshot, writeFiles } from '../helpers/switch-sandbox.ts'
+import { createSandbox, snapshot, writeFiles } from '../../sdk/test/switch/sandbox.ts'
 
 const manager = String(process.argv[2])
 const isNpm = manager === 'npm'
@@ -70,7 +70,7 @@ async function checkLinks(): Promise<void> {
     match(failed.output, /bundling@1\.0\.0 -> @waku\/sdk@0\.0\.34 \(NOT SWITCHED\)/)
     deepEqual(snapshot(work), before)
     if (isNpm) {
-      return // test/switch-links.node.spec.ts has the success
+      return // sdk/test/switch/links.node.spec.ts has the success
     }
     writeFiles(work, { 'app/package.json': { dependencies } })
     const { code, output } = await sandbox.runSwitch('work/app')

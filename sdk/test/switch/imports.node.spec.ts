@@ -1,12 +1,12 @@
 // Where `npm run switch` declares the packages that came with the SDK.
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { declareImports, dependOnTarball } from '../scripts/switch/edit.ts'
-import { findApp } from '../scripts/switch/find-app.ts'
-import { findUndeclaredImports } from '../scripts/switch/imports.ts'
-import { readInstalled } from '../scripts/switch/installed.ts'
-import { type Manifest, readJson, SDK, SECTIONS } from '../scripts/switch/json-file.ts'
-import { type Files, useFolder, writeFiles } from './helpers/switch-sandbox.ts'
+import { declareImports, dependOnTarball } from '../../switch/edit.ts'
+import { findApp } from '../../switch/find-app.ts'
+import { findUndeclaredImports } from '../../switch/imports.ts'
+import { readInstalled } from '../../switch/installed.ts'
+import { type Manifest, readJson, SDK, SECTIONS } from '../../switch/json-file.ts'
+import { type Files, useFolder, writeFiles } from './sandbox.ts'
 
 const IMPORT = "import { a } from 'utils'"
 const WITH_SDK = { dependencies: { [SDK]: '0.0.36' } }

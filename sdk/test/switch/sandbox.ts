@@ -17,7 +17,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import type { Manifest } from '../../scripts/switch/json-file.ts'
+import type { Manifest } from '../../switch/json-file.ts'
 
 /** The text of each file, or its JSON. */
 export type Files = Record<string, string | object>
@@ -53,8 +53,8 @@ export async function createSandbox(
 ): Promise<Sandbox> {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'switch-')))
   writeFiles(join(root, 'clone'), CLONE)
-  const scripts = join(root, 'clone/scripts/switch')
-  cpSync(join(import.meta.dirname, '../../scripts/switch'), scripts, { recursive: true })
+  const scripts = join(root, 'clone/sdk/switch')
+  cpSync(join(import.meta.dirname, '../../switch'), scripts, { recursive: true })
 
   const answers = new Map<string, string | Buffer>()
   const registry = createServer((request, response) => {

@@ -2,12 +2,12 @@
 import { existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { expect } from 'chai'
-import { findApp } from '../scripts/switch/find-app.ts'
-import { findPackage, readInstalled } from '../scripts/switch/installed.ts'
-import { readJson, SDK } from '../scripts/switch/json-file.ts'
-import { listLibraries } from '../scripts/switch/libraries.ts'
-import { listInstallFolders } from '../scripts/switch/links.ts'
-import { readLocked } from '../scripts/switch/locked.ts'
+import { findApp } from '../../switch/find-app.ts'
+import { findPackage, readInstalled } from '../../switch/installed.ts'
+import { readJson, SDK } from '../../switch/json-file.ts'
+import { listLibraries } from '../../switch/libraries.ts'
+import { listInstallFolders } from '../../switch/links.ts'
+import { readLocked } from '../../switch/locked.ts'
 import {
   createSandbox,
   type Files,
@@ -15,7 +15,7 @@ import {
   snapshot,
   useFolder,
   writeFiles
-} from './helpers/switch-sandbox.ts'
+} from './sandbox.ts'
 
 const WITH_SDK = { dependencies: { [SDK]: '0.0.36' } }
 

@@ -20,15 +20,15 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
-import { backUp } from '../scripts/switch/backup.ts'
-import { dependOnTarball } from '../scripts/switch/edit.ts'
-import { findApp } from '../scripts/switch/find-app.ts'
-import { installOriginal } from '../scripts/switch/install.ts'
-import { readInstalled } from '../scripts/switch/installed.ts'
-import { override } from '../scripts/switch/override.ts'
-import { findMoves, listUnpublishable } from '../scripts/switch/verify.ts'
+import { backUp } from '../../switch/backup.ts'
+import { dependOnTarball } from '../../switch/edit.ts'
+import { findApp } from '../../switch/find-app.ts'
+import { installOriginal } from '../../switch/install.ts'
+import { readInstalled } from '../../switch/installed.ts'
+import { override } from '../../switch/override.ts'
+import { findMoves, listUnpublishable } from '../../switch/verify.ts'
 
-const MAIN = fileURLToPath(new URL('../scripts/switch/main.ts', import.meta.url))
+const MAIN = fileURLToPath(new URL('../../switch/main.ts', import.meta.url))
 const WITH_SDK = '{ "dependencies": { "@waku/sdk": "0.0.36" } }'
 
 const REFUSALS: [string, Record<string, string>, string][] = [
