@@ -5,11 +5,8 @@ import { expect } from 'chai'
 import fc from 'fast-check'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { compareBytes } from '../../../../src/base/lib/bytes.ts'
-import {
-  createFrames,
-  encodeLength,
-  PacedWriter
-} from '../../../../src/base/peers/transport/frames.ts'
+import { createFrames, PacedWriter } from '../../../../src/base/peers/transport/frames.ts'
+import { toVarints } from '../../../../src/base/wire/protobuf.ts'
 import { runs, seed } from '../../../helpers/property.ts'
 import { countedSignal, caught as rejection } from '../../../node/helpers/caught.ts'
 
@@ -41,7 +38,7 @@ describe('createFrames', () => {
       const frames = createFrames(a, 400)
       const sent = sizes.map((size) => Uint8Array.from({ length: size }, (_, at) => size + at))
       // The last frame has only its prefix.
-      const wire = [...sent.flatMap((body) => [...encodeLength(body.length), ...body]), 5]
+      const wire = [...sent.flatMap((body) => [...toVarints([body.length]), ...body]), 5]
       const cut = () => Uint8Array.from(wire.splice(0, pieces.next().value))
       const received: (Uint8Array | undefined)[] = []
       const reading = (async () => {
