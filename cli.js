@@ -18,7 +18,8 @@ function fail(message) {
 
 function findLockedNode() {
   const isWindows = process.platform === 'win32'
-  const name = 'node-' + (isWindows ? 'win' : process.platform) + '-' + process.arch
+  const system = (isWindows ? 'win' : process.platform) + '-' + process.arch
+  const name = (system === 'darwin-arm64' ? 'node-bin-' : 'node-') + system
   try {
     const root = dirname(createRequire(import.meta.url).resolve(name + '/package.json'))
     const file = join(root, 'bin', isWindows ? 'node.exe' : 'node')

@@ -15,8 +15,8 @@ function isRecent(version) {
 }
 
 function lockedNode() {
-  const name =
-    'node-' + (process.platform === 'win32' ? 'win' : process.platform) + '-' + process.arch
+  const system = (process.platform === 'win32' ? 'win' : process.platform) + '-' + process.arch
+  const name = (system === 'darwin-arm64' ? 'node-bin-' : 'node-') + system
   try {
     const root = dirname(createRequire(import.meta.url).resolve(name + '/package.json'))
     const file = join(root, 'bin', process.platform === 'win32' ? 'node.exe' : 'node')
