@@ -19,6 +19,8 @@ const USAGE = `npm start [-- OPTIONS]
   --fleet NUMBER     start this many nodes on one PostgreSQL, and kill one of them in the
                      middle. Downloads PostgreSQL (60 MB) if it is not installed`
 const MESSAGE_COUNT = 30
+/** The README's program reads this topic in pages of 25. */
+const README_TOPIC = '/team-chat/1/lobby/plain'
 const POLL_MS = 100
 /** Waits are counted in polls, so that a busy machine gets more time. */
 const MAX_RELAY_POLLS = 1_200
@@ -50,8 +52,9 @@ try {
   if (nodes) await step('wait until the nodes relay to each other', () => waitForRelay(nodes))
   const addresses = nodes?.map(({ address }) => address) ?? remote
   const [pushAddress, readAddress] = [addresses[0], addresses.at(-1)]
+  const pushAddresses = fleet ? addresses : [pushAddress]
   const sent = await step(`push ${MESSAGE_COUNT} messages`, (log) =>
-    pushMessages(fleet ? addresses : [pushAddress], log, async () => {
+    pushMessages(pushAddresses, contentTopic, log, async () => {
       await fleet?.[0].kill()
       if (fleet) log(`killed ${pushAddress}`)
     })
@@ -61,6 +64,13 @@ try {
   console.log(styleText('green', `\nAll ${MESSAGE_COUNT} messages arrived.`))
   if (once) process.exit()
 
+  // At somebody else's node, that topic may have real readers.
+  if (nodes) {
+    await step(
+      `push ${MESSAGE_COUNT} messages to ${README_TOPIC}, for the README's program`,
+      (log) => pushMessages(pushAddresses, README_TOPIC, log)
+    )
+  }
   const [chatUrl, textUrl, inboxUrl, historyUrl] = await step(
     'build and serve the example pages',
     () => Promise.all(['chat', 'shared-text', 'inbox', 'history'].map(servePage))
@@ -202,7 +212,7 @@ function connect(serviceNodes) {
 }
 
 /** @param onHalf - called after half of the messages */
-async function pushMessages(addresses, log, onHalf) {
+async function pushMessages(addresses, contentTopic, log, onHalf) {
   const node = await connect(addresses)
   const lightPush = new LightPushClient(node, { timeoutMs, attemptTimeoutMs: timeoutMs })
   const sent = []
@@ -220,7 +230,7 @@ async function pushMessages(addresses, log, onHalf) {
     }
     if (number === 1) log(`${protocol}, relay peers: ${relayPeerCount}`)
     sent.push({ hash: toHex(messageHash), timestamp })
-    if (number === MESSAGE_COUNT / 2) await onHalf()
+    if (number === MESSAGE_COUNT / 2) await onHalf?.()
   }
   await node.close()
   return sent

@@ -1,11 +1,13 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { waitFor } from '../helpers/wait-for.ts'
-import { startSeededNode } from '../samples/seeded-node.ts'
+import { readFirstProgram } from '../samples/first-programs.ts'
+import { type SeededNode, startSeededNode } from '../samples/seeded-node.ts'
 
 describe('npm start [slow]', () => {
   const slips = [
@@ -85,44 +87,77 @@ describe('npm start [slow]', () => {
     })
   }
 
-  // So it cannot disturb `npm run site`, `npm run check` or another `npm start`, nor they it.
-  it('serves its pages without writing or needing a file', async () => {
-    const cwd = createSmallExamples()
-    const node = await startSeededNode()
-    const child = spawn(process.execPath, [resolve('scripts/start.js'), '--node', node.address], {
-      cwd
+  it("gives the README's program two pages, when it runs in the clone", async () => {
+    await whileServing([], async (output) => {
+      const [, port] = /tcp\/(\d+)/.exec(output) ?? []
+      const messages = Array.from({ length: 30 }, (_, index) => `message ${index + 1}`)
+      expect(await runReadme(`ws://127.0.0.1:${port}`)).to.eql(['published', ...messages, 'hello'])
     })
-    const closed = once(child, 'close')
-    try {
-      let output = ''
-      for (const stream of [child.stdout, child.stderr]) {
-        stream.on('data', (text) => (output += text))
-      }
-      await waitFor('the last link', () => {
-        expect(child.exitCode, output).to.equal(null)
-        return output.includes('examples/bot.ts')
-      })
-      expect(readdirSync(cwd)).to.deep.equal(['examples'])
-      rmSync(join(cwd, 'examples'), { recursive: true })
+  })
 
-      const links = output.match(/http:\S+/g) ?? []
-      expect(links).to.have.length(6)
-      expect(links[0], 'the history viewer').to.include('?topic=/waku-light-start/')
-      for (const link of links) {
-        const [, script = ''] = /src="(.+?)"/.exec(await (await fetch(link)).text()) ?? []
-        const response = await fetch(new URL(script, link))
-        expect(response.headers.get('content-type')).to.include('text/javascript')
-        expect(await response.text()).to.include('a small example')
-        expect((await fetch(new URL('missing.js', link))).status).to.equal(404)
-      }
-    } finally {
-      child.kill()
-      await closed
-      await node.close()
-      rmSync(cwd, { recursive: true, force: true })
-    }
+  describe('with --node', () => {
+    let node: SeededNode
+    before(async () => {
+      node = await startSeededNode()
+    })
+    after(() => node.close())
+
+    it("leaves the README's topic alone", async () => {
+      await whileServing(['--node', node.address], async () => {
+        const earlier = JSON.stringify({ nick: 'Grace', text: 'earlier' })
+        expect(await runReadme(node.address)).to.eql(['published', earlier, 'hello'])
+      })
+    })
+
+    // So it cannot disturb `npm run site`, `npm run check` or another `npm start`, nor they it.
+    it('serves its pages without writing or needing a file', async () => {
+      await whileServing(['--node', node.address], async (output, cwd) => {
+        expect(readdirSync(cwd)).to.deep.equal(['examples'])
+        rmSync(join(cwd, 'examples'), { recursive: true })
+
+        const links = output.match(/http:\S+/g) ?? []
+        expect(links).to.have.length(6)
+        expect(links[0], 'the history viewer').to.include('?topic=/waku-light-start/')
+        for (const link of links) {
+          const [, script = ''] = /src="(.+?)"/.exec(await (await fetch(link)).text()) ?? []
+          const response = await fetch(new URL(script, link))
+          expect(response.headers.get('content-type')).to.include('text/javascript')
+          expect(await response.text()).to.include('a small example')
+          expect((await fetch(new URL('missing.js', link))).status).to.equal(404)
+        }
+      })
+    })
   })
 })
+
+/** Calls `use` once the script has printed its links. */
+async function whileServing(args: string[], use: (output: string, cwd: string) => Promise<void>) {
+  const cwd = createSmallExamples()
+  const child = spawn(process.execPath, [resolve('scripts/start.js'), ...args], { cwd })
+  const closed = once(child, 'close')
+  try {
+    let output = ''
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.on('data', (text) => (output += text))
+    }
+    await waitFor('the last link', () => {
+      expect(child.exitCode, output).to.equal(null)
+      return output.includes('examples/bot.ts')
+    })
+    await use(output, cwd)
+  } finally {
+    child.kill()
+    await closed
+    rmSync(cwd, { recursive: true, force: true })
+  }
+}
+
+/** Returns the lines that the README's program prints. */
+async function runReadme(address: string): Promise<string[]> {
+  const program = readFirstProgram('clients', `'${address}'`)
+  const { stdout } = await promisify(execFile)(process.execPath, ['--eval', program])
+  return stdout.trim().split('\n')
+}
 
 /** Returns a folder with a stand-in for each example page, which builds at once. */
 function createSmallExamples(): string {
