@@ -42,6 +42,14 @@ describe('the manual', () => {
     ])
   })
 
+  it('names packed files as npm pack does today', () => {
+    const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
+    const text = listGuides()
+      .map((guide) => readFileSync(guide, 'utf8'))
+      .join()
+    expect([...new Set(text.match(/\d+\.\d+\.\d+(?=\.tgz)/g))]).to.deep.equal([version])
+  })
+
   it('links only to files and headings that exist', () => {
     const others = globSync(['C*.md', 'bench/README.md', 'test/{*,interop/*}/README.md'])
     expect([...listGuides(), ...others].flatMap(findDeadLinks)).to.deep.equal([])

@@ -15,6 +15,7 @@ import { readSdkSample } from '../../scripts/lib/sdk-guide.js'
 import { startServiceNodes } from '../browser/start-service-nodes.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { INSTALL_DATE, installDateEnv } from '../helpers/install-date.ts'
+import { readFirstProgram } from '../samples/first-programs.ts'
 
 interface Setup {
   readonly name: string
@@ -260,7 +261,9 @@ function inEmptyProject(name: string, installLibrary: string): Setup {
     `trap 'rm -rf "$EMPTY"' EXIT`,
     `echo '{ "type": "module" }' > package.json`,
     `${installLibrary} "$PROJECT"/waku-light-service-node-*.tgz >&2`,
-    'cp "$PROJECT"/pages.js "$PROJECT"/command.js . && node command.js && node pages.js'
+    'cp "$PROJECT"/pages.js "$PROJECT"/command.js "$PROJECT"/readme.js .',
+    'node readme.js > printed && grep -qx published printed && grep -qx hello printed',
+    'node command.js && node pages.js'
   ]
   return { name, command: steps.join(' && '), isApart: true }
 }
@@ -276,6 +279,7 @@ function install(): void {
   pack('service-node')
   cpSync(join(root, 'rln/test/vectors/rln-keystore.json'), join(project, 'keystore.json'))
   writeFileSync(join(project, 'sdk/alias.js'), readSdkSample('alias'))
+  writeFileSync(join(project, 'readme.js'), readFirstProgram('clients', 'process.env.SERVICE_NODE'))
   const guide = readFileSync(join(root, 'docs/more/testing.md'), 'utf8')
   writeFileSync(join(project, 'jsdom-setup.js'), /```js\n([^`]*'ws'[^`]*)/.exec(guide)?.[1] ?? '')
   const [, jestSetup = '', jestConfig = ''] =
