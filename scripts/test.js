@@ -3,7 +3,14 @@
 import { globSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
-import { findChromium } from '../test/helpers/browsers.ts'
+import { chooseChromium } from '../test/helpers/browsers.ts'
+import {
+  CHROMIUM,
+  describeFailure,
+  describeSkip,
+  isCi,
+  SYMBOLIC_LINKS
+} from '../test/helpers/needs.ts'
 import { LONG_TITLES, listSpecs, QUICK_TITLES } from '../test/specs.cjs'
 import { runJobs } from './lib/jobs.ts'
 
@@ -68,12 +75,24 @@ if (unknown !== undefined) {
   process.exit(2)
 }
 
-process.env.CHROME_BIN = findChromium() // before the parts start, because only one can install it
+chooseChromium()
+const missing = [CHROMIUM, SYMBOLIC_LINKS].filter((need) => !need.isMet())
+if (missing.includes(CHROMIUM)) {
+  if (isCi || isLong || names.includes('chromium')) {
+    console.error(describeFailure(CHROMIUM))
+    process.exit(1)
+  }
+  delete parts.chromium
+}
+
 process.env.NODE_COMPILE_CACHE ??= resolve('.cache/compiled')
 const { failed } = await runJobs(
   names.length === 0 ? parts : Object.fromEntries(names.map((name) => [name, parts[name]])),
   { lanes: isLong ? 3 : 2, intervalMs: isLong ? 30_000 : 10_000, print: console.log }
 )
+for (const need of missing) {
+  console.log(`\n${describeSkip(need)}`)
+}
 process.exitCode = failed === 0 ? 0 : 1
 
 function mocha(args, specs) {

@@ -3,7 +3,7 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { Server } from 'node:net'
 import { inspect } from 'node:util'
 import { FIRST_EPHEMERAL_PORT } from '../scripts/lib/ports.ts'
-import { findChromium } from './helpers/browsers.ts'
+import { chooseChromium } from './helpers/browsers.ts'
 import './helpers/expected-errors.ts'
 
 const LEAK_TIMEOUT_MS = 30_000
@@ -25,7 +25,7 @@ subscribe('tracing:net.server.listen:asyncStart', (event) => {
 
 /** Installs Chromium if it is missing. That can take longer than the timeout of a test. */
 export function mochaGlobalSetup(): void {
-  findChromium()
+  chooseChromium()
 }
 
 /** Runs once for each file, since mocha runs files in parallel. */

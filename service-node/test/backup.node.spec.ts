@@ -18,6 +18,7 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { messageHash, toHex } from 'waku-light/message'
 import { decodeWakuMessage } from 'waku-light/wire'
+import { SYMBOLIC_LINKS, skipWithout } from '../../test/helpers/needs.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import type { Archive } from '../src/archive/archive.ts'
 import { openArchive } from '../src/archive/open-archive.ts'
@@ -137,7 +138,8 @@ describe('the SQLite file of a node', () => {
       expect(Number(stdout)).to.equal(7)
     })
 
-    it('replaces no database, none of its files and no other file', async () => {
+    it('replaces no database, none of its files and no other file', async function () {
+      skipWithout(SYMBOLIC_LINKS, this)
       await (await fill(3)).close()
       await backUp()
       const at = (name: string): string => join(directory, name)
@@ -240,7 +242,8 @@ describe('the SQLite file of a node', () => {
       expect((await fill(2)).count).to.equal(9)
     })
 
-    it('keep a second node out under every name, also after a copy of all files [slow]', async () => {
+    it('keep a second node out under every name, also after a copy of all files [slow]', async function () {
+      skipWithout(SYMBOLIC_LINKS, this)
       await fill(1)
       for (const name of readdirSync(directory)) {
         readFileSync(join(directory, name))

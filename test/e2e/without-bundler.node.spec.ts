@@ -6,6 +6,7 @@ import { expect } from 'chai'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { type ServiceNodes, startServiceNodes } from '../browser/start-service-nodes.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
+import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 
 const bundle = new URL('../../dist/waku-light.min.js', import.meta.url)
 const html = `<!doctype html>
@@ -60,7 +61,8 @@ describe('a page without a bundler, over plain http from another computer', () =
   let page: Page
   let serviceNodes: readonly string[]
 
-  before(async () => {
+  before(async function () {
+    skipWithout(CHROMIUM, this)
     nodes = await startServiceNodes()
     serviceNodes = nodes.addresses[0] ?? []
     const script = await readFile(bundle)

@@ -43,19 +43,34 @@ const THIS_MACHINE: Machine = { platform: process.platform, env: process.env, ex
 /** Chromium does not start as root unless its sandbox is off. Everybody else keeps the sandbox. */
 export const isRoot = process.getuid?.() === 0
 
-/** Returns the path of Chromium or Chrome: `CHROME_BIN`, or an installed browser. As root on Debian, it installs one if necessary. */
-export function findChromium(machine = THIS_MACHINE): string {
+export const GET_CHROMIUM =
+  'Install one (on Debian: sudo apt-get install chromium-headless-shell), or set CHROME_BIN to its path.'
+
+/**
+ * Returns the path of Chromium or Chrome: `CHROME_BIN`, or an installed browser. As root on Debian, it installs one if necessary.
+ * Undefined if there is none, or if `CHROME_BIN` is `none`.
+ */
+export function lookForChromium(machine = THIS_MACHINE): string | undefined {
   let found = machine.env['CHROME_BIN'] || search(CHROMIUM, machine)
   if (found === undefined && isRoot && machine.exists('/etc/debian_version')) {
     installOnDebian()
     found = search(CHROMIUM, machine)
   }
+  return found === 'none' ? undefined : found
+}
+
+/** Like {@link lookForChromium}, but throws if there is none. */
+export function findChromium(machine = THIS_MACHINE): string {
+  const found = lookForChromium(machine)
   if (found === undefined) {
-    throw new Error(
-      'no Chrome or Chromium found: install one (on Debian: sudo apt-get install chromium-headless-shell), or set CHROME_BIN to its path'
-    )
+    throw new Error(`No Chrome or Chromium was found. ${GET_CHROMIUM}`)
   }
   return found
+}
+
+/** Settles the browser for this process and its children, so that only one of them tries to install it. */
+export function chooseChromium(): void {
+  process.env['CHROME_BIN'] = lookForChromium() ?? 'none'
 }
 
 /** Returns the options with which Playwright launches Chromium. */

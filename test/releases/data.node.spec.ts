@@ -18,6 +18,7 @@ import { createServiceNode, type ServiceNode } from 'waku-light-service-node'
 import { findPostgres, startPostgres } from '../../scripts/lib/postgres.ts'
 import { replayId } from '../../src/base/message/identity.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
+import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { serveTestPage, type TestPage } from '../helpers/test-page.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { readQuotas } from './counters.ts'
@@ -59,11 +60,10 @@ async function readQuotasInPage(tab: Page, times: object): Promise<unknown> {
 
 describe('data that was stored', () => {
   let site: TestPage
-  let browser: Browser
+  let browser: Browser | undefined
 
   before(async () => {
     site = await serveTestPage(new URL('data-page.ts', import.meta.url))
-    browser = await chromium.launch(chromiumOptions())
   })
 
   after(async () => {
@@ -81,6 +81,7 @@ describe('data that was stored', () => {
       let serviceNode: ServiceNode
       let node: LightNode
       let tab: Page | undefined
+      let test: Mocha.Test
 
       async function start(database: string): Promise<void> {
         serviceNode = await createServiceNode({
@@ -102,6 +103,8 @@ describe('data that was stored', () => {
 
       /** Opens a page with the databases of the release, at the time of the node's clock. */
       async function visit(): Promise<Page> {
+        skipWithout(CHROMIUM, test)
+        browser ??= await chromium.launch(chromiumOptions())
         tab = await browser.newPage()
         await tab.goto(site.url, { timeout: 0 })
         const dump = readFileSync(`${data}/indexed-db.json`, 'utf8')
@@ -132,7 +135,8 @@ describe('data that was stored', () => {
         return texts
       }
 
-      beforeEach(async () => {
+      beforeEach(async function () {
+        test = this.currentTest!
         nowMs = facts.writtenAtMs
         folder = mkdtempSync(join(tmpdir(), 'waku-light-release-'))
         cpSync(data, folder, { recursive: true })

@@ -6,6 +6,7 @@ import { expect } from 'chai'
 import { build } from 'esbuild'
 import { type Browser, chromium } from 'playwright-core'
 import { chromiumOptions } from '../helpers/browsers.ts'
+import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { readSample } from './recipes.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
@@ -48,7 +49,8 @@ describe("the channel guide's Angular service", () => {
   let server: Server
   let browser: Browser
 
-  before(async () => {
+  before(async function () {
+    skipWithout(CHROMIUM, this)
     const script = await bundleApp()
     server = createServer(({ url }, response) => {
       const isScript = url === '/main.js'

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
 import { type Browser, chromium } from 'playwright-core'
 import { chromiumOptions } from '../helpers/browsers.ts'
+import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { waitFor } from '../helpers/wait-for.ts'
 import { bundleFirstProgram } from './first-programs.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
@@ -13,7 +14,8 @@ describe("the manual's first chat", () => {
   let server: Server
   let browser: Browser
 
-  before(async () => {
+  before(async function () {
+    skipWithout(CHROMIUM, this)
     const script = await bundleFirstProgram('chat', 'location.hash.slice(1)')
     server = createServer(({ url }, response) => {
       response.setHeader('content-type', url === '/main.js' ? 'text/javascript' : 'text/html')

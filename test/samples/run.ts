@@ -11,6 +11,7 @@ import { type Browser, chromium } from 'playwright-core'
 import type { PreviewServer } from 'vite'
 import { findPort } from '../../scripts/lib/ports.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
+import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
 
 const TIMEOUT_MS = 150_000
@@ -70,7 +71,6 @@ export function itRuns(samples: readonly Sample[]): void {
       writeFileSync(join(folder, `${index}.ts`), toProgram(sample))
     }
     server = await servePages(folder, samples)
-    browser = await chromium.launch(chromiumOptions())
   })
 
   after(async () => {
@@ -81,8 +81,13 @@ export function itRuns(samples: readonly Sample[]): void {
   })
 
   for (const [index, sample] of samples.entries()) {
-    it(`runs ${sample.name}`, async () => {
-      const running = NEEDS_NODE.test(sample.code)
+    it(`runs ${sample.name}`, async function () {
+      const needsNode = NEEDS_NODE.test(sample.code)
+      if (!needsNode) {
+        skipWithout(CHROMIUM, this)
+        browser ??= await chromium.launch(chromiumOptions())
+      }
+      const running = needsNode
         ? startProcess(folder, index, node)
         : await startPage(browser, server, index, sample, node)
       try {

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { expect } from 'chai'
+import { SYMBOLIC_LINKS, skipWithout } from '../../../test/helpers/needs.ts'
 import { findApp } from '../../switch/find-app.ts'
 import { findPackage, readInstalled } from '../../switch/installed.ts'
 import { readJson, SDK } from '../../switch/json-file.ts'
@@ -85,6 +86,10 @@ describe('npm run switch, with linked libraries', () => {
   })
 
   describe('as they lie on the disk', () => {
+    before(function () {
+      skipWithout(SYMBOLIC_LINKS, this)
+    })
+
     const root = useFolder()
     const create = (files: Files, links: Record<string, string>): void => {
       writeFiles(root(), files)

@@ -20,6 +20,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
+import { SYMBOLIC_LINKS, skipWithout } from '../../../test/helpers/needs.ts'
 import { backUp } from '../../switch/backup.ts'
 import { dependOnTarball } from '../../switch/edit.ts'
 import { findApp } from '../../switch/find-app.ts'
@@ -99,7 +100,8 @@ describe('npm run switch', () => {
     expect(moves).to.eql([{ text: 'b of a@1.0.0: 1.0.0 -> 1.1.0', isOfApp: true }])
   })
 
-  it('restores a node_modules that is a symbolic link, which npm replaces with a folder', async () => {
+  it('restores a node_modules that is a symbolic link, which npm replaces with a folder', async function () {
+    skipWithout(SYMBOLIC_LINKS, this)
     write({ 'package.json': WITH_SDK, 'modules.nosync/.package-lock.json': 'before' })
     symlinkSync('modules.nosync', join(root, 'node_modules'))
     const backup = backUp(await findApp(root))

@@ -18,6 +18,7 @@ import { expect } from 'chai'
 import { createKeyPair, formatKey } from 'waku-light/encryption'
 import { loadKeyFile, saveKeyFile } from 'waku-light/key-file'
 import { toHex } from 'waku-light/message'
+import { SYMBOLIC_LINKS, skipWithout } from '../../helpers/needs.ts'
 
 const itOnPosix = process.platform === 'win32' ? it.skip : it
 
@@ -113,7 +114,8 @@ describe('a key file', () => {
     expect(await loadKeyFile(file)).to.deep.equal(keys)
   })
 
-  itOnPosix('says what is wrong with a path', async () => {
+  itOnPosix('says what is wrong with a path', async function () {
+    skipWithout(SYMBOLIC_LINKS, this)
     for (const path of ['', undefined, '~/bot.key', 'file:///a%2Fb', 'file:///%']) {
       await expectFailure(loadKeyFile(path as never), 'ERR_INVALID_ARGUMENT', 'plain path')
     }

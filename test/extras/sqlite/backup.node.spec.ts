@@ -11,6 +11,7 @@ import { expect } from 'chai'
 import { openChannel, text } from '../../../src/extras/channel/index.ts'
 import { sqliteStorage } from '../../../src/extras/sqlite/index.ts'
 import { failureOf } from '../../helpers/collect.ts'
+import { SYMBOLIC_LINKS, skipWithout } from '../../helpers/needs.ts'
 import { waitFor } from '../../helpers/wait-for.ts'
 import { history } from '../archive/messages.ts'
 import { useFiles } from './files.ts'
@@ -67,7 +68,8 @@ describe('the backup of an SQLite file', () => {
     }
   })
 
-  it('is one consistent, private file while another object writes', async () => {
+  it('is one consistent, private file while another object writes', async function () {
+    skipWithout(SYMBOLIC_LINKS, this)
     symlinkSync(at('data'), at('link'), 'junction')
     const archive = await open(at('link/bot.db'))
     const write = (count: number) => archive.putMany(history(count), { marks: { count } })
@@ -104,7 +106,8 @@ describe('the backup of an SQLite file', () => {
     expect(await (await open(at('other.db'))).count()).to.equal(5)
   })
 
-  it('refuses the file itself, its log and another open storage as the target', async () => {
+  it('refuses the file itself, its log and another open storage as the target', async function () {
+    skipWithout(SYMBOLIC_LINKS, this)
     const archives = [await open(at('bot.db')), await open(at('other.db'))]
     symlinkSync(at('.'), at('link'), 'junction')
     for (const target of ['bot.db', 'link/bot.db', 'bot.db-wal']) {
