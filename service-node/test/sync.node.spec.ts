@@ -115,6 +115,16 @@ describe('sync', () => {
     expect(again.sentBytes).to.be.lessThan(100)
   })
 
+  it('answers a session that starts as soon as the last one has its messages', async () => {
+    const node = await nodeWith(makeStored(5))
+    const running = await sync(await lightNode(node), createMemoryArchive())
+    const types: string[] = []
+    running.onEvent(({ type }) => types.push(type))
+    expect(await running.syncNow()).to.include({ received: 5 })
+    expect(await running.syncNow()).to.include({ outcome: 'in-sync' })
+    expect(types, 'released clients do not try again').not.to.include('sync:failed')
+  })
+
   it('syncs as soon as it connects', async () => {
     const node = await nodeWith(makeStored(3))
     const light = await lightNode(node)

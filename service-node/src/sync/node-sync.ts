@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { IdentifyResult } from '@libp2p/interface'
 import { hasErrorCode } from 'waku-light/errors'
 import type { StoreClient } from 'waku-light/store'
@@ -70,10 +71,17 @@ function toSyncNode({ node, access, watch }: NodeSyncInit): SyncNode {
       handle: (protocol, handler, options) =>
         node.handle(
           protocol,
-          (stream, connection) =>
-            access.admitsTo('sync', connection.remotePeer)
-              ? handler(stream, connection)
-              : stream.abort(new Error('this node syncs only with named peers')),
+          async (stream, connection) => {
+            if (!access.admitsTo('sync', connection.remotePeer)) {
+              stream.abort(new Error('this node syncs only with named peers'))
+              return
+            }
+            if (protocol === RECONCILIATION_PROTOCOL) {
+              // A peer gets one session at a time, and the end of its last one may have arrived in the same packet.
+              await nextTurn()
+            }
+            await handler(stream, connection)
+          },
           options
         ),
       unhandle: (protocols) => node.unhandle(protocols),

@@ -8,6 +8,9 @@ const MAX_REPEATS = 3
 /** How often a call looks whether the other session has ended, and the time that the peer then gets to end it too. In milliseconds. */
 const PAUSE_MS = 200
 
+/** A peer that has sent us messages ends its session up to this much later than we do: when we have closed their stream. */
+const PEER_LAG_MS = 2_000
+
 /**
  * A peer of this library answers only one of our sessions at a time. If a call gets no answer while another session with that peer runs,
  * such as the automatic one, this waits for that session and makes the call again.
@@ -25,7 +28,12 @@ export async function repeatAfterOverlap<T>(
     } catch (error) {
       const overlapping = findSilentPeers(error)
         .map((peerId) =>
-          sessions.forPeer(peerId).filter(({ closesAtMs = Infinity }) => closesAtMs >= earliestMs)
+          sessions
+            .forPeer(peerId)
+            .filter(
+              ({ closesAtMs = Infinity, received }) =>
+                closesAtMs + (received > 0 ? PEER_LAG_MS : 0) >= earliestMs
+            )
         )
         .find(({ length }) => length > 1)
       if (overlapping === undefined || repeats === MAX_REPEATS) {
