@@ -52,9 +52,8 @@ try {
   if (nodes) await step('wait until the nodes relay to each other', () => waitForRelay(nodes))
   const addresses = nodes?.map(({ address }) => address) ?? remote
   const [pushAddress, readAddress] = [addresses[0], addresses.at(-1)]
-  const pushAddresses = fleet ? addresses : [pushAddress]
   const sent = await step(`push ${MESSAGE_COUNT} messages`, (log) =>
-    pushMessages(pushAddresses, contentTopic, log, async () => {
+    pushMessages(fleet ? addresses : [pushAddress], contentTopic, log, async () => {
       await fleet?.[0].kill()
       if (fleet) log(`killed ${pushAddress}`)
     })
@@ -64,11 +63,11 @@ try {
   console.log(styleText('green', `\nAll ${MESSAGE_COUNT} messages arrived.`))
   if (once) process.exit()
 
-  // At somebody else's node, that topic may have real readers.
-  if (nodes) {
+  // At somebody else's node, that topic may have real readers. A fleet does not listen at the README's port.
+  if (nodes && !fleet) {
     await step(
       `push ${MESSAGE_COUNT} messages to ${README_TOPIC}, for the README's program`,
-      (log) => pushMessages(pushAddresses, README_TOPIC, log)
+      (log) => pushMessages([pushAddress], README_TOPIC, log)
     )
   }
   const [chatUrl, textUrl, inboxUrl, historyUrl] = await step(
