@@ -54,7 +54,7 @@ describe('the runner of the tests', () => {
         })`
       )
       const mocha = `"${process.execPath}" node_modules/mocha/bin/mocha.js --no-config --timeout 100000`
-      const command = `${mocha} --require test/progress.ts ${specs.join(' ')}`
+      const command = `${mocha} --require test/progress.ts "${specs.join('" "')}"`
       let hasFailed = false
       const { counts } = await run({ node: { command, specs } }, (line) => {
         hasFailed ||= line.endsWith('FAILED is wrong: Error: wrong')

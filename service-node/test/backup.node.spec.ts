@@ -66,8 +66,11 @@ describe('the SQLite file of a node', () => {
 
   /** Copies the files as `kill -9` would leave them. Another process does it, so that the locks of this one stay. */
   function crash(endings: readonly string[], to = join(resources.directory(), 'crashed')): string {
+    const script = 'fs.copyFileSync(process.argv[1], process.argv[2])'
     for (const ending of endings) {
-      expect(spawnSync('cp', [file + ending, to + ending]).status).to.equal(0)
+      expect(
+        spawnSync(process.execPath, ['-e', script, file + ending, to + ending]).status
+      ).to.equal(0)
     }
     return to
   }
@@ -120,7 +123,7 @@ describe('the SQLite file of a node', () => {
         expect(await backUp(copy, source)).to.equal(`${copy} has 7 messages`)
         expect(readdirSync(join(source, '..'))).to.deep.equal(names)
         expect(readdirSync(join(copy, '..'))).to.deep.equal(['backup.sqlite'])
-        expect(statSync(copy).mode & 0o077).to.equal(0)
+        expect(process.platform === 'win32' ? 0 : statSync(copy).mode & 0o077).to.equal(0)
       }
       expect((await open(copy)).count).to.equal(7)
     })

@@ -4,6 +4,7 @@ import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface, type Interface } from 'node:readline'
 import type { Readable } from 'node:stream'
+import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
 import { parseCommand } from '../src/cli/cli-options.ts'
 import { UsageError } from '../src/cli/flags.ts'
@@ -140,7 +141,10 @@ describe('waku-light-service-node', () => {
   })
 
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    it(`serves requests, logs JSON, and shuts down cleanly on ${signal}${signal === 'SIGTERM' ? '' : ' [slow]'}`, async () => {
+    it(`serves requests, logs JSON, and shuts down cleanly on ${signal}${signal === 'SIGTERM' ? '' : ' [slow]'}`, async function () {
+      if (process.platform === 'win32') {
+        this.skip() // There, a signal kills the process at once.
+      }
       const files = resources.directory()
       const database = join(files, 'archive.db')
       const keyFile = join(files, 'key')
@@ -190,7 +194,7 @@ describe('waku-light-service-node', () => {
       `Object.defineProperty(process.versions, 'node', { value: '20.11.0' })\n`
     )
     const env = { ...process.env, WAKU_LIGHT_NODE_RESTARTED: '1' }
-    const child = spawn(process.execPath, ['--import', preload, CLI], {
+    const child = spawn(process.execPath, ['--import', pathToFileURL(preload).href, CLI], {
       cwd: ROOT,
       env,
       stdio: ['ignore', 'ignore', 'pipe']

@@ -51,7 +51,9 @@ describe('the manual', () => {
   })
 
   it('links only to files and headings that exist', () => {
-    const others = globSync(['C*.md', 'bench/README.md', 'test/{*,interop/*}/README.md'])
+    const others = globSync(['C*.md', 'bench/README.md', 'test/{*,interop/*}/README.md']).map(
+      (file) => file.replaceAll('\\', '/')
+    )
     expect([...listGuides(), ...others].flatMap(findDeadLinks)).to.deep.equal([])
   })
 

@@ -1,4 +1,5 @@
 import { globSync } from 'node:fs'
+import { normalize } from 'node:path'
 import { expect } from 'chai'
 import { removeStaleOutput } from '../../scripts/lib/stale-output.js'
 import { withFiles } from './with-files.ts'
@@ -16,7 +17,7 @@ describe('the output of an earlier build', () => {
     const all = [...kept, ...outputOf('deleted'), ...outputOf('kept.browser')]
     await withFiles(Object.fromEntries(all.map((file) => [file, ''])), async (folder) => {
       removeStaleOutput(folder)
-      expect(globSync('**/*.*', { cwd: folder })).to.have.members(kept)
+      expect(globSync('**/*.*', { cwd: folder })).to.have.members(kept.map(normalize))
     })
   })
 

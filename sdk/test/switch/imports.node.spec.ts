@@ -6,7 +6,7 @@ import { findApp } from '../../switch/find-app.ts'
 import { findUndeclaredImports } from '../../switch/imports.ts'
 import { readInstalled } from '../../switch/installed.ts'
 import { type Manifest, readJson, SDK, SECTIONS } from '../../switch/json-file.ts'
-import { type Files, useFolder, writeFiles } from './sandbox.ts'
+import { describeOnPosix, type Files, useFolder, writeFiles } from './sandbox.ts'
 
 const IMPORT = "import { a } from 'utils'"
 const WITH_SDK = { dependencies: { [SDK]: '0.0.36' } }
@@ -39,7 +39,7 @@ const FOR_PRODUCTION = [
   'next.config.js'
 ]
 
-describe('npm run switch, with undeclared imports', () => {
+describeOnPosix('npm run switch, with undeclared imports', () => {
   const root = useFolder()
   const edit = async (files: Files): Promise<void> => {
     writeFiles(root(), {

@@ -11,6 +11,7 @@ import { listInstallFolders } from '../../switch/links.ts'
 import { readLocked } from '../../switch/locked.ts'
 import {
   createSandbox,
+  describeOnPosix,
   type Files,
   type Sandbox,
   snapshot,
@@ -20,7 +21,7 @@ import {
 
 const WITH_SDK = { dependencies: { [SDK]: '0.0.36' } }
 
-describe('npm run switch, with linked libraries', () => {
+describeOnPosix('npm run switch, with linked libraries', () => {
   describe('and npm [slow]', () => {
     const inner = { name: 'inner', dependencies: { [SDK]: '0.0.36', x: '1.0.0' } }
     const dependencies = { inner: 'file:inner', outer: 'file:../outer' }

@@ -154,3 +154,9 @@ export function snapshot(folder: string): string[] {
     return `${path} ${createHash('sha1').update(content).digest('hex')}`
   })
 }
+
+/** Like `describe`, but skips the tests on Windows, where the command refuses to run. */
+export function describeOnPosix(title: string, define: () => void): void {
+  const suite = process.platform === 'win32' ? describe.skip : describe
+  suite(title, define)
+}

@@ -28,6 +28,7 @@ import { installOriginal } from '../../switch/install.ts'
 import { readInstalled } from '../../switch/installed.ts'
 import { override } from '../../switch/override.ts'
 import { findMoves, listUnpublishable } from '../../switch/verify.ts'
+import { describeOnPosix } from './sandbox.ts'
 
 const MAIN = fileURLToPath(new URL('../../switch/main.ts', import.meta.url))
 const WITH_SDK = '{ "dependencies": { "@waku/sdk": "0.0.36" } }'
@@ -45,7 +46,7 @@ const REFUSALS: [string, Record<string, string>, string][] = [
   ]
 ]
 
-describe('npm run switch', () => {
+describeOnPosix('npm run switch', () => {
   let root: string
   const write = (files: Record<string, string>): void => {
     for (const [file, text] of Object.entries(files)) {
@@ -141,10 +142,12 @@ describe('npm run switch', () => {
     expect(read('.waku-light-backup/package.json')).to.equal(WITH_SDK)
   })
 
-  it('hides the backup from git', async () => {
+  it('hides the backup from git', async function () {
     write({ 'package.json': WITH_SDK })
     backUp(await findApp(root))
-    spawnSync('git', ['init'], { cwd: root })
+    if (spawnSync('git', ['init'], { cwd: root }).error !== undefined) {
+      this.skip() // This machine has no git.
+    }
     const { stdout } = spawnSync('git', ['status', '--porcelain'], { cwd: root, encoding: 'utf8' })
     expect(stdout).to.equal('?? package.json\n')
   })

@@ -2,6 +2,7 @@ import { exec, fork, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import type { ServiceNodeOptions } from 'waku-light-service-node'
 import { ROOT } from './cli.ts'
@@ -48,7 +49,10 @@ export async function startNodeProcess(
     new URL('node-process-main.ts', import.meta.url),
     [kind, JSON.stringify(options)],
     {
-      execArgv: ['--no-warnings', `--import=${join(root, 'scripts/use-sources.js')}`]
+      execArgv: [
+        '--no-warnings',
+        `--import=${pathToFileURL(join(root, 'scripts/use-sources.js')).href}`
+      ]
     }
   )
   resources.add(() => child.kill('SIGKILL'))
