@@ -118,6 +118,14 @@ for (const name of HOST_NAMES) {
           expect(host.getConnections().filter(({ status }) => status === 'open')).to.have.length(1)
         })
 
+        // The dialer closes the connection of an address that was too slow, so that must not be the one of the winner.
+        it('gives a forced dial of another address a connection of its own', async () => {
+          const { host, service, ours } = await connect({ optimisticNegotiation })
+          const { port } = await startProxy(service.port)
+          const address = multiaddr(`${at(port)}/p2p/${service.peerId}`)
+          expect(await host.dial(address, { force: true })).not.to.equal(ours)
+        })
+
         it('opens 64 streams of a protocol, and another when one has ended', async () => {
           const { ours } = await connect({ optimisticNegotiation })
           const streams = await openAll(ours, 64)
