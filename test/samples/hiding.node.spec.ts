@@ -143,8 +143,9 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
       it("pushes, pages and receives unseen, and gets past the node's origins", async () => {
         const network = await startNetwork(['https://app.example'])
         const bridge = await startBridge(resources, network.ports.tcp)
-        const sample = recipe('STATUS_PROD', `${bridge.url}/p2p/${network.peerId}`)
-        const result = await visit<{ peerId: string }>(network, `${sample} return useAll(node)`)
+        const sample = recipe('behind the bridge', `${bridge.url}/p2p/${network.peerId}`)
+        const foreign = { preset: '{ clusterId: 16, shards: [32] }' } // One's own node is in no preset's cluster.
+        const result = await visit<{ peerId: string }>(foreign, `${sample} return useAll(node)`)
         expectHidden(result, network.requests, bridge.read())
         expect(network.contacts()).to.deep.equal({ ws: 0, tcp: 0, dns: 0 })
       })
@@ -167,13 +168,17 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
           return read(node)`
         expect(await visit(network, outage)).to.include('did not open')
         expect(await visit(network, `${sample} return read(node)`)).to.include('did not open')
+        const withoutPreset = recipe('behind the bridge', `${bridge.url}/p2p/${network.peerId}`)
+        expect(await visit(network, `${withoutPreset} return read(node)`)).to.include(
+          'did not open'
+        )
         expect(network.contacts()).to.deep.equal(earlier)
       })
 
       it('refuses a bridge that leads to another node', async () => {
         const [network, other] = [await startNetwork(), await startNetwork()]
         const bridge = await startBridge(resources, other.ports.tcp)
-        const sample = recipe('STATUS_PROD', `${bridge.url}/p2p/${network.peerId}`)
+        const sample = recipe('behind the bridge', `${bridge.url}/p2p/${network.peerId}`)
         expect(await visit(network, `${sample} return read(node)`)).to.include('does not match')
         expect(other.requests).to.deep.equal([])
       })

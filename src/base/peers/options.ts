@@ -57,7 +57,8 @@ export interface ServicePeersOptions extends NetworkOptions {
    *
    * If an address has a peer id, the connection fails unless the server proves that it has the
    * matching key. That includes a peer id in the middle, as in `wss://a.example/p2p/16Uiu2…/waku`.
-   * An address with a damaged peer id is refused.
+   * An address with a damaged peer id is refused. A URL that ends in `/p2p/` has no peer id, so no
+   * key is checked, and a warning is printed.
    */
   readonly serviceNodes?: readonly string[] | undefined
   /** Where to remember nodes that were found and answered, for the next start. @default `localStorage` in a page, else nowhere */

@@ -93,7 +93,6 @@ describe('the options of service peers', () => {
   it('take no other part of a URL for a peer id', () => {
     for (const url of [
       `${B}/p2p`,
-      `${B}/p2p/`,
       `${B}/p2p/node/`,
       `${B}/p2p/node-1`,
       `${B}/p2p/${'0a'.repeat(32)}/ws`,
@@ -108,6 +107,27 @@ describe('the options of service peers', () => {
       expect([toUrl(multiaddr)?.href, peerId]).to.deep.equal([url, undefined])
     }
     expect(parse(`${B}/client/${OTHER_ID}/p2p/${ID}`).peerId).to.equal(ID)
+  })
+
+  it('keep a path that ends in /p2p/, and warn that it checks no key', async () => {
+    for (const url of [`${B}/p2p/`, `${B}/P2P//`, `${B}/ipfs/`, 'wss://b.example/secret/p2p/']) {
+      const warnings = await warningsOf(() => {
+        const { multiaddr, peerId } = parse(url)
+        expect([toUrl(multiaddr)?.href, peerId]).to.deep.equal([url, undefined])
+      })
+      expect(String(warnings), url).to.include('key is not checked').and.not.include('secret')
+    }
+    for (const url of [B, `${B}/p2p`, `${B}/libp2p/`, `${B}/p2p/${ID}/`, `${B}/p2p/${ID}/p2p/`]) {
+      expect(await warningsOf(() => parse(url)), url).to.deep.equal([])
+    }
+  })
+
+  it('refuse the other addresses that a missing peer id makes', () => {
+    for (const address of [A.replace(ID, ''), `${B}/p2p/undefined`, `${B}/p2p/null`]) {
+      expect(() => parse(address), address)
+        .to.throw()
+        .with.property('code', 'ERR_ADDRESS')
+    }
   })
 
   it('name the cause of a slip', () => {

@@ -1,4 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
+import { warnOnce } from '../../lib/input.ts'
 
 /** A peer id of a secp256k1, Ed25519 or RSA key. */
 const WHOLE_ID = /^(16U\w{50}|12D\w{49}|Qm\w{44})$/
@@ -27,6 +28,10 @@ export function findPathPeerId(
       (id) => toUsualForm(id) ?? refuse('has a damaged peer id; copy the whole address again')
     )
   )
+  if (peerId === undefined && /\/(p2p|ipfs)\/+$/i.test(text)) {
+    // An empty setting makes such an address. But it may be a proxy's real path, so it is not refused.
+    warnOnce("an address ends in /p2p/, so the node's key is not checked; add the node's peer id")
+  }
   return other === undefined ? peerId : refuse('has several peer ids; keep only that of the node')
 }
 
