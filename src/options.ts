@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 
-/** An event during a call. */
+/** An event during a call. Later versions may add new kinds, so ignore a `type` that you do not know. */
 export interface ProgressEvent<Type extends string = string, Detail = unknown> {
   readonly type: Type
   readonly detail: Detail

@@ -2,7 +2,7 @@ import type { MessageIdRange } from './counter.ts'
 import { assertArgument } from './errors.ts'
 import type { MembershipSource } from './membership.ts'
 
-/** What the prover is doing. `ready` follows the warm-up and each proof. */
+/** What the prover is doing. `ready` follows the warm-up and each proof. Later versions may add new kinds. */
 export type ProverProgress =
   | { readonly step: 'keystore' | 'membership' | 'warming-up' | 'proving' | 'ready' }
   | { readonly step: 'loading'; readonly loadedBytes: number; readonly totalBytes: number }

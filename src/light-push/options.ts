@@ -79,7 +79,12 @@ export interface LightPushComponents extends ClientComponents {
   readonly store?: PresenceStore | undefined
 }
 
-/** `light-push:prepared` comes before anything is sent, and again if the message gets a new timestamp; `light-push:pause` before another attempt. */
+/**
+ * Progress events of a push. Later versions may add new kinds.
+ *
+ * `light-push:prepared` comes before anything is sent, and again if the message gets a new timestamp, which changes its hash.
+ * `light-push:pause` comes before another attempt.
+ */
 export type PushProgress =
   | ProgressEvent<'light-push:prepared', PreparedMessage>
   | ProgressEvent<'light-push:attempt', { readonly peerId: string }>

@@ -5,7 +5,7 @@ import { report } from '../../base/lib/listeners.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { CallOptions, ProgressEvent } from '../../options.ts'
 
-/** `files:progress` comes at the start and with each part, `files:pause` before a wait. */
+/** `files:progress` comes at the start and with each part, `files:pause` before a wait. Later versions may add new kinds. */
 export type FileProgress = ProgressEvent<
   'files:progress' | 'files:pause',
   {

@@ -35,7 +35,7 @@ export interface FilterCriteria {
   readonly pubsubTopic?: string | undefined
 }
 
-/** Progress events of an open subscription. */
+/** Progress events of an open subscription. Later versions may add new kinds. */
 export type FilterProgress =
   /** A node accepted topics. */
   | ProgressEvent<'filter:subscribed', FilterNodeTopics>

@@ -38,7 +38,7 @@ export interface SyncResult {
   readonly unsent: number
 }
 
-/** Events of sessions. */
+/** Events of sessions. Later versions may add new kinds. */
 export type SyncProgress =
   | ProgressEvent<
       'sync:start',

@@ -29,7 +29,7 @@ const SLOW_MS = 20_000
 /** Catching up in steps goes on while each step is this much shorter than the one before. */
 const MIN_GAIN_MS = 1_000
 
-/** Progress events of {@link StoreClient.follow}. */
+/** Progress events of {@link StoreClient.follow}. Later versions may add new kinds. */
 export type FollowProgress =
   | StoreProgress
   /**

@@ -46,7 +46,7 @@ export interface MessagePage {
   readonly protocol: string
 }
 
-/** Progress events of {@link StoreClient} calls. */
+/** Progress events of {@link StoreClient} calls. Later versions may add new kinds. */
 export type StoreProgress =
   | ProgressEvent<
       'store:page',

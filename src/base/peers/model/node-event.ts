@@ -63,7 +63,10 @@ export interface NodeRequestEvent extends BaseNodeEvent {
   readonly receivedBytes: number
 }
 
-/** Something has happened at a service node. Events are flat JSON, and hold no payload, key, content topic or path of a URL. */
+/**
+ * Something has happened at a service node. Events are flat JSON, and hold no payload, key, content topic or path of a URL.
+ * Later versions may add new kinds.
+ */
 export type NodeEvent = NodeConnectionEvent | NodeRequestEvent
 
 /** How the last request for one service of a node has ended. Cancelled requests do not count. */
