@@ -1,4 +1,4 @@
-// Builds the feed of docs/feed.md with Next, and uses it in Chromium. Runs in the project that main.ts has installed.
+// Builds the feed of docs/channels/server-feed.md with Next, and uses it in Chromium. Runs in the project that main.ts has installed.
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// Renders the feed of docs/feed.md on a server, and hydrates it in Chromium. test/reach does the same with Next.
+// Renders the feed of docs/channels/server-feed.md on a server, and hydrates it in Chromium. test/reach does the same with Next.
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'

@@ -9,6 +9,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/channels/bots.md': [{ shows: /You said: earlier/, isEndless: true }],
   'docs/channels/channel.md': [{ shows: /Grace: earlier[^]*Ada: hello \(stored/ }],
   'docs/channels/frameworks.md': [], // These need their frameworks, so they have specs of their own.
+  'docs/channels/server-feed.md': [], // feed.node.spec.ts runs these.
   'docs/connections.md': [
     CONNECTS,
     CONNECTS,
@@ -31,6 +32,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/more/outbox.md': [{ shows: /stored/ }],
   'sdk/README.md': [{ append: 'show(status)', shows: /published/ }],
   'docs/publishing.md': [{ append: 'show(status)', shows: /published/ }],
+  'docs/reference/limits.md': [], // publishing.node.spec.ts runs its recipe.
   'docs/channels/related.md': [
     { shows: /Helo[^]*Hello 👋[^]*> Ada: Hello[^]*Anybody here[^]*was deleted/ }
   ],

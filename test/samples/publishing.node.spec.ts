@@ -1,4 +1,4 @@
-// Runs what docs/publishing.md says about wrong clocks and unknown results.
+// Runs what the guides say about wrong clocks and unknown results.
 import { expect } from 'chai'
 import { openChannel, text } from 'waku-light/channel'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
@@ -37,7 +37,7 @@ describe('the recipe for a push whose status is unknown', () => {
         return result
       }
       await node.finish(
-        run(readRecipe('docs/publishing.md', 'ageMs'), {
+        run(readRecipe('docs/reference/limits.md', 'ageMs'), {
           message,
           lightPush: { push },
           store: new StoreClient(peers, { platform }),
@@ -45,6 +45,30 @@ describe('the recipe for a push whose status is unknown', () => {
           setTimeout: (callback: () => void, ms: number) => time.after(ms, callback)
         })
       )
+      expect(new Set(node.stored.map(({ timestamp }) => timestamp)).size).to.equal(1)
+    })
+  }
+})
+
+describe('the short recipe for a push whose status is unknown', () => {
+  for (const [fate, firstMs] of [
+    ['arrives late', 8_000],
+    ['is lost', 3_600_000]
+  ] as const) {
+    it(`stores one message if the first copy ${fate}`, async () => {
+      const node = new LimitedNode()
+      const statuses: string[] = []
+      async function push(...[given, options]: Parameters<LightPushClient['push']>) {
+        node.roundTripMs = statuses.length === 0 ? firstMs : 4_000
+        const timeout = new AbortController() // `timeoutMs` would wait in real time.
+        node.time.after(options?.timeoutMs ?? 30_000, () => timeout.abort())
+        const result = await node.lightPush.push(given, { signal: timeout.signal })
+        statuses.push(result.status)
+        return result
+      }
+      const recipe = readRecipe('docs/publishing.md', "=== 'unknown'")
+      await node.finish(run(recipe, { message, lightPush: { push } }))
+      expect(statuses).to.deep.equal(['unknown', 'published'])
       expect(new Set(node.stored.map(({ timestamp }) => timestamp)).size).to.equal(1)
     })
   }
