@@ -1,4 +1,4 @@
-// The behaviours of earlier releases of waku-light-sdk that give another result today. docs/reference/upgrading.md tells users about them.
+// The behaviours of earlier releases of waku-light-sdk that give another result today. CHANGELOG.md tells users about them.
 import { TOPIC } from '../../sdk/test/rig.ts'
 
 /** By the name of a behaviour: why it may differ, and what it gives today. */
