@@ -57,6 +57,7 @@ const LONG = {
   chaos: script(`test/chaos/main.ts --count 3${SEED}`),
   chromium: karma('Chromium', { except: [...BROWSER_SPECS, ...PURE_SPECS, ...SIMULATIONS] }),
   webkit: karma('WebKit', { only: [...BROWSER_SPECS, ...STORAGE_SPECS, HASH_SPEC] }, '--quick'),
+  // The manual's first programs, and a channel in two real tabs.
   'webkit-pages': { command: 'mocha "test/webkit/*.spec.ts"' },
   fuzz: script(`--expose-gc test/fuzz/main.ts --frames 5000${SEED}`),
   mini: {

@@ -28,23 +28,45 @@ const REDIAL_MS = 5_000
 /** The longest pause between two calls of `connect` in a tab that stands by. */
 const MAX_STANDBY_PAUSE_MS = 20_000
 
-/** docs/contributing/architecture.md has the table of these states. */
+/**
+ * A new leader starts in `using` if it has a node, and otherwise in `connecting`. A tab that loses the lead goes to `retiring`, or to
+ * `following` if its node was refused or its `connect` failed. A state calls `connect` only if its comment says so.
+ */
 type State =
-  /** Another tab leads. This one calls `connect` only if that one asks. */
+  /**
+   * Another tab leads. This one calls `connect` only if that one asks. Goes to `standing-by` after `OUTAGE_MS`, to `taking-over` if
+   * the leader finds that this tab has the better node, and to `retiring` if both nodes have the same peer id.
+   */
   | 'following'
-  /** The leading tab has no connection, so this one tries to get one. */
+  /**
+   * The leading tab has no connection, so this one calls `connect` until it has a node. Goes to `taking-over` when it has been
+   * connected for `REDIAL_MS`, and to `retiring` if the leader is connected again before that.
+   */
   | 'standing-by'
-  /** This tab has the better node, and waits for the lead. */
+  /** This tab has the better node, and waits for the lead. Then it goes to `using`. */
   | 'taking-over'
-  /** This tab has a node that it does not need, and closes it unless the app shares it. */
+  /**
+   * This tab has a node that it does not need. An app may return the same node from every `connect`, and that node must stay open.
+   * So the tab calls `connect` at most once more, closes its node only if it gets another one, and goes to `following`. A tab that
+   * lost the lead only because the browser froze it skips that call.
+   */
   | 'retiring'
-  /** This tab leads, and waits for `connect`. */
+  /**
+   * This tab leads, calls `connect` once, and goes to `using`. If the call fails, it goes to `pausing`. It goes to `renewing` instead
+   * if the app has called `synced`, or if this tab's `connect` had already failed before it got the lead.
+   */
   | 'connecting'
-  /** This tab leads, and `connect` has failed. */
+  /** This tab leads, and `connect` has failed. Goes back to `connecting` after a pause that grows from a second to a minute. */
   | 'pausing'
-  /** This tab leads, and has a node. */
+  /**
+   * This tab leads, and has a node. Goes to `renewing` when the service nodes refuse something or any tab has got a new node, and to
+   * `pausing` if the app closes the node.
+   */
   | 'using'
-  /** This tab leads, and looks in all tabs for a node that is admitted. */
+  /**
+   * This tab leads, and looks in all tabs for a node that is admitted. Each tab calls `connect` at most once. Goes to `using`, or to
+   * `pausing` if it has no node.
+   */
   | 'renewing'
   | 'closed'
 
