@@ -1,4 +1,4 @@
-// What subscribers lose when nothing passes between two nodes for a while, beside 0.3.0. A proxy on loopback models the outage.
+// What subscribers lose when nothing passes between two nodes for a while. A proxy on loopback models the outage.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { NodeKind } from '../service-node/test/helpers/node-process.ts'
 import { runOutage } from '../service-node/test/helpers/outage.ts'
@@ -12,24 +12,16 @@ const OUTAGES = [
   { seconds: 60, backAfter: 102 }
 ]
 
-/** 0.3.0 pings once a minute, so it matters when in that minute an outage starts. */
+/** The seconds after which each run's outage starts, so that it meets the nodes' timers at different points. */
 const STARTS = [5, 35]
+
+const PEERS = { 'the same version': 'this version', 'logos-delivery (model)': 'model' } as const
 
 const rows: Row[] = []
 for (const outage of OUTAGES) {
-  const pair = ['the same version', 'logos-delivery (model)'].map(async (peer, isModel) => {
-    const [ours, old] = await Promise.all([
-      measure('this version', isModel ? 'model' : 'this version', outage),
-      measure('0.3.0', isModel ? 'model' : '0.3.0', outage)
-    ])
-    return {
-      peer,
-      seconds: outage.seconds,
-      to: ours[0],
-      oldTo: old[0],
-      from: ours[1],
-      oldFrom: old[1]
-    }
+  const pair = Object.entries(PEERS).map(async ([peer, kind]) => {
+    const [to, from] = await measure('this version', kind, outage)
+    return { peer, seconds: outage.seconds, to, from }
   })
   rows.push(...(await Promise.all(pair)))
 }

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { ERROR_CODES } from '../dist/errors.js'
-import { readBenchTables } from './lib/bench-tables.js'
+import { readBenchTables, readComparison } from './lib/bench-tables.js'
 import { readInlineCalls } from './lib/inline-calls.js'
 import { listGuides } from './lib/manual.ts'
 import { TSC, TSC_6 } from './lib/package.js'
@@ -30,6 +30,7 @@ function updateTables() {
   const tables = {
     sizes: sizesTable(),
     errors: errorsTable(),
+    comparison: markdownTable(readComparison()),
     ...Object.fromEntries(
       readBenchTables().map(({ name, cells, source }) => [
         `bench ${name}`,
@@ -66,22 +67,17 @@ function sizesTable() {
   return markdownTable([['import', 'brotli', 'gzip'], ...rows])
 }
 
-/** Updates the sentences that quote that table. */
+/** Updates the sentence that quotes that table. */
 function withQuotedSizes(text) {
   const { table } = JSON.parse(readFileSync('bench/sizes.json', 'utf8'))
-  const [clients, chat, mini] = ['and `StoreClient`', 'a whole chat', 'the same chat'].map(
-    (words) => table.find(({ title }) => title.includes(words))
+  const [chat, mini] = ['a whole chat', 'the same chat'].map((words) =>
+    table.find(({ title }) => title.includes(words))
   )
-  const saved = {
-    measuredBytes: chat.measuredBytes - mini.measuredBytes,
-    gzipBytes: chat.gzipBytes - mini.gzipBytes
-  }
-  const quote = ({ measuredBytes, gzipBytes }) =>
-    `${Math.round(measuredBytes / 1000)} kB with brotli (${Math.round(gzipBytes / 1000)} kB with gzip)`
-  return text
-    .replace(/(?<=their network layer are about ).*?gzip\)/, quote(clients))
-    .replace(/(?<=A whole chat is about ).*?gzip\)/, quote(chat))
-    .replace(/(?<=has the same `createLightNode`, and saves ).*?gzip\)/, quote(saved))
+  const saved = (size) => Math.round((chat[size] - mini[size]) / 1000)
+  return text.replace(
+    /(?<=has the same `createLightNode`, and saves ).*?gzip\)/,
+    `${saved('measuredBytes')} kB with brotli (${saved('gzipBytes')} kB with gzip)`
+  )
 }
 
 function errorsTable() {

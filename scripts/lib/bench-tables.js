@@ -1,4 +1,4 @@
-// Turns bench/results into the tables of docs/reference/sizes-and-speed.md.
+// Turns bench/results into the tables of docs/reference/sizes-and-speed.md, and the README's comparison.
 import { readFileSync } from 'node:fs'
 
 /**
@@ -8,6 +8,9 @@ import { readFileSync } from 'node:fs'
  * @type {Record<string, { files?: string[], isTurned?: boolean, shows?: (row: object) => boolean, joins?: (rows: object[]) => object[], columns: Record<string, string> }>}
  */
 const TABLES = {
+  download: {
+    columns: { bundler: 'bundler', client: 'client', brotliKB: 'brotli (kB)', gzipKB: 'gzip (kB)' }
+  },
   visits: {
     columns: {
       client: '`createLightNode` of',
@@ -110,9 +113,7 @@ const TABLES = {
       peer: 'peer',
       seconds: 'outage (s)',
       to: 'lost on the way to the peer',
-      oldTo: 'with 0.3.0',
-      from: 'lost on the way from the peer',
-      oldFrom: 'with 0.3.0'
+      from: 'lost on the way from the peer'
     }
   },
   rln: {
@@ -143,9 +144,7 @@ function joinClients(rows) {
 export function readBenchTables() {
   return Object.entries(TABLES).map(([name, table]) => {
     const { files = [name], isTurned, shows, joins, columns } = table
-    const results = files.map((file) =>
-      JSON.parse(readFileSync(`bench/results/${file}.json`, 'utf8'))
-    )
+    const results = files.map(readResult)
     const [{ date, machine, versions }] = results
     const measured = ['waku-light', '@waku/sdk']
       .filter((client) => client in versions)
@@ -164,4 +163,54 @@ export function readBenchTables() {
       source: `\`npm run bench -- ${name}\`, ${measured}, ${date}, ${machine.cores} cores of ${machine.cpu}.`
     }
   })
+}
+
+/**
+ * Returns the README's comparison with `@waku/sdk`, as rows of cells.
+ *
+ * @returns {string[][]}
+ */
+export function readComparison() {
+  const clients = ['waku-light', '@waku/sdk']
+  const [download, roundTrips, core] = ['download', 'round-trips', 'core'].map(readResult)
+  const sizes = clients.map((client) => findRow(download, { client, bundler: 'Vite' }))
+  const calls = clients.map((client) => findRow(roundTrips, { client, node: 'ours' }))
+  const times = (call) => calls.map((row) => withUnit(row[call], 'ms'))
+  const cpuTimes = (task, size) => {
+    const { ours, sdk } = findRow(core, { task, size })
+    return [ours, sdk].map((time) => withUnit(time, 'µs'))
+  }
+  return [
+    ['', ...clients.map((client) => `${client} ${core.versions[client]}`)],
+    ['download, built by Vite, with brotli', ...sizes.map((row) => withUnit(row.brotliKB, 'kB'))],
+    ['time to connect and publish', ...times('coldPush')],
+    ['time to publish again', ...times('warmPush')],
+    ['time to read an older page', ...times('olderPage')],
+    ['CPU to publish 200 bytes', ...cpuTimes('`push`, one at a time', '200 bytes')],
+    ['CPU to read 200 bytes', ...cpuTimes('`page`, 20 messages each', '200 bytes')],
+    ['CPU to read 10 kB', ...cpuTimes('`page`, 20 messages each', '10 kB')]
+  ]
+}
+
+/** @param {string} name */
+function readResult(name) {
+  return JSON.parse(readFileSync(`bench/results/${name}.json`, 'utf8'))
+}
+
+/**
+ * @param {{ rows: object[] }} result
+ * @param {Record<string, string>} wanted - the values that the row has to have
+ */
+function findRow({ rows }, wanted) {
+  const row = rows.find((one) => Object.keys(wanted).every((key) => one[key] === wanted[key]))
+  if (row === undefined) throw new Error(`no result has ${JSON.stringify(wanted)}`)
+  return row
+}
+
+/**
+ * @param {number} value
+ * @param {string} unit
+ */
+function withUnit(value, unit) {
+  return `${value.toLocaleString('en')} ${unit}`
 }
