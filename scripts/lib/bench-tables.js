@@ -144,7 +144,7 @@ function joinClients(rows) {
 export function readBenchTables() {
   return Object.entries(TABLES).map(([name, table]) => {
     const { files = [name], isTurned, shows, joins, columns } = table
-    const results = files.map(readResult)
+    const results = readResults(files)
     const [{ date, machine, versions }] = results
     const measured = ['waku-light', '@waku/sdk']
       .filter((client) => client in versions)
@@ -172,7 +172,7 @@ export function readBenchTables() {
  */
 export function readComparison() {
   const clients = ['waku-light', '@waku/sdk']
-  const [download, roundTrips, core] = ['download', 'round-trips', 'core'].map(readResult)
+  const [download, roundTrips, core] = readResults(['download', 'round-trips', 'core'])
   const sizes = clients.map((client) => findRow(download, { client, bundler: 'Vite' }))
   const calls = clients.map((client) => findRow(roundTrips, { client, node: 'ours' }))
   const times = (call) => calls.map((row) => withUnit(row[call], 'ms'))
@@ -183,6 +183,7 @@ export function readComparison() {
   return [
     ['', ...clients.map((client) => `${client} ${core.versions[client]}`)],
     ['download, built by Vite, with brotli', ...sizes.map((row) => withUnit(row.brotliKB, 'kB'))],
+    ['the same with gzip', ...sizes.map((row) => withUnit(row.gzipKB, 'kB'))],
     ['time to connect and publish', ...times('coldPush')],
     ['time to publish again', ...times('warmPush')],
     ['time to read an older page', ...times('olderPage')],
@@ -192,9 +193,19 @@ export function readComparison() {
   ]
 }
 
-/** @param {string} name */
-function readResult(name) {
-  return JSON.parse(readFileSync(`bench/results/${name}.json`, 'utf8'))
+/**
+ * Reads the results of one table. They have to be of one version, because the table names only one.
+ *
+ * @param {string[]} names
+ */
+function readResults(names) {
+  const results = names.map((name) =>
+    JSON.parse(readFileSync(`bench/results/${name}.json`, 'utf8'))
+  )
+  if (new Set(results.map(({ versions }) => versions['waku-light'])).size > 1) {
+    throw new Error(`the results ${names.join(', ')} are of different versions: measure all again`)
+  }
+  return results
 }
 
 /**

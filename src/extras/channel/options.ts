@@ -86,14 +86,14 @@ export interface ChannelOptions<T, Input = T> {
    * Creates the light node. Called in the tab that connects for all tabs, and again after a pause if it fails. If that tab has had no
    * connection for ten seconds, the other tabs call it too, and one whose node connects takes over.
    *
-   * **If it throws, it has to close the light node that it has just created.** The channel never gets that node, and goes on calling
-   * a `connect` that throws for as long as reading is refused. Each call would leave one more connection open.
-   *
    * It is also called if the service nodes refuse the peer id. If it returns a node that is refused too, it is called up to three
    * times, and again after each `synced`, reconnection, newly refused topic or new message that is not ephemeral.
    * If that does not help in the tab that connects, the other tabs call it in turn. The new node replaces the old one if the service
    * nodes admit it, or if it has the same peer id. Otherwise both stay open, so you can go on using the node that `connect` has returned
    * last. Leave it to the channel to close the earlier one.
+   *
+   * **If it throws, it has to close the light node that it has just created.** The channel never gets that node, and goes on calling
+   * a `connect` that throws for as long as reading is refused. Each call would leave one more connection open.
    *
    * It may return the same node for several storages. The last one to use the node closes it, also when another tab takes over the
    * connection from a frozen one. After that, `connect` has to create a new node.
