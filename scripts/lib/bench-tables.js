@@ -91,7 +91,8 @@ const TABLES = {
       sizeMB: 'file (MB)',
       limitSeconds: 'limit (s)',
       seconds: 'time (s)',
-      addedMB: 'added memory (MB)'
+      addedMB: 'added memory (MB)',
+      heldMB: 'without garbage (MB)'
     }
   },
   load: {
