@@ -109,11 +109,12 @@ describe('the options of service peers', () => {
     expect(parse(`${B}/client/${OTHER_ID}/p2p/${ID}`).peerId).to.equal(ID)
   })
 
-  it('keep a path that ends in /p2p/, and warn that it checks no key', async () => {
-    for (const url of [`${B}/p2p/`, `${B}/P2P//`, `${B}/ipfs/`, 'wss://b.example/secret/p2p/']) {
+  it('keep a path whose peer id is empty or a placeholder, and warn that it checks no key', async () => {
+    for (const end of ['p2p/', 'P2P//', 'ipfs/', 'p2p//waku', 'p2p/%20', 'p2p/$ID', 'p2p/<id>']) {
+      const url = `${B}/secret/${end}`
       const warnings = await warningsOf(() => {
         const { multiaddr, peerId } = parse(url)
-        expect([toUrl(multiaddr)?.href, peerId]).to.deep.equal([url, undefined])
+        expect([toUrl(multiaddr)?.href, peerId]).to.deep.equal([new URL(url).href, undefined])
       })
       expect(String(warnings), url).to.include('key is not checked').and.not.include('secret')
     }

@@ -28,9 +28,10 @@ export function findPathPeerId(
       (id) => toUsualForm(id) ?? refuse('has a damaged peer id; copy the whole address again')
     )
   )
-  if (peerId === undefined && /\/(p2p|ipfs)\/+$/i.test(text)) {
-    // An empty setting makes such an address. But it may be a proxy's real path, so it is not refused.
-    warnOnce("an address ends in /p2p/, so the node's key is not checked; add the node's peer id")
+  if (peerId === undefined && /\/(p2p|ipfs)\/(\W|$)/i.test(text)) {
+    // A setting that is empty or was not expanded makes such an address. But it may be a proxy's
+    // real path, so it is not refused.
+    warnOnce("an address has no peer id after /p2p/, so the node's key is not checked; add the id")
   }
   return other === undefined ? peerId : refuse('has several peer ids; keep only that of the node')
 }
