@@ -307,6 +307,36 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
     'docs/publishing.md:108': PUBLISHES,
     'docs/troubleshooting.md:131': CONNECTS,
     'docs/troubleshooting.md:156': TRACES
+  },
+  '6c8cf86': {
+    'docs/feed.md:248': {
+      append: `const contentTopic = '/team-chat/1/markup/plain', codec = text()
+        await lightPush.push({ contentTopic, data: '</script>' }, { codec })
+        console.log(toScript(await store.page({ contentTopics: [contentTopic] }, { codec })))`,
+      shows: /initialPage = .*"data":"\\u003c\/script>"/
+    },
+    'docs/publishing.md:58': { append: 'show(stored)', shows: /true/ },
+    'docs/publishing.md:95': PUBLISHES,
+    'docs/reference/platforms.md:97': {
+      prepend: 'delete globalThis.CustomEvent',
+      append: `const other = await connect()
+        await other.ready('store')
+        show(CustomEvent === DetailEvent, other.state.status)`,
+      shows: /true,"ready"/
+    },
+    'docs/your-data.md:47': { shows: /Ada[^]*hello/ },
+    'docs/your-data.md:82': {
+      append:
+        "show(await codec.decode(await codec.encode(new URL('https://a.example'))).data.host)",
+      shows: /a\.example/
+    },
+    'docs/your-data.md:168': {
+      append: `const contentTopic = '/team-chat/1/defaults/proto'
+        await lightPush.push({ contentTopic, data: { text: 'hello' } }, { codec })
+        const [{ data }] = await store.last({ contentTopics: [contentTopic] }, 1, { codec })
+        show(data, data.constructor === Object)`,
+      shows: /\{"text":"hello"\},true/
+    }
   }
 }
 
@@ -399,6 +429,8 @@ NOT_RUN.push(
     'service-node/README.md:52'
   ].map((name) => `${name} of 9e9cf52`)
 )
+// These need a bridge.
+NOT_RUN.push('docs/more/hiding.md:31 of 6c8cf86', 'docs/more/hiding.md:43 of 6c8cf86')
 
 /** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */
 function withSdk(code: string): string {
