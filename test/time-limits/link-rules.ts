@@ -20,6 +20,10 @@ const BLUR_MS = 1_000
 /** Allows for the rounding of timers. */
 const SLACK_MS = 50
 
+/** A link counts as slow for five minutes after it has held up a transfer for this long. */
+const SLOW_TRANSFER_MS = 3_000
+const SLOW_MEMORY_MS = 300_000
+
 /** A row of the guide's table, with its time from the death on. */
 type Row = readonly [situation: string, limitMs: number]
 
@@ -76,7 +80,11 @@ function findRow(socket: SocketRecord, diedAtMs: number, exchanges: Exchange[]):
     request && !isUpload(request) && requestMs >= 20_000
       ? request.requestBytes / MIN_BYTES_PER_MS
       : 0
-  return socket.movedAtMs < diedAtMs - BLUR_MS && requestMs < 20_000
+  const wasSlow = exchanges.some(
+    ({ sentAtMs, answeredAtMs = -Infinity }) =>
+      answeredAtMs - sentAtMs >= SLOW_TRANSFER_MS && answeredAtMs > diedAtMs - SLOW_MEMORY_MS
+  )
+  return socket.movedAtMs < diedAtMs - BLUR_MS && requestMs < 20_000 && !wasSlow
     ? ['before a request', requestMs]
     : ['while idle or before a short answer', 20_000 + uploadMs]
 }
