@@ -3,9 +3,11 @@ export interface OpenSocket {
   readonly socket: WebSocket
   /** Destroys the underlying socket. Browsers do that themselves. */
   destroy(): void
+  /** True if the platform opens only one websocket to a server at a time, as browsers do (RFC 6455, 4.1). */
+  readonly isQueued?: boolean | undefined
 }
 
 /** Opens a websocket in a browser. */
 export function openSocket(url: string): OpenSocket {
-  return { socket: new WebSocket(url), destroy: () => undefined }
+  return { socket: new WebSocket(url), destroy: () => undefined, isQueued: true }
 }

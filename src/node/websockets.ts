@@ -2,10 +2,11 @@ import type { Transport, Upgrader } from '@libp2p/interface'
 import type { webSockets } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { after, type Cancel } from '../base/lib/async/clock.ts'
-import { withSignals } from '../base/lib/async/deadline.ts'
+import { Deadline, withSignals } from '../base/lib/async/deadline.ts'
 import { toUrl } from '../base/peers/model/addresses.ts'
 import { watchTraffic } from '../base/peers/transport/connection-hooks.ts'
 import { ConnectionError } from '../errors.ts'
+import type { OpenSocket } from './open-socket.browser.ts'
 import { openSocket } from './open-socket.ts'
 
 /** Creates libp2p's websocket transport. */
@@ -32,21 +33,45 @@ export interface ClosingWebSockets {
  */
 export function closingWebSockets(create: CreateWebSockets): ClosingWebSockets {
   const sockets = new Set<ClosableSocket>()
+  /** The sockets that are opening for the first time in a browser, and how to send each to the end of the browser's queue. */
+  const queued = new Map<WebSocket, () => void>()
+
+  /** If a server never answers an upgrade, later sockets to that server are stuck behind it. So it starts again behind them, once. */
+  async function open(url: string, signal?: AbortSignal, isFirst = true): Promise<WebSocket> {
+    signal?.throwIfAborted() // before there is a socket whose failure nobody would handle
+    const closable = createSocket(url)
+    sockets.add(closable)
+    closable.closed.then(
+      () => sockets.delete(closable),
+      () => undefined
+    )
+    if (!isFirst || !closable.isQueued) {
+      return await whenOpen(closable, signal)
+    }
+    const ahead = [...queued.keys()].filter((other) => mayShareServer(other.url, url))
+    const cancel = after(STUCK_MS, () => ahead.forEach((other) => queued.get(other)?.()))
+    const first = new Deadline([signal])
+    queued.set(closable.socket, () => first.abort())
+    try {
+      return await whenOpen(closable, first.signal)
+    } catch (error) {
+      if (!first.aborted) {
+        throw error
+      }
+    } finally {
+      cancel()
+      first.close()
+      queued.delete(closable.socket)
+    }
+    return await open(url, signal, false)
+  }
+
   return {
     transport: (components) => {
       const transport = create(components) as WithConnect
       const dial = transport.dial.bind(transport)
       transport.dialFilter = (addresses) => addresses // they were checked, and the original refuses a path
-      transport._connect = async (address, { signal }) => {
-        signal?.throwIfAborted() // before there is a socket whose failure nobody would handle
-        const closable = createSocket(String(toUrl(address)))
-        sockets.add(closable)
-        closable.closed.then(
-          () => sockets.delete(closable),
-          () => undefined
-        )
-        return await whenOpen(closable, signal)
-      }
+      transport._connect = async (address, { signal }) => await open(String(toUrl(address)), signal)
       transport.dial = async (address, options) => {
         const upgrade: Upgrader['upgradeOutbound'] = async (connection, init) => {
           try {
@@ -84,12 +109,20 @@ export function withUpgrade(
 }
 
 /** A websocket that can be closed even if the peer does not answer. */
-interface ClosableSocket {
-  readonly socket: WebSocket
+interface ClosableSocket extends Omit<OpenSocket, 'destroy'> {
   /** Resolves when the socket is closed. */
   readonly closed: Promise<void>
   /** Closes the socket without waiting for the peer. */
   terminate(): void
+}
+
+/** A socket that has not opened after this long may be stuck behind another one. A shorter time would hit slow links. In milliseconds. */
+const STUCK_MS = 3_000
+
+/** Browsers tell servers apart by their IP address, and Firefox ignores the port. A page cannot see the address of a name. */
+function mayShareServer(first: string, second: string): boolean {
+  const hosts = [first, second].map((url) => new URL(url).hostname)
+  return hosts[0] === hosts[1] || !hosts.every((host) => /^(\[.*]|[\d.]+)$/.test(host))
 }
 
 /** How long a peer may take to confirm that the socket is closed, in milliseconds. */
@@ -103,7 +136,7 @@ const ABNORMAL_CLOSURE = 1006
  * 24) waits forever and does not exit, so the underlying socket is destroyed.
  */
 export function createSocket(url: string): ClosableSocket {
-  const { socket, destroy } = openSocket(url)
+  const { socket, destroy, isQueued } = openSocket(url)
   socket.binaryType = 'arraybuffer'
   // The WebSocket of happy-dom lacks it, and libp2p would wait for ever for room in the buffer.
   ;(socket as { bufferedAmount?: number }).bufferedAmount ??= 0
@@ -127,7 +160,7 @@ export function createSocket(url: string): ClosableSocket {
       close(code, reason)
     }
   }
-  return { socket, closed, terminate }
+  return { socket, closed, terminate, isQueued }
 }
 
 /** Resolves when the socket is open. Terminates it if the signal is aborted first. */
