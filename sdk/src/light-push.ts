@@ -7,7 +7,7 @@ import {
   LightPushError,
   type LightPushSDKResult
 } from '@waku/interfaces'
-import { ConnectionError, hasErrorCode } from 'waku-light/errors'
+import { hasErrorCode } from 'waku-light/errors'
 import type { PushAttempt, PushResult } from 'waku-light/light-push'
 import { messageSizeBytes, NANOSECONDS_PER_MS, type WakuMessage } from 'waku-light/message'
 import { decodeWakuMessage, LIGHT_PUSH_2_PROTOCOL, LIGHT_PUSH_3_PROTOCOL } from 'waku-light/wire'
@@ -130,9 +130,7 @@ export class LightPush implements ILightPush {
       const isStampedLate = proof && mayRestamp && !outgoing.meta
       const uploadMs = Math.min(outgoing.payload.length / MIN_BYTES_PER_MS, MAX_UPLOAD_MS)
       const redundancy = this.#findPeers(session, options).length || 1
-      const late = new AbortController()
-      let timer: ReturnType<typeof setTimeout> | undefined
-      const pushing = client.push(
+      const result = await client.push(
         isStampedLate ? { ...outgoing, timestamp: undefined } : outgoing,
         {
           pubsubTopic,
@@ -141,23 +139,12 @@ export class LightPush implements ILightPush {
           // Sending to several nodes at once is one attempt.
           maxAttempts: toCount(maxAttempts) && Number(maxAttempts) + redundancy - 1,
           redundancy,
-          signal: late.signal,
-          onProgress({ type, detail }) {
-            // Once a node has published the message, the others get as long again, and a second.
-            if (type === 'light-push:attempted' && detail.status === 'published') {
-              timer ??= setTimeout(
-                () => late.abort(new ConnectionError('another node was faster')),
-                detail.durationMs + PAUSE_MS
-              )
-            }
-          },
           timeoutMs: Math.max(
             1,
             Math.min(endMs - Date.now(), isStampedLate ? Infinity : FRESH_MS) + uploadMs
           )
         }
       )
-      const result = await pushing.finally(() => clearTimeout(timer))
       if (!autoRetry || !session.mayConnect || !mayWork(result, endMs)) {
         return toResult(session, result)
       }

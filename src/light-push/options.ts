@@ -119,8 +119,9 @@ export interface PushOptions extends CallOptions<PushProgress> {
   /** `false`: one attempt, or one for each node of `redundancy`. @default true */
   readonly retry?: boolean | undefined
   /**
-   * Number of nodes that must accept the message. They are asked at the same time. Even with 1, a second node is asked if the first
-   * makes no progress for a second, and an attempt is left.
+   * Number of nodes that should accept the message. They are asked at the same time. Once one has, the push gives up on a node that
+   * is silent for about three seconds. Even with 1, further nodes are asked if the first makes no progress for a second, and attempts
+   * are left.
    *
    * @default 1
    */
@@ -145,6 +146,8 @@ export interface Sender extends Pick<PushSettings, 'now' | 'createTimestamp'> {
   readonly beforeSend?: ((message: WakuMessage, pubsubTopic: string) => Promise<void>) | undefined
   /** A channel calls this if no node has taken that form, before it waits for a light node that is admitted. */
   readonly afterRefusal?: ((result: PushResult) => Promise<void>) | undefined
+  /** True if a push with only one attempt still asks further nodes, once the first is silent for longer than a slow link explains. */
+  readonly hedgesLate?: boolean | undefined
 }
 
 /** Options of {@link LightPushClient}. */

@@ -153,7 +153,9 @@ export class Socket extends EventTarget {
       this.dispatchEvent(new Event('open'))
     }
     const deliver = (): void => this.afterAnswers(open, UPGRADE_BYTES)
-    if (link.isReachable(this.record.node)) {
+    if (link.refusing.has(this.record.node)) {
+      this.end()
+    } else if (link.isReachable(this.record.node)) {
       setTimeout(
         () => link.up.send(this, { restBytes: UPGRADE_BYTES, deliver }),
         2 * link.latencyMs
@@ -185,6 +187,8 @@ export class Link {
   readonly latencyMs: number
   readonly accept: (socket: Socket) => NodeEnd
   readonly sockets: Socket[] = []
+  /** The nodes whose machines refuse connections. */
+  readonly refusing = new Set<number>()
   readonly up = new Direction(this)
   readonly down = new Direction(this)
   /** Replaces the global class. */

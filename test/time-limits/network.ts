@@ -30,7 +30,7 @@ import {
 import type { Scenario } from './scenario.ts'
 
 export const NETWORK = { clusterId: CLUSTER_ID, shardCount: 1, shards: [0] }
-const PUBSUB_TOPIC = `/waku/2/rs/${CLUSTER_ID}/0`
+export const PUBSUB_TOPIC = `/waku/2/rs/${CLUSTER_ID}/0`
 
 /** A payload starts with a tag of this length, by which the rules know it. */
 export const TAG_BYTES = 12
@@ -42,7 +42,7 @@ const MAX_SKEW_MS = 20_000
 const KEEP_MS = 960_000
 
 const KEYS = await Promise.all(
-  [1, 2, 3].map((value) => generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(value)))
+  [1, 2, 3, 4].map((value) => generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(value)))
 )
 
 /** A period in which a node refuses requests. */
@@ -59,11 +59,17 @@ type NetworkInit = Pick<Scenario, 'maxFrameBytes' | 'keepsDeadConnections' | 're
 
 type Verdict = Pick<Exchange, 'status' | 'refusedBy'>
 
-/** Up to three service nodes that relay to each other at once, and so have the same history. */
+/** Up to four service nodes that relay to each other at once, and so have the same history, unless one is set apart. */
 export class Network {
   readonly archive = new Archive()
   readonly exchanges: Exchange[] = []
   readonly restrictions: Restriction[] = []
+  /** How long some nodes take for a request. One that hangs takes `Infinity`, and still answers pings. */
+  readonly delaysMs = new Map<number, number>()
+  /** The nodes that state another shard than the network's. */
+  readonly ofOtherShard = new Set<number>()
+  /** The nodes that have a history of their own. A node that is cut off gets no new messages from the others. */
+  readonly apart = new Map<number, { readonly archive: Archive; readonly isCutOff: boolean }>()
   readonly addresses = KEYS.map(
     (key, node) =>
       `/ip4/127.0.0.1/tcp/${Link.FIRST_PORT + node}/ws/p2p/${peerIdFromPrivateKey(key).toString()}`
@@ -83,6 +89,8 @@ export class Network {
       privateKey: KEYS[socket.record.node]!,
       maxFrameBytes: this.#init.maxFrameBytes,
       admits: this.#init.keepsDeadConnections ? (record) => this.#admits(record) : undefined,
+      shard: Number(this.ofOtherShard.has(socket.record.node)),
+      delayMs: () => this.delaysMs.get(socket.record.node) ?? 0,
       serve: (request) => this.#serve(request)
     })
     this.#connections.push(connection)
@@ -92,11 +100,21 @@ export class Network {
   /** Publishes a message of somebody else. A message from the past only goes into the history. Returns its hash. */
   publish(contentTopic: string, payload: Uint8Array<ArrayBuffer>, ageMs = 0): Uint8Array {
     const message = { contentTopic, payload, timestamp: BigInt(this.#now() - ageMs) * 1_000_000n }
-    const { hash } = this.archive.add(message, PUBSUB_TOPIC)
+    const hash = this.#store(message)
     if (ageMs === 0) {
       this.#relay(message)
     }
     return Buffer.from(hash, 'hex')
+  }
+
+  /** Returns the message's hash. */
+  #store(message: WakuMessage): string {
+    for (const { archive, isCutOff } of this.apart.values()) {
+      if (!isCutOff) {
+        archive.add(message, PUBSUB_TOPIC)
+      }
+    }
+    return this.archive.add(message, PUBSUB_TOPIC).hash
   }
 
   #admits(added: SocketRecord): boolean {
@@ -135,7 +153,7 @@ export class Network {
     const isInTime = Math.abs(leadMs) <= MAX_SKEW_MS
     const isStored = verdict.status === 200 && isInTime
     const hash = isStored
-      ? this.archive.add(message, PUBSUB_TOPIC).hash
+      ? this.#store(message)
       : toHex(messageHash(PUBSUB_TOPIC, { ...message, payload: payload.subarray(0, TAG_BYTES) }))
     if (verdict.status === 200) {
       this.#relay(message)
@@ -173,10 +191,11 @@ export class Network {
       query.contentTopics[0] ??
       this.archive.rows.find(({ hash }) => hashes.has(hash))?.message.contentTopic
     const { requestId, includeData: isPage } = query
+    const { archive } = this.apart.get(request.connection.socket.record.node) ?? this
     return this.#record(
       request,
       verdict.status === 200
-        ? this.archive.answer(request.protocol, request.bytes)
+        ? archive.answer(request.protocol, request.bytes)
         : encodeStoreQueryResponse({ requestId, statusCode: toCode(verdict), messages: [] }),
       { ...verdict, service: 'store', app: appOf(contentTopic), isPage }
     )

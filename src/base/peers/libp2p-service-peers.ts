@@ -1,5 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { ClosedError, ConnectionError, type PeerFailure } from '../../errors.ts'
+import { monotonicNow } from '../lib/async/clock.ts'
 import { Deadline, withSignals } from '../lib/async/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
 import type { NetworkConfig } from '../message/topics.ts'
@@ -249,7 +250,16 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       const isOnlyNode = (): boolean =>
         this.#peers.usable.every((one) => one === peer || !one.mayOffer(protocols))
       const request = { ...given, protocols, trace, isOnlyNode }
-      return await requestService(peer.forService(protocols), connect, request, deadline)
+      const service = peer.forService(protocols)
+      if (given.probe !== undefined) {
+        service.silence.setProbe(given.probe, this.closing)
+      }
+      const hasOthers = (): boolean => this.#peers.connected.some((one) => one !== peer)
+      const startedAtMs = monotonicNow()
+      deadline.follow(service)
+      const response = await requestService(service, connect, request, deadline, hasOthers)
+      this.#dialer.noteRoundTrip(monotonicNow() - startedAtMs)
+      return response
     })
   }
 

@@ -7,6 +7,7 @@ import type { ResponseStatus } from './events/results.ts'
 import type { Pace, Turn } from './limits/pace.ts'
 import type { ServiceHealth } from './model/node-event.ts'
 import type { Service } from './model/peer.ts'
+import type { Probe } from './model/silence.ts'
 import type { PushHost } from './push-host.ts'
 
 /** A service node as a client sees it. */
@@ -23,6 +24,17 @@ export interface ServicePeer {
   readonly lacksService?: boolean | undefined
   /** True if the node lacks the service, or has failed in the last minute or so. @internal */
   readonly isFailing?: boolean | undefined
+  /** True if the node has left its last request unanswered while another one was connected, or keeps refusing as busy. @internal */
+  readonly isUnresponsive?: boolean | undefined
+  /**
+   * Finds out in the background when an unresponsive node is back. Probes it once a minute, for a quarter of an hour.
+   *
+   * @param once - a probe that is valid only now, instead of {@link PeerRequest.probe}
+   * @internal
+   */
+  recheck?(once?: Probe): void
+  /** Moves the node back in the ranking: a call has given up on it, or it lacks a message that another node has. @internal */
+  demote?(reason: 'silent' | 'lacking'): void
   /** The likely cause, while the node keeps ending its connections. */
   readonly dropError?: Error | undefined
   /** Tells whether this node was ever known by an id: its peer id, or its address. @default compares `peerId` */
@@ -64,6 +76,8 @@ export interface PeerRequest extends DeprecatedPeerRequest {
   readonly trace?: RequestTrace | undefined
   /** Returns true while no other node could be asked instead. @internal */
   readonly isOnlyNode?: (() => boolean) | undefined
+  /** Sends a small request of the same kind, for {@link ServicePeer.recheck}. @internal */
+  readonly probe?: Probe | undefined
   /** True if the response may take long on a slow link. @internal */
   readonly isResponseLarge?: boolean | undefined
   /** True if the request asks for the page after the one before. @internal */

@@ -41,7 +41,7 @@ const LOOK_UPS = 6
 /** How often a published part may fail to reach a store. */
 const MAX_LOSSES = 3
 
-/** After this long, a push may ask a second node. On a slow link both copies would arrive too late, so it gets only one attempt there. */
+/** If a part takes longer, the link may be so slow that two copies would both arrive too late. The next push then gets only one attempt. */
 const QUICK_MS = 1_000
 
 export interface UploaderInit {
@@ -185,7 +185,11 @@ export class Uploader {
     const { pubsubTopic, key } = place
     const plain = await read(blob)
     const payload = await encryptSymmetric(() => plain, key)
-    const sender = { now: clock, createTimestamp: this.#createTimestamp }
+    const sender = {
+      now: clock,
+      createTimestamp: this.#createTimestamp,
+      hedgesLate: !this.#hasPublished
+    }
     const onProgress = (event: PushProgress): void => {
       if (event.type === 'light-push:prepared') {
         piece.part = { ...event.detail, sizeBytes: blob.size }

@@ -1,4 +1,5 @@
 import { until, withDeadline } from '../../base/lib/async/deadline.ts'
+import { untilOverdue } from '../../base/peers/patience.ts'
 import { FILTER_DEFAULTS, type FilterSubscription } from './options.ts'
 import type { Subscription } from './subscription.ts'
 
@@ -23,8 +24,18 @@ export async function confirm(
   const isDone = (key: string): boolean =>
     nodes.countConfirmed(key) >= Math.min(redundancy, countConnected() || 1) ||
     !nodes.all.some((node) => node.isPending(key))
-  await withDeadline('subscribe', {}, FILTER_DEFAULTS.timeoutMs, (signal) =>
-    until(nodes, () => keys.every(isDone), signal)
+  const isConfirmed = (): boolean => keys.every((key) => nodes.countConfirmed(key) > 0)
+  const ended = new AbortController()
+  const { signal } = ended
+  const untilOthersAreOverdue = async (): Promise<void> => {
+    await until(nodes, isConfirmed, signal)
+    const pending = nodes.all.filter((node) => keys.some((key) => node.isPending(key)))
+    const options = { mayGiveUp: isConfirmed, signal }
+    await Promise.all(pending.map(({ peer }) => untilOverdue(nodes, { ...options, peer })))
+  }
+  await withDeadline('subscribe', {}, FILTER_DEFAULTS.timeoutMs, () =>
+    Promise.race([until(nodes, () => keys.every(isDone), signal), untilOthersAreOverdue()])
   ).catch(() => undefined)
-  return keys.every((key) => nodes.countConfirmed(key) > 0)
+  ended.abort()
+  return isConfirmed()
 }

@@ -97,8 +97,8 @@ export class FilterNode {
   isStandIn = false
   /** Invalid pushes in a row. */
   invalidPushes = 0
+  readonly peer: ServicePeer
   readonly #init: FilterNodeInit
-  readonly #peer: ServicePeer
   readonly #pace: Pace
   readonly #pauses: Pauses
   readonly #refused = new Map<string, Refusal>()
@@ -117,7 +117,7 @@ export class FilterNode {
   #retryAtMs = 0
 
   constructor(peer: ServicePeer, init: FilterNodeInit) {
-    this.#peer = peer
+    this.peer = peer
     this.#init = init
     this.#pace = init.paceOf(peer)
     this.#pauses = new Pauses(init)
@@ -125,7 +125,7 @@ export class FilterNode {
 
   /** The peer id, or the address until it is known. */
   get peerId(): string {
-    return this.#peer.peerId
+    return this.peer.peerId
   }
 
   /** True if the node has no topics assigned, and none left to unsubscribe from. */
@@ -169,7 +169,7 @@ export class FilterNode {
 
   /** False if the node states only other shards, and has pushed nothing on this one. It would accept the subscription all the same. */
   mayServe({ pubsubTopic }: Topic): boolean {
-    const { shards = [] } = this.#peer
+    const { shards = [] } = this.peer
     const shard = parsePubsubTopic(pubsubTopic)?.shard
     return (
       shard === undefined ||
@@ -187,7 +187,7 @@ export class FilterNode {
 
   /** Renews the subscription at once when a connection has ended, or when a node that had failed is back. */
   onConnectionChange(isConnected: boolean): void {
-    const { dropError } = this.#peer
+    const { dropError } = this.peer
     if (isConnected) {
       this.connectedAtMs = this.#init.now()
       this.isDeaf = false
@@ -408,7 +408,7 @@ export class FilterNode {
       Deadline.start('filter', { signal }, REQUEST_TIMEOUT_MS),
       (inner) =>
         servicePeers.request(
-          this.#peer,
+          this.peer,
           {
             protocols: [FILTER_SUBSCRIBE_PROTOCOL],
             encode: () => encodeFilterSubscribeRequest(request),

@@ -75,6 +75,8 @@ export class Delivery {
   #slowUploads = 0
   /** The clock corrections of the latest attempts that a node has refused, perhaps for their timestamp. */
   #refused: readonly number[] = []
+  /** The nodes that did not answer the last push that another node has accepted. */
+  #silent: readonly string[] = []
 
   constructor(session: OutboxSession, batches: LookUps, id: string, queue: Queue) {
     this.#session = session
@@ -181,7 +183,7 @@ export class Delivery {
   ): Promise<SentMessage | false | 'no-answer' | 'forbidden'> {
     const { signal } = this.#session
     try {
-      const found = await this.#batches.find(entry, store, signal)
+      const found = await this.#batches.find(entry, store, signal, this.#silent)
       this.#failedLookups = 0
       this.#session.onAnswer(entry.contentTopic)
       return found
@@ -235,6 +237,9 @@ export class Delivery {
     this.#tooSlow = isProved ? tooSlow : undefined
     if (result.status === 'published' || acceptedBy.length > 0) {
       this.#lookups = 0
+      this.#silent = result.attempts.flatMap((one) =>
+        one.reason === 'no-answer' ? one.peerId : []
+      )
       const sent = saved.sent.map((copy, index) =>
         index === saved.sent.length - 1 ? { ...copy, acceptedBy } : copy
       )

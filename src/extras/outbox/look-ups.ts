@@ -6,6 +6,8 @@ import { ageMs, MAX_RESEND_AGE_MS } from './push-entry.ts'
 import type { OutboxSession } from './session.ts'
 
 const TIMEOUT_MS = 15_000
+/** If a store node lacks a message that is this old, further nodes are asked for it. */
+const THOROUGH_AGE_MS = 2_000
 /** With no more unfinished entries than this, each is looked up at once. */
 const FEW_ENTRIES = 8
 /** Otherwise a look-up waits for this many entries, for a limited time. */
@@ -30,14 +32,19 @@ export class LookUps {
     this.#session = session
   }
 
-  /** Returns the last message of an entry that a store node has, or false. Rejects if no node answers. */
+  /**
+   * Returns the last message of an entry that a store node has, or false. Rejects if no node answers.
+   *
+   * @param silent - the nodes that got the message too, but did not answer
+   */
   async find(
     entry: OutboxEntry,
     store: PresenceStore,
-    signal: AbortSignal
+    signal: AbortSignal,
+    silent: readonly string[]
   ): Promise<SentMessage | false> {
     const { sent } = entry
-    const pushedTo = [...new Set(sent.flatMap(({ acceptedBy = [] }) => acceptedBy))]
+    const pushedTo = [...new Set([...sent.flatMap(({ acceptedBy = [] }) => acceptedBy), ...silent])]
     const last = sent.at(-1)
     // A node may leave out the topics that we may not read. Before a message counts as lost, its topic is asked about alone.
     const isOverdue = last && ageMs(last, this.#session.settings) >= MAX_RESEND_AGE_MS
@@ -70,12 +77,10 @@ export class LookUps {
     return await this.#session.semaphores.ordered.run(({ signal }) => {
       this.#batches.delete(key)
       const topics = [...new Set(batch.map(({ contentTopic }) => contentTopic))]
-      return findInStore(
-        store,
-        topics,
-        batch.flatMap(({ sent }) => sent),
-        { pushedTo, signal, defaultTimeoutMs: TIMEOUT_MS }
-      )
+      const sent = batch.flatMap((entry) => entry.sent)
+      const isThorough = sent.some((copy) => ageMs(copy, this.#session.settings) >= THOROUGH_AGE_MS)
+      const options = { pushedTo, isThorough, signal, defaultTimeoutMs: TIMEOUT_MS }
+      return findInStore(store, topics, sent, options)
     }, work)
   }
 

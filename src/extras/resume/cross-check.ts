@@ -10,6 +10,7 @@ import {
 import { fromMilliseconds, MAX_ARRIVAL } from '../../base/lib/time.ts'
 import { compare, toBatches } from './comparing.ts'
 import type { StoreContext } from './context.ts'
+import { needsFilling } from './reading.ts'
 import type { Part, Scope } from './scope.ts'
 import type { NodeRequest } from './store-nodes.ts'
 
@@ -67,7 +68,11 @@ export async function compareUnsettled(
   signal: AbortSignal
 ): Promise<boolean> {
   const parts = scopes.flatMap((scope) => toParts(scope, addRange(scope.unsettled, scope.tail)))
-  return await context.nodes.askAll((request) => compareAll(context, parts, request), true, signal)
+  return await context.nodes.askAll(
+    (request) => compareAll(context, parts, request),
+    () => true,
+    signal
+  )
 }
 
 /** Asks again about recent times that rest on one node's word. Store sync may have filled a hole of that node since. */
@@ -87,7 +92,8 @@ export async function repeatUnverified(
     return toParts(scope, spans)
   })
   if (parts.length > 0) {
-    await context.nodes.askAll((request) => compareAll(context, parts, request), false, signal)
+    const ask = (request: NodeRequest): Promise<void> => compareAll(context, parts, request)
+    await context.nodes.askAll(ask, () => scopes.some(needsFilling), signal)
   }
 }
 
@@ -135,7 +141,10 @@ async function crossCheck(
     part.scope.note(part, cutRanges([part], part.scope.coverage?.since ?? 0n))
   }
   try {
-    const isComplete = await nodes.askAll(ask, attempt === 'first', signal)
+    // In the background, gaps are filled only after this.
+    const isUrgent = (): boolean =>
+      attempt === 'first' || (attempt === 'again' && batch.some(({ scope }) => needsFilling(scope)))
+    const isComplete = await nodes.askAll(ask, isUrgent, signal)
     const isDone = isComplete || attempt === 'last'
     const recent = toRecent(context)
     // One node's word is not enough while it can still get messages from others.

@@ -32,7 +32,7 @@ export interface ResumeComponents {
 
 /** The part of a light node that resume uses. */
 export interface ResumeNode {
-  readonly servicePeers: Pick<ServicePeers, 'candidates'>
+  readonly servicePeers: Pick<ServicePeers, 'candidates' | 'waitForConnection'>
   /** The status becomes `offline` as soon as this list is empty. */
   readonly connectedPeers?: readonly string[] | undefined
   /** Lets resume retry as soon as a node connects. */
@@ -86,7 +86,7 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
   readonly intervalMs?: number | undefined
   /** Time between two comparisons while no messages are pushed, in milliseconds. @default 5000 */
   readonly pollIntervalMs?: number | undefined
-  /** How many store nodes to use. @default 3 */
+  /** How many store nodes to use. With three, a fourth is asked while all of them are silent. @default 3 */
   readonly maxNodes?: number | undefined
   /** `'time-range'` hides the content topics from the store nodes, at the cost of reading all messages. */
   readonly privacy?: 'time-range' | undefined

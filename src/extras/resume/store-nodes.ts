@@ -1,4 +1,5 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
+import { type HedgedAttempt, hedge } from '../../base/lib/async/hedge.ts'
 import {
   causeOf,
   isNodeError,
@@ -6,20 +7,33 @@ import {
   judge,
   REFUSAL_RETRY_MS
 } from '../../base/lib/verdict.ts'
+import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts'
+import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../../base/wire/store-query-3.ts'
 import { hasErrorCode, NoUsablePeerError, type PeerFailure, TimeoutError } from '../../errors.ts'
-import type { ResumeNode, ResumeSettings } from './options.ts'
+import { RESUME_DEFAULTS, type ResumeNode, type ResumeSettings } from './options.ts'
 
 /** Longest time with one node, because a node can invent messages endlessly. Messages read before that stay stored. */
 const NODE_TIMEOUT_MS = 600_000
-/** While somebody waits for all nodes, one that answers nothing for this long counts as dead. */
+/** While somebody waits for all nodes, one that answers nothing for this long counts as dead, even if no other has answered. */
 const SILENCE_MS = 10_000
+
+/** See {@link reportAnswer}. It is a symbol, because a request is passed to the store client as its options. */
+const ON_ANSWER: unique symbol = /* @__PURE__ */ Symbol('answer')
 
 /** How to ask a store node. */
 export interface NodeRequest {
   /** Without it, the store client chooses a node. */
   readonly peerId?: string | undefined
   readonly signal: AbortSignal
+  readonly [ON_ANSWER]?: () => void
+}
+
+/** What the caller of one request hears about it. */
+interface Hooks {
+  /** Gets the request before it starts. It is aborted when it has ended. */
+  readonly watch?: (request: Deadline) => void
+  readonly onAnswer?: () => void
 }
 
 type Ask<T> = (request: NodeRequest) => Promise<T>
@@ -28,6 +42,8 @@ type Ask<T> = (request: NodeRequest) => Promise<T>
 export class StoreNodes {
   /** The nodes that forbid these topics. They are not asked for a while. */
   readonly refusals = new Map<string | undefined, { error: Error; untilMs: number }>()
+  /** True if no later comparison will make up for a slow node, so that it gets its time even after another has answered. */
+  isLastChance = false
   readonly #node: ResumeNode | undefined
   readonly #settings: ResumeSettings
   #onForbidden: (() => void) | undefined
@@ -45,19 +61,58 @@ export class StoreNodes {
   }
 
   /**
-   * Asks one node after the other until one succeeds.
+   * Asks one node after the other until one succeeds. While a node is silent, the next one is asked too, and the first answer decides.
    *
    * @param turn - selects the first node. Vary it, because a node may lack messages
    */
   async askAny<T>(turn: number, ask: Ask<T>, signal: AbortSignal): Promise<T> {
-    const peerIds = this.#peerIds()
-    const start = turn % (peerIds.length || 1)
+    const { maxNodes } = this.#settings
+    const all = this.#candidates
+    const inUse = all?.slice(0, maxNodes)
+    const working = worthWaitingFor(inUse ?? [])
+    const start = turn % (working.length || 1)
+    const left = [
+      ...new Set([...working.slice(start), ...working.slice(0, start), ...(inUse ?? [undefined])])
+    ]
+    // An app that has lowered the limit may want to keep its topics from further nodes.
+    const spare = maxNodes < RESUME_DEFAULTS.maxNodes ? [] : (all?.slice(maxNodes) ?? [])
     const failures: PeerFailure[] = []
-    for (const peerId of [...peerIds.slice(start), ...peerIds.slice(0, start)]) {
+    let latest: ServicePeer | undefined
+    const askNext: HedgedAttempt<[T]> = async (inner, claim) => {
+      const queue = left.length > 0 ? left : spare
+      if (queue.length === 0) {
+        return undefined
+      }
+      const peer = queue.shift()
+      latest = peer
       try {
-        return await this.#ask(peerId, ask, false, signal)
+        return [await this.#ask(peer, ask, inner, { onAnswer: claim })]
       } catch (error) {
-        failures.push(...toFailures(peerId, toPeerError(error, signal)))
+        if (inner.aborted) {
+          queue.push(peer) // The node that has overtaken it may still fail.
+        }
+        failures.push(...toFailures(peer?.peerId, toPeerError(error, inner)))
+        return undefined
+      }
+    }
+    // No node counts as silent while the first connection is being made.
+    const sleep = async (ms: number, inner: AbortSignal): Promise<void> => {
+      await this.#node?.servicePeers.waitForConnection?.(inner)
+      await this.#settings.sleep(ms, inner)
+    }
+    // A page may be on its way, unless the node has no connection or has just refused.
+    const isPatient = (): boolean =>
+      this.#node?.connectedPeers?.includes(latest?.peerId ?? '') !== false &&
+      !latest?.pace?.isPausing
+    while (left.length > 0) {
+      const hasNext = left.length + spare.length > 1
+      const answer = await hedge(askNext, hasNext ? askNext : undefined, {
+        signal,
+        sleep,
+        isPatient
+      })
+      if (answer !== undefined) {
+        return answer[0]
       }
     }
     throw toError(failures)
@@ -66,18 +121,30 @@ export class StoreNodes {
   /**
    * Asks all nodes at once.
    *
-   * @param isUrgent - do not wait long for a silent node
+   * @param isUrgent - tells whether somebody waits. Once a node has answered, a silent one is then given up
    * @returns false if a node has failed that may answer later
    * @throws {@link NoUsablePeerError} if all have failed
    */
-  async askAll(ask: Ask<unknown>, isUrgent: boolean, signal: AbortSignal): Promise<boolean> {
-    const results = await Promise.all(
-      this.#peerIds().map((peerId) =>
-        this.#ask(peerId, ask, isUrgent, signal).then(
-          () => undefined,
-          (error: unknown) => toFailures(peerId, toPeerError(error, signal))
+  async askAll(ask: Ask<unknown>, isUrgent: () => boolean, signal: AbortSignal): Promise<boolean> {
+    const { maxNodes, sleep } = this.#settings
+    const answered = Promise.withResolvers<void>()
+    const askOne = (peer: ServicePeer | undefined): Promise<PeerFailure[] | void> => {
+      const watch = (request: Deadline): void => {
+        const options = { peer, mayGiveUp: isUrgent, signal: request.signal, sleep }
+        const isDead = (): boolean => isUrgent() && request.movedAtMs(Infinity) === -Infinity
+        this.#limit(request, SILENCE_MS, isDead)
+        answered.promise.then(
+          () => request.aborted || giveUpWhenOverdue('resume', request, options),
+          () => {}
         )
+      }
+      return this.#ask(peer, ask, signal, { watch }).then(
+        () => (this.isLastChance ? undefined : answered.resolve()),
+        (error: unknown) => toFailures(peer?.peerId, toPeerError(error, signal))
       )
+    }
+    const results = await Promise.all(
+      (this.#candidates?.slice(0, maxNodes) ?? [undefined]).map(askOne)
     )
     const failures = results.flatMap((result) => result ?? [])
     if (!results.includes(undefined)) {
@@ -86,39 +153,41 @@ export class StoreNodes {
     return results.every((result) => result?.some(({ error }) => isUnsupported(error)) ?? true)
   }
 
-  #peerIds(): readonly (string | undefined)[] {
-    return (
-      this.#node?.servicePeers
-        .candidates([STORE_QUERY_3_PROTOCOL])
-        .slice(0, this.#settings.maxNodes)
-        .map(({ peerId }) => peerId) ?? [undefined]
+  /** Undefined if the store client chooses. */
+  get #candidates(): readonly ServicePeer[] | undefined {
+    return this.#node?.servicePeers.candidates([STORE_QUERY_3_PROTOCOL])
+  }
+
+  #limit(request: Deadline, ms: number, isOver = (): boolean => true): void {
+    this.#settings.sleep(ms, request.signal).then(
+      () => isOver() && request.abort(new TimeoutError('resume', ms)),
+      () => {}
     )
   }
 
   async #ask<T>(
-    peerId: string | undefined,
+    peer: ServicePeer | undefined,
     ask: Ask<T>,
-    isUrgent: boolean,
-    outer: AbortSignal
+    outer: AbortSignal,
+    { watch, onAnswer }: Hooks
   ): Promise<T> {
+    const peerId = peer?.peerId
     const { monotonicNow } = this.#settings
     const refusal = this.refusals.get(peerId)
     if (refusal !== undefined && refusal.untilMs > monotonicNow()) {
       throw refusal.error
     }
     const ended = new Deadline([outer])
-    const limit = (ms: number, isOver: () => boolean): void => {
-      this.#settings.sleep(ms, ended.signal).then(
-        () => isOver() && ended.abort(new TimeoutError('resume', ms)),
-        () => {}
-      )
+    const noteAnswer = (): void => {
+      if (!ended.aborted) {
+        ended.renew()
+        onAnswer?.()
+      }
     }
-    limit(NODE_TIMEOUT_MS, () => true)
-    if (isUrgent) {
-      limit(SILENCE_MS, () => ended.movedAtMs(Infinity) === -Infinity)
-    }
+    this.#limit(ended, NODE_TIMEOUT_MS)
+    watch?.(ended)
     try {
-      return await ended.run(({ signal }) => ask({ peerId, signal }))
+      return await ended.run(({ signal }) => ask({ peerId, signal, [ON_ANSWER]: noteAnswer }))
     } catch (error) {
       if (judge(error) === 'login') {
         this.refusals.set(peerId, {
@@ -134,11 +203,9 @@ export class StoreNodes {
   }
 }
 
-/** Counts an answer as work of its request. A store client that an app brings does not do that. */
-export function reportAnswer({ signal }: NodeRequest): void {
-  const step = new Deadline([signal])
-  step.renew()
-  step.close()
+/** Counts an answer as progress of its request, and ends the same request at other nodes. */
+export function reportAnswer(request: Pick<NodeRequest, 'peerId' | typeof ON_ANSWER>): void {
+  request[ON_ANSWER]?.()
 }
 
 /** Says why no node could be asked. If all forbid it, that is the error. */

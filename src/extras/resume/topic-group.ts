@@ -75,11 +75,13 @@ export class TopicGroup {
 
   /** Reads everything that was missed. */
   async runOnce(signal: AbortSignal): Promise<void> {
-    this.#context.nodes.refusals.clear()
+    const { nodes } = this.#context
+    nodes.refusals.clear()
     const scopes = [...this.topics].map(({ scope }) => scope)
     await this.#catchUp(scopes, signal)
     await this.#fillGaps(scopes, signal)
-    await this.verify(signal)
+    nodes.isLastChance = true
+    await this.verify(signal).finally(() => (nodes.isLastChance = false))
     await settle(this.#context, scopes, 'last', signal).catch((error) => toPeerError(error, signal))
   }
 

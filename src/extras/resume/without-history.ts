@@ -6,6 +6,7 @@ import type { StoreContext } from './context.ts'
 import { type Inbox, MAX_KEYS } from './inbox.ts'
 import { PROPAGATION } from './network-time.ts'
 import { NO_END, toScopeName } from './scope.ts'
+import { reportAnswer } from './store-nodes.ts'
 
 /** If this many of the newest messages lie within a minute, the rest of that minute is listed by hash instead of read. */
 const PROBE_MESSAGES = 5
@@ -42,6 +43,7 @@ export function withoutHistory(
   ): Promise<Set<string> | undefined> {
     const hashes = new Set<string>()
     for await (const { messageHash } of store.queryHashes(criteria, options)) {
+      reportAnswer(options)
       if (hashes.add(toHex(messageHash)).size > MAX_KEYS) {
         return undefined
       }
@@ -63,6 +65,7 @@ export function withoutHistory(
       ...options,
       pageLimit: PROBE_MESSAGES
     })) {
+      reportAnswer(options)
       if (probe.completeness !== 'more') {
         yield probe
         return

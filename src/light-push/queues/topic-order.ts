@@ -119,6 +119,11 @@ export class TopicOrder {
     return false
   }
 
+  /** Counts a success as progress for the later pushes that are held at other nodes, whose own queues do not move. */
+  renewHeld(place: number): void {
+    this.#holding.forEach((pace) => pace.renewBehind(place))
+  }
+
   /** True if a push need not wait while a node refuses larger ones. */
   mayPass(push: PendingPush, { sizeLimit }: Pace): boolean {
     if (!sizeLimit.letsPass(push.bytes)) {

@@ -69,9 +69,13 @@ export class AttemptLog {
     return attempts.some((attempt) => !isRateLimited(attempt) && !isOver(attempt))
   }
 
-  /** Returns the best node that may still accept the message: an untried one, then one that cannot have it already. */
-  next(candidates: readonly ServicePeer[]): ServicePeer | undefined {
-    if (this.left <= 0) {
+  /**
+   * Returns the best node that may still accept the message: an untried one, then one that cannot have it already.
+   *
+   * @param isFree - true if the limit of attempts does not apply
+   */
+  next(candidates: readonly ServicePeer[], isFree = false): ServicePeer | undefined {
+    if (this.left <= 0 && !isFree) {
       return undefined
     }
     const running = [...this.running.keys(), ...this.waiting].map(({ peerId }) => peerId)

@@ -16,7 +16,7 @@ import type { PushAttempt, PushOutcome, PushStatus } from '../result.ts'
 import type { EncodedMessage } from './encoded-message.ts'
 
 /** Largest response to a push, in bytes. */
-const MAX_RESPONSE_BYTES = 64 * 1024
+export const MAX_RESPONSE_BYTES = 64 * 1024
 
 /** How nodes say that they have a message already. */
 const ALREADY_SEEN = /already[- ](seen|known|received)|duplicate message/i
@@ -45,13 +45,11 @@ export async function askNode(
 ): Promise<PushAttempt> {
   const { now, clock, attemptTimeoutMs } = settings
   const protocols = settings.protocols.map(({ protocol }) => protocol)
-  const versionOf = (protocol: string): LightPushProtocol =>
-    settings.protocols.find((version) => version.protocol === protocol) as LightPushProtocol
   const startedAtMs = now()
   const sinceMs = clock.now()
   const requestId = createRequestId()
   const decode = decodeOnce(({ protocol, bytes, peerId }) =>
-    versionOf(protocol).decode(bytes, requestId, peerId)
+    findVersion(settings, protocol).decode(bytes, requestId, peerId)
   )
   let message: EncodedMessage | undefined
   let isSent = false
@@ -68,7 +66,11 @@ export async function askNode(
         throw tooOld
       }
       protocol = negotiated
-      return versionOf(negotiated).encode(requestId, message.info.pubsubTopic, message.bytes)
+      return findVersion(settings, negotiated).encode(
+        requestId,
+        message.info.pubsubTopic,
+        message.bytes
+      )
     },
     readStatus: (answered) => {
       const answer = decode(answered)
@@ -112,6 +114,10 @@ export async function askNode(
     error,
     retryHelps: canRetry(outcome, error)
   }
+}
+
+export function findVersion({ protocols }: PushSettings, protocol: string): LightPushProtocol {
+  return protocols.find((version) => version.protocol === protocol) as LightPushProtocol
 }
 
 /** Returns the attempt for a node that failed before there was a message to send. */

@@ -1,5 +1,13 @@
 import { withDeadline } from '../../base/lib/async/deadline.ts'
+import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
+import {
+  giveUpWhenOverdue,
+  isWorking,
+  LOOK_UP_HOOKS,
+  worthWaitingFor
+} from '../../base/peers/patience.ts'
+import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import type { PresenceStore } from '../options.ts'
 import type { PreparedMessage } from '../result.ts'
@@ -14,6 +22,8 @@ const MAX_LOOKUP_MS = 300_000
 export interface LookUpOptions {
   /** Peer ids of the nodes that the message was pushed to. */
   readonly pushedTo: readonly string[]
+  /** True if further nodes are asked for the messages that the first one lacks, since that one may have lost its relay peers. */
+  readonly isThorough: boolean
   /** Time limit for a look-up, in milliseconds. */
   readonly timeoutMs?: number | undefined
   /** Otherwise, how long it may go without progress. */
@@ -21,18 +31,27 @@ export interface LookUpOptions {
   readonly signal: AbortSignal
 }
 
+/** Which nodes one look-up asks. */
+interface Target {
+  readonly exceptPeerIds: readonly string[]
+  /** The only node. */
+  readonly peer?: ServicePeer
+  /** Tells whether the caller can do without an answer that is overdue. */
+  readonly mayGiveUp?: () => boolean
+}
+
 /**
  * Looks for messages of one pubsub topic. Prefers a store node outside `pushedTo`, whose answer also shows that they were relayed. If
- * none answers, the node that accepted them is believed.
+ * none answers in time, the node that accepted them is trusted.
  *
- * @returns the `messageHash` of each message that the node has
+ * @returns the `messageHash` of each message that a node has
  * @throws what the look-up throws
  */
 export async function findInStore(
   store: PresenceStore,
   contentTopics: readonly string[],
   messages: readonly PreparedMessage[],
-  { pushedTo, defaultTimeoutMs, ...options }: LookUpOptions
+  { pushedTo, isThorough, defaultTimeoutMs, ...options }: LookUpOptions
 ): Promise<ReadonlySet<Uint8Array>> {
   const times = messages.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
   const [first = 0n] = times
@@ -42,24 +61,71 @@ export async function findInStore(
     timeStart: first - CLOCK_TOLERANCE,
     timeEnd: (times.at(-1) ?? first) + CLOCK_TOLERANCE
   }
-  const find = async (exceptPeerIds: readonly string[]): Promise<Set<Uint8Array>> => {
-    const hashes = messages.map(({ messageHash }) => messageHash)
-    const { timeoutMs = MAX_LOOKUP_MS } = options
-    const has = await withDeadline('look-up', options, defaultTimeoutMs, ({ signal }) =>
-      store.has(hashes, { within, exceptPeerIds, signal, timeoutMs })
-    )
+  const { timeoutMs = MAX_LOOKUP_MS } = options
+  const found = new Set<Uint8Array>()
+  const findMissing = (): Uint8Array[] =>
+    messages.map(({ messageHash }) => messageHash).filter((hash) => !found.has(hash))
+  /** The nodes of the shard, and the ids of those that have answered. An app's own store client reveals neither. */
+  let nodes: readonly ServicePeer[] = []
+  const answered: string[] = []
+  const onAnswer = (peerId: string): unknown => answered.push(peerId)
+
+  const ask = async ({ exceptPeerIds, peer, mayGiveUp }: Target): Promise<void> => {
+    const hashes = findMissing()
+    const select = (peers: readonly ServicePeer[]): readonly ServicePeer[] => {
+      nodes = peers
+      return peer ? [peer] : exceptPeerIds.length > 0 ? worthWaitingFor(peers) : peers
+    }
+    const ended = new AbortController()
+    const has = await withDeadline('look-up', options, defaultTimeoutMs, (request) => {
+      if (mayGiveUp !== undefined) {
+        giveUpWhenOverdue('look-up', request, { peer, mayGiveUp, signal: ended.signal })
+      }
+      const own = { [LOOK_UP_HOOKS]: { select, onAnswer } }
+      return store.has(hashes, { within, exceptPeerIds, signal: request.signal, timeoutMs, ...own })
+    }).finally(() => ended.abort(null))
     if (has.length < hashes.length) {
       throw new InvalidArgumentError('store.has', 'must return an answer for each hash')
     }
-    return new Set(hashes.filter((_, index) => has[index]))
+    hashes.forEach((hash, index) => has[index] && found.add(hash))
   }
-  try {
-    return await find(pushedTo)
-  } catch (error) {
+  const throwIfEnded = (error: unknown): void => {
     options.signal.throwIfAborted()
-    if (pushedTo.length === 0 || hasErrorCode(error, 'ERR_CLOSED')) {
+    if (hasErrorCode(error, 'ERR_CLOSED')) {
       throw error
     }
-    return await find([])
   }
+
+  try {
+    const mayGiveUp = (): boolean =>
+      nodes.some((peer) => isAmong(peer, pushedTo) && isWorking(peer))
+    await ask({ exceptPeerIds: pushedTo, mayGiveUp })
+  } catch (error) {
+    throwIfEnded(error)
+    if (pushedTo.length === 0) {
+      throw error
+    }
+    await ask({ exceptPeerIds: [] })
+    nodes.forEach((peer) => peer.recheck?.())
+    return found
+  }
+  const { size } = found
+  if (isThorough && findMissing().length > 0) {
+    const lacking = nodes.filter((peer) => isAmong(peer, answered))
+    const exceptPeerIds = [...pushedTo, ...answered]
+    const further = nodes.filter((peer) => !isAmong(peer, exceptPeerIds) && !peer.lacksService)
+    await Promise.all(
+      further
+        .slice(0, MAX_HEDGED_NODES - 1)
+        .map((peer) => ask({ exceptPeerIds, peer, mayGiveUp: () => true }).catch(throwIfEnded))
+    )
+    if (found.size > size) {
+      lacking.forEach((peer) => peer.demote?.('lacking'))
+    }
+  }
+  return found
+}
+
+function isAmong(peer: ServicePeer, peerIds: readonly string[]): boolean {
+  return peerIds.some((peerId) => hasId(peer, peerId))
 }

@@ -23,6 +23,7 @@ import { askNode, type Slot, toStatus, toUnsent } from './attempt.ts'
 import { AttemptLog, isUnknown } from './attempt-log.ts'
 import { isClockBehind } from './clock-report.ts'
 import type { Confirmation } from './confirmation.ts'
+import { sendCopy } from './copy.ts'
 import type { EncodedMessage } from './encoded-message.ts'
 import { Route } from './route.ts'
 import { Stamper } from './stamper.ts'
@@ -48,7 +49,7 @@ type State =
   | { readonly name: 'waiting'; readonly peer: ServicePeer; readonly hasPaused: boolean }
   /** Sets the timestamp and makes the proof, as late as possible. */
   | { readonly name: 'stamping'; readonly slot: Slot }
-  /** Asks the node, and a second one if it is silent. */
+  /** Asks the node, and further ones while it is silent. */
   | { readonly name: 'sending'; readonly slot: Slot; readonly message: EncodedMessage }
   | { readonly name: 'pausing'; readonly pauseMs: number; readonly next: State }
   /** Asks a store node for a message that may have been sent, before it is sent again. */
@@ -316,7 +317,8 @@ export class Push {
     // A refusal is not kept from the app for long because of a node that keeps failing.
     const isLimited = peer && (!this.#stamper.mayRestamp || (log.isRefused && log.needsPause(peer)))
     const tooOld = isLimited && this.#message?.checkAge()
-    this.#log.tooOld ??= tooOld || undefined
+    // If the last node could not be reached or did not answer, that is the cause, and not the age.
+    log.tooOld ??= (log.ended.at(-1)?.error === undefined && tooOld) || undefined
     if (peer === undefined || tooOld) {
       return DONE
     }
@@ -410,21 +412,37 @@ export class Push {
   }
 
   async #send(slot: Slot, message: EncodedMessage): Promise<State> {
+    // An app's own service peers, which bring no pace, cannot tell a slow link from a silent node.
+    const isFree =
+      this.#options.sender?.hedgesLate && this.#options.maxAttempts === 1 && !!slot.peer.pace
+    const asked = new Set([slot.peer.peerId])
     const askSecond = async (signal: AbortSignal): Promise<true | undefined> => {
       this.#mayAskSecond = false // Later attempts of this push are not hedged.
-      const peer = this.#log.next(this.#candidates)
-      if (peer === undefined || this.#waitMs(peer) > 0) {
+      const peer = this.#log.next(this.#candidates, isFree)
+      // A node that has just failed gets its next attempt after a pause.
+      if (peer === undefined || this.#waitMs(peer) > 0 || asked.has(peer.peerId)) {
         return undefined
       }
+      asked.add(peer.peerId)
       this.#log.waiting.add(peer)
       const second = await this.#take(peer, signal)
       return second && (await this.#ask(second, message, signal))
     }
-    const isPublished = await hedge(
-      (signal) => this.#ask(slot, message, signal),
-      this.#mayAskSecond && this.#candidates.length > 1 ? askSecond : undefined,
-      { signal: this.#deadline.signal }
-    )
+    const send = (signal: AbortSignal): Promise<true | undefined> =>
+      hedge(
+        (inner) => this.#ask(slot, message, inner),
+        this.#mayAskSecond && this.#candidates.length > 1 ? askSecond : undefined,
+        { signal, isPatient: () => isFree === true }
+      )
+    const { redundancy = 1 } = this.#options
+    const isPublished = await (redundancy > 1
+      ? sendCopy(slot.peer, send, {
+          servicePeers: this.#peers,
+          settings: this.#settings,
+          deadline: this.#deadline,
+          findPublished: () => (this.#published.aborted ? this.#message : undefined)
+        })
+      : send(this.#deadline.signal))
     // After a success elsewhere, "unknown" often means that the node has the message already.
     const isKnown = this.#published.aborted && this.#log.at(slot.peer).some(isUnknown)
     return isPublished || isKnown ? DONE : CONNECTING
@@ -481,6 +499,7 @@ export class Push {
     }
     // The queue of a node that has failed moves too, if its pushes succeed at another one.
     this.#turns.forEach(({ pace }) => pace.renewBehind(this.#place))
+    this.#settings.queue.order.renewHeld(this.#place)
     this.#settings.queue.settle(this.#pending)
     this.#published.abort(null) // Without a reason, it would create a costly error.
     return true

@@ -16,8 +16,6 @@ export interface WalkInit extends FailuresInit {
   readonly position: WalkPosition
   /** Makes the token for a page or an error. */
   readonly encodePosition: (position: WalkPosition) => string
-  /** The only node to ask. */
-  readonly peerId?: string
   /** False: does not ask a second node if the first one is silent. @default true */
   readonly mayAskSecond?: boolean
   /** False: does without WebCrypto, so that a later answer cannot overtake one that is being hashed. @default true */

@@ -66,7 +66,7 @@ describe('LightPushClient.push, if a node does not respond', () => {
     expect(attempts.map(({ peerId }) => peerId)).to.deep.equal(['a', 'b'])
   })
 
-  it('tries no third node while two are pending, and returns unknown even if the second rejects the message', async () => {
+  it('gives a second node two seconds, and returns unknown even if the second rejects the message', async () => {
     const nodes = [silent('a'), silent('b'), silent('c')]
     const short = await push(nodes, { timeoutMs: 2_500 })
     expect(short).to.deep.include({ status: 'unknown', asked: ['a', 'b'] })
@@ -76,7 +76,7 @@ describe('LightPushClient.push, if a node does not respond', () => {
     })
   })
 
-  it('tries a third node only after the first one has timed out, even if the second rejects the message', async () => {
+  it('tries a third node while the first is silent, if the second rejects the message', async () => {
     let isFirstPending = true
     const first: FakePeer = {
       ...silent('a'),
@@ -100,7 +100,7 @@ describe('LightPushClient.push, if a node does not respond', () => {
     expect({ status, asked, wasFirstPending }).to.deep.equal({
       status: 'published',
       asked: ['a', 'b', 'c'],
-      wasFirstPending: false
+      wasFirstPending: true
     })
   })
 

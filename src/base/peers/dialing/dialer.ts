@@ -21,6 +21,15 @@ const HEAD_START_MS = 250
 /** Time between the dials of a node that cannot be reached. Calls wait that long for a node that is back. */
 const REDIAL = { minBackoffMs: 500, maxBackoffMs: 2_000 }
 
+/** A dial and the first request take about this much longer than the dial alone. */
+const WITH_REQUEST = 1.3
+
+/** A dial takes at most about this many round trips. */
+const DIAL_ROUND_TRIPS = 5
+
+/** A longer time says more about an outage than about the link, in milliseconds. */
+const MAX_USUAL_DIAL_MS = 5_000
+
 /** When a node that could not be reached may be dialed again. */
 interface Pause {
   readonly failures: number
@@ -36,6 +45,8 @@ export class Dialer {
   readonly #admissions: Admissions | undefined
   readonly #dials = new WeakMap<Peer, SharedTask<Connection>>()
   readonly #pauses = new WeakMap<Peer, Pause>()
+  /** How long a dial should take, judging by the fastest dial and the fastest request. */
+  #usualMs: number | undefined
 
   constructor(
     libp2p: Pick<Libp2p, 'dial'>,
@@ -71,12 +82,19 @@ export class Dialer {
     }
   }
 
+  /** Records a time that is no shorter than a round trip. */
+  noteRoundTrip(ms: number): void {
+    this.#usualMs = Math.min(this.#usualMs ?? MAX_USUAL_DIAL_MS, DIAL_ROUND_TRIPS * ms)
+  }
+
   async #open(peer: Peer, signal: AbortSignal): Promise<Connection> {
     const pause = this.#pauses.get(peer)
     const pauseMs = Math.max(pause?.untilMs ?? 0, peer.drops.pausedUntilMs) - monotonicNow()
     if (pauseMs > 0) {
       await delay(pauseMs, signal)
     }
+    const startedAtMs = monotonicNow()
+    peer.isDialOnTime = () => monotonicNow() < startedAtMs + WITH_REQUEST * (this.#usualMs ?? 0)
     try {
       const dialOnce = (): Promise<Connection> =>
         this.#dialAny(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal)
@@ -90,9 +108,14 @@ export class Dialer {
       peer.matches(connection)
       peer.dialScore.succeeded()
       peer.dialError = undefined
+      for (const service of peer.services.values()) {
+        service.silence.note(false)
+      }
+      this.noteRoundTrip((monotonicNow() - startedAtMs) / DIAL_ROUND_TRIPS)
       this.#pauses.delete(peer)
       return connection
     } catch (error) {
+      peer.isDialOnTime = undefined
       if (!signal.aborted && !isOffline()) {
         peer.dialScore.failed()
         peer.dialError = error as Error

@@ -139,6 +139,11 @@ export class Pace {
     return this.#limit.isPausing
   }
 
+  /** See {@link RateLimit.keepsRefusing}. */
+  get keepsRefusing(): boolean {
+    return this.#limit.keepsRefusing
+  }
+
   #movedAtMs(cutoffMs: number): number {
     const times = Array.from(this.#running.values(), (one) => one.deadline?.movedAtMs(cutoffMs))
     return Math.max(this.#workedAtMs, ...times.filter((atMs) => atMs !== undefined))

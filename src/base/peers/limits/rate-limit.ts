@@ -59,6 +59,11 @@ export class RateLimit {
     return this.#pauses > 0
   }
 
+  /** True if the node has also refused the requests after two pauses. */
+  get keepsRefusing(): boolean {
+    return this.#pauses > 2
+  }
+
   /** True while requests are spaced. */
   get isActive(): boolean {
     return this.#pauses > 0 || this.#currentGapMs > 0

@@ -6,12 +6,14 @@ import {
   type PeerFailure,
   type WakuLightError
 } from '../../../errors.ts'
-import { monotonicNowWithSleep } from '../../lib/async/clock.ts'
+import { monotonicNow, monotonicNowWithSleep } from '../../lib/async/clock.ts'
+import type { Work } from '../../lib/async/deadline.ts'
 import { Pace } from '../limits/pace.ts'
 import { isUsable } from '../transport/connection-hooks.ts'
 import { type AddressPolicy, parseServiceAddress } from './addresses.ts'
 import { Drops } from './drops.ts'
 import type { ServiceHealth } from './node-event.ts'
+import { type Probe, Silence } from './silence.ts'
 
 /** What a service node may do for a client, whatever the version of the protocol. */
 export type Service = 'light-push' | 'store' | 'filter' | 'sync'
@@ -95,8 +97,9 @@ export interface RequestLimits {
 }
 
 /** One service of one node: the queue of requests for it, and how well the node served them. */
-export class PeerService {
+export class PeerService implements Work {
   readonly pace: Pace
+  readonly silence: Silence
   readonly score = new PeerScore(monotonicNowWithSleep)
   health: ServiceHealth | undefined
   readonly #peer: Peer
@@ -106,6 +109,7 @@ export class PeerService {
     this.#peer = peer
     this.#name = name
     this.pace = new Pace(limits.maxRequestsPerPeer, limits.maxWaitingRequestsPerPeer)
+    this.silence = new Silence(this.pace)
   }
 
   get peerId(): string {
@@ -125,6 +129,28 @@ export class PeerService {
   get isFailing(): boolean {
     const score = Math.min(this.score.value, this.#peer.dialScore.value)
     return this.lacksService || score < -FAILURE_COST / 2
+  }
+
+  get isUnresponsive(): boolean {
+    return this.silence.isUnresponsive
+  }
+
+  recheck(once?: Probe): void {
+    this.silence.recheck(once)
+  }
+
+  demote(reason: 'silent' | 'lacking'): void {
+    this.score.failed()
+    if (reason === 'silent') {
+      this.silence.note(true)
+      this.recheck()
+    }
+  }
+
+  /** A dial that is on time counts as progress for those who would turn to another node. It extends no time limit. */
+  movedAtMs(cutoffMs: number): number {
+    const isOnTime = this.#peer.isDialOnTime?.() && !this.isUnresponsive
+    return cutoffMs === Infinity && isOnTime ? monotonicNow() : -Infinity
   }
 
   get dropError(): Error | undefined {
@@ -154,6 +180,8 @@ export class Peer {
   hasAnswered = false
   /** Why the last dial failed. */
   dialError: Error | undefined
+  /** Tells whether it is too early to expect an answer over the connection that was dialed last. */
+  isDialOnTime: (() => boolean) | undefined
   /** The addresses that may be dialed, in the order given. */
   readonly multiaddrs: Multiaddr[] = []
   /** How reliably the node could be dialed. */

@@ -10,12 +10,17 @@ import { type PeerService } from '../model/peer.ts'
 import type { PeerRequest, PeerResponse, ServicePeer } from '../service-peers.ts'
 import { type ReadyConnection, sendRequest } from './request.ts'
 
-/** See {@link ServicePeers.request}. */
+/**
+ * See {@link ServicePeers.request}.
+ *
+ * @param hasOthers - tells whether another node is connected. Otherwise a failure may be that of our own link
+ */
 export async function requestService(
-  { pace, score }: PeerService,
+  { pace, score, silence }: PeerService,
   connect: () => Promise<ReadyConnection>,
   request: PeerRequest & { readonly trace: RequestTrace },
-  deadline: Deadline
+  deadline: Deadline,
+  hasOthers: () => boolean
 ): Promise<PeerResponse & ServicePeer> {
   const { trace, turn } = request
   trace.queuedAtMs = turn?.queuedAtMs ?? trace.queuedAtMs
@@ -30,6 +35,7 @@ export async function requestService(
     const response = await pace.send(turn, deadline, () =>
       sendRequest(connect, upgradeRequest(request), deadline)
     )
+    silence.note(false)
     trace.end(() => request.readStatus?.(response))
     return response
   } catch (error) {
@@ -38,6 +44,7 @@ export async function requestService(
     trace.fail(error, deadline.aborted || (isTooLong && request.isResponseLarge === true))
     if (isFault(error) && !isTooLong && !isOffline()) {
       score.failed()
+      silence.note(hasErrorCode(error, 'ERR_CONNECTION', 'ERR_TIMEOUT') && hasOthers())
     }
     throw error
   }
