@@ -13,7 +13,10 @@ const LOADERS = {
   '@waku/sdk': () => loadWakuSdk(import('../../test/interop/js-waku/sdk.js'))
 }
 
-/** Imports a client, one of {@link LOADERS}; returns `start(address, contentTopic)`. */
+/**
+ * Imports a client, one of {@link LOADERS}; returns `start(address, contentTopic, options)`. All but `openChannel` also take a list of
+ * addresses. The SDKs push to one node and do not retry, unless `options.hasDefaults` is set.
+ */
 export function load(client) {
   return LOADERS[client]()
 }
@@ -67,7 +70,7 @@ async function loadWakuLight() {
   }
   return async (address, contentTopic) => {
     const node = await createLightNode({
-      serviceNodes: [address],
+      serviceNodes: [address].flat(),
       network: {
         clusterId: CLUSTER_ID,
         shards: Array.from({ length: SHARD_COUNT }, (_, shard) => shard)
@@ -115,20 +118,20 @@ async function loadWakuSdk(importing) {
     older: { paginationLimit: 20, paginationForward: false },
     singleOlder: { paginationLimit: 1, paginationForward: false }
   }
-  return async (address, contentTopic) => {
+  return async (address, contentTopic, { hasDefaults = false } = {}) => {
     const node = await createLightNode({
       networkConfig: { clusterId: CLUSTER_ID, numShardsInCluster: SHARD_COUNT },
       defaultBootstrap: false,
       discovery: { dns: false, peerExchange: false, peerCache: false },
-      numPeersToUse: 1,
-      lightPush: { autoRetry: false },
+      ...(!hasDefaults && { numPeersToUse: 1, lightPush: { autoRetry: false } }),
       libp2p: {
         filterMultiaddrs: false,
         hideWebSocketInfo: true,
         connectionGater: { denyDialMultiaddr: () => false }
       }
     })
-    await node.dial(address) // bootstrapPeers would be dialed only after a second
+    // bootstrapPeers would be dialed only after a second
+    await Promise.all([address].flat().map((one) => node.dial(one)))
     await node.waitForPeers(['lightpush', 'store'], 20_000)
     const encoder = node.createEncoder({ contentTopic })
     const decoder = node.createDecoder({ contentTopic })

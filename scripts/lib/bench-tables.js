@@ -35,6 +35,16 @@ const TABLES = {
       olderPage: 'an older page (ms)'
     }
   },
+  failover: {
+    columns: {
+      client: 'client',
+      nodes: 'service nodes',
+      firstPush: 'connect and push (ms)',
+      tenthPush: 'the tenth push (ms)',
+      firstPage: 'connect and read a page (ms)',
+      tenthPage: 'the tenth page (ms)'
+    }
+  },
   core: {
     columns: {
       task: '',
