@@ -276,6 +276,27 @@ describe('several service nodes, in a simulation', () => {
     expect((await run(store.page(criteria, { strategy: sources(2) }))).messages).to.have.length(1)
   })
 
+  it('shows a topic to no more slow nodes than a lowered maxNodes allows', async () => {
+    const { world, node, store, run, askedIn } = await start(3)
+    for (const index of [0, 1, 2]) {
+      world.network.delaysMs.set(index, 8_000)
+    }
+    const options = { contentTopics: [ROOM], windowMs: 600_000, maxNodes: 2 }
+    const resume = createResume({ node, store, archive: createMemoryArchive() }, options)
+    const asked = await askedIn(() => run(resume.run()).then(() => world.clock.pass(10_000)))
+    expect(asked).to.have.members([0, 1])
+  })
+
+  it('restarts no websocket outside a browser', async () => {
+    setting = new Setting(2)
+    const { world } = setting
+    FAULTS.silent(world, 0, OUTAGE_MS)
+    FAULTS.silent(world, 1, OUTAGE_MS)
+    setting.keep(await world.createNode())
+    await world.clock.pass(8_000)
+    expect(world.link.sockets).to.have.length(2)
+  })
+
   it('confirms through a store that clones its options, as for a worker', async () => {
     const { node, store, run } = await start(2)
     const lightPush = new LightPushClient(node, {
