@@ -43,7 +43,7 @@ export type FilterProgress =
   | ProgressEvent<'filter:refused', FilterNodeTopics & { readonly error: Error }>
   /** A node cannot be reached, does not answer, or does not push. Another node takes its place. */
   | ProgressEvent<'filter:node-failed', { readonly peerId: string; readonly error: Error }>
-  /** A node pushed something that does not decode or was not subscribed to, or a stream broke. */
+  /** A node pushed something that does not decode or was not subscribed to, or a stream broke in the middle of a message. */
   | ProgressEvent<'filter:push-rejected', { readonly peerId: string; readonly error: Error }>
 
 /** The topics that a node accepted or refused. */
