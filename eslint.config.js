@@ -33,6 +33,11 @@ const tooNew = ['groupBy', 'isWellFormed', 'toWellFormed', 'fromAsync'].map((pro
   message: 'Older browsers lack it, and the polyfills in docs/reference/platforms.md do not add it.'
 }))
 
+const builtInModules = {
+  property: 'getBuiltinModule',
+  message: 'It throws in some runtimes. Use findBuiltIn from base/lib/built-in.ts.'
+}
+
 const impure = [
   { object: 'Date', property: 'now', message: 'Pure folder: take the time as an argument.' },
   { object: 'Math', property: 'random', message: 'Pure folder: take random values as arguments.' },
@@ -73,7 +78,7 @@ export default defineConfig(
     rules: {
       '@typescript-eslint/no-non-null-assertion': 'error',
       'no-console': 'error',
-      'no-restricted-properties': ['error', ...tooNew],
+      'no-restricted-properties': ['error', ...tooNew, builtInModules],
       'no-warning-comments': ['error', { terms: ['todo', 'fixme', 'xxx'] }]
     }
   },
@@ -114,7 +119,7 @@ export default defineConfig(
   {
     files: ['src/base/message/**/*.ts', 'src/base/wire/**/*.ts', 'src/extras/sync/engine/**/*.ts'],
     rules: {
-      'no-restricted-properties': ['error', ...impure, ...tooNew],
+      'no-restricted-properties': ['error', ...impure, ...tooNew, builtInModules],
       'no-restricted-imports': [
         'error',
         { patterns: [{ group: ['**/clock.ts'], message: 'Pure folder: no clock.' }] }

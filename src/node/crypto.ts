@@ -1,5 +1,6 @@
 import { type ICryptoInterface, pureJsCrypto } from '@chainsafe/libp2p-noise'
 import type { PrivateKey } from '@libp2p/interface'
+import { findBuiltIn } from '../base/lib/built-in.ts'
 import { UnsupportedError } from '../errors.ts'
 
 /**
@@ -14,11 +15,10 @@ export const noiseCrypto: ICryptoInterface | undefined = /* @__PURE__ */ chooseN
  */
 export function chooseNoiseCrypto(): ICryptoInterface | undefined {
   try {
-    // An import would fail in bundlers that take this file for a page.
-    const { createCipheriv } = process.getBuiltinModule('node:crypto')
     const [key, nonce] = [new Uint8Array(32), new Uint8Array(12)]
-    createCipheriv('chacha20-poly1305', key, nonce, { authTagLength: 16 })
-    return undefined
+    const native = findBuiltIn('node:crypto')
+    native?.createCipheriv('chacha20-poly1305', key, nonce, { authTagLength: 16 })
+    return native === undefined ? pureJsCrypto : undefined
   } catch {
     return pureJsCrypto
   }

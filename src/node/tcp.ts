@@ -1,6 +1,7 @@
 import type { MultiaddrConnection, Upgrader } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { CODE_P2P } from '@multiformats/multiaddr'
+import { findBuiltIn } from '../base/lib/built-in.ts'
 import { allowTcp, type OtherTransports } from '../base/peers/dialing/other-transports.ts'
 import { isWebSocket } from '../base/peers/model/addresses.ts'
 import { watchTraffic } from '../base/peers/transport/connection-hooks.ts'
@@ -21,7 +22,7 @@ interface TcpSupport extends OtherTransports {
 export const tcpSupport: TcpSupport | undefined = /* @__PURE__ */ createTcpSupport()
 
 function createTcpSupport(): TcpSupport | undefined {
-  return globalThis.process?.getBuiltinModule === undefined ? undefined : { ...allowTcp(), addTo }
+  return findBuiltIn('node:net') === undefined ? undefined : { ...allowTcp(), addTo }
 }
 
 function addTo(webSockets: ClosingWebSockets): ClosingWebSockets {

@@ -37,6 +37,10 @@ describe('StoreClient with large messages, which the platform hashes', () => {
 
   for (const [platform, prepare] of Object.entries({
     'on this platform': () => {},
+    "if `process.getBuiltinModule` throws, as in Next's edge runtime": () =>
+      replace(globalThis.process ?? {}, 'getBuiltinModule', () => {
+        throw new Error('not supported')
+      }),
     'without WebCrypto': () => useWebCrypto(undefined),
     'if WebCrypto fails': () => useWebCrypto({ digest: () => Promise.reject(new Error('no')) })
   })) {

@@ -1,4 +1,5 @@
 import { concatBytes } from '@noble/hashes/utils.js'
+import { findBuiltIn } from '../../base/lib/built-in.ts'
 import { type HashedFields, messageHash, toHashedParts } from '../../base/message/message.ts'
 
 type Hash = Uint8Array<ArrayBuffer>
@@ -16,8 +17,7 @@ export function hashFast(
     return messageHash(pubsubTopic, message)
   }
   const parts = toHashedParts(pubsubTopic, message)
-  // An import would fail in a page.
-  const native = globalThis.process?.getBuiltinModule?.('node:crypto')?.createHash('sha256')
+  const native = findBuiltIn('node:crypto')?.createHash('sha256')
   if (native !== undefined) {
     parts.forEach((part) => native.update(part))
     return new Uint8Array(native.digest())
