@@ -45,6 +45,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   'docs/your-data.md': [
     { shows: /earlier[^]*hello/ },
     { shows: /Ada[^]*hello/ },
+    { append: "show((await codec.encode({ nick: 'Ada', text: '' })).payload.length)", shows: /7/ },
     {
       append:
         "show(await codec.decode(await codec.encode(new URL('https://a.example'))).data.host)",

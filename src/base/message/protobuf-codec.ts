@@ -3,6 +3,7 @@ import { whenReady } from '../lib/async/when-ready.ts'
 import { copyBytes } from '../lib/bytes.ts'
 import { assertMethod, isBytes } from '../lib/checks.ts'
 import { type Codec, IS_ENCRYPTED } from './codec.ts'
+import { isProtobufjsType, toEncodable } from './protobufjs-values.ts'
 
 /** What {@link protobuf} needs of a message type. */
 export interface ProtobufType<T, Input = T> {
@@ -16,7 +17,8 @@ export interface ProtobufType<T, Input = T> {
  * Encodes data with a message type of protobufjs, protons or ts-proto. The payload is exactly what
  * the type encodes, and readers skip a message that is encrypted or does not decode.
  *
- * If protobufjs builds the type at run time, name its fields in the type argument.
+ * If protobufjs builds the type at run time, name its fields in the type argument. Such a type
+ * needs `'unsafe-eval'` on a page with a Content Security Policy.
  *
  * @example
  * ```ts
@@ -35,7 +37,9 @@ export function protobuf<T = Record<string, any>, Input = T>(
  * that encodes and decodes bytes. The payload is exactly what the type encodes, and readers skip a
  * message that is encrypted or does not decode.
  *
- * If `encode` throws, sending throws `ERR_INVALID_ARGUMENT` with that error as its `cause`.
+ * If `encode` throws, sending throws `ERR_INVALID_ARGUMENT` with that error as its `cause`. With
+ * protobufjs, you can pass a `bigint` or the name of an enum value, and a `Date` that its field
+ * cannot hold throws too.
  *
  * @throws {@link InvalidArgumentError} if the type lacks `encode` or `decode`
  */
@@ -47,7 +51,7 @@ export function protobuf(type: ProtobufType<unknown>): Codec<unknown> {
     encode(data) {
       let payload: Uint8Array | undefined
       try {
-        const encoded = type.encode(data)
+        const encoded = type.encode(isProtobufjsType(type) ? toEncodable(type, data) : data)
         payload = isBytes(encoded) ? encoded : encoded?.finish?.()
       } catch (cause) {
         throw new InvalidArgumentError('data', `cannot be encoded: ${String(cause)}`, { cause })
