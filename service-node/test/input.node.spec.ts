@@ -177,6 +177,16 @@ describe('input as people type it', () => {
     })
   }
 
+  it('ignores the peers that are commented out', async () => {
+    const text = `# ${A}\n${B} // not ${A}\n  #${A}\r\n// or ${A}\n`
+    const warnings = await warningsOf(() => {
+      expect(resolveOptions({ peers: [text, `# ${A}`] }).peers).to.deep.equal([B])
+      const command = parseCommand(['--peer', text])
+      expect(command.kind === 'run' && command.options.peers).to.deep.equal([B])
+    })
+    expect(warnings).to.deep.equal([])
+  })
+
   it('keeps the addresses after a # in the option peers', async () => {
     const peers = [`${A} # first, ${B} # second`]
     await warningsOf(() => expect(resolveOptions({ peers }).peers).to.include.members([A, B]))

@@ -127,6 +127,10 @@ const IDLE_HOST: DialingLibp2p = {
 }
 
 async function parseAddresses(source: string, serviceNodes: readonly string[]): Promise<string[]> {
+  // A shell splits an unquoted list at its spaces, so the words of a comment would count as addresses.
+  if (serviceNodes.some((text) => /^(#|\/\/|\/\*)[^\s/]*$/.test(text))) {
+    throw new UsageError(`${source} is the start of a comment. Put quotes around the whole list`)
+  }
   const parser = await createServicePeers(IDLE_HOST, { serviceNodes, allowPrivateAddresses: true })
   const { peers } = parser
   await parser.close()

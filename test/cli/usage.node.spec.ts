@@ -48,7 +48,9 @@ describe('waku-light: usage', () => {
     [['history', TOPIC, '--limit', '1', '--last', '1', ...NODE], '--limit and --last'],
     [['check'], 'name a node'],
     [['check', '/ip4/127.0.0.1/udp/2/quic-v1'], 'is neither a websocket nor a TCP'],
-    [['check', 'ws://127.0.0.1:2', '--origin', 'app.example'], '--origin must be']
+    [['check', 'ws://127.0.0.1:2', '--origin', 'app.example'], '--origin must be'],
+    [['check', 'ws://127.0.0.1:2', '#', 'ws://127.0.0.1:3'], 'the start of a comment'],
+    [['check', '# ws://127.0.0.1:2'], 'name a node']
   ]
   for (const [args, named] of WRONG) {
     it(`refuses ${JSON.stringify(args.join(' '))} in one line`, async () => {

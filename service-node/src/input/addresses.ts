@@ -66,13 +66,17 @@ export function toListenAddresses(given: readonly string[], hasCertificate: bool
   return addresses
 }
 
+/** A line that starts with `#`, or a comment of JavaScript. `//ip4/…` is how users of Git Bash write a multiaddr. */
+const COMMENT = /^[ \t\ufeff]*#.*|(?<!\S)\/\/(?!(ip|dns)\w*\/).*/gm
+
 /** Splits lists of addresses. White space does not part an address from its peer id, because the key would then go unchecked. */
 export function toAddressList(given: string | readonly string[], keepsComments = false): string[] {
   const gaps = /(?<=[\w/])(?<!\/p2p\/\w+\/?)\s+(?=\/(?:p2p|ipfs)\/)|(?<=\/p2p\/)\s+(?=\w{4})/gi
-  return toList(
-    [given].flat().map((text) => String(text).replace(gaps, '')),
-    keepsComments
-  )
+  const texts = [given].flat().flatMap((value) => {
+    const text = String(value).replace(COMMENT, '')
+    return text.trim() === '' && text !== String(value) ? [] : text.replace(gaps, '')
+  })
+  return toList(texts, keepsComments)
 }
 
 /** Only warns about a bad address, because the node works with its other peers. */

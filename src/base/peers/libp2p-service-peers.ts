@@ -1,5 +1,5 @@
 import type { Connection, Stream } from '@libp2p/interface'
-import { ClosedError, ConnectionError, type PeerFailure } from '../../errors.ts'
+import { AddressError, ClosedError, ConnectionError, type PeerFailure } from '../../errors.ts'
 import { monotonicNow } from '../lib/async/clock.ts'
 import { Deadline, withSignals } from '../lib/async/deadline.ts'
 import { warnOnce } from '../lib/input.ts'
@@ -17,11 +17,12 @@ import { EventLog } from './events/event-log.ts'
 import { Monitor } from './events/monitor.ts'
 import type { RequestTrace } from './events/request-trace.ts'
 import { describeSkipped, toLogger } from './events/safe-logger.ts'
+import { splitAddresses } from './model/address-list.ts'
 import {
   type AddressPolicy,
+  formatAddress,
   parseServiceAddress,
-  type ServiceAddress,
-  splitAddresses
+  type ServiceAddress
 } from './model/addresses.ts'
 import { type Peer, type Service, toPeers } from './model/peer.ts'
 import type { DialingLibp2p, PeerSettings } from './options.ts'
@@ -216,7 +217,11 @@ export class Libp2pServicePeers implements ManagedServicePeers {
   }
 
   #parse(text: string): ServiceAddress[] {
-    return splitAddresses(text).map((address) => parseServiceAddress(address, this.#policy))
+    const addresses = splitAddresses(text)
+    if (addresses.length === 0) {
+      throw new AddressError(formatAddress(text), 'is only a comment')
+    }
+    return addresses.map((address) => parseServiceAddress(address, this.#policy))
   }
 
   redial(): void {

@@ -8,7 +8,7 @@ import { withShardList } from '../message/deprecated.ts'
 import { copyNetwork } from './cluster.ts'
 import { fromNetworkOptions } from './deprecated.ts'
 import type { NetworkOptions } from './deprecated-types.ts'
-import { splitAddresses } from './model/addresses.ts'
+import { splitAddresses } from './model/address-list.ts'
 import type { Network, NodeSource } from './model/network.ts'
 import type { NodeStorage } from './model/node-cache.ts'
 import type { NodeEvent } from './model/node-event.ts'
@@ -49,7 +49,7 @@ export interface ServicePeersOptions extends NetworkOptions {
   /**
    * Multiaddrs or websocket URLs of the service nodes, in order of preference. Required unless the
    * network has a `discovery`. One string may hold several addresses, separated by commas or line
-   * ends.
+   * ends, and comments that start with `#` or `//` and run to the end of their line.
    *
    * Addresses with the same peer id belong to one node. Outside browsers, a multiaddr may be plain
    * TCP, as in `/dns4/a.example/tcp/60000`. It is dialed only after the node's websocket addresses

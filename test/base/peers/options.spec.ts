@@ -26,6 +26,42 @@ describe('the options of service peers', () => {
     }
   })
 
+  it('ignore comments, and the addresses in them', async () => {
+    const old = 'wss://old.example'
+    const warnings = await warningsOf(() => {
+      for (const serviceNodes of [
+        [`${A}\n# ${old}\n${B}\n`],
+        [`\ufeff# Ada's nodes, ${old}\r\n${A} # the "first"\r\n\t#${old}\r\n${B}# or ${old}`],
+        [`"# ${old}\n${A}\n\u200b#${A}\n${B},#${old}"`],
+        [`[\n  '${A}', // isn't ${old}\n  //'${old}',\n  /* '${old}',\n */ '${B}'\n] // all`],
+        [JSON.stringify([`# ${old}`, `${A} # first`, `//${old}`, B])],
+        [
+          A,
+          `# ${old}`,
+          '#',
+          `//dns is down: ${old}`,
+          `// ${A}`,
+          `///dns4/old.example/tcp/1/ws`,
+          `${B} # last`
+        ]
+      ]) {
+        expect(settingsOf({ serviceNodes }).serviceNodes, String(serviceNodes)).to.deep.equal([
+          A,
+          B
+        ])
+      }
+    })
+    expect(warnings).to.deep.equal([])
+    for (const text of [`/${A}`, `${B}#/p2p/${ID}`, '', ',']) {
+      expect(settingsOf({ serviceNodes: [text] }).serviceNodes).to.deep.equal([text])
+    }
+  })
+
+  it('warn if a comment hides the rest of a list that has only one line', async () => {
+    const warnings = await warningsOf(() => settingsOf({ serviceNodes: [`${A} # first, ${B}`] }))
+    expect(String(warnings)).to.include('hides the addresses after it')
+  })
+
   it('take URLs and paths', () => {
     for (const url of [B, 'wss://b.example/', 'wss://b.example:8000/a/b%20c/', 'ws://[::1]:1/a']) {
       expect(toUrl(parse(url).multiaddr)?.href).to.equal(url)

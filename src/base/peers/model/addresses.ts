@@ -1,7 +1,6 @@
 import { isPrivateIp } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { AddressError } from '../../../errors.ts'
-import { unwrap } from '../../lib/input.ts'
 import { findPathPeerId } from './path-peer-id.ts'
 
 /** Decides which addresses may be dialed. */
@@ -31,22 +30,6 @@ const PEER_ID_LENGTHS = [
   ['12D', 52],
   ['Qm', 46]
 ] as const
-
-/** Splits text with one or more addresses, as pasted from a log, a list or an environment variable. */
-export function splitAddresses(text: string): string[] {
-  const parts =
-    typeof text === 'string'
-      ? unwrap(text)
-          .replace(/^\[(.*)\]$/s, '$1')
-          .replace(/["'“”‘’`]/g, ' ')
-          .replace(/\s+/g, ' ')
-          .replace(/([^,;]) (?=\/(?:p2p|ipfs)\/)/gi, '$1') // A peer id stays with its address.
-          .replace(/(\/p2p\/) (?=\w{4})/gi, '$1')
-          .split(/[ ,;]{1,8}(?=\/|wss?:|$)/i)
-          .filter(Boolean)
-      : []
-  return parts.length > 0 ? parts : [text] // what is not an address is refused with a reason later
-}
 
 /**
  * Parses an address and checks that it may be dialed from here.
