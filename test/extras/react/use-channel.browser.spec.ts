@@ -193,6 +193,38 @@ describe('useChannel', () => {
     })
   }
 
+  for (const [title, logOut] of Object.entries({
+    'works again': async () => {},
+    'stays closed after a logout': () => deleteStorage(storage),
+    'stays closed after its topic was forgotten': () => forgetTopic(storage, a)
+  })) {
+    it(`${title} when a hidden Activity is shown`, async () => {
+      const children = toElement({ topic: a })
+      const show = (mode: 'hidden' | 'visible') =>
+        flushSync(() => root.render(createElement(Activity, { mode, children })))
+      show('visible')
+      await latest().send('secret')
+      await shows('live: secret')
+      for (let visit = 0; visit < 2; visit++) {
+        show('hidden')
+        await allClosed()
+        await logOut()
+        show('visible')
+        if (title === 'works again') {
+          await shows('live: secret')
+        } else {
+          expect(
+            await latest()
+              .send('again')
+              .catch((error) => error)
+          ).to.include({ reason: 'lost' })
+          await waitFor('the error', () => latest().error)
+          expect([latest().messages, await listTopics(storage)]).to.deep.equal([[], []])
+        }
+      }
+    })
+  }
+
   it('refuses a late send after a logout in the middle of opening', async () => {
     const earlier = await openChannel(a, { codec: text(), storage, connect })
     await earlier.send('saved')
