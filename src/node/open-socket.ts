@@ -5,9 +5,18 @@ interface Destroyable {
   destroy(): void
 }
 
-interface Dispatcher {
-  dispatch(options: unknown, handler: object): unknown
+interface DispatchOptions {
+  readonly headers?: Record<string, unknown>
 }
+
+interface Dispatcher {
+  /** The limits of incoming messages. Node's `WebSocket` has none if its dispatcher lacks this. */
+  readonly webSocketOptions?: { readonly maxPayloadSize?: number }
+  dispatch(options: DispatchOptions, handler: object): unknown
+}
+
+/** The largest websocket message. A whole store answer, of up to 15.5 MB, fits into one. */
+const MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 
 /**
  * Opens a websocket in Node and gives access to its underlying socket, by means of a custom dispatcher of undici. Bundlers for
@@ -35,12 +44,16 @@ export const openSocket: typeof openInBrowser = (url): OpenSocket => {
           return method.apply(handler, args) as unknown
         }
   }
-  const dispatch = (options: unknown, handler: Record<string, unknown>): unknown => {
+  const dispatch = (options: DispatchOptions, handler: Record<string, unknown>): unknown => {
     isDispatched = true
     cause = undefined
+    delete options.headers?.['sec-websocket-extensions'] // Encrypted traffic does not compress.
     return dispatcher?.dispatch(options, new Proxy(handler, { get }))
   }
-  const socket = open(url, dispatcher && { dispatcher: { dispatch } })
+  const limits = dispatcher?.webSocketOptions
+  const maxPayloadSize = Math.min(limits?.maxPayloadSize || Infinity, MAX_MESSAGE_BYTES)
+  const webSocketOptions = { ...limits, maxPayloadSize }
+  const socket = open(url, dispatcher && { dispatcher: { dispatch, webSocketOptions } })
   // Node's event says nothing about the cause. Later listeners read it from `message`.
   socket.addEventListener('error', (event) => {
     const { message } = event as { message?: unknown }

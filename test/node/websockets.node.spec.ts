@@ -1,4 +1,7 @@
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
+import { WebSocketServer } from 'ws'
 import { createSocket } from '../../src/node/websockets.ts'
 import { caught, withCountedTimers } from './helpers/caught.ts'
 import { askEcho, BODY, closeLightNodes, nextChange, startLightNode } from './helpers/light-node.ts'
@@ -40,6 +43,52 @@ describe('createSocket', () => {
       },
       (ms) => ms >= 1_000
     )
+  })
+})
+
+describe('a websocket in Node.js', () => {
+  const MIB = 1024 * 1024
+
+  /** Returns whether the socket takes a message of this size, and the extensions that it has offered. */
+  async function receive(bytes: number) {
+    const server = new WebSocketServer({ host: '127.0.0.1', port: 0, perMessageDeflate: true })
+    await once(server, 'listening')
+    const { socket, closed, terminate } = createSocket(
+      `ws://127.0.0.1:${(server.address() as AddressInfo).port}`
+    )
+    try {
+      const [peer, { headers }] = await once(server, 'connection')
+      peer.on('error', () => {}).send(Buffer.alloc(bytes))
+      const message = once(socket, 'message').catch(() => undefined)
+      return [Boolean(await Promise.race([message, closed])), headers['sec-websocket-extensions']]
+    } finally {
+      terminate()
+      server.close()
+    }
+  }
+
+  it('offers no compression, and takes a message of 16 MiB but no more', async () => {
+    expect(await receive(16 * MIB)).to.deep.equal([true, undefined])
+    expect(await receive(16 * MIB + 1)).to.deep.equal([false, undefined])
+  })
+
+  it("uses the app's global dispatcher, and keeps a lower limit of that", async () => {
+    const key = Symbol.for('undici.globalDispatcher.1')
+    const global = globalThis as Record<symbol, { dispatch(...args: unknown[]): unknown }>
+    expect(WebSocket).to.be.a('function') // This loads undici.
+    const original = global[key]!
+    let calls = 0
+    const dispatch = (...args: unknown[]) => ++calls && original.dispatch(...args)
+    global[key] = Object.assign({ dispatch }, { webSocketOptions: { maxPayloadSize: 10 } })
+    try {
+      expect([(await receive(10))[0], (await receive(11))[0], calls]).to.deep.equal([
+        true,
+        false,
+        2
+      ])
+    } finally {
+      global[key] = original
+    }
   })
 })
 
