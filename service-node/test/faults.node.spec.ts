@@ -67,7 +67,11 @@ describe('a fault that the operator must act on', () => {
   const CASES: readonly (readonly [string, ServiceNodeOptions, Act])[] = [
     ['Raise --max-connections', { maxConnections: 1 }, (rig) => rig.upgrade()],
     ['--max-connections-per-address', { maxConnectionsPerAddress: 1 }, (rig) => rig.upgrade()],
-    ['--origin', { origins: ['https://a.example'] }, (rig) => rig.upgrade({ origin: 'null' })],
+    [
+      '--origin',
+      { origins: ['https://a.example'] },
+      (rig) => rig.upgrade({ origin: 'https://b.example' })
+    ],
     ['add its address with --trusted-proxy', {}, (rig) => rig.upgrade(forwarded)],
     ['--trusted-proxy', { trustedProxies: ['10.0.0.1'] }, (rig) => rig.upgrade(forwarded)],
     ['set X-Forwarded-For', { trustedProxies: ['127.0.0.1'] }, (rig) => rig.upgrade()],

@@ -3,6 +3,7 @@ import { chromium } from 'playwright-core'
 import type { ServiceNode } from 'waku-light-service-node'
 import { findChromium, isRoot } from '../../test/helpers/browsers.ts'
 import { serveTestPage } from '../../test/helpers/test-page.ts'
+import { ConnectionLimits } from '../src/limits/connection-limits.ts'
 import { readFixture } from './helpers/fixtures.ts'
 import { metric } from './helpers/metric.ts'
 import { Resources } from './helpers/resources.ts'
@@ -41,6 +42,28 @@ describe('origins', () => {
       expect(await metric(node, 'waku_connections_closed_total\\{limit="origin"\\}')).to.equal(9)
     })
   }
+
+  it('work once they are listed, if the log suggests that', async () => {
+    const listen = ['/ip4/127.0.0.1/tcp/0/ws']
+    const upgrade = (node: ServiceNode, origin: string) =>
+      requestUpgrade(resources, `http://127.0.0.1:${portOf(node)}`, { headers: { origin } })
+    const good = ['file://', 'app://-', 'tauri://localhost', 'safari-web-extension://AB12-CD']
+    const bad = ['null', 'ws://a.example', 'https://a.example/', 'https://a.example:443', 'a://b,c']
+    const listing = await resources.node({ origins: good, listen })
+    const suggested: string[] = []
+    const warn = ({ origin }: { origin?: string }, text: string) =>
+      void (text.includes('--origin') && suggested.push(origin!))
+    const limits = new ConnectionLimits({
+      logger: { warn },
+      origins: ['https://app.example'],
+      trustedProxies: []
+    } as never)
+    for (const origin of [...good, ...bad]) {
+      expect(limits.acceptOrigin({ headers: { origin } } as never)).to.equal(false)
+      expect(await upgrade(listing, origin), origin).to.equal(good.includes(origin) ? 101 : 403)
+    }
+    expect(suggested).to.deep.equal(good)
+  })
 
   it('are all allowed by default', async () => {
     const node = await resources.node({ listen: ['/ip4/127.0.0.1/tcp/0/ws'] })

@@ -1,7 +1,8 @@
 import { InvalidArgumentError } from 'waku-light/errors'
 import type { Budget, BudgetLimits } from '../access/budget.ts'
 import type { ResolvedOptions, ServiceNodeOptions } from '../options.ts'
-import { hideSecrets, IS_EMPTY, toList, unwrap } from './text.ts'
+import { parseOrigin } from './origins.ts'
+import { hideSecrets, IS_EMPTY, toList } from './text.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -58,15 +59,14 @@ function toApplication(text: string): string {
 
 /** Returns an origin as browsers send it. */
 function toOrigin(text: string): string {
-  const url = /^[a-z][a-z\d+.-]*:\/\/[^/*@?#]+\/*$/i.test(text) ? URL.parse(unwrap(text)) : null
-  if (url === null || /^wss?:$/.test(url.protocol)) {
+  const origin = parseOrigin(text)
+  if (origin === undefined) {
     throw new InvalidArgumentError(
       'origins',
       `must be the scheme and host of your page, such as https://app.example, without a path or *, not '${hideSecrets(text)}'`
     )
   }
-  // `url.origin` is 'null' for the schemes of extensions and app shells.
-  return `${url.protocol}//${url.host}`.toLowerCase()
+  return origin
 }
 
 function toBudget(budget: Budget, maxMessageBytes: number): BudgetLimits {

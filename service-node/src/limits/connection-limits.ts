@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { BlockList, isIP, type Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
 import { InvalidArgumentError } from 'waku-light/errors'
+import { describeRefusal } from '../input/origins.ts'
 import type { Logger } from '../logger.ts'
 import { DEFAULT_OPTIONS } from '../options.ts'
 import { BufferBudget } from './buffer-budget.ts'
@@ -30,8 +31,7 @@ const WARNINGS: Partial<Record<ConnectionLimit, string>> = {
   address:
     'refused a connection, because its address has too many. If that is your proxy, set --trusted-proxy. If these are your users, raise --max-connections-per-address',
   memory:
-    'closed a connection, because the buffers are full. If these are your users, raise maxIncomingBytes',
-  origin: 'refused a web page. If it is yours, add it with --origin'
+    'closed a connection, because the buffers are full. If these are your users, raise maxIncomingBytes'
 }
 
 const UNTRUSTED_PROXY =
@@ -101,8 +101,7 @@ export class ConnectionLimits {
   }
 
   /** Counts a connection that was refused or closed. `details` are for the log. */
-  recordHit(limit: ConnectionLimit, details: object = {}): void {
-    const warning = WARNINGS[limit]
+  recordHit(limit: ConnectionLimit, details: object = {}, warning = WARNINGS[limit]): void {
     if (warning !== undefined) {
       this.#init.logger.warn(details, warning)
     }
@@ -153,11 +152,12 @@ export class ConnectionLimits {
   acceptOrigin({ headers }: IncomingMessage): boolean {
     const { origins } = this.#init
     // Version 8 of the protocol, which `ws` still accepts, has another name for the header.
-    const origin = headers.origin ?? headers['sec-websocket-origin']
-    if (origins === undefined || origin === undefined || origins.includes(String(origin))) {
+    const origin = (headers.origin ?? headers['sec-websocket-origin'])?.toString()
+    // Safari sends the id of an extension in upper case.
+    if (origins === undefined || origin === undefined || origins.includes(origin.toLowerCase())) {
       return true
     }
-    this.recordHit('origin', { origin: String(origin) })
+    this.recordHit('origin', { origin }, describeRefusal(origin))
     return false
   }
 

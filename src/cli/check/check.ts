@@ -48,10 +48,14 @@ function withoutSpareTcp(addresses: readonly string[]): string[] {
 }
 
 function readOrigin(text: string | undefined): string | undefined {
-  if (text !== undefined && !(/^https?:\/\//i.test(text) && URL.canParse(text))) {
+  if (text === undefined) {
+    return undefined
+  }
+  if (!/^(?!wss?:)[a-z][a-z\d+.-]*:\/\//i.test(text) || !URL.canParse(text)) {
     throw new UsageError('--origin must be a URL such as https://app.example')
   }
-  return text && new URL(text).origin
+  const { protocol, host } = new URL(text) // Its `origin` is 'null' for files and the schemes of apps.
+  return `${protocol}//${host}`
 }
 
 async function checkAddress(
