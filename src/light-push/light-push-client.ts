@@ -17,6 +17,16 @@ import { startInOrder } from './sending/encoding-line.ts'
 import { checkMessage, copyOptions, encodeData } from './sending/prepare.ts'
 import { Push } from './sending/push.ts'
 
+/* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- the interface only adds an overload */
+// TypeScript 7 reports only the overload that it tries last, so this repeats the one with a codec.
+export interface LightPushClient {
+  /** @hidden */
+  push<C extends MaybeCodec = MaybeCodec>(
+    message: IfCodec<C, OutgoingData<InputOf<C>>, OutgoingMessage>,
+    options: PushOptions & { readonly codec: C }
+  ): Promise<PushResult>
+}
+
 /**
  * Publishes messages through service nodes.
  *

@@ -43,17 +43,17 @@ export interface Skipped {
 export type DecodeProgress = ProgressEvent<'codec:undecodable', Skipped>
 
 /** The options of a call that reads messages with the codec `C`. */
-export type WithCodec<Options, C, Typed = Options> = {
-  /** Turns payloads into your data: {@link json}, {@link protobuf}, {@link text}, `encrypted`, or one of your own. */
-  readonly codec: C
-} & IfCodec<
+export type WithCodec<Options, C, Typed = Options> = IfCodec<
   C,
   Omit<Typed, 'onProgress'> & {
     /** Gets the events of the call, and one for each message that is skipped. */
     readonly onProgress?: DecodeListener<Options> | undefined
   },
   Options
->
+> & {
+  /** Turns payloads into your data: {@link json}, {@link protobuf}, {@link text}, `encrypted`, or one of your own. */
+  readonly codec: C
+}
 
 /** Gets the events of a call with a codec. A listener for the call without one fits too, so that `{ ...options, codec }` compiles. */
 export type DecodeListener<Options> = {

@@ -29,6 +29,21 @@ export interface FilterClientInit {
   readonly platform?: Partial<FilterPlatform> | undefined
 }
 
+/* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- the interface only adds an overload */
+// TypeScript 7 reports only the overload that it tries last, so this repeats the one with a codec.
+export interface FilterClient {
+  /** @hidden */
+  subscribe<C extends MaybeCodec = MaybeCodec>(
+    criteria: FilterCriteria,
+    onMessage: IfCodec<
+      C,
+      (message: DecodedMessage<OutputOf<C>>) => void,
+      (message: StoredMessage) => void
+    >,
+    options: WithCodec<FilterOptions, C>
+  ): Promise<FilterSubscription>
+}
+
 /**
  * Receives messages as soon as service nodes relay them.
  *
