@@ -17,7 +17,7 @@ const LAYERS = {
   ],
   'src/light-push': [['light-push-client.ts', 'pusher.ts'], ['sending/'], ['queues/']],
   'src/store': [
-    ['store-reader.ts'],
+    ['store-reader.ts', 'feed/'],
     ['store-client.ts'],
     ['paging/', 'follow/', 'strategies/', 'versions/'],
     ['walk/'],

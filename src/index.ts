@@ -118,7 +118,11 @@ export type { CallOptions, Logger, ProgressEvent } from './options.ts'
 export {
   type Completeness,
   type CountOptions,
+  createFeed,
   type DecodedPage,
+  type Feed,
+  type FeedOptions,
+  type FeedState,
   type FollowOptions,
   type FollowProgress,
   type HistoryPage,

@@ -8,6 +8,9 @@ import type { DecodedTarget, PageTarget } from './model/place.ts'
 import type { StoreProtocol } from './model/protocol-version.ts'
 import type { WalkStrategy } from './walk/strategy.ts'
 
+/** Largest page that may be requested. */
+export const MAX_PAGE_LIMIT = 1_000
+
 /** The options that all calls have in common. */
 export const CALL_OPTIONS: readonly string[] = [
   'signal',

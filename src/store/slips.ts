@@ -1,4 +1,4 @@
-// Errors and warnings that name the cure for common mistakes. Only `StoreClient` uses them.
+// Errors and warnings that name the cure for common mistakes. Only `StoreClient` and feeds use them.
 
 import { assertObject } from '../base/lib/checks.ts'
 import { warnOnce } from '../base/lib/input.ts'
@@ -17,7 +17,7 @@ const MEANINGS: readonly (readonly [RegExp, ...string[]])[] = [
   [/^(content)?topics?$/i, 'contentTopics'],
   [/^(startTime|since|from)$/, 'timeStart'],
   [/^(endTime|until|to)$/, 'timeEnd'],
-  [/limit|size|^count$/i, 'pageLimit', 'size', 'limit'],
+  [/limit|size|^count$/i, 'pageLimit', 'size', 'limit', 'pageSize'],
   [/^newer$/, 'position', 'after'],
   [/cursor|^(position|anchor|offset|older|before|after)$/i, 'position', 'before', 'after'],
   [/forward|ascending|direction/i, 'direction', 'after'],

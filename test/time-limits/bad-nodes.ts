@@ -5,7 +5,7 @@ import { FilterClient } from 'waku-light/filter'
 import { LightPushClient, type PushOptions } from 'waku-light/light-push'
 import type { LightNode } from 'waku-light/node'
 import { createOutbox, memoryStorage } from 'waku-light/outbox'
-import { StoreClient, sources } from 'waku-light/store'
+import { createFeed, StoreClient, sources } from 'waku-light/store'
 import { createLightNode as createSdkNode } from 'waku-light-sdk'
 import { collect } from '../helpers/collect.ts'
 import { NETWORK } from './network.ts'
@@ -158,6 +158,14 @@ export const CALLS = {
     async (store) => (await store.page(HISTORY, { strategy: sources(2) })).messages.length,
     20
   ),
+  'createFeed and loadOlder': async (setting, node) => async () => {
+    const feed = createFeed(new StoreClient(node), HISTORY, { codec: text() })
+    const leave = feed.subscribe(() => {})
+    await setting.until(() => feed.getState().status === 'ready')
+    await feed.loadOlder()
+    leave()
+    expect(feed.getState().messages).to.have.length(40)
+  },
   query: read(async (store) => (await collect(store.query(HISTORY))).length, HISTORY_COUNT),
   count: read((store) => store.count(HISTORY), HISTORY_COUNT),
   has: read(async (store, { hashes }) => Number((await store.has([hashes[0]!]))[0]), 1),

@@ -1,7 +1,7 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
-import { CLOSING_SIGNALS } from '../../base/lib/async/closing.ts'
 import { Deadline, delay } from '../../base/lib/async/deadline.ts'
 import { report } from '../../base/lib/listeners.ts'
+import { PEERS_OF_CLIENTS } from '../../base/peers/client-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { CallOptions, ProgressEvent } from '../../options.ts'
 
@@ -135,7 +135,12 @@ export async function runTransfer<T>(
   store: object,
   run: (transfer: Transfer) => Promise<T>
 ): Promise<T> {
-  const deadline = Deadline.start(operation, options, TIMEOUT_MS, CLOSING_SIGNALS.get(store))
+  const deadline = Deadline.start(
+    operation,
+    options,
+    TIMEOUT_MS,
+    PEERS_OF_CLIENTS.get(store)?.closing
+  )
   let transfer: Transfer | undefined
   try {
     return await deadline.run(async () => {

@@ -7,7 +7,7 @@
 
 import { monotonicNow, monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { Deadline, delay } from '../../base/lib/async/deadline.ts'
-import type { ManagedServicePeers } from '../../base/peers/service-peers.ts'
+import { onConnect, type WatchedPeers } from '../../base/peers/client-peers.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import type { FollowNews, NewsListener } from './follow-news.ts'
 import type { Settled } from './follow-window.ts'
@@ -26,7 +26,7 @@ export type QueryKind = 'whole' | 'recent' | 'news'
 export interface ScheduleInit {
   /** Only if the app has chosen one. */
   readonly intervalMs?: number | undefined
-  readonly servicePeers: Partial<Pick<ManagedServicePeers, 'onChange' | 'peers'>>
+  readonly servicePeers: WatchedPeers
 }
 
 /** How long the settled part of a window need not be read. A small part gets no rest, whatever the interval. */
@@ -107,19 +107,9 @@ export class FollowSchedule implements NewsListener {
    * @returns true if it has ended early
    */
   async afterFailure(pauseMs: number): Promise<boolean> {
-    const { servicePeers } = this.#init
-    const countConnected = (): number =>
-      servicePeers.peers?.filter(({ isConnected }) => isConnected).length ?? 0
-    let before = countConnected()
-    const stop = servicePeers.onChange?.(() => {
-      const count = countConnected()
-      if (count > before) {
-        this.onChange()
-      }
-      before = count
-    })
+    const stop = onConnect(this.#init.servicePeers, () => this.onChange())
     const isEarly = await this.#wait(monotonicNow() + pauseMs, () => false)
-    stop?.()
+    stop()
     this.#hasChanged = false
     this.#dueAtMs.whole = -Infinity
     return isEarly

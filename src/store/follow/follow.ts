@@ -92,18 +92,26 @@ export function follow(init: FollowInit): AsyncGenerator<StoredMessage> {
   if (overlapMs === Infinity) {
     throw new InvalidArgumentError('overlapMs', 'must be finite')
   }
+  assertCanFollow(criteria, filter)
+  const start = findStart(init)
+  init.store.download(criteria, {}) // validates the other arguments
+  return poll(init, new FollowWindow(start.timeStart, overlapMs, init.now), start)
+}
+
+/** @throws {@link InvalidArgumentError} if the criteria or the filter do not suit a call that waits for new messages */
+export function assertCanFollow(criteria: Criteria, filter: FollowFilter | undefined): void {
   if (criteria.timeEnd !== undefined) {
-    throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow()')
+    throw new InvalidArgumentError('criteria.timeEnd', 'must not be given to follow() or a feed')
   }
   if (filter !== undefined) {
+    if ('servicePeers' in Object(filter) && !('subscribe' in filter)) {
+      throw new InvalidArgumentError('filter', 'is a light node; pass new FilterClient(node)')
+    }
     assertMethod('filter', filter, 'subscribe')
     if (criteria.contentTopics.length === 0) {
       throw new InvalidArgumentError('filter', 'needs criteria.contentTopics')
     }
   }
-  const start = findStart(init)
-  init.store.download(criteria, {}) // validates the other arguments
-  return poll(init, new FollowWindow(start.timeStart, overlapMs, init.now), start)
 }
 
 function findStart({ after, criteria, now }: FollowInit): Start {
@@ -235,7 +243,7 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
 }
 
 /** A refusal does not end the call: the app may log in, or add a node. */
-function isFinal(error: unknown): boolean {
+export function isFinal(error: unknown): boolean {
   return (
     judge(error) === 'final' ||
     hasErrorCode(causeOf(error), 'ERR_UNSUPPORTED', 'ERR_CLUSTER_MISMATCH')

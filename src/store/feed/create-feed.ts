@@ -1,0 +1,90 @@
+import { assertInteger } from '../../base/lib/checks.ts'
+import { Listeners, report } from '../../base/lib/listeners.ts'
+import { assertCodec } from '../../base/message/content.ts'
+import { InvalidArgumentError } from '../../errors.ts'
+import { STORE_DEFAULTS } from '../defaults.ts'
+import { assertCanFollow } from '../follow/follow.ts'
+import type { Criteria, StoreCriteria } from '../model/criteria.ts'
+import { MAX_PAGE_LIMIT } from '../options.ts'
+import type { DecodedPage } from '../paging/decoded-page.ts'
+import { checkCall } from '../slips.ts'
+import type { StoreClient } from '../store-client.ts'
+import { FeedList } from './feed-list.ts'
+import { FeedReader } from './feed-reader.ts'
+import type { Feed, FeedOptions } from './types.ts'
+
+/**
+ * Lists the newest messages, adds new ones as they arrive, and loads older ones on request. It
+ * reads only while it has a subscriber, so there is nothing to close.
+ *
+ * @param store - without one, the feed only shows `initialPage`, as when rendering on a server
+ * @throws {@link InvalidArgumentError}
+ *
+ * @example
+ * ```ts
+ * const feed = createFeed(store, { contentTopics }, { codec: json<Chat>() })
+ * feed.subscribe(({ messages }) => render(messages))
+ * await feed.loadOlder()
+ * ```
+ */
+export function createFeed<T>(
+  store: StoreClient | null | undefined,
+  criteria: Omit<StoreCriteria, 'timeEnd'>,
+  options: FeedOptions<T>
+): Feed<T> {
+  if (store && (typeof store.page !== 'function' || typeof store.follow !== 'function')) {
+    throw new InvalidArgumentError('store', 'must be a store client; pass new StoreClient(node)')
+  }
+  const known = ['codec', 'pageSize', 'filter', 'strategy', 'initialPage']
+  const checked = checkCall(criteria, options ?? {}, known)
+  const { codec, pageSize = STORE_DEFAULTS.size, filter, strategy, initialPage } = options ?? {}
+  if (codec === undefined) {
+    throw new InvalidArgumentError('codec', 'is missing; pass one such as { codec: text() }')
+  }
+  assertCodec(codec, 'decode')
+  assertInteger('pageSize', pageSize, 1, MAX_PAGE_LIMIT)
+  assertCanFollow(checked, filter)
+
+  const listeners = new Listeners<void>()
+  const list = initialPage && fits(initialPage, checked) ? new FeedList(initialPage) : undefined
+  const settings = { criteria: checked, codec, pageSize, filter, strategy }
+  const reader = new FeedReader(settings, list, () => listeners.emit())
+  // Frameworks subscribe and unsubscribe in one go: React in Strict Mode, and Svelte on a server.
+  const startOrStop = (): void =>
+    queueMicrotask(() => (store && listeners.size > 0 ? reader.start(store) : reader.stop()))
+
+  return {
+    getState: () => reader.state,
+    subscribe(listener) {
+      if (typeof listener !== 'function') {
+        throw new InvalidArgumentError('listener', 'must be a function that takes the state')
+      }
+      const remove = listeners.add(() => listener(reader.state))
+      startOrStop()
+      report(listener, reader.state)
+      return () => {
+        remove()
+        startOrStop()
+      }
+    },
+    async loadOlder() {
+      if (store && listeners.size > 0) {
+        await reader.loadOlder(store)
+      }
+    }
+  }
+}
+
+/** After a switch of rooms, a component may still have the page of the last one. */
+function fits(page: DecodedPage, { contentTopics, pubsubTopic }: Criteria): boolean {
+  const { messages, start } = page as Partial<DecodedPage>
+  if (typeof start !== 'string' || !messages?.every?.((one) => typeof one?.anchor === 'string')) {
+    const cure = 'must be the result of await store.page(criteria, { codec })'
+    throw new InvalidArgumentError('initialPage', cure)
+  }
+  return messages.every(
+    (one) =>
+      (contentTopics.length === 0 || contentTopics.includes(one.contentTopic)) &&
+      (pubsubTopic ?? one.pubsubTopic) === one.pubsubTopic
+  )
+}

@@ -1,0 +1,101 @@
+import { monotonicNow } from '../../base/lib/async/clock.ts'
+import { partitionPoint } from '../../base/lib/partition-point.ts'
+import { fromMilliseconds } from '../../base/lib/time.ts'
+import { readAnchor, toAnchor } from '../../base/message/anchor.ts'
+import type { DecodedMessage, Skipped } from '../../base/message/decoded-message.ts'
+import { byHistoryOrder } from '../../base/message/history-order.ts'
+import { compareMessages, type SortKey } from '../../base/message/order.ts'
+import type { FollowStart } from '../follow/follow.ts'
+import type { DecodedPage } from '../paging/decoded-page.ts'
+
+/** How far before the newest message a late one can belong: two senders' clocks are each 20 s off, and a poll is due in 10 s. */
+const LATE_MS = 50_000
+
+/** A message that `follow` has delivered. Junk has only its key. */
+export interface Arrival<T> {
+  readonly key: SortKey
+  readonly message: DecodedMessage<T> | undefined
+}
+
+/** The messages of a feed from one place on, without a hole, and the place where `follow` continues. */
+export class FeedList<T> {
+  messages: readonly DecodedMessage<T>[] = []
+  /** The anchor before the oldest page. */
+  start = ''
+  hasOlder = false
+  /** Why the first message that did not decode was skipped. */
+  decodeError: Error | undefined
+  /** Set if `follow` has to start again, because an older page can still get late messages. */
+  needsRestart = false
+  /** No more messages can arrive before this anchor. */
+  #from = ''
+  /** The messages from there on, oldest first, with the junk that `follow` has delivered. */
+  #recent: SortKey[] = []
+  readonly #createdAtMs = monotonicNow()
+
+  constructor(page: DecodedPage<T>) {
+    this.#addPage(page)
+    this.#addRecent(page)
+  }
+
+  /** Adds the page before `start`, which was requested at this monotonic time. */
+  addOlder(page: DecodedPage<T>, askedAtMs: number): void {
+    if (this.#from === this.start && askedAtMs < this.#createdAtMs + LATE_MS) {
+      this.#addRecent(page)
+      this.settle(page.messages.length)
+      this.needsRestart = true
+    }
+    this.#addPage(page)
+  }
+
+  /** Sorts in what `follow` has delivered. */
+  add(arrivals: readonly Arrival<T>[]): void {
+    this.#recent = this.#recent.concat(arrivals.map(({ key }) => key)).sort(compareMessages)
+    const added = arrivals.flatMap(({ message }) => message ?? []).sort(byHistoryOrder)
+    const { messages } = this
+    const [first] = added
+    if (first !== undefined) {
+      const isBefore = (at: number): boolean => byHistoryOrder(messages[at] ?? first, first) < 0
+      const all = [...messages]
+      const tail = all.splice(partitionPoint(0, all.length, isBefore)).concat(added)
+      this.messages = Object.freeze(all.concat(tail.sort(byHistoryOrder)))
+    }
+  }
+
+  noteSkipped({ error }: Skipped): void {
+    this.decodeError ??= error && Object.assign(new Error(error.message), { code: error.code })
+  }
+
+  /**
+   * Moves the place where `follow` continues, to the last message that no late one can precede.
+   *
+   * @param count - how many of the recent messages are known to have no hole between them
+   */
+  settle(count = this.#recent.length): void {
+    const recent = this.#recent
+    const bound = (recent.at(-1)?.timestamp ?? 0n) - fromMilliseconds(LATE_MS)
+    const index = partitionPoint(0, count, (at) => (recent[at]?.timestamp ?? 0n) < bound) - 1
+    if (recent[index] !== undefined) {
+      this.#from = toAnchor(recent[index])
+      this.#recent = recent.slice(index)
+    }
+  }
+
+  /** Returns the option `after` for a new call of `follow`. */
+  beginFollowing(): FollowStart {
+    this.needsRestart = false
+    return { start: this.#from, messages: this.#recent }
+  }
+
+  #addPage(page: DecodedPage<T>): void {
+    this.messages = Object.freeze([...page.messages, ...this.messages])
+    this.start = page.start
+    this.hasOlder = Boolean(page.older)
+    this.noteSkipped(page)
+  }
+
+  #addRecent({ start, messages }: DecodedPage<T>): void {
+    this.#from = start
+    this.#recent = messages.map(({ anchor }) => readAnchor(anchor)).concat(this.#recent)
+  }
+}

@@ -1,0 +1,157 @@
+import { backoffMs } from '../../base/lib/async/backoff.ts'
+import { monotonicNow } from '../../base/lib/async/clock.ts'
+import { Deadline, delay } from '../../base/lib/async/deadline.ts'
+import { causeOf } from '../../base/lib/verdict.ts'
+import { onConnect, PEERS_OF_CLIENTS } from '../../base/peers/client-peers.ts'
+import { STORE_DEFAULTS } from '../defaults.ts'
+import { isFinal } from '../follow/follow.ts'
+import type { DecodedPage } from '../paging/decoded-page.ts'
+import type { StoreClient } from '../store-client.ts'
+import { FeedList } from './feed-list.ts'
+import { type FeedSettings, followList } from './follow-list.ts'
+import type { FeedState } from './types.ts'
+
+const NO_MESSAGES = /* @__PURE__ */ Object.freeze([])
+
+/** Reads the pages of a feed and follows them, between `start` and `stop`. */
+export class FeedReader<T> {
+  state: FeedState<T>
+  readonly #settings: FeedSettings<T>
+  readonly #onChange: () => void
+  #list: FeedList<T> | undefined
+  /** True while the list is too far behind, and waits to be replaced by the newest page. */
+  #isBehind = false
+  /** Aborted by `stop` and by a final error. */
+  #running: Deadline | undefined
+  #older: PromiseWithResolvers<void> | undefined
+  #errors: Partial<Record<'final' | 'page' | 'follow', Error | undefined>> = {}
+
+  constructor(settings: FeedSettings<T>, list: FeedList<T> | undefined, onChange: () => void) {
+    this.#settings = settings
+    this.#list = list
+    this.#onChange = onChange
+    this.state = this.#toState()
+  }
+
+  start(store: StoreClient): Deadline {
+    if (this.#running === undefined) {
+      const running = (this.#running = new Deadline())
+      this.#read(store, running).catch((error: unknown) => this.#fail(error, running))
+    }
+    return this.#running
+  }
+
+  stop(): void {
+    this.#running?.abort()
+    this.#running = undefined
+    this.#errors = { final: this.#errors.final }
+    this.#endOlder()
+  }
+
+  async loadOlder(store: StoreClient): Promise<void> {
+    if (this.#older === undefined && this.state.hasOlder && this.state.status === 'ready') {
+      const running = this.start(store)
+      this.#older = Promise.withResolvers()
+      this.#readOlder(store, running).catch((error: unknown) => this.#fail(error, running))
+    }
+    const loading = this.#older?.promise
+    this.#update()
+    await loading
+  }
+
+  async #read(store: StoreClient, running: Deadline): Promise<never> {
+    const onChange = (error?: Error): void => {
+      this.#errors = { page: this.#errors.page, follow: error }
+      this.#update()
+    }
+    for (let isBack = true; ; isBack = false) {
+      if (this.#list === undefined || this.#isBehind) {
+        const page = await this.#readPage(store, undefined, running)
+        running.throwIfAborted()
+        this.#list = new FeedList(page)
+        this.#list.settle()
+        this.#isBehind = isBack = false
+        onChange()
+      }
+      const init = { ...this.#settings, store, list: this.#list, isBack, running, onChange }
+      this.#isBehind = await followList(init)
+    }
+  }
+
+  async #readOlder(store: StoreClient, running: Deadline): Promise<void> {
+    for (let list = this.#list; list !== undefined; list = this.#list) {
+      const askedAtMs = monotonicNow()
+      const page = await this.#readPage(store, list.start, running)
+      running.throwIfAborted()
+      // Otherwise the newest page has replaced the list in the meantime.
+      if (list === this.#list) {
+        list.addOlder(page, askedAtMs)
+        return this.#endOlder()
+      }
+    }
+  }
+
+  /** Retries as `follow` does. */
+  async #readPage(
+    store: StoreClient,
+    before: string | undefined,
+    running: Deadline
+  ): Promise<DecodedPage<T>> {
+    const { criteria, codec, pageSize: size, strategy } = this.#settings
+    const { intervalMs: minBackoffMs, maxBackoffMs } = STORE_DEFAULTS
+    const { signal } = running
+    const peers = PEERS_OF_CLIENTS.get(store)
+    for (let failures = 0; ; failures++) {
+      try {
+        const page = await store.page(criteria, { codec, size, strategy, before, signal })
+        this.#errors = { follow: this.#errors.follow }
+        return page
+      } catch (error) {
+        if (running.aborted || isFinal(error)) {
+          throw error
+        }
+        this.#errors = { follow: this.#errors.follow, page: error as Error }
+        this.#update()
+      }
+      const pause = new Deadline([running, peers?.closing])
+      const stopWatching = onConnect(peers, () => pause.abort())
+      await delay(backoffMs({ minBackoffMs, maxBackoffMs }, failures), pause).catch(() => {})
+      stopWatching()
+      pause.close()
+    }
+  }
+
+  #fail(error: unknown, running: Deadline): void {
+    if (!running.aborted) {
+      running.abort()
+      this.#errors = { final: causeOf(error) as Error }
+      this.#endOlder()
+    }
+  }
+
+  #endOlder(): void {
+    this.#older?.resolve()
+    this.#older = undefined
+    this.#update()
+  }
+
+  #update(): void {
+    const state = this.#toState()
+    if (Object.entries(state).some(([key, value]) => value !== Reflect.get(this.state, key))) {
+      this.state = state
+      this.#onChange()
+    }
+  }
+
+  #toState(): FeedState<T> {
+    const { messages = NO_MESSAGES, hasOlder = false, decodeError } = this.#list ?? {}
+    const { final, page, follow } = this.#errors
+    return Object.freeze({
+      messages,
+      status: final ? 'failed' : this.#list ? 'ready' : 'loading',
+      hasOlder,
+      isLoadingOlder: this.#older !== undefined,
+      error: final ?? page ?? follow ?? (messages.length === 0 ? decodeError : undefined)
+    })
+  }
+}

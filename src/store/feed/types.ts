@@ -1,0 +1,41 @@
+import type { Codec } from '../../base/message/codec.ts'
+import type { DecodedMessage } from '../../base/message/decoded-message.ts'
+import type { FollowOptions } from '../options.ts'
+import type { DecodedPage } from '../paging/decoded-page.ts'
+
+/** Options of {@link createFeed}. */
+export interface FeedOptions<T> extends Pick<FollowOptions, 'filter' | 'strategy'> {
+  /** Turns payloads into your data. Messages that it cannot decode are skipped. */
+  readonly codec: Codec<T, never>
+  /** The number of messages at first, and for each `loadOlder`. At most 1,000. @default 20 */
+  readonly pageSize?: number | undefined
+  /** A page to show at once, such as one from your server. A page of other topics is ignored. */
+  readonly initialPage?: DecodedPage<NoInfer<T>> | null | undefined
+}
+
+/** What a feed shows. It is frozen, and stays the same object until something changes. */
+export interface FeedState<T> {
+  /** Oldest first, each once. */
+  readonly messages: readonly DecodedMessage<T>[]
+  /** `loading` until the first page, and then `ready`, even in an outage. `failed` if no retry can help. */
+  readonly status: 'loading' | 'ready' | 'failed'
+  /** True if history goes on before the first message. */
+  readonly hasOlder: boolean
+  /** True while {@link Feed.loadOlder} is waiting for its page. */
+  readonly isLoadingOlder: boolean
+  /** Why reading fails at the moment, or why an empty list has skipped messages. */
+  readonly error: (Error & { readonly code?: string }) | undefined
+}
+
+/** A live list of messages. None of its functions needs `this`. */
+export interface Feed<T> {
+  /** Calls a listener at once, and after each change. Returns a function that unsubscribes it. */
+  readonly subscribe: (listener: (state: FeedState<T>) => void) => () => void
+  /** Returns the current state. */
+  readonly getState: () => FeedState<T>
+  /**
+   * Adds one page of older messages, if there are any. Concurrent calls share that page. Waits
+   * through outages, and never rejects. Resolves without the page if the feed fails or has no subscriber.
+   */
+  readonly loadOlder: () => Promise<void>
+}

@@ -1,0 +1,66 @@
+// A topic at one simulated node, for the tests of `createFeed`.
+import { createFeed, type FeedOptions, type FeedState, StoreClient } from 'waku-light'
+import { ConnectionError } from 'waku-light/errors'
+import { Archive } from '../../helpers/archive.ts'
+import type { FakeClock } from '../../helpers/fake-clock.ts'
+import { FakePeers } from '../../helpers/fake-peers.ts'
+import { archivePeer } from '../../helpers/store-peers.ts'
+import { CRITERIA, codec, dataOf, Link, put } from '../follow/feed.ts'
+
+export const range = (from: number, to: number) =>
+  Array.from({ length: to - from }, (_, index) => from + index)
+
+export class Room {
+  readonly archive = new Archive()
+  readonly link: Link
+  readonly peers: FakePeers
+  readonly store: StoreClient
+  /** Requests fail with this. */
+  error: Error | undefined
+  readonly closing = new AbortController()
+  readonly #clock: FakeClock
+  readonly #listeners = new Set<() => void>()
+
+  constructor(clock: FakeClock) {
+    this.#clock = clock
+    this.link = new Link(clock)
+    const dial = () => (this.error ? Promise.reject(this.error) : undefined)
+    this.peers = new FakePeers([{ ...this.link.to(archivePeer(this.archive)), dial }])
+    const onChange = (listener: () => void) => {
+      this.#listeners.add(listener)
+      return () => void this.#listeners.delete(listener)
+    }
+    Object.defineProperties(this.peers, {
+      closing: { value: this.closing.signal },
+      onChange: { value: onChange },
+      peers: { get: () => [{ isConnected: this.error === undefined }] }
+    })
+    this.store = new StoreClient(this.peers)
+  }
+
+  /** The number of requests, timers and listeners that are left. */
+  get leftovers(): number {
+    return this.peers.pending + this.#clock.timers + this.#listeners.size
+  }
+
+  setOnline(isOnline: boolean): void {
+    this.error = isOnline ? undefined : new ConnectionError('offline')
+    this.#listeners.forEach((listener) => listener())
+  }
+
+  /** Stores numbers, or as much junk. The last one has the current time. */
+  fill(from: number, to: number, { gapMs = 1, bytes = 0, isJunk = false } = {}): void {
+    for (const value of range(from, to)) {
+      const timeMs = this.#clock.nowMs - (to - 1 - value) * gapMs
+      put(this.archive, timeMs, isJunk ? `x${value}` : value, bytes)
+    }
+  }
+
+  /** Creates a feed, and records the states that it shows. */
+  open(options: Partial<FeedOptions<number>> = {}, criteria = CRITERIA) {
+    const feed = createFeed(this.store, criteria, { codec, ...options })
+    const states: FeedState<number>[] = []
+    const watch = () => feed.subscribe((state) => states.push(state))
+    return { ...feed, states, watch, shown: () => dataOf(feed.getState().messages) }
+  }
+}
