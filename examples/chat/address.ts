@@ -5,6 +5,7 @@ export function readNodes(parameters: URLSearchParams): string[] {
   return parameters
     .getAll('node')
     .map((list) => list.replace(/\p{Cf}/gu, ''))
+    .map((list) => list.replace(/(^|\s)(#|\/\/\s).*/g, '')) // a comment
     .map((list) => list.replace(/\s*(\/p2p\/)\s*(?=\w{4})/gi, '$1')) // A peer id stays with its address.
     .flatMap((list) => list.split(/[\s,;"'`“”‘’]+/))
     .filter((node) => /\w/.test(node))

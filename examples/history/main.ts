@@ -3,17 +3,17 @@ import { hasErrorCode, LightPushClient, StoreClient, text } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
 import { createLightNode } from 'waku-light/node'
 import type { DecodedMessage, PageOptions } from 'waku-light/store'
-import { readNodes } from '../chat/address.ts'
-import { find, setText } from '../chat/dom.ts'
 
 const PROBLEMS = {
-  published: '',
+  published: 'Your message may not be in the history.',
   failed: 'Your message was not sent. Try again.',
   unknown: 'Your message may have been sent. Look at the newest page before you send it again.'
 }
 
+type Outcome = { status: keyof typeof PROBLEMS; error?: Error }
+
 const link = new URLSearchParams(location.search)
-const serviceNodes = readNodes(link)
+const serviceNodes = link.getAll('node').filter((list) => /\w/.test(list))
 const contentTopic = link.get('topic') || '/team-chat/1/lobby/plain'
 const criteria = { contentTopics: [contentTopic] }
 const codec = text()
@@ -35,12 +35,14 @@ if (serviceNodes.length > 0) {
     if (input.readOnly) return
     input.readOnly = true
     if (!newer.disabled) find('#newest', HTMLElement).click()
-    const { status } = await new LightPushClient(node)
+    const outcome: Outcome = await new LightPushClient(node)
       .push({ contentTopic, data: input.value }, { codec })
-      .catch(() => ({ status: 'failed' as const }))
+      .catch((thrown: Error) => ({ status: 'failed' as const, error: thrown }))
+    const { status, error } = outcome
     input.readOnly = false
-    setText('#problem', PROBLEMS[status])
-    if (status === 'published') input.value = ''
+    const isSent = status === 'published' && !error
+    setText('#problem', isSent ? '' : `${PROBLEMS[status]} (${error?.message})`)
+    if (isSent) input.value = ''
   })
   show({ before: link.get('before'), after: link.get('after') }).catch(reportError)
 }
@@ -94,4 +96,16 @@ function onSubmit(form: string, run: (input: HTMLInputElement) => Promise<void>)
     event.preventDefault()
     return run(find(`${form} input`, HTMLInputElement))
   }
+}
+
+function find<T extends Element>(selector: string, type: new () => T): T {
+  const element = document.querySelector(selector)
+  if (!(element instanceof type)) throw new Error(`the page has no ${selector}`)
+  return element
+}
+
+/** Changes nothing if the text is the same, so that screen readers do not repeat it. */
+function setText(selector: string, text: string): void {
+  const element = find(selector, HTMLElement)
+  if (element.textContent !== text) element.textContent = text
 }

@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs'
 import { lpStream } from '@libp2p/utils'
 import { expect } from 'chai'
 import { type Browser, chromium, type Page } from 'playwright-core'
@@ -125,6 +126,19 @@ describe('the history viewer [slow]', () => {
     await send('hello')
     await says('Your message was not sent.')
     expect(await page.locator('#send input').inputValue()).to.equal('hello')
+  })
+
+  it('keeps the text of a message that is published but not stored', async () => {
+    await open(0, { now: () => BigInt(Date.now() + 60_000) * 1_000_000n })
+    await send('hello')
+    await says('Your message may not be in the history.')
+    expect(await page.locator('#send input').inputValue()).to.equal('hello')
+  })
+
+  it('needs no file outside its folder', () => {
+    for (const name of readdirSync('examples/history')) {
+      expect(readFileSync(`examples/history/${name}`, 'utf8'), name).not.to.include('../')
+    }
   })
 
   it('warns of a message that the node took without an answer', async () => {
