@@ -10,16 +10,21 @@ const manifest = JSON.parse(readFileSync(new URL('package.json', root), 'utf8'))
 }
 
 describe('the built package [slow]', () => {
-  it('has the code of `protobuf` only in a bundle that imports it', async () => {
-    const hasCodec = async (names: string) => {
-      const contents = `export { ${names} } from './dist/index.js'`
-      const stdin = { contents, resolveDir: fileURLToPath(root) }
-      const { outputFiles } = await build({ stdin, bundle: true, format: 'esm', write: false })
-      return outputFiles[0]!.text.includes('function protobuf(')
-    }
-    expect(await hasCodec('json, LightPushClient, StoreClient')).to.equal(false)
-    expect(await hasCodec('protobuf')).to.equal(true)
-  })
+  for (const [name, files] of Object.entries({
+    protobuf: /^\/\/ dist\/base\/message\/protobuf/m,
+    createFeed: /^\/\/ dist\/store\/feed\//m
+  })) {
+    it(`has the code of \`${name}\` only in a bundle that imports it`, async () => {
+      const hasCode = async (names: string) => {
+        const contents = `export { ${names} } from './dist/index.js'`
+        const stdin = { contents, resolveDir: fileURLToPath(root) }
+        const { outputFiles } = await build({ stdin, bundle: true, format: 'esm', write: false })
+        return files.test(outputFiles[0]!.text)
+      }
+      expect(await hasCode('json, LightPushClient, StoreClient')).to.equal(false)
+      expect(await hasCode(name)).to.equal(true)
+    })
+  }
 
   for (const [subpath, target] of Object.entries(manifest.exports)) {
     if (typeof target === 'string' || subpath === './bundle') continue // for pages without a bundler

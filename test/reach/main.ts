@@ -86,6 +86,12 @@ const SELECTION: readonly Setup[] = [
   withSqlite('Bun', BUN),
   { name: 'Vue', command: FRAMEWORKS, page: 'out/frameworks/vue.js' },
   { name: 'Svelte', command: FRAMEWORKS, page: 'out/frameworks/svelte.js' },
+  ...['Vue', 'Svelte'].map((framework) => ({
+    name: `${framework}, with the feed of the guide`,
+    command: FRAMEWORKS,
+    page: 'out/frameworks/feeds.js',
+    call: `runIn${framework}`
+  })),
   inEmptyProject('npm, from git', `npm install "${GIT_URL}"`),
   inEmptyProject('pnpm, from tarballs', `${PNPM} add ${TARBALL}`),
   withSdkAlias('Vite', 'npx vite build --logLevel error --config sdk/vite.config.js'),
@@ -280,6 +286,10 @@ function install(): void {
   cpSync(join(root, 'rln/test/vectors/rln-keystore.json'), join(project, 'keystore.json'))
   writeFileSync(join(project, 'sdk/alias.js'), readSdkSample('alias'))
   writeFileSync(join(project, 'readme.js'), readFirstProgram('clients', 'process.env.SERVICE_NODE'))
+  const feedGuide = readFileSync(join(root, 'docs/feed.md'), 'utf8')
+  for (const [, type, code = ''] of feedGuide.matchAll(/^```(vue|svelte)\n([^`]*)/gm)) {
+    writeFileSync(join(project, `Feed.${type}`), code)
+  }
   const guide = readFileSync(join(root, 'docs/more/testing.md'), 'utf8')
   writeFileSync(join(project, 'jsdom-setup.js'), /```js\n([^`]*'ws'[^`]*)/.exec(guide)?.[1] ?? '')
   const [, jestSetup = '', jestConfig = ''] =

@@ -5,7 +5,10 @@ import type { Expectation, Sample } from './run.ts'
 
 /** What the first samples of each guide do. The first one of a guide that is not listed has to run to its end. */
 const GUIDES: Record<string, readonly Expectation[]> = {
-  'README.md': [{ shows: /published[^]*earlier[^]*hello/ }],
+  'README.md': [
+    { shows: /published[^]*earlier[^]*hello/ },
+    { shows: /earlier[^]*later/, isEndless: true }
+  ],
   'docs/channels/bots.md': [{ shows: /You said: earlier/, isEndless: true }],
   'docs/channels/channel.md': [{ shows: /Grace: earlier[^]*Ada: hello \(stored/ }],
   'docs/channels/frameworks.md': [], // These need their frameworks, so they have specs of their own.

@@ -1,7 +1,8 @@
 // Runs the recipes of docs/history.md and docs/feed.md as they stand there.
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
-import { byHistoryOrder, LightPushClient, text as textCodec } from 'waku-light'
+import { filter, firstValueFrom, Observable } from 'rxjs'
+import { createFeed, type FeedState, LightPushClient, text as textCodec } from 'waku-light'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient, type StoredMessage } from 'waku-light/store'
 import { chromiumOptions } from '../helpers/browsers.ts'
@@ -93,29 +94,46 @@ describe('the recipes for reading history', () => {
     const node = closeLater(await startHistoryNode(25))
     const list = { textContent: '' }
     const button = { hidden: true, onclick: async () => {} }
-    const recipe = readRecipe(FEED_GUIDE, 'addPosts').replace('/team-chat/1/feed/plain', TOPIC)
+    const problem = { textContent: '' }
     const lightNode = closeLater(await createLightNode({ serviceNodes: [node.address] }))
-    const ending = codeOf(
-      run(recipe, {
-        byHistoryOrder,
-        LightPushClient,
-        StoreClient,
-        text: textCodec,
-        createLightNode: () => lightNode,
-        document: {
-          createElement: (tag: string) => (tag === 'pre' ? list : button),
-          body: { appendChild: (element: object) => element }
-        }
-      })
-    )
+    await run(readRecipe(FEED_GUIDE, 'newestFirst'), {
+      createFeed,
+      LightPushClient,
+      StoreClient,
+      text: textCodec,
+      createLightNode: () => lightNode,
+      document: {
+        createElement: (tag: string) => ({ pre: list, button })[tag] ?? problem,
+        body: { appendChild: (element: object) => element }
+      }
+    })
     const shown = () => list.textContent.split('\n').reverse()
     await waitFor('the own post', () => shown().includes('hello'))
-    expect([shown(), button.hidden]).to.deep.equal([[...texts(5, 25), 'hello'], false])
+    // The post may or may not be in time for the first page.
+    expect([shown().slice(-20), button.hidden]).to.deep.equal([[...texts(6, 25), 'hello'], false])
 
     await Promise.all([button.onclick(), button.onclick()])
     expect([shown(), button.hidden]).to.deep.equal([[...texts(0, 25), 'hello'], true])
     await lightNode.close()
-    expect(await ending).to.match(/^ERR_/)
+    await waitFor('the error', () => problem.textContent.includes('closed'))
+  })
+
+  it('turns a feed into an observable of RxJS, which unsubscribes', async () => {
+    const service = closeLater(await startHistoryNode(3))
+    const node = closeLater(await createLightNode({ serviceNodes: [service.address] }))
+    const feed = createFeed(
+      new StoreClient(node),
+      { contentTopics: [TOPIC] },
+      { codec: textCodec(), pageSize: 2 }
+    )
+    const recipe = `${readRecipe(FEED_GUIDE, 'toObservable')}; return toObservable(feed)`
+    const states: Observable<FeedState<string>> = await run(recipe, { Observable, feed })
+    const { messages } = await firstValueFrom(
+      states.pipe(filter(({ status }) => status === 'ready'))
+    )
+    await feed.loadOlder() // It does nothing without a subscriber.
+    expect(messages.map(({ data }) => data)).to.deep.equal(texts(1, 3))
+    expect(feed.getState().messages).to.equal(messages)
   })
 
   it('tells a shutdown of follow from a failure', async () => {

@@ -7,6 +7,7 @@ import type { LightNodeOptions } from 'waku-light/node'
 import type { EnqueueOptions, OutboxOptions } from 'waku-light/outbox'
 import type { ResumeOptions } from 'waku-light/resume'
 import type {
+  FeedOptions,
   FollowOptions,
   LastOptions,
   LookupOptions,
@@ -28,6 +29,7 @@ type Strict<T> = {
 type All =
   | Strict<ChannelOptions<string>>
   | Strict<EnqueueOptions>
+  | Strict<FeedOptions<string>>
   | Strict<FilterCriteria>
   | Strict<FilterOptions>
   | Strict<FollowOptions>

@@ -1,0 +1,51 @@
+// Runs the components of docs/feed.md, which main.ts writes into this folder.
+import { mount, unmount } from 'svelte'
+import { createApp } from 'vue'
+import { createFeed, LightPushClient, StoreClient, text } from 'waku-light'
+import { createLightNode } from 'waku-light/node'
+import SvelteFeed from './Feed.svelte'
+import VueFeed from './Feed.vue'
+
+globalThis.runInVue = (serviceNode, name) =>
+  useFeed(serviceNode, name, (feed) => {
+    const app = createApp(VueFeed, { feed })
+    app.mount(document.body)
+    return () => app.unmount()
+  })
+
+globalThis.runInSvelte = (serviceNode, name) =>
+  useFeed(serviceNode, name, (feed) => {
+    const app = mount(SvelteFeed, { target: document.body, props: { feed } })
+    return () => unmount(app)
+  })
+
+/** Pages back, gets a new post, and unmounts. Returns the text of that post. */
+async function useFeed(serviceNode, name, show) {
+  const node = await createLightNode({ serviceNodes: [serviceNode] })
+  const [contentTopic, codec] = [`/reach/1/${name}/plain`, text()]
+  const store = new StoreClient(node)
+  const lightPush = new LightPushClient(node, { store })
+  const say = (data) => lightPush.push({ contentTopic, data }, { codec, confirm: 'stored' })
+  for (const data of ['a', 'b', 'c']) await say(data)
+
+  const feed = createFeed(store, { contentTopics: [contentTopic] }, { codec, pageSize: 1 })
+  const hide = show(feed)
+  await shows('c')
+  document.querySelector('button').click()
+  await shows('b,c')
+  await say(name)
+  const shown = await shows(`b,c,${name}`)
+  await hide()
+  await feed.loadOlder() // It does nothing without a subscriber.
+  await node.close()
+  return feed.getState().hasOlder ? shown.at(-1) : 'the component is still subscribed'
+}
+
+async function shows(expected) {
+  const read = () => [...document.querySelectorAll('p')].map(({ textContent }) => textContent)
+  for (let polls = 0; read().join() !== expected; polls++) {
+    if (polls === 3_000) throw new Error(`the page shows '${read()}' instead of '${expected}'`)
+    await new Promise((resolve) => setTimeout(resolve, 50))
+  }
+  return read()
+}
