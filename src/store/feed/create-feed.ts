@@ -1,6 +1,8 @@
 import { assertInteger } from '../../base/lib/checks.ts'
 import { Listeners, report } from '../../base/lib/listeners.ts'
 import { assertCodec } from '../../base/message/content.ts'
+import type { DecodedMessage } from '../../base/message/decoded-message.ts'
+import { byHistoryOrder } from '../../base/message/history-order.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { assertCanFollow } from '../follow/follow.ts'
@@ -24,7 +26,7 @@ import type { Feed, FeedOptions } from './types.ts'
  * ```ts
  * const feed = createFeed(store, { contentTopics }, { codec: json<Chat>() })
  * feed.subscribe(({ messages }) => render(messages))
- * await feed.loadOlder()
+ * document.querySelector('button')?.addEventListener('click', feed.loadOlder)
  * ```
  */
 export function createFeed<T>(
@@ -44,9 +46,12 @@ export function createFeed<T>(
   assertCodec(codec, 'decode')
   assertInteger('pageSize', pageSize, 1, MAX_PAGE_LIMIT)
   assertCanFollow(checked, filter)
+  if (strategy && typeof strategy.begin !== 'function') {
+    throw new InvalidArgumentError('strategy', 'must be a strategy, such as sources(2)')
+  }
 
   const listeners = new Listeners<void>()
-  const list = initialPage && fits(initialPage, checked) ? new FeedList(initialPage) : undefined
+  const list = initialPage ? toList(initialPage, checked) : undefined
   const settings = { criteria: checked, codec, pageSize, filter, strategy }
   const reader = new FeedReader(settings, list, () => listeners.emit())
   // Frameworks subscribe and unsubscribe in one go: React in Strict Mode, and Svelte on a server.
@@ -75,16 +80,17 @@ export function createFeed<T>(
   }
 }
 
-/** After a switch of rooms, a component may still have the page of the last one. */
-function fits(page: DecodedPage, { contentTopics, pubsubTopic }: Criteria): boolean {
-  const { messages, start } = page as Partial<DecodedPage>
-  if (typeof start !== 'string' || !messages?.every?.((one) => typeof one?.anchor === 'string')) {
+/** Returns undefined for a page of other topics, which a component may still have after a switch of rooms. */
+function toList<T>(page: DecodedPage<T>, criteria: Criteria): FeedList<T> | undefined {
+  const { contentTopics, pubsubTopic } = criteria
+  const anchors = page.messages?.map?.((one) => one?.anchor)
+  if (!anchors?.concat(page.start).every((anchor) => /^[\w-]{64}$/.test(anchor))) {
     const cure = 'must be the result of await store.page(criteria, { codec })'
     throw new InvalidArgumentError('initialPage', cure)
   }
-  return messages.every(
-    (one) =>
-      (contentTopics.length === 0 || contentTopics.includes(one.contentTopic)) &&
-      (pubsubTopic ?? one.pubsubTopic) === one.pubsubTopic
-  )
+  const fits = (one: DecodedMessage): boolean =>
+    (contentTopics.length === 0 || contentTopics.includes(one.contentTopic)) &&
+    (pubsubTopic ?? one.pubsubTopic) === one.pubsubTopic
+  const messages = page.messages.toSorted(byHistoryOrder)
+  return messages.every(fits) ? new FeedList({ ...page, messages }) : undefined
 }

@@ -84,7 +84,7 @@ export class FeedList<T> {
   /** Returns the option `after` for a new call of `follow`. */
   beginFollowing(): FollowStart {
     this.needsRestart = false
-    return { start: this.#from, messages: this.#recent }
+    return { start: this.#from, messages: this.#recent, compares: true }
   }
 
   #addPage(page: DecodedPage<T>): void {

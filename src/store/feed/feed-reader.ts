@@ -20,7 +20,7 @@ export class FeedReader<T> {
   readonly #onChange: () => void
   #list: FeedList<T> | undefined
   /** True while the list is too far behind, and waits to be replaced by the newest page. */
-  #isBehind = false
+  #isBehind: boolean
   /** Aborted by `stop` and by a final error. */
   #running: Deadline | undefined
   #older: PromiseWithResolvers<void> | undefined
@@ -29,6 +29,7 @@ export class FeedReader<T> {
   constructor(settings: FeedSettings<T>, list: FeedList<T> | undefined, onChange: () => void) {
     this.#settings = settings
     this.#list = list
+    this.#isBehind = list?.messages.length === 0 // An empty page does not show which topics it is of.
     this.#onChange = onChange
     this.state = this.#toState()
   }

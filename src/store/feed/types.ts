@@ -34,7 +34,7 @@ export interface Feed<T> {
   /** Returns the current state. */
   readonly getState: () => FeedState<T>
   /**
-   * Adds one page of older messages, if there are any. Concurrent calls share that page. Waits
+   * Adds one page of older messages if `hasOlder` is true. Concurrent calls share that page. Waits
    * through outages, and never rejects. Resolves without the page if the feed fails or has no subscriber.
    */
   readonly loadOlder: () => Promise<void>

@@ -3,6 +3,7 @@ import { toHex } from '../../base/lib/bytes.ts'
 import { earlier, later } from '../../base/lib/ranges.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
+import type { SortKey } from '../../base/message/order.ts'
 
 interface Known {
   readonly timestamp: bigint
@@ -70,7 +71,7 @@ export class FollowWindow {
   }
 
   /** Records a message. Returns false if it was known. */
-  add({ messageHash, timestamp }: StoredMessage): boolean {
+  add({ messageHash, timestamp }: SortKey): boolean {
     const key = toHex(messageHash)
     if (this.has(key)) {
       return false

@@ -8,7 +8,7 @@ import { later } from '../../base/lib/ranges.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
-import { compareMessages } from '../../base/message/order.ts'
+import { compareMessages, type SortKey } from '../../base/message/order.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import type { ProgressEvent } from '../../options.ts'
@@ -55,6 +55,12 @@ export type FollowStart =
       readonly beginning?: string | undefined
       readonly end?: string | undefined
       readonly messages: readonly DecodedTarget[]
+      /**
+       * Has the first reading compare hashes instead of downloading these messages again. That takes one more request.
+       *
+       * @internal
+       */
+      readonly compares?: boolean | undefined
     }
 
 export interface FollowInit extends ScheduleInit {
@@ -73,7 +79,11 @@ export interface FollowInit extends ScheduleInit {
   readonly onProgress?: ((event: FollowProgress) => void) | undefined
 }
 
-type Start = { readonly timeStart: bigint } & Pick<ReaderInit, 'isWanted' | 'last'>
+interface Start extends Pick<ReaderInit, 'isWanted' | 'last'> {
+  readonly timeStart: bigint
+  /** The messages that the window has from the start. */
+  readonly seen?: readonly SortKey[]
+}
 
 /**
  * Checks the arguments of {@link StoreClient.follow}, and returns its messages.
@@ -132,6 +142,7 @@ function findStart({ after, criteria, now }: FollowInit): Start {
   return {
     timeStart: later(place.timestamp, criteria.timeStart ?? 0n),
     isWanted: (one) => compareMessages(one, place) >= 0 && !known.has(toHex(one.messageHash)),
+    seen: page.compares ? places : [],
     last: toMessageTime([end, ...places].sort(compareMessages).at(-1) ?? end, criteria)
   }
 }
@@ -173,6 +184,10 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
   }
   const { signal } = call
   const requests = new FollowRequests({ ...init, options: { signal, onProgress: watch }, recover })
+  for (const message of start.seen ?? []) {
+    window.add(message)
+    requests.canList = true // If the first answer shows otherwise, their time is downloaded.
+  }
   const reader = new FollowReader({ ...start, requests, window, news, intervalMs, signal })
 
   const readNews = (): Delivery<Completeness> => reader.read({ from: news.beginQuery() })

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { byHistoryOrder, type StoredMessage } from 'waku-light'
+import { STORE_BETA4 } from 'waku-light/store'
 import { compareMessages } from '../../../src/base/message/order.ts'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { runs, seed } from '../../helpers/property.ts'
@@ -25,6 +26,7 @@ const story = fc.record({
   history: fc.array(fc.constantFrom(0, 1_000, 5_000, 15_000, 70_000, HOUR), { maxLength: 20 }),
   pageSize: fc.integer({ min: 1, max: 5 }),
   topics: fc.constantFrom('one', 'one', 'shards'),
+  protocol: fc.constantFrom(undefined, undefined, STORE_BETA4.protocol),
   roundTripMs: fc.constantFrom(0, 700),
   /** How far the reader's clock is ahead. */
   skewMs: fc.constantFrom(0, 0, 0, -HOUR, 5_000),
@@ -40,7 +42,7 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
     fc.assert(
       fc.asyncProperty(story, async (given) => {
         clock.reset()
-        const room = new Room(clock)
+        const room = new Room(clock, given.protocol)
         const contentTopics = TOPIC_SETS[given.topics]
         const stored: { message: StoredMessage; value: number }[] = []
         let count = 0

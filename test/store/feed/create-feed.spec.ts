@@ -86,6 +86,35 @@ describe('createFeed', () => {
     }
   })
 
+  it('reads the newest page if its initial page is empty, since that may be of another topic', async () => {
+    const initialPage = await room.store.page({ contentTopics: ['/a/1/b/c'] }, { codec })
+    const { states } = await openReady({ initialPage })
+    expect(states.map(({ status, messages }) => [status, messages.length])).to.deep.equal([
+      ['ready', 0],
+      ['ready', 20]
+    ])
+  })
+
+  it('sorts an initial page that was reversed for display', async () => {
+    room.fill(0, 3)
+    const page = await room.store.page(CRITERIA, { codec })
+    const initialPage = { ...page, messages: page.messages.toReversed() }
+    expect(room.open({ initialPage }).shown()).to.deep.equal(range(0, 3))
+  })
+
+  it('fails if the light node is closed while the codec hangs', async () => {
+    const { watch, getState } = room.open({
+      codec: { ...codec, decode: () => new Promise(() => {}) }
+    })
+    watch()
+    await clock.pass(0)
+    room.fill(0, 1)
+    await clock.pass(5_000)
+    room.closing.abort(new ClosedError())
+    await clock.pass(0)
+    expect([getState().status, room.leftovers]).to.deep.equal(['failed', 0])
+  })
+
   it('takes new messages from a filter, and passes the strategy on', async () => {
     const filter = new FakeFilter()
     const { begin } = sources(1)
@@ -211,7 +240,8 @@ describe('createFeed', () => {
         await interrupt(feed, () => room.fill(50, to, options))
         await clock.pass(10_000)
         expect([feed.shown(), feed.getState().hasOlder]).to.deep.equal([expected, true])
-        expect(feed.states.every((one, at) => at === 0 || one.messages.length > 0)).to.equal(true)
+        const lengths = feed.states.slice(1).map(({ messages }) => messages.length)
+        expect([20, 40, expected.length]).to.include.members(lengths)
       })
     }
   }
@@ -309,6 +339,23 @@ describe('createFeed', () => {
     expect(room.link.contentBytes).to.be.below((25 + 4 * 30 + 20 + 2 * 2 + 5) * 10_200)
   })
 
+  it('compares hashes instead of downloading a burst again, when it scrolls or comes back', async () => {
+    room.fill(0, 100, { bytes: 50_000 })
+    const { watch, loadOlder, shown } = room.open()
+    let leave = watch()
+    for (let count = 0; count < 5; count++) {
+      await clock.pass(4_000)
+      await loadOlder()
+    }
+    const { contentBytes } = room.link
+    expect([shown().length, contentBytes < 1.6 * 5_000_000]).to.deep.equal([100, true])
+    leave()
+    await clock.pass(100)
+    leave = watch()
+    await clock.pass(4_000)
+    expect(room.link.contentBytes - contentBytes).to.be.below(2 * 50_000)
+  })
+
   it('names the cure for a wrong argument', () => {
     const { store, peers: node } = room
     for (const [args, cure] of [
@@ -320,6 +367,7 @@ describe('createFeed', () => {
       [[store, CRITERIA, { codec: json }], 'codec has no method'],
       [[store, CRITERIA, { codec, size: 5 }], 'use the option pageSize'],
       [[store, CRITERIA, { codec, pageSize: 1_001 }], 'pageSize'],
+      [[store, CRITERIA, { codec, strategy: sources }], 'sources(2)'],
       [[store, CRITERIA, { codec, filter: node }], 'new FilterClient(node)'],
       [[store, CRITERIA, { codec, initialPage: Promise.resolve() }], 'await store.page'],
       [[store, CRITERIA, { codec, initialPage: { start: '', messages: [{}] } }], '{ codec }']

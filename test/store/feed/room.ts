@@ -21,11 +21,16 @@ export class Room {
   readonly #clock: FakeClock
   readonly #listeners = new Set<() => void>()
 
-  constructor(clock: FakeClock) {
+  constructor(clock: FakeClock, protocol?: string) {
     this.#clock = clock
     this.link = new Link(clock)
     const dial = () => (this.error ? Promise.reject(this.error) : undefined)
-    this.peers = new FakePeers([{ ...this.link.to(archivePeer(this.archive)), dial }])
+    this.peers = new FakePeers([
+      {
+        ...this.link.to(archivePeer(this.archive, 'peer', protocol ? [protocol] : undefined)),
+        dial
+      }
+    ])
     const onChange = (listener: () => void) => {
       this.#listeners.add(listener)
       return () => void this.#listeners.delete(listener)
