@@ -45,6 +45,7 @@ declare global {
   const storage: import('waku-light/outbox').OutboxStorage
   const serviceNodes: string[]
   const criteria: import('waku-light/store').StoreCriteria
+  const codec: Codec<string>
   const contentTopics: string[]
   const contentTopic: string
   const message: import('waku-light/light-push').OutgoingMessage

@@ -1,13 +1,18 @@
 import { readFileSync } from 'node:fs'
 import { listGuides } from '../../scripts/lib/manual.ts'
 import { CONNECTS, readExamples } from './examples.ts'
+import { readFirstProgram } from './first-programs.ts'
 import type { Expectation, Sample } from './run.ts'
 
 /** What the first samples of each guide do. The first one of a guide that is not listed has to run to its end. */
 const GUIDES: Record<string, readonly Expectation[]> = {
   'README.md': [
     { shows: /published[^]*earlier[^]*hello/ },
-    { shows: /earlier[^]*later/, isEndless: true }
+    {
+      prepend: readFirstProgram('clients', 'globalThis.serviceNodes[0]').replace(/.*$/, ''),
+      shows: /earlier.*,.*later/,
+      isEndless: true
+    }
   ],
   'docs/channels/bots.md': [{ shows: /You said: earlier/, isEndless: true }],
   'docs/channels/channel.md': [{ shows: /Grace: earlier[^]*Ada: hello \(stored/ }],
