@@ -1,15 +1,16 @@
 import { type Caller, Deadline } from '../lib/async/deadline.ts'
 import { TimeSlices } from '../lib/async/time-slices.ts'
+import { isPromise, whenReady } from '../lib/async/when-ready.ts'
 import { toHex } from '../lib/bytes.ts'
 import { definedOnly } from '../lib/checks.ts'
 import { report } from '../lib/listeners.ts'
 import { toDate } from '../lib/time.ts'
 import { MESSAGE_VERSION, toAnchor } from '../message/anchor.ts'
-import type { Codec } from '../message/codec.ts'
+import type { Codec, DecodedContent } from '../message/codec.ts'
 import type { MaybeCodec } from '../message/codec-types.ts'
 import { assertCodec, decodeContent, isForOthers } from '../message/content.ts'
 import type { DecodedMessage, DecodeProgress, Skipped } from '../message/decoded-message.ts'
-import { idOf } from '../message/identity.ts'
+import { idOfFast } from '../message/identity.ts'
 import type { StoredMessage } from '../message/message.ts'
 
 /** An error may quote a stranger's payload. */
@@ -51,18 +52,19 @@ export class MessageDecoder {
    * @throws the reason of a caller that has ended, or {@link TimeoutError}
    */
   async decode(message: StoredMessage, isEphemeral = false): Promise<DecodedMessage | undefined> {
-    const callers = new Deadline(this.#callers)
-    const limit = { signal: callers, timeoutMs: this.#timeoutMs }
-    const deadline = Deadline.start('decoding', limit, Infinity)
-    try {
-      return await deadline.run(() => this.#slices.run(() => this.#decode(message, isEphemeral)))
-    } catch (error) {
-      deadline.throwIfAborted()
-      this.skip(error)
-      return undefined
-    } finally {
-      callers.close()
-    }
+    const decoded = await this.#slices.run(() => {
+      this.#throwIfEnded()
+      try {
+        const decoding = this.#decode(message, isEphemeral)
+        return isPromise(decoding) ? this.#waitFor(decoding) : decoding
+      } catch (error) {
+        this.#throwIfEnded()
+        this.skip(error)
+        return undefined
+      }
+    })
+    this.#throwIfEnded()
+    return decoded
   }
 
   /** Decodes messages of a store as they are pulled. */
@@ -83,22 +85,59 @@ export class MessageDecoder {
     report(this.#onProgress, { type: 'codec:undecodable', detail: this.skipped })
   }
 
-  async #decode(message: StoredMessage, isEphemeral: boolean): Promise<DecodedMessage> {
-    const { contentTopic, pubsubTopic, messageHash, timestamp = 0n, meta } = message
-    const { data, signer, writtenAt } = await decodeContent(this.#codec, message, isEphemeral)
-    return definedOnly({
-      id: idOf(message),
-      time: toDate(timestamp).getTime(),
-      data,
-      anchor: toAnchor(message, MESSAGE_VERSION),
-      contentTopic,
-      pubsubTopic,
-      messageHash: toHex(messageHash),
-      meta: meta?.length ? toHex(meta) : undefined,
-      signer: signer ? toHex(signer) : undefined,
-      writtenAt: writtenAt ? toDate(writtenAt).getTime() : undefined,
-      ephemeral: isEphemeral || undefined
-    })
+  #decode(message: StoredMessage, isEphemeral: boolean): DecodedMessage | Promise<DecodedMessage> {
+    const decoding = decodeContent(this.#codec, message, isEphemeral)
+    const describe = (content: DecodedContent<unknown>): DecodedMessage | Promise<DecodedMessage> =>
+      whenReady(idOfFast(message), (id) => toDecoded(message, content, id, isEphemeral))
+    return isPromise(decoding) ? decoding.then(describe) : describe(decoding)
+  }
+
+  /** Most codecs are synchronous, and need no deadline. */
+  async #waitFor(decoding: Promise<DecodedMessage>): Promise<DecodedMessage | undefined> {
+    decoding.catch(() => {}) // Nobody waits for it if a caller has already ended.
+    const callers = new Deadline(this.#callers)
+    const limit = { signal: callers, timeoutMs: this.#timeoutMs }
+    const deadline = Deadline.start('decoding', limit, Infinity)
+    try {
+      return await deadline.run(() => decoding)
+    } catch (error) {
+      deadline.throwIfAborted()
+      this.skip(error)
+      return undefined
+    } finally {
+      callers.close()
+    }
+  }
+
+  #throwIfEnded(): void {
+    for (const caller of this.#callers) {
+      if (caller?.aborted) {
+        throw caller.reason
+      }
+    }
+  }
+}
+
+/** Leaves out undefined fields. It avoids `definedOnly`, which would take a quarter of the decoding time. */
+function toDecoded(
+  message: StoredMessage,
+  { data, signer, writtenAt }: DecodedContent<unknown>,
+  id: string,
+  isEphemeral: boolean
+): DecodedMessage {
+  const { contentTopic, pubsubTopic, messageHash, timestamp = 0n, meta } = message
+  return {
+    id,
+    time: toDate(timestamp).getTime(),
+    ...((data !== undefined && { data }) as { data: unknown }),
+    anchor: toAnchor(message, MESSAGE_VERSION),
+    contentTopic,
+    pubsubTopic,
+    messageHash: toHex(messageHash),
+    ...(meta?.length ? { meta: toHex(meta) } : undefined),
+    ...(signer ? { signer: toHex(signer) } : undefined),
+    ...(writtenAt ? { writtenAt: toDate(writtenAt).getTime() } : undefined),
+    ...(isEphemeral ? { ephemeral: true } : undefined)
   }
 }
 

@@ -15,20 +15,30 @@ const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_
 const SORTED_FROM = 2
 const SORTED_UNTIL = 54
 
+// Allocating these for each anchor would take half of the time.
+const anchorBytes = /* @__PURE__ */ new Uint8Array(48)
+const anchorView = /* @__PURE__ */ (() => new DataView(anchorBytes.buffer))()
+const checkedBytes = /* @__PURE__ */ anchorBytes.subarray(0, 42)
+
 /** Encodes a place or a message as 64 URL-safe characters. */
 export function toAnchor(
   { timestamp = 0n, messageHash }: SortKey,
   version: number = PLACE_VERSION
 ): string {
-  const bytes = new Uint8Array(48)
-  bytes[0] = version
-  new DataView(bytes.buffer).setBigInt64(1, timestamp)
-  bytes.set(messageHash, 9)
-  bytes.set(sha256(bytes.subarray(0, 42)).subarray(0, 6), 42)
-  // `toBase64` would bring all the encodings of multiformats into the filter client.
-  return btoa(String.fromCharCode(...bytes))
-    .replaceAll('+', '-')
-    .replaceAll('/', '_')
+  anchorBytes.fill(0)
+  anchorBytes[0] = version
+  anchorView.setBigInt64(1, timestamp)
+  anchorBytes.set(messageHash, 9)
+  anchorBytes.set(sha256(checkedBytes).slice(0, 6), 42)
+  // `toBase64` would bring all the encodings of multiformats into the filter client, and `btoa` is slow for so few bytes.
+  const codes: number[] = []
+  for (let index = 0; index < anchorBytes.length; index += 3) {
+    const bits = (anchorView.getUint16(index) << 8) | anchorView.getUint8(index + 2)
+    for (let shift = 18; shift >= 0; shift -= 6) {
+      codes.push(DIGITS.charCodeAt((bits >> shift) & 63))
+    }
+  }
+  return String.fromCharCode(...codes)
 }
 
 /** Compares the timestamps and hashes in two anchors. Decoding them is slow, and seldom needed. */

@@ -45,22 +45,23 @@ export function encodeContent<Input>(
 }
 
 /**
- * Decodes a message.
+ * Decodes a message. Returns a promise only if the codec does.
  *
  * @param isEphemeral - the way in which it has come
  * @throws what the codec throws, or an error for others if the author has chosen the other way
  */
-export async function decodeContent<T>(
+export function decodeContent<T>(
   codec: Codec<T, never>,
   message: WakuMessage,
   isEphemeral: boolean
-): Promise<DecodedContent<T>> {
-  const content = await callDecode(codec, message)
-  const { ephemeral = isEphemeral } = content
-  if (ephemeral !== isEphemeral) {
-    throw Object.assign(new Error('somebody has changed the flag'), { isForOthers: true })
-  }
-  return content
+): DecodedContent<T> | Promise<DecodedContent<T>> {
+  return whenReady(callDecode(codec, message), (content) => {
+    const { ephemeral = isEphemeral } = content
+    if (ephemeral !== isEphemeral) {
+      throw Object.assign(new Error('somebody has changed the flag'), { isForOthers: true })
+    }
+    return content
+  })
 }
 
 /** Calls `encode`, and checks the shape of its result. Returns a promise only if the codec does. */
@@ -80,21 +81,24 @@ export function callEncode<Input>(
 }
 
 /**
- * Calls `decode`, and checks the shape of its result.
+ * Calls `decode`, and checks the shape of its result. Returns a promise only if the codec does.
  *
  * @param mayBeEmpty - accepts `{}` as a message without data
  */
-export async function callDecode<T>(
+export function callDecode<T>(
   codec: Codec<T, never>,
   message: WakuMessage,
   mayBeEmpty = false
-): Promise<DecodedContent<T>> {
-  const content = await explainMessageType(codec, () => codec.decode(message))
-  const isEmpty = mayBeEmpty && content?.constructor === Object && Object.keys(content).length === 0
-  if (!('data' in Object(content)) && !isEmpty) {
-    throw new InvalidArgumentError('codec.decode', `must return { data }; ${USE_PROTOBUF}`)
-  }
-  return content
+): DecodedContent<T> | Promise<DecodedContent<T>> {
+  const decoding = explainMessageType(codec, () => codec.decode(message))
+  return whenReady(decoding, (content) => {
+    const isEmpty =
+      mayBeEmpty && content?.constructor === Object && Object.keys(content).length === 0
+    if (!('data' in Object(content)) && !isEmpty) {
+      throw new InvalidArgumentError('codec.decode', `must return { data }; ${USE_PROTOBUF}`)
+    }
+    return content
+  })
 }
 
 /** A message type of protobufjs, ts-proto or protons has both methods of a codec, and throws riddles if it is used as one. */

@@ -1,5 +1,7 @@
 import { sha256 } from '@noble/hashes/sha2.js'
+import { whenReady } from '../lib/async/when-ready.ts'
 import { encodeText, fromHex, isSame, toHex } from '../lib/bytes.ts'
+import { type Hash, hashNatively, NATIVE_BYTES } from '../lib/native-sha256.ts'
 import { fromMilliseconds } from '../lib/time.ts'
 import type { EncodedContent } from './codec.ts'
 import type { WakuMessage } from './message.ts'
@@ -115,9 +117,23 @@ export function aliasOf(message: IdentifiedFields): string | undefined {
 
 /** Returns the id alone, which needs no secret. */
 export function idOf(message: IdentifiedFields): string {
-  return message.version === ENCRYPTED || isOurs(message.meta)
+  return hasContentId(message)
     ? toId(hashContent(message, message.meta))
     : toHex(message.originalHash ?? message.messageHash)
+}
+
+/** Like {@link idOf}, but leaves large payloads to the platform. In a page, the result can then be a promise, which never rejects. */
+export function idOfFast(message: IdentifiedFields): string | Promise<string> {
+  if (message.payload.length < NATIVE_BYTES || !hasContentId(message)) {
+    return idOf(message)
+  }
+  const parts = toContentParts(message, message.meta)
+  const hashing = hashNatively(parts, () => hashParts(parts))
+  return whenReady(hashing, (hash) => toId(toContentHash(message, hash)))
+}
+
+function hasContentId({ version, meta }: IdentifiedFields): boolean {
+  return version === ENCRYPTED || isOurs(meta)
 }
 
 /**
@@ -152,16 +168,28 @@ function toId(hash: Uint8Array): string {
   return toHex(hash.subarray(0, ID_BYTES))
 }
 
+function hashContent(content: EncodedContent, meta: Uint8Array | undefined): Uint8Array {
+  return toContentHash(content, hashParts(toContentParts(content, meta)))
+}
+
 /**
- * Hashes the parts that all copies of a message share. An encrypted payload is unique, so it is hashed alone. If `meta` were
+ * Returns the parts that all copies of a message share. An encrypted payload is unique, so it is hashed alone. If `meta` were
  * included, anyone could replay the payload as a new message by changing `meta`, even without the key.
  */
-function hashContent({ payload, version }: EncodedContent, meta = new Uint8Array()): Uint8Array {
-  if (version !== ENCRYPTED) {
-    return sha256.create().update(meta.subarray(0, MARK_START)).update(payload).digest()
-  }
-  // With the prefix, the payload could spell the `meta` and the payload of another message, and take its id.
-  return hasPrefix(payload) ? sha256(payload).reverse() : sha256(payload)
+function toContentParts(
+  { payload, version }: EncodedContent,
+  meta: Uint8Array = new Uint8Array()
+): Uint8Array[] {
+  return version === ENCRYPTED ? [payload] : [meta.subarray(0, MARK_START), payload]
+}
+
+function hashParts(parts: readonly Uint8Array[]): Hash {
+  return parts.reduce((hash, part) => hash.update(part), sha256.create()).digest()
+}
+
+/** With the prefix, an encrypted payload could spell the `meta` and the payload of another message, and take its id. */
+function toContentHash({ payload, version }: EncodedContent, hash: Uint8Array): Uint8Array {
+  return version === ENCRYPTED && hasPrefix(payload) ? hash.reverse() : hash
 }
 
 /** Creates the author's mark. Without the secret, it cannot be forged and looks random. */

@@ -1,0 +1,33 @@
+import { concatBytes } from '@noble/hashes/utils.js'
+import { findBuiltIn } from './built-in.ts'
+
+export type Hash = Uint8Array<ArrayBuffer>
+
+/** From this size of payload on, the platform's SHA-256 saves more than calling it costs. */
+export const NATIVE_BYTES = 4_096
+
+/**
+ * Hashes some byte arrays as one, with the platform's SHA-256. In a page, the result can be a promise, which never rejects.
+ *
+ * @param inJavaScript - computes the same hash where the platform cannot
+ */
+export function hashNatively(
+  parts: readonly Uint8Array[],
+  inJavaScript: () => Hash,
+  mayWait = true
+): Hash | Promise<Hash> {
+  const native = findBuiltIn('node:crypto')?.createHash('sha256')
+  if (native !== undefined) {
+    parts.forEach((part) => native.update(part))
+    return new Uint8Array(native.digest())
+  }
+  // A page over plain http has no WebCrypto, and a polyfill may lack this method.
+  if (!mayWait || globalThis.crypto?.subtle?.digest === undefined) {
+    return inJavaScript()
+  }
+  return hashWithWebCrypto(parts).catch(inJavaScript)
+}
+
+async function hashWithWebCrypto(parts: readonly Uint8Array[]): Promise<Hash> {
+  return new Uint8Array(await crypto.subtle.digest('SHA-256', concatBytes(...parts)))
+}
