@@ -131,6 +131,27 @@ function describeArchive(createDatabase: (resources: Resources) => Promise<strin
       )
     })
 
+    it(`finds the few messages that have both a busy content topic and a busy shard, ${direction}`, async () => {
+      const archive = await open()
+      // The gaps between them grow. Each other message has only one of the two topics.
+      const rows = Array.from({ length: 200 }, (_, index) => {
+        const hasBoth = Number.isInteger(Math.sqrt(index))
+        const contentTopic = hasBoth || index % 2 === 0 ? CONTENT_TOPIC : OTHER_CONTENT_TOPIC
+        const pubsubTopic = hasBoth || index % 2 === 1 ? TOPIC : OTHER_TOPIC
+        return row({ timestamp: NOW + BigInt(index >> 2), contentTopic }, pubsubTopic)
+      })
+      await archive.insertAll(rows)
+      const expected = rows.filter((_, index) => Number.isInteger(Math.sqrt(index)))
+      const topics = { pubsubTopic: TOPIC, contentTopics: [CONTENT_TOPIC] }
+      for (const order of ['timestamp-hash', 'timestamp-digest'] as const) {
+        for (const limit of [1, 4]) {
+          expect(await walk(archive, { ...topics, order, forward, limit })).to.deep.equal(
+            sorted(expected, order === 'timestamp-digest')
+          )
+        }
+      }
+    })
+
     it(`filters by topics and time, ${direction}, in pages of any size`, async () => {
       const archive = await open()
       const rows = await fill(archive)

@@ -16,8 +16,8 @@ import { Resources } from './helpers/resources.ts'
 import { query } from './helpers/store.ts'
 
 const SETTINGS = `SELECT ARRAY[current_setting('statement_timeout'), current_setting('lock_timeout'),
-  current_setting('idle_in_transaction_session_timeout'), current_setting('synchronous_commit')] AS values`
-const OF_THE_NODE = [{ values: ['10s', '5s', '10s', 'on'] }]
+  current_setting('idle_in_transaction_session_timeout'), current_setting('synchronous_commit'), current_setting('enable_sort')] AS values`
+const OF_THE_NODE = [{ values: ['10s', '5s', '10s', 'on', 'off'] }]
 
 describe('PostgreSQL behind PgBouncer [slow]', () => {
   const resources = new Resources()
@@ -81,7 +81,9 @@ describe('PostgreSQL behind PgBouncer [slow]', () => {
     }
     expect((await query(client, nodes[0].multiaddrs[0])).hashes).to.have.length.within(12, 14)
     const other = await connect(url)
-    expect((await other.query(SETTINGS)).rows).to.deep.equal([{ values: ['0', '0', '0', 'off'] }])
+    expect((await other.query(SETTINGS)).rows).to.deep.equal([
+      { values: ['0', '0', '0', 'off', 'on'] }
+    ])
     const left = await other.query(`SELECT name FROM pg_prepared_statements
       UNION SELECT name FROM pg_cursors UNION SELECT pg_listening_channels()
       UNION SELECT locktype FROM pg_locks WHERE locktype = 'advisory'

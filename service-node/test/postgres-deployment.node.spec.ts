@@ -164,7 +164,7 @@ describe('PostgreSQL as it is deployed [slow]', () => {
     expect((await open(database, { maxCount: 3 })).count).to.equal(3)
   })
 
-  it('sets its time limits on the server', async () => {
+  it('sets its time limits and planner settings on the server', async () => {
     const connection = new PostgresDatabase(database, () => {})
     resources.add(() => connection.close())
     const { rows } = await connection.query(
@@ -173,7 +173,10 @@ describe('PostgreSQL as it is deployed [slow]', () => {
     expect(rows).to.have.deep.members([
       { name: 'statement_timeout', setting: '10000' },
       { name: 'lock_timeout', setting: '5000' },
-      { name: 'idle_in_transaction_session_timeout', setting: '10000' }
+      { name: 'idle_in_transaction_session_timeout', setting: '10000' },
+      { name: 'enable_sort', setting: 'off' },
+      { name: 'enable_incremental_sort', setting: 'off' },
+      { name: 'jit', setting: 'off' }
     ])
   })
 

@@ -40,10 +40,14 @@ export async function query<Row>(
 /**
  * Only the server can end a statement and release its locks. An acknowledged message must be on disk, so `synchronous_commit` may be
  * anything but off. These are statements, because PgBouncer refuses them as parameters.
+ *
+ * With sorting turned off, the planner has to read the index that matches an ORDER BY, however wrong its statistics are. It still sorts
+ * if no index matches, but then takes the statement for so expensive that it would compile it first, unless `jit` is off.
  */
 function toSettings(scope: 'SESSION' | 'LOCAL'): string {
   return `
     SET ${scope} statement_timeout = '10s'; SET ${scope} lock_timeout = '5s'; SET ${scope} idle_in_transaction_session_timeout = '10s';
+    SET ${scope} enable_sort = off; SET ${scope} enable_incremental_sort = off; SET ${scope} jit = off;
     SELECT set_config('synchronous_commit', 'on', ${scope === 'LOCAL'}) WHERE current_setting('synchronous_commit') = 'off'`
 }
 

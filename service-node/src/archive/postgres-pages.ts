@@ -1,7 +1,7 @@
 import type { Pages } from './archive.ts'
 import { isBadValue } from './database-errors.ts'
 import { type ArchiveKey, compareKeys } from './order.ts'
-import { keyStatement } from './page-query.ts'
+import { type KeyQuery, postgresKeyStatement } from './page-query.ts'
 import { type Page, type PageQuery, type PageRow, sortKeys } from './page-reader.ts'
 import { type Queryable, query } from './postgres-database.ts'
 import { toColumns } from './postgres-topics.ts'
@@ -11,9 +11,16 @@ interface KeyRow extends ArchiveKey {
   readonly pubsubTopic: string
   /** Size of the message, in bytes. */
   readonly size: number
+  /** Whether the row has both topics of the query. Only a search for two topics reads this. */
+  readonly isMatch?: boolean
+  /** Whether the row is the last of a full batch of that search. */
+  readonly endsBatch?: boolean
 }
 
 const DETAILS = 'pubsub_topic, octet_length(message) AS size'
+
+/** Without the ORDER BY, which only `by_hash` can serve, PostgreSQL would scan a whole table that has no statistics. */
+export const BY_HASH = 'hash = ANY(?::bytea[]) ORDER BY hash'
 
 /** Reads pages: first the keys, then the messages that fit into the page. */
 export class PostgresPages implements Pages {
@@ -47,13 +54,19 @@ export class PostgresPages implements Pages {
   }
 
   async hasTimestampDigest(timestamp: bigint, digest: Uint8Array): Promise<boolean> {
-    const sql = 'SELECT 1 FROM messages WHERE timestamp = ? AND digest = ? LIMIT 1'
-    return (await query(this.#database, sql, [timestamp, digest])).length > 0
+    return await this.#hasDigest('timestamp', timestamp, digest)
   }
 
   async hasReceivedDigest(receivedTime: number, digest: Uint8Array): Promise<boolean> {
-    const sql = 'SELECT 1 FROM messages WHERE received_time = ? AND digest = ? LIMIT 1'
-    return (await query(this.#database, sql, [receivedTime, digest])).length > 0
+    return await this.#hasDigest('received_time', receivedTime, digest)
+  }
+
+  /** Checks the first key at or after the position. Asked for equal values, PostgreSQL would scan the table if they are common. */
+  async #hasDigest(column: string, time: bigint | number, digest: Uint8Array): Promise<boolean> {
+    const key = `${column}, digest`
+    const sql = `SELECT (${key}) = (?, ?) AS found FROM messages WHERE (${key}) >= (?, ?) ORDER BY ${key} LIMIT 1`
+    const [row] = await query<{ found: boolean }>(this.#database, sql, [time, digest, time, digest])
+    return row?.found === true
   }
 
   /** Runs one query for each content topic, because an index is only sorted within one. */
@@ -65,11 +78,51 @@ export class PostgresPages implements Pages {
     const limit = criteria.limit + 1
     const lists = await Promise.all(
       [...topics].map(async (contentTopic) => {
-        const { sql, values } = keyStatement({ ...criteria, contentTopic, limit }, DETAILS, '')
+        const keyQuery = { ...criteria, contentTopic, limit }
+        if (contentTopic !== undefined && criteria.pubsubTopic !== undefined) {
+          return await this.#searchBothTopics(keyQuery)
+        }
+        const { sql, values } = postgresKeyStatement(keyQuery, DETAILS)
         return await this.#readKeys(sql, values)
       })
     )
     return sortKeys(lists.flat(), forward).slice(0, limit)
+  }
+
+  /**
+   * No index has both the content topic and the pubsub topic. So this takes turns reading their two indexes, in batches that double, and
+   * ends when either runs out. A content topic is usually on one shard, and then the first rows of the first batch fill the page.
+   */
+  async #searchBothTopics(keyQuery: KeyQuery): Promise<KeyRow[]> {
+    const { contentTopic, pubsubTopic, limit } = keyQuery
+    const found: KeyRow[] = []
+    let { after } = keyQuery
+    for (let turn = 0; ; turn++) {
+      const size = 4 * limit * 2 ** turn
+      const batch = postgresKeyStatement(
+        {
+          ...keyQuery,
+          contentTopic: turn % 2 === 0 ? contentTopic : undefined,
+          after,
+          limit: size
+        },
+        `${DETAILS}, content_topic = ? AND pubsub_topic = ? AS "isMatch"`
+      )
+      const sql = `SELECT * FROM (SELECT *, row_number() OVER () = ? AS "endsBatch" FROM (${batch.sql}) AS batch) AS numbered
+        WHERE "isMatch" OR "endsBatch" LIMIT ?`
+      const keys = await this.#readKeys(sql, [
+        size,
+        contentTopic,
+        pubsubTopic,
+        ...batch.values,
+        limit
+      ])
+      found.push(...keys.filter(({ isMatch }) => isMatch))
+      after = keys.find(({ endsBatch }) => endsBatch)
+      if (after === undefined || found.length >= limit) {
+        return found
+      }
+    }
   }
 
   async #lookUp(hashes: readonly Uint8Array[], criteria: PageQuery): Promise<KeyRow[]> {
@@ -82,8 +135,8 @@ export class PostgresPages implements Pages {
 
   async #find(hashes: readonly Uint8Array[], pubsubTopic: string | undefined): Promise<KeyRow[]> {
     const sql = `SELECT timestamp, hash, ${DETAILS} FROM messages
-      WHERE hash = ANY(?::bytea[]) AND pubsub_topic = coalesce(?, pubsub_topic)`
-    return await this.#readKeys(sql, [hashes.map((hash) => Buffer.from(hash)), pubsubTopic])
+      WHERE pubsub_topic = coalesce(?, pubsub_topic) AND ${BY_HASH}`
+    return await this.#readKeys(sql, [pubsubTopic, hashes.map((hash) => Buffer.from(hash))])
   }
 
   async #readKeys(sql: string, values: readonly unknown[]): Promise<KeyRow[]> {
@@ -109,7 +162,7 @@ export class PostgresPages implements Pages {
   }
 
   async #withMessages(keys: readonly KeyRow[]): Promise<PageRow[]> {
-    const sql = 'SELECT hash, message FROM messages WHERE hash = ANY(?::bytea[])'
+    const sql = `SELECT hash, message FROM messages WHERE ${BY_HASH}`
     const rows = await query<{ hash: Buffer; message: Buffer }>(this.#database, sql, [
       keys.map(({ hash }) => hash)
     ])

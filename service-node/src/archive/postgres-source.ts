@@ -2,6 +2,7 @@ import { decodeWakuMessage } from 'waku-light/wire'
 import type { ArchivedMessage } from './archived-message.ts'
 import { COLUMNS, KEYS_SQL, type Key, type MessageSource, NOT_OF_A_NODE } from './message-source.ts'
 import { PostgresDatabase, query } from './postgres-database.ts'
+import { BY_HASH } from './postgres-pages.ts'
 import { inspectSchema } from './postgres-schema.ts'
 import { DIGEST_PREFIX } from './postgres-topics.ts'
 
@@ -72,7 +73,8 @@ export class PostgresSource implements MessageSource {
   }
 
   #find<Row>(columns: string, keys: readonly Key[]): Promise<Row[]> {
-    const sql = `SELECT ${columns} FROM messages WHERE hash = ANY(?::bytea[]) ORDER BY timestamp, hash`
+    // Without the subquery, PostgreSQL would avoid the sort by reading the whole primary key.
+    const sql = `SELECT ${columns} FROM (SELECT * FROM messages WHERE ${BY_HASH}) AS found ORDER BY timestamp, hash`
     return query<Row>(this.#database, sql, [keys.map(({ hash }) => Buffer.from(hash))])
   }
 }
