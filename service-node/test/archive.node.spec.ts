@@ -99,6 +99,18 @@ function describeArchive(createDatabase: (resources: Resources) => Promise<strin
       .map(({ hash }) => toHex(hash))
   }
 
+  it('returns small and large messages in one page', async () => {
+    const archive = await open()
+    const rows = [10, 5_000, 20, 6_000].map((bytes, index) =>
+      row({ timestamp: NOW + BigInt(index), payload: new Uint8Array(bytes) })
+    )
+    await archive.insertAll(rows)
+    const page = await archive.pages.readPage(QUERY)
+    expect(page.rows.map(({ message = new Uint8Array() }) => toHex(message))).to.deep.equal(
+      rows.map(({ encoded }) => toHex(encoded))
+    )
+  })
+
   for (const forward of [true, false]) {
     const direction = forward ? 'forward' : 'backward'
 

@@ -42,7 +42,7 @@ export async function query<Row>(
  * anything but off. These are statements, because PgBouncer refuses them as parameters.
  *
  * With sorting turned off, the planner has to read the index that matches an ORDER BY, however wrong its statistics are. It still sorts
- * if no index matches, but then takes the statement for so expensive that it would compile it first, unless `jit` is off.
+ * if no index matches, but then rates the statement as so expensive that it would JIT-compile it, unless `jit` is off.
  */
 function toSettings(scope: 'SESSION' | 'LOCAL'): string {
   return `

@@ -11,6 +11,8 @@ interface KeyRow extends ArchiveKey {
   readonly pubsubTopic: string
   /** Size of the message, in bytes. */
   readonly size: number
+  /** Present if the message was read with its key. */
+  readonly message?: Uint8Array
   /** Whether the row has both topics of the query. Only a search for two topics reads this. */
   readonly isMatch?: boolean
   /** Whether the row is the last of a full batch of that search. */
@@ -19,10 +21,13 @@ interface KeyRow extends ArchiveKey {
 
 const DETAILS = 'pubsub_topic, octet_length(message) AS size'
 
+/** Reads small messages with their keys, which usually saves the second statement. Large ones may not fit into the page. */
+const WITH_SMALL_MESSAGE = `${DETAILS}, CASE WHEN octet_length(message) <= 2048 THEN message END AS message`
+
 /** Without the ORDER BY, which only `by_hash` can serve, PostgreSQL would scan a whole table that has no statistics. */
 export const BY_HASH = 'hash = ANY(?::bytea[]) ORDER BY hash'
 
-/** Reads pages: first the keys, then the messages that fit into the page. */
+/** Reads pages: first the keys, then the remaining messages that fit into the page. */
 export class PostgresPages implements Pages {
   readonly #database: Queryable
 
@@ -61,7 +66,7 @@ export class PostgresPages implements Pages {
     return await this.#hasDigest('received_time', receivedTime, digest)
   }
 
-  /** Checks the first key at or after the position. Asked for equal values, PostgreSQL would scan the table if they are common. */
+  /** Checks the first key at or after the position. With `=`, PostgreSQL would scan the table for a common value. */
   async #hasDigest(column: string, time: bigint | number, digest: Uint8Array): Promise<boolean> {
     const key = `${column}, digest`
     const sql = `SELECT (${key}) = (?, ?) AS found FROM messages WHERE (${key}) >= (?, ?) ORDER BY ${key} LIMIT 1`
@@ -76,13 +81,15 @@ export class PostgresPages implements Pages {
       contentTopics.length === 0 ? [undefined] : contentTopics.flatMap(toColumns)
     )
     const limit = criteria.limit + 1
+    // With several topics, most keys do not make it into the page.
+    const details = criteria.includeData && contentTopics.length <= 1 ? WITH_SMALL_MESSAGE : DETAILS
     const lists = await Promise.all(
       [...topics].map(async (contentTopic) => {
         const keyQuery = { ...criteria, contentTopic, limit }
         if (contentTopic !== undefined && criteria.pubsubTopic !== undefined) {
-          return await this.#searchBothTopics(keyQuery)
+          return await this.#searchBothTopics(keyQuery, details)
         }
-        const { sql, values } = postgresKeyStatement(keyQuery, DETAILS)
+        const { sql, values } = postgresKeyStatement(keyQuery, details)
         return await this.#readKeys(sql, values)
       })
     )
@@ -90,10 +97,10 @@ export class PostgresPages implements Pages {
   }
 
   /**
-   * No index has both the content topic and the pubsub topic. So this takes turns reading their two indexes, in batches that double, and
-   * ends when either runs out. A content topic is usually on one shard, and then the first rows of the first batch fill the page.
+   * No index has both the content topic and the pubsub topic. So this takes turns reading their two indexes, in batches that double,
+   * until the page is full or either index runs out. A content topic is usually on one shard, so one batch is enough.
    */
-  async #searchBothTopics(keyQuery: KeyQuery): Promise<KeyRow[]> {
+  async #searchBothTopics(keyQuery: KeyQuery, details: string): Promise<KeyRow[]> {
     const { contentTopic, pubsubTopic, limit } = keyQuery
     const found: KeyRow[] = []
     let { after } = keyQuery
@@ -106,9 +113,14 @@ export class PostgresPages implements Pages {
           after,
           limit: size
         },
-        `${DETAILS}, content_topic = ? AND pubsub_topic = ? AS "isMatch"`
+        // Most rows of later batches are discarded, so their messages are not worth reading.
+        `${turn === 0 ? details : DETAILS}, content_topic`
       )
-      const sql = `SELECT * FROM (SELECT *, row_number() OVER () = ? AS "endsBatch" FROM (${batch.sql}) AS batch) AS numbered
+      // The rows keep the order of the batch. Another ORDER BY could make PostgreSQL read all of it before the LIMIT applies.
+      const sql = `SELECT * FROM (
+          SELECT *, row_number() OVER () = ? AS "endsBatch", content_topic = ? AND pubsub_topic = ? AS "isMatch"
+          FROM (${batch.sql}) AS batch
+        ) AS numbered
         WHERE "isMatch" OR "endsBatch" LIMIT ?`
       const keys = await this.#readKeys(sql, [
         size,
@@ -147,6 +159,7 @@ export class PostgresPages implements Pages {
       readonly hash: Uint8Array
       readonly pubsub_topic: string
       readonly size: number
+      readonly message?: Uint8Array | null
     }
     const rows = await query<Columns>(this.#database, sql, values).catch((error: unknown) => {
       if (isBadValue(error)) {
@@ -154,8 +167,9 @@ export class PostgresPages implements Pages {
       }
       throw error
     })
-    return rows.map(({ timestamp, received_time, pubsub_topic, ...row }) => ({
+    return rows.map(({ timestamp, received_time, pubsub_topic, message, ...row }) => ({
       ...row,
+      message: message ?? undefined,
       time: timestamp ?? received_time ?? 0,
       pubsubTopic: pubsub_topic
     }))
@@ -163,13 +177,15 @@ export class PostgresPages implements Pages {
 
   async #withMessages(keys: readonly KeyRow[]): Promise<PageRow[]> {
     const sql = `SELECT hash, message FROM messages WHERE ${BY_HASH}`
-    const rows = await query<{ hash: Buffer; message: Buffer }>(this.#database, sql, [
-      keys.map(({ hash }) => hash)
-    ])
+    const missing = keys.filter(({ message }) => message === undefined).map(({ hash }) => hash)
+    const rows =
+      missing.length === 0
+        ? []
+        : await query<{ hash: Buffer; message: Buffer }>(this.#database, sql, [missing])
     const messages = new Map(rows.map(({ hash, message }) => [hash.toString('hex'), message]))
     // A message may have been deleted since its key was read.
     return keys.flatMap((key) => {
-      const message = messages.get(Buffer.from(key.hash).toString('hex'))
+      const message = key.message ?? messages.get(Buffer.from(key.hash).toString('hex'))
       return message === undefined ? [] : { ...key, message }
     })
   }
