@@ -66,7 +66,7 @@ export interface PageOptions
   /**
    * The number of messages, 1 to 1000.
    *
-   * For a size of up to 90, the next page takes one request for each shard. It takes more if many
+   * For a size of up to 90, the next page takes at most one request for each shard, unless many
    * messages have the same timestamp.
    *
    * @default 20

@@ -10,10 +10,10 @@ import { placeAt } from '../model/place.ts'
 import {
   type HistoryPage,
   type HistoryPageInit,
-  ONE_REQUEST_SIZE,
   readHistoryPage,
   toBeginning
 } from './history-page.ts'
+import { ONE_REQUEST_SIZE } from './spare-messages.ts'
 
 /** A page stops filling in a direction when it has skipped this much there. Otherwise a wrong key would download all history. */
 const MAX_SKIPPED = 1_000
@@ -79,6 +79,7 @@ export async function readDecodedPage(
     const edge = passed.at(forward ? -1 : 0) as SortKey
     const page = await readHistoryPage({
       ...init,
+      aheadMs: 0, // Making up for junk does not show that the reader will go further back.
       target: { name: forward ? 'after' : 'before', place: placeAt(edge, Number(forward)) },
       // Where there was junk, more is likely.
       size: Math.max(missing, Math.min(missing + 4 * skipped, ONE_REQUEST_SIZE))
@@ -122,6 +123,9 @@ export async function readDecodedPage(
 
   const hasOlder = older.hasMore || older.unread.length > 0
   const [oldest, newest] = [passed[0], passed.at(-1)]
+  if (oldest && older.unread.length > 0) {
+    init.scroll.putBack(oldest, older.unread)
+  }
   const start = hasOlder ? (oldest ? toAnchor(oldest) : first.start) : toBeginning(init.criteria)
   const end = newest ? toAnchor(placeAt(newest, 1)) : first.end
   return definedOnly({

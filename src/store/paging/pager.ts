@@ -1,0 +1,78 @@
+import type { MessageDecoder } from '../../base/decoding/message-decoder.ts'
+import { Deadline } from '../../base/lib/async/deadline.ts'
+import type { ClientContext } from '../calls.ts'
+import type { Criteria } from '../model/criteria.ts'
+import type { MessagePage } from '../model/page.ts'
+import { MAX_PAGE_LIMIT, type WalkOptions } from '../options.ts'
+import { ON_BYTES } from '../session/session.ts'
+import { type DecodedPage, readDecodedPage } from './decoded-page.ts'
+import { type HistoryPage, type HistoryPageInit, readHistoryPage } from './history-page.ts'
+import { Scroll } from './scroll.ts'
+
+/** If reading ahead would delay a page by more than this, the connection is too slow for it. In milliseconds. */
+const MAX_AHEAD_MS = 1_000
+
+/** A call of `page`, with checked arguments. */
+export interface PageCall extends Pick<HistoryPageInit, 'criteria' | 'size' | 'target'> {
+  readonly options: WalkOptions
+  readonly decoder: MessageDecoder | undefined
+  readonly closing: AbortSignal | undefined
+  readonly queryPages: (criteria: Criteria, options: WalkOptions) => AsyncIterable<MessagePage>
+}
+
+/** Runs the `page` calls of one client, and hands the {@link Scroll} of each to the next. */
+export class Pager {
+  readonly #context: ClientContext
+  readonly #stopped = new Set<string>()
+  #scroll: Scroll | undefined
+
+  constructor(context: ClientContext) {
+    this.#context = context
+  }
+
+  async read(call: PageCall): Promise<HistoryPage | DecodedPage> {
+    const { criteria, size, target, options, decoder } = call
+    const { protocols, now, requestTimeoutMs = Infinity } = this.#context
+    const { signal, timeoutMs = Infinity, peerId, strategy } = options
+    const isPlain = peerId === undefined && strategy === undefined
+    const last = isPlain ? this.#scroll : undefined
+    const scroll = last?.isOf(criteria) ? last : new Scroll(criteria, now, this.#stopped)
+    // A call owns the scroll until it succeeds, so calls at the same time do not share one.
+    this.#scroll = undefined
+    const wasAborted = signal?.aborted
+    let hasAsked = false
+    const init: HistoryPageInit = {
+      criteria,
+      size,
+      target,
+      protocols,
+      scroll,
+      keeps: isPlain,
+      aheadMs: Math.min(MAX_AHEAD_MS, timeoutMs / 4, requestTimeoutMs / 4),
+      walk: (range, forward, pageLimit) => {
+        hasAsked = true
+        const own = { ...options, [ON_BYTES]: scroll.countBytes }
+        return call.queryPages(range, {
+          ...own,
+          direction: forward ? 'forward' : 'backward',
+          pageLimit: Math.min(pageLimit, MAX_PAGE_LIMIT)
+        })
+      }
+    }
+    try {
+      const page = await (decoder ? readDecodedPage(init, decoder) : readHistoryPage(init))
+      if (!hasAsked) {
+        // A request would have failed if the signal is invalid or aborted, or if the node is closed.
+        await Deadline.start('query', { signal }, Infinity, call.closing).run(async () => {})
+      }
+      this.#scroll = isPlain ? scroll : undefined
+      return page
+    } catch (error) {
+      // A `timeoutMs` aborts this signal too.
+      if (signal?.aborted && !wasAborted) {
+        scroll.abortPage()
+      }
+      throw error
+    }
+  }
+}

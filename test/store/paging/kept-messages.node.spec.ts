@@ -1,0 +1,74 @@
+import { setImmediate as nextTask } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { expect } from 'chai'
+import { StoreClient } from 'waku-light/store'
+import { Archive } from '../../helpers/archive.ts'
+import { messageAt } from '../../helpers/collect.ts'
+import { FakePeers } from '../../helpers/fake-peers.ts'
+import { archivePeer, CONTENT_TOPIC, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
+import { BASE } from '../random-walks.ts'
+
+describe('the messages that StoreClient.page keeps', () => {
+  const timeout = AbortSignal.timeout.bind(AbortSignal)
+  const downloaded: WeakRef<Uint8Array>[] = []
+  // All store sessions end with one shared error, whose stack trace holds on to the first call of a process.
+  before(readPage)
+  beforeEach(() => {
+    downloaded.length = 0
+  })
+  afterEach(() => {
+    AbortSignal.timeout = timeout
+  })
+
+  /** Returns a client that has read the newest page, and has kept five messages. */
+  async function readPage(): Promise<StoreClient> {
+    const archive = new Archive()
+    for (let index = 0n; index < 30n; index++) {
+      archive.add(messageAt(BASE + index * 60_000_000_000n, 'text'), PUBSUB_TOPIC)
+    }
+    const store = new StoreClient(new FakePeers([archivePeer(archive)]))
+    const queryPages = store.queryPages.bind(store)
+    store.queryPages = async function* (...args: Parameters<typeof queryPages>) {
+      for await (const page of queryPages(...args)) {
+        downloaded.push(...page.messages.map(({ payload }) => new WeakRef(payload)))
+        yield page
+      }
+    } as typeof queryPages
+    await store.page({ contentTopics: [CONTENT_TOPIC] })
+    return store
+  }
+
+  async function countInMemory(): Promise<number> {
+    await nextTask()
+    setFlagsFromString('--expose-gc')
+    ;(runInNewContext('gc') as () => void)()
+    return downloaded.filter((payload) => payload.deref()).length
+  }
+
+  it('are freed after 30 seconds', async () => {
+    const timer = new AbortController()
+    const delays: number[] = []
+    AbortSignal.timeout = (ms) => {
+      delays.push(ms)
+      return timer.signal
+    }
+    const store = await readPage()
+    expect(await countInMemory()).to.equal(5)
+    expect(delays).to.have.length(1)
+    expect(delays[0]).to.be.at.most(30_000)
+    timer.abort()
+    expect(await countInMemory()).to.equal(0)
+    expect(store).to.be.instanceOf(StoreClient) // The client itself is still in use.
+  })
+
+  it('are freed with their client, and keep no process alive', async () => {
+    const countTimers = () =>
+      process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length
+    await nextTask() // Mocha starts its own timer after the call.
+    const before = countTimers()
+    await readPage()
+    expect(countTimers()).to.be.at.most(before)
+    expect(await countInMemory()).to.equal(0)
+  })
+})
