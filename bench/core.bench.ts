@@ -1,5 +1,14 @@
 // Measures the CPU time of LightPushClient and StoreClient on the main thread of Chromium, beside @waku/sdk at the same service node.
 // Each run gives each client a new browser, and they take turns, so that both meet the same load. RUNS=9 takes more runs.
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { toPubsubTopic } from 'waku-light/message'
+import { encodeWakuMessage } from 'waku-light/wire'
+import { toArchivedMessage } from '../service-node/src/archive/archived-message.ts'
+import { SqliteArchive } from '../service-node/src/archive/sqlite-archive.ts'
 import { serveBuiltPage } from '../test/helpers/test-page.ts'
 import { keepResults, medians, packageVersion, printTable, toRange } from './lib/results.ts'
 import { runScript } from './lib/run-script.ts'
@@ -16,29 +25,52 @@ type Times = Record<'ours' | 'sdk' | 'ratio', number>
 
 const RUNS = Number(process.env.RUNS ?? 5)
 const TURNS = 5
-/** Each size has a topic of its own. `query` reads all of its history, and `page` two fifths. */
-const SIZES = [
-  { size: '200 bytes', bytes: 200, history: 10_000, pushes: 100 },
-  { size: '10 kB', bytes: 10_000, history: 1_000, pushes: 0 },
-  { size: '100 kB', bytes: 100_000, history: 500, pushes: 0 }
+/** Each size has a topic of its own, whose history is spread over the last ten hours. */
+const HISTORIES = [
+  { size: '200 bytes', bytes: 200, count: 10_000 },
+  { size: '10 kB', bytes: 10_000, count: 1_000 },
+  { size: '100 kB', bytes: 100_000, count: 500 }
 ]
-const TASKS = SIZES.flatMap(({ size, bytes, history, pushes }) => [
-  { task: '`push`, one at a time', size, bytes, way: undefined, count: pushes },
-  { task: '`page`, 20 messages each', size, bytes, way: 'older', count: 0.4 * history },
-  { task: '`query`, pages of 100', size, bytes, way: 'hundred', count: history }
-]).filter(({ count }) => count > 0)
+const HISTORY_NS = 10n * 3_600_000_000_000n
+/** `share` is how much of the history a task reads. */
+const WAYS = [
+  { task: '`page`, scrolling back', way: 'older', share: 0.4, maxBytes: Infinity },
+  { task: 'the same with `text()`', way: 'olderText', share: 0.4, maxBytes: 10_000 },
+  { task: '`page`, only the newest', way: 'newest', share: 0.2, maxBytes: 10_000 },
+  { task: '`query`, pages of 100', way: 'hundred', share: 1, maxBytes: Infinity }
+]
+const TASKS = [
+  ...HISTORIES.flatMap(({ size, bytes, count }) =>
+    WAYS.filter(({ maxBytes }) => bytes <= maxBytes).map(({ task, way, share }) => ({
+      task,
+      size,
+      bytes,
+      way,
+      count: share * count,
+      topic: toTopic(bytes)
+    }))
+  ),
+  {
+    task: '`push`, one at a time',
+    size: '200 bytes',
+    bytes: 200,
+    way: undefined,
+    count: 100,
+    topic: toTopic(0)
+  }
+]
 
-const { child, message: address } = await runScript<string>('service-node.ts')
+const folder = mkdtempSync(join(tmpdir(), 'waku-light-core-'))
+const database = join(folder, 'archive.db')
+await fillArchive(database)
+const { child, message: address } = await runScript<string>('service-node.ts', [database])
 const site = await serveBuiltPage(new URL('lib/core-page.js', import.meta.url))
 try {
   const runs: Times[][] = Array.from({ length: RUNS }, () => [])
-  for (const { bytes, history } of SIZES) {
-    await withClient('waku-light', bytes, ({ tab }) =>
-      tab.evaluate((given) => page.push(...given), [history, bytes] as const)
-    )
+  for (const topic of new Set(TASKS.map((task) => task.topic))) {
     for (const run of runs) {
-      const times = await withClient('waku-light', bytes, (ours) =>
-        withClient('@waku/sdk', bytes, (sdk) => compare(ours, sdk, bytes))
+      const times = await withClient('waku-light', topic, (ours) =>
+        withClient('@waku/sdk', topic, (sdk) => compare(ours, sdk, topic))
       )
       run.push(...times)
     }
@@ -54,24 +86,50 @@ try {
 } finally {
   site.close()
   child.kill()
+  await once(child, 'exit')
+  rmSync(folder, { recursive: true })
+}
+
+function toTopic(bytes: number): string {
+  return `/bench/1/core${bytes}/plain`
+}
+
+/** Writes to the node's file, since a node refuses a push with an old timestamp. */
+async function fillArchive(database: string): Promise<void> {
+  const now = BigInt(Date.now()) * 1_000_000n
+  const retention = { maxAgeMs: 24 * 3_600_000, maxCount: 100_000 }
+  const archive = new SqliteArchive({ database, retention, now: () => now })
+  const network = { clusterId: 66, shards: [0, 1, 2, 3, 4, 5, 6, 7] }
+  for (const { bytes, count } of HISTORIES) {
+    const contentTopic = toTopic(bytes)
+    const pubsubTopic = toPubsubTopic(contentTopic, network)
+    const messages = Array.from({ length: count }, (_, index) => {
+      const payload = new TextEncoder().encode(randomBytes(bytes / 2).toString('hex'))
+      const timestamp = now - (HISTORY_NS * BigInt(index)) / BigInt(count)
+      const message = { contentTopic, payload, timestamp }
+      return toArchivedMessage(pubsubTopic, message, encodeWakuMessage(message), now)
+    })
+    await archive.insertAll(messages)
+  }
+  archive.close()
 }
 
 function withClient<T>(
   client: string,
-  bytes: number,
+  topic: string,
   use: (visitor: Visitor) => Promise<T>
 ): Promise<T> {
   return withVisitor(async (visitor) => {
-    const args = [client, address, `/bench/1/core${bytes}/bytes`] as const
+    const args = [client, address, topic] as const
     await visitor.tab.goto(site.url)
     await visitor.tab.evaluate((given) => page.start(...given), args)
     return await use(visitor)
   })
 }
 
-async function compare(ourVisitor: Visitor, sdkVisitor: Visitor, bytes: number): Promise<Times[]> {
+async function compare(ourVisitor: Visitor, sdkVisitor: Visitor, topic: string): Promise<Times[]> {
   const times: Times[] = []
-  for (const task of TASKS.filter((one) => one.bytes === bytes)) {
+  for (const task of TASKS.filter((one) => one.topic === topic)) {
     await measure(ourVisitor, task) // to warm up
     await measure(sdkVisitor, task)
     let [ours, sdk] = [0, 0]

@@ -3,8 +3,8 @@
 const CLUSTER_ID = 66
 const SHARD_COUNT = 8
 
-/** The ways to read that go back with `StoreClient.page`. */
-const PAGE_SIZES = { older: 20, singleOlder: 1 }
+/** The ways to read with `StoreClient.page`. All go back in history, except `newest`, which reads one page again and again. */
+const PAGE_SIZES = { older: 20, olderText: 20, newest: 20, singleOlder: 1 }
 
 const LOADERS = {
   'waku-light': loadWakuLight,
@@ -62,6 +62,7 @@ async function loadWakuLight() {
   const { LightPushClient } = await import('waku-light/light-push')
   const { parallel, StoreClient } = await import('waku-light/store')
   const { FilterClient } = await import('waku-light/filter')
+  const { text } = await import('waku-light/message')
   const waysToPage = {
     default: {},
     hundred: {},
@@ -88,9 +89,15 @@ async function loadWakuLight() {
       async *pages(way) {
         const criteria = { contentTopics: [contentTopic] }
         if (way in PAGE_SIZES) {
+          const codec = way === 'olderText' ? text() : undefined
           let page
           do {
-            page = await store.page(criteria, { size: PAGE_SIZES[way], before: page?.older })
+            const before = way === 'newest' ? undefined : page?.older
+            let hasAsked = false
+            const onProgress = way === 'singleOlder' ? () => (hasAsked = true) : undefined
+            page = await store.page(criteria, { size: PAGE_SIZES[way], before, codec, onProgress })
+            if (onProgress && !hasAsked)
+              throw new Error('the page was read ahead: it times no request')
             yield page.messages.length
           } while (page.older)
           return
@@ -116,8 +123,11 @@ async function loadWakuSdk(importing) {
     single: { paginationLimit: 1 },
     hundred: { paginationLimit: 100 },
     older: { paginationLimit: 20, paginationForward: false },
+    olderText: { paginationLimit: 20, paginationForward: false },
+    newest: { paginationLimit: 20, paginationForward: false },
     singleOlder: { paginationLimit: 1, paginationForward: false }
   }
+  const textDecoder = new TextDecoder()
   return async (address, contentTopic, { hasDefaults = false } = {}) => {
     const node = await createLightNode({
       networkConfig: { clusterId: CLUSTER_ID, numShardsInCluster: SHARD_COUNT },
@@ -141,9 +151,15 @@ async function loadWakuSdk(importing) {
         if (successes.length === 0) throw new Error(`push failed: ${failures[0]?.error}`)
       },
       async *pages(way) {
-        for await (const page of node.store.queryGenerator([decoder], waysToPage[way])) {
-          yield (await Promise.all(page)).filter((message) => message !== undefined).length
-        }
+        do {
+          for await (const page of node.store.queryGenerator([decoder], waysToPage[way])) {
+            const messages = (await Promise.all(page)).filter((message) => message !== undefined)
+            yield way === 'olderText'
+              ? messages.map(({ payload }) => textDecoder.decode(payload)).length
+              : messages.length
+            if (way === 'newest') break
+          }
+        } while (way === 'newest')
       },
       subscribe: async (onPayload) => {
         await node.waitForPeers(['filter'], 20_000)
