@@ -199,8 +199,8 @@ export function readComparison() {
     ['time to publish again', ...times('warmPush')],
     ['time to read an older page', ...times('olderPage')],
     ['CPU to publish 200 bytes', ...cpuTimes('`push`, one at a time', '200 bytes')],
-    ['CPU to read 200 bytes', ...cpuTimes('`page`, 20 messages each', '200 bytes')],
-    ['CPU to read 10 kB', ...cpuTimes('`page`, 20 messages each', '10 kB')]
+    ['CPU to read 200 bytes', ...cpuTimes('`page`, scrolling back', '200 bytes')],
+    ['CPU to read 10 kB', ...cpuTimes('`page`, scrolling back', '10 kB')]
   ]
 }
 
