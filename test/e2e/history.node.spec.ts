@@ -191,6 +191,8 @@ describe('the history viewer [slow]', () => {
     await shows(texts(30, 40))
     await button('Older').click()
     await shows(texts(20, 30))
+    await page.reload() // Otherwise the next older page has been read ahead, and needs no request.
+    await shows(texts(20, 30))
     holdsNext = true
     await button('Older').click()
     await waitFor('the request for older messages', () => !holdsNext)
