@@ -135,6 +135,31 @@ describe('the rows that PostgreSQL reads [slow]', () => {
     })
   }
 
+  it('include every match, however few messages of a topic are on the shard', async () => {
+    const database = await fill(STATISTICS.no)
+    await database.query(
+      `UPDATE messages SET pubsub_topic = 'mixed' WHERE timestamp % 2 = 1 OR timestamp % 88 = 0`
+    )
+    const pages = new PostgresPages(database)
+    const all = Array.from({ length: Math.floor(ROWS / 88) }, (_, index) =>
+      hashOf(88 * (index + 1))
+    )
+    for (const limit of [1, 10, 43, 100]) {
+      for (const forward of [true, false]) {
+        const topics = { contentTopics: ['busy'], pubsubTopic: 'mixed' }
+        const { rows } = await pages.readPage({
+          ...PAGE,
+          ...topics,
+          order: 'timestamp-hash',
+          limit,
+          forward
+        })
+        const expected = forward ? all.slice(0, limit) : all.slice(-limit)
+        expect(rows.map(({ hash }) => hash)).to.have.deep.members(expected)
+      }
+    }
+  })
+
   it('are only those of the batch when messages are copied', async () => {
     const database = await fill(STATISTICS.fresh)
     const source = new PostgresSource(url)
