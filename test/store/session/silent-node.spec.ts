@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { parallel, StoreClient, type WalkOptions } from 'waku-light/store'
 import { Archive } from '../../helpers/archive.ts'
 import { collect, hashesOf, messageAt } from '../../helpers/collect.ts'
+import { FakeClock } from '../../helpers/fake-clock.ts'
 import { type FakePeer, FakePeers, never } from '../../helpers/fake-peers.ts'
 import { archivePeer, CONTENT_TOPIC, hashOf, PUBSUB_TOPIC } from '../../helpers/store-peers.ts'
 import { settle } from '../round-trips.ts'
@@ -85,14 +86,16 @@ describe('StoreClient, if the first node does not respond', () => {
 
   it('accepts an empty page after another second, or if both nodes send one', async () => {
     const peers = new FakePeers([silent('one'), nodeWith('two', [])])
-    const { client, endPause } = clientOf(peers)
+    const clock = new FakeClock()
+    const client = new StoreClient(peers, { platform: clock.platform })
     let isDone = false
     const found = collect(client.queryPages(CRITERIA)).finally(() => {
       isDone = true
     })
-    await endPause()
+    await clock.pass(1_999)
     expect(isDone).to.equal(false)
-    await endPause()
+    await clock.pass(1)
+    expect(isDone).to.equal(true)
     expect((await found)[0]).to.include({ completeness: 'complete', peerId: 'two' })
     expect(peers.pending).to.equal(0)
   })
