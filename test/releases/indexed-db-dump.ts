@@ -1,12 +1,13 @@
 // Runs in a page: writes all IndexedDB databases as JSON, and creates them from it. Uses nothing of the library.
 
-/** Returns the schema and the records of every database. */
-export async function dumpDatabases(): Promise<string> {
+/** Returns the schema and the records of every database, without reading the object stores that are named in `skipped`. */
+export async function dumpDatabases(skipped: readonly string[] = []): Promise<string> {
   const dump = []
   for (const { name = '', version } of await indexedDB.databases()) {
     const database = await resultOf(indexedDB.open(name))
     const stores = []
     for (const storeName of database.objectStoreNames) {
+      if (skipped.includes(storeName)) continue
       const store = database.transaction(storeName).objectStore(storeName)
       const indexes = [...store.indexNames].map((name) => {
         const { keyPath, unique, multiEntry } = store.index(name)

@@ -167,8 +167,8 @@ describe('channels in the tabs of a Chromium that misbehaves [slow]', () => {
   }
 
   /** The keys and values of all databases, with bytes as text. */
-  async function dump(tab: Page): Promise<string> {
-    const json = await tab.evaluate(() => page.dumpDatabases())
+  async function dump(tab: Page, skipped: readonly string[] = []): Promise<string> {
+    const json = await tab.evaluate((names) => page.dumpDatabases(names), skipped)
     return json.replace(/Array","data":"([^"]*)"/g, (_, data) => atob(data))
   }
 
@@ -190,7 +190,8 @@ describe('channels in the tabs of a Chromium that misbehaves [slow]', () => {
     await open(second)
     await send(first, 'secret 3')
     await until(tabs, ({ texts }) => texts.length === 4)
-    expect(await dump(first)).to.include('secret 1')
+    // Reading the marks would give this tab a handle to the reserve, which Chromium cannot free while the handle lives.
+    expect(await dump(first, ['marks'])).to.include('secret 1')
     await remove(second, 'secret 1')
     await remove(second, 'secret 3')
     await first.evaluate(() => page.fillQuota())
