@@ -1,10 +1,10 @@
 // Runs the specs for Node, or those given on the command line. test/setup.ts says what fails besides an assertion.
-const { listSpecs, TIMEOUT_MS } = require('./test/specs.cjs')
+const { listNodeSpecs, TIMEOUT_MS } = require('./test/specs.cjs')
 
 const isAll = !process.argv.some((argument) => argument.includes('.spec.ts'))
 
 module.exports = {
-  spec: isAll ? listSpecs('{test,*/test}/**/*.spec.ts') : [],
+  spec: isAll ? listNodeSpecs(process.env.TEST_RUN) : [],
   ignore: '**/*.browser.spec.ts',
   import: ['./scripts/use-sources.js'],
   require: ['test/setup.ts'],

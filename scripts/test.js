@@ -1,5 +1,5 @@
 // `npm test` runs the quick tests, and `npm run test:long` all others. test/specs.cjs says which test belongs where.
-// Names after `--` select parts, as in `npm run test:long -- node firefox`.
+// Names after `--` select jobs, as in `npm run test:long -- node firefox`.
 import { globSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
@@ -11,14 +11,18 @@ import {
   isCi,
   SYMBOLIC_LINKS
 } from '../test/helpers/needs.ts'
-import { LONG_TITLES, listSpecs, QUICK_TITLES } from '../test/specs.cjs'
+import { isQuickSpec, listNodeSpecs, listSpecs } from '../test/specs.cjs'
 import { runJobs } from './lib/jobs.ts'
+import { listParts, listSlowest } from './lib/test-summary.ts'
 
-const NODE_SPECS = listSpecs('{test,*/test}/**/*.spec.ts').filter(
-  (spec) => !spec.endsWith('.browser.spec.ts')
-)
 /** Node.js cannot run these. */
 const BROWSER_SPECS = ['{test,*/test}/**/*.browser.spec.ts']
+/** What `npm test` runs in Chromium: the two clients over real sockets, and some of the specs that need a browser. */
+const QUICK_IN_CHROMIUM = [
+  'test/conformance/light-push.spec.ts',
+  'test/conformance/store.spec.ts',
+  ...listSpecs(BROWSER_SPECS).filter(isQuickSpec)
+]
 /** Further specs of storage and tabs. */
 const STORAGE_SPECS = [
   'test/extras/outbox/storage.spec.ts',
@@ -43,19 +47,19 @@ const SIMULATIONS = [
 const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
 
 const QUICK = {
-  // Most specs also wait for timers and sockets, so more processes than cores help.
-  node: mocha(`--grep "${QUICK_TITLES}" --jobs ${Math.max(6, availableParallelism())}`, NODE_SPECS),
-  chromium: karma('Chromium', { only: BROWSER_SPECS })
+  // A third process uses the time in which specs wait. Each further one loads and optimizes the library again, which costs 3 s of CPU.
+  node: inNode('quick', availableParallelism() > 2 ? 4 : 3),
+  chromium: karma('Chromium', { only: QUICK_IN_CHROMIUM })
 }
 
-/** Parts that can use only one core come first. The specs for Node come last, and keep all cores busy until the end. */
+/** Jobs that can use only one core come first. The specs for Node come last, and keep all cores busy until the end. */
 const LONG = {
   reach: script('test/reach/main.ts'),
   interop: interop(),
   firefox: karma('Firefox', { except: SIMULATIONS }, '--quick'),
   'chaos-pages': script(`test/chaos/main.ts --channel --messages 150${SEED}`),
   chaos: script(`test/chaos/main.ts --count 3${SEED}`),
-  chromium: karma('Chromium', { except: [...BROWSER_SPECS, ...PURE_SPECS, ...SIMULATIONS] }),
+  chromium: karma('Chromium', { except: [...QUICK_IN_CHROMIUM, ...PURE_SPECS, ...SIMULATIONS] }),
   webkit: karma('WebKit', { only: [...BROWSER_SPECS, ...STORAGE_SPECS, HASH_SPEC] }, '--quick'),
   // The manual's first programs, and a channel in two real tabs.
   'webkit-pages': { command: 'mocha "test/webkit/*.spec.ts"' },
@@ -64,15 +68,15 @@ const LONG = {
     ...mocha('--jobs 3 "test/node/*.node.spec.ts"', listSpecs('test/node/*.node.spec.ts')),
     env: { LIGHT_NODE: 'mini' }
   },
-  node: { ...mocha(`--grep "${LONG_TITLES}" --jobs 5`, NODE_SPECS), env: { TEST_LONG: '1' } }
+  node: inNode('long', 5, { TEST_LONG: '1' })
 }
 
 const isLong = process.argv.includes('--long')
-const parts = isLong ? LONG : QUICK
+const jobs = isLong ? LONG : QUICK
 const names = process.argv.slice(2).filter((name) => name !== '--long')
-const unknown = names.find((name) => !Object.hasOwn(parts, name))
+const unknown = names.find((name) => !Object.hasOwn(jobs, name))
 if (unknown !== undefined) {
-  console.error(`There is no part '${unknown}'. The parts are: ${Object.keys(parts).join(', ')}.`)
+  console.error(`There is no job '${unknown}'. The jobs are: ${Object.keys(jobs).join(', ')}.`)
   process.exit(2)
 }
 
@@ -83,18 +87,29 @@ if (missing.includes(CHROMIUM)) {
     console.error(describeFailure(CHROMIUM))
     process.exit(1)
   }
-  delete parts.chromium
+  delete jobs.chromium
 }
 
 process.env.NODE_COMPILE_CACHE ??= resolve('.cache/compiled')
 const { failed } = await runJobs(
-  names.length === 0 ? parts : Object.fromEntries(names.map((name) => [name, parts[name]])),
-  { lanes: isLong ? 3 : 2, intervalMs: isLong ? 30_000 : 10_000, print: console.log }
+  names.length === 0 ? jobs : Object.fromEntries(names.map((name) => [name, jobs[name]])),
+  { lanes: isLong ? 3 : 2, intervalMs: isLong ? 30_000 : 10_000, print: console.log, summarize }
 )
 for (const need of missing) {
   console.log(`\n${describeSkip(need)}`)
 }
 process.exitCode = failed === 0 ? 0 : 1
+
+function summarize(results) {
+  return [...(isLong ? [] : listParts(results)), ...listSlowest(results), '']
+}
+
+function inNode(run, processes, env) {
+  return {
+    ...mocha(`--require test/selection.ts --jobs ${processes}`, listNodeSpecs(run)),
+    env: { ...env, TEST_RUN: run }
+  }
+}
 
 function mocha(args, specs) {
   return { command: `mocha --parallel --require test/progress.ts ${args}`, specs }

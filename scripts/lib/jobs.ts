@@ -3,7 +3,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { stripVTControlCharacters } from 'node:util'
-import { parseEvent, SpecProgress } from './spec-progress.ts'
+import { type Counts, parseEvent, SpecProgress } from './spec-progress.ts'
+import { formatCounts, type JobResult, sumCounts } from './test-summary.ts'
 
 /** A command that ends with the lines `N passing` and `N failing`, as mocha does. */
 export interface Job {
@@ -16,18 +17,14 @@ export interface Job {
   readonly mayWarn?: boolean
 }
 
-export interface Counts {
-  readonly passed: number
-  readonly failed: number
-  readonly skipped: number
-}
-
 export interface RunOptions {
   /** How many jobs run at a time. */
   readonly lanes: number
   /** How often the running jobs are listed. */
   readonly intervalMs: number
   readonly print: (text: string) => void
+  /** Returns the lines that go before the sum. */
+  readonly summarize?: (results: readonly JobResult[]) => readonly string[]
 }
 
 /** A warning of our packages or of Node.js, or one in a browser's console. A test that expects one catches it. */
@@ -38,17 +35,16 @@ const LAST_LINES = 15
 /** Runs the jobs in their order. Prints the output of one that fails at once and again at the end, and then the sum of all. */
 export async function runJobs(
   jobs: Readonly<Record<string, Job>>,
-  { lanes, intervalMs, print }: RunOptions
+  { lanes, intervalMs, print, summarize }: RunOptions
 ): Promise<Counts> {
   const startMs = performance.now()
   const width = Math.max(...Object.keys(jobs).map(({ length }) => length))
   const say = (name: string, text: string): void =>
     print(`${formatTime(performance.now() - startMs)}  ${name.padEnd(width)}  ${text}`)
   const waiting = Object.entries(jobs)
-  const total = { passed: 0, failed: 0, skipped: 0 }
+  const results: JobResult[] = []
   const reports: string[] = []
   const running = new Map<string, readonly string[]>()
-  let finished = 0
 
   async function work(): Promise<void> {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
@@ -56,17 +52,16 @@ export async function runJobs(
       const jobStartMs = performance.now()
       const lines: string[] = []
       running.set(name, lines)
-      const code = await run(job, lines, intervalMs, (text) => say(name, text))
+      const progress = job.specs && new SpecProgress(job.specs)
+      const code = await run(job, lines, progress, intervalMs, (text) => say(name, text))
       running.delete(name)
       const output = lines.join('\n')
       const warnings = (job.mayWarn ? undefined : output.match(WARNING)) ?? []
       const counts = count(output, code, warnings.length)
-      total.passed += counts.passed
-      total.failed += counts.failed
-      total.skipped += counts.skipped
+      results.push({ name, ...counts, specs: progress?.results ?? [] })
       const time = formatTime(performance.now() - jobStartMs).trim()
-      const place = `${++finished} of ${Object.keys(jobs).length} parts are done`
-      say(name, `${counts.failed > 0 ? 'FAILED' : 'ok'} after ${time}: ${format(counts)}; ${place}`)
+      const place = `${results.length} of ${Object.keys(jobs).length} jobs are done`
+      say(name, `${counts.failed > 0 ? 'FAILED' : 'ok'} after ${time}: ${formatCounts(counts)}; ${place}`)
       if (counts.failed > 0) {
         const notes = warnings.map((warning) => `A test has printed a warning: ${warning}`)
         const report = [`\n--- ${name}: ${job.command}`, output, ...notes].join('\n')
@@ -88,14 +83,16 @@ export async function runJobs(
   process.once('SIGINT', onSignal).once('SIGTERM', onSignal)
   await Promise.all(Array.from({ length: lanes }, work))
   process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
-  print([...reports, format(total)].join('\n'))
+  const total = sumCounts(results)
+  print([...reports, ...(summarize?.(results) ?? []), formatCounts(total)].join('\n'))
   return total
 }
 
 /** Adds the output of a job to `lines`, and returns its exit code. */
 async function run(
-  { command, env, specs }: Job,
+  { command, env }: Job,
   lines: string[],
+  progress: SpecProgress | undefined,
   intervalMs: number,
   say: (text: string) => void
 ): Promise<unknown> {
@@ -104,7 +101,6 @@ async function run(
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe']
   })
-  const progress = specs && new SpecProgress(specs)
   for (const stream of [child.stdout, child.stderr]) {
     createInterface(stream).on('line', (raw) => {
       const line = stripVTControlCharacters(raw)
@@ -135,10 +131,6 @@ function count(output: string, code: unknown, warnings: number): Counts {
     )
   )
   return { passed, skipped, failed: failed || (code === 0 && passed > 0 ? warnings : 1) }
-}
-
-function format({ passed, failed, skipped }: Counts): string {
-  return `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`
 }
 
 function formatTime(ms: number): string {

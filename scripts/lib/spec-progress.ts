@@ -1,10 +1,23 @@
 import { relative, resolve } from 'node:path'
 
-/** What a worker of mocha reports. `text` is a file, or the title and error of a test that has failed. */
-export interface SpecEvent {
-  readonly type: 'start' | 'end' | 'failure'
-  readonly text: string
+export interface Counts {
+  readonly passed: number
+  readonly failed: number
+  readonly skipped: number
 }
+
+/** The outcome of one spec file. */
+export interface SpecResult extends Counts {
+  readonly file: string
+  readonly elapsedMs: number
+  readonly cpuMs: number
+}
+
+/** What a worker of mocha reports. `text` is the title and the error of a test that has failed. */
+export type SpecEvent =
+  | { readonly type: 'start'; readonly file: string }
+  | { readonly type: 'failure'; readonly text: string }
+  | ({ readonly type: 'end' } & SpecResult)
 
 const MARK = '@progress '
 
@@ -13,13 +26,14 @@ export function formatEvent(event: SpecEvent): string {
 }
 
 export function parseEvent(line: string): SpecEvent | undefined {
-  return line.startsWith(MARK) && line.endsWith('"}')
+  return line.startsWith(MARK) && line.endsWith('}')
     ? (JSON.parse(line.slice(MARK.length)) as SpecEvent)
     : undefined
 }
 
-/** How far mocha is. It starts files in their order, and says nothing about a file without a selected test. */
+/** How far mocha is. It starts files in their order, and says nothing about a file without a test. */
 export class SpecProgress {
+  readonly results: SpecResult[] = []
   readonly #files: readonly string[]
   readonly #running = new Set<string>()
   #started = 0
@@ -28,12 +42,13 @@ export class SpecProgress {
     this.#files = files.map((file) => resolve(file))
   }
 
-  add({ type, text }: SpecEvent): void {
-    if (type === 'start') {
-      this.#running.add(text)
-      this.#started = Math.max(this.#started, this.#files.indexOf(text) + 1)
-    } else {
-      this.#running.delete(text)
+  add(event: SpecEvent): void {
+    if (event.type === 'start') {
+      this.#running.add(event.file)
+      this.#started = Math.max(this.#started, this.#files.indexOf(event.file) + 1)
+    } else if (event.type === 'end') {
+      this.#running.delete(event.file)
+      this.results.push(event)
     }
   }
 

@@ -55,7 +55,7 @@ describe('identify', () => {
     expect(services).to.deep.equal(['store'])
   })
 
-  it('gets ready if the answer is late, as on a phone that stalls while it connects', async () => {
+  it('gets ready if the answer is late, as on a phone that stalls while it connects [slow]', async () => {
     const service = await startScriptedNode()
     await pushIdentify(service, async (stream) => {
       await sleep(5_500)

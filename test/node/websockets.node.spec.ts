@@ -142,7 +142,7 @@ describe('closingWebSockets', () => {
     await proxy.until(0)
   })
 
-  it('closes the socket of an aborted connection even if the peer does not respond', async () => {
+  it('closes the socket of an aborted connection even if the peer does not respond [slow]', async () => {
     const service = await startScriptedNode()
     const proxy = await startProxy(service.port)
     const node = await startLightNode(

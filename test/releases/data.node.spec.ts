@@ -72,8 +72,7 @@ describe('data that was stored', () => {
   })
 
   for (const release of RELEASES) {
-    const isFirstOrLast = release === RELEASES[0] || release === RELEASES.at(-1)
-    describe(`by ${release}${isFirstOrLast ? '' : ' [slow]'}`, () => {
+    describe(`by ${release}${release === RELEASES.at(-1) ? '' : ' [slow]'}`, () => {
       const data = `test/releases/${release}/data`
       const facts = JSON.parse(readFileSync(`${data}/facts.json`, 'utf8'))
       let nowMs: number

@@ -1,0 +1,7 @@
+export interface Part {
+  readonly name: string
+  readonly paths: readonly string[]
+  readonly quick?: readonly string[]
+}
+
+export const PARTS: readonly Part[]
