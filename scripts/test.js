@@ -47,7 +47,7 @@ const SIMULATIONS = [
 const SEED = process.env.FC_SEED === undefined ? '' : ` --seed ${process.env.FC_SEED}`
 
 const QUICK = {
-  // A third process uses the time in which specs wait. Each further one loads and optimizes the library again, which costs 3 s of CPU.
+  // A third process uses the time in which specs wait. Each further one would load and optimize the library again.
   node: inNode('quick', availableParallelism() > 2 ? 4 : 3),
   chromium: karma('Chromium', { only: QUICK_IN_CHROMIUM })
 }

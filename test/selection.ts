@@ -1,15 +1,15 @@
 // Keeps only the tests of the run that `TEST_RUN` names. Mocha's `grep` cannot do that, because it sees no file names.
 import { isInRun, type Run } from './specs.cjs'
 
-const run = process.env['TEST_RUN'] as Run
-
-function select(suite: Mocha.Suite): void {
+export function select(suite: Mocha.Suite, run: Run): void {
   suite.tests = suite.tests.filter((test) => isInRun(run, test.file ?? '', test.fullTitle()))
-  suite.suites.forEach(select)
+  for (const inner of suite.suites) {
+    select(inner, run)
+  }
 }
 
 export const mochaHooks = {
   beforeAll(this: Mocha.Context): void {
-    select(this.test?.parent as Mocha.Suite)
+    select(this.test?.parent as Mocha.Suite, process.env['TEST_RUN'] as Run)
   }
 }

@@ -2,8 +2,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import Mocha from 'mocha'
 import { type Job, runJobs } from '../scripts/lib/jobs.ts'
-import { LONG_TITLES, listSpecs, QUICK_TITLES } from './specs.cjs'
+import { listParts, listSlowest } from '../scripts/lib/test-summary.ts'
+import { PARTS } from './parts.cjs'
+import { select } from './selection.ts'
+import { findPart, isInRun, LONG_TITLES, listNodeSpecs, listSpecs, type Run } from './specs.cjs'
 
 async function run(jobs: Record<string, Job>, onLine = (_: string) => {}) {
   const lines: string[] = []
@@ -19,7 +23,7 @@ const printing = (text: string, code = 0): Job => ({
 })
 
 describe('the runner of the tests', () => {
-  it('sums up all parts, and shows the output of only those that have failed', async () => {
+  it('sums up all jobs, and shows the output of only those that have failed', async () => {
     const { lines } = await run({
       first: printing('all is well\n  3 passing\n  1 pending'),
       second: printing('  4 passing\n  2 failing\nexpected 1 to equal 2', 2),
@@ -35,7 +39,7 @@ describe('the runner of the tests', () => {
     ['prints a warning', printing('waku-light: take care\n  3 passing'), 1],
     ['may warn', { ...printing('waku-light: take care\n  3 passing'), mayWarn: true }, 0]
   ] as const) {
-    it(`counts ${failed} failures for a part that ${what}`, async () => {
+    it(`counts ${failed} failures for a job that ${what}`, async () => {
       expect((await run({ job })).counts.failed).to.equal(failed)
     })
   }
@@ -67,16 +71,79 @@ describe('the runner of the tests', () => {
   })
 })
 
-describe('the tags of tests', () => {
-  it('put each test into at least one run', () => {
-    const runsOf = (title: string) =>
-      [QUICK_TITLES, LONG_TITLES].map((one) => RegExp(one).test(title))
-    expect(['a [FI-5]', 'a [long]', 'suite [slow] a', 'suite [long] a [slow]'].map(runsOf)).to.eql([
-      [true, false],
-      [true, true],
-      [false, true],
-      [false, true]
+describe('the summary of the tests', () => {
+  const counts = { passed: 2, failed: 0, skipped: 0 }
+  const spec = (file: string, changes = {}) => ({ file, ...counts, elapsedMs: 0, cpuMs: 0, ...changes })
+
+  it('has a line for each part that has run, and one for Chromium', () => {
+    const specs = [
+      spec('test/extras/sync/sync.spec.ts', { skipped: 1 }),
+      spec('test/light-push/first.spec.ts', { failed: 1 }),
+      spec('test/conformance/light-push.spec.ts', { passed: 10 })
+    ]
+    const results = [
+      { name: 'chromium', ...counts, specs: [] },
+      { name: 'node', ...counts, specs }
+    ]
+    expect(listParts(results).slice(2)).to.deep.equal([
+      '  light push     12 passed, 1 failed',
+      '  sync            2 passed, 0 failed, 1 skipped',
+      '  in Chromium     2 passed, 0 failed'
     ])
+  })
+
+  it('names the five slowest files', () => {
+    const specs = [3, 1, 20, 6, 5, 4].map((seconds) =>
+      spec(`${seconds}.ts`, { elapsedMs: seconds * 1_000, cpuMs: 1_500 })
+    )
+    const lines = listSlowest([{ name: 'node', ...counts, specs }]).slice(2)
+    expect(lines[0]).to.equal('   20.0 s    1.5 s CPU  20.ts')
+    expect(lines.map((line) => parseInt(line, 10))).to.deep.equal([20, 6, 5, 4, 3])
+  })
+})
+
+describe('the parts of the product', () => {
+  const found = listSpecs('{test,*/test}/**/*.spec.ts').map(findPart)
+
+  it('each have a spec in npm test', () => {
+    const parts = listNodeSpecs('quick').map((spec) => findPart(spec).part)
+    expect([...new Set(parts)]).to.have.members([...PARTS])
+  })
+
+  it('list only specs that exist', () => {
+    const stale = PARTS.flatMap((part) =>
+      (part.quick ?? []).filter((name) => !found.some((one) => one.part === part && one.name === name))
+    )
+    expect(stale).to.deep.equal([])
+  })
+
+  it('take no spec from an unknown folder', () => {
+    expect(() => findPart('test/new/first.spec.ts')).to.throw('add its folder to test/parts.cjs')
+  })
+})
+
+describe('the tags of tests', () => {
+  const titles = ['a [FI-5]', 'a [long]', 'suite [slow] a', 'suite [long] a [slow]']
+  const runsOf = (file: string) =>
+    titles.map((title) => (['quick', 'long'] as const).filter((run) => isInRun(run, file, title)).join())
+
+  it('put each test into at least one run', () => {
+    expect(runsOf('test/store/any.spec.ts')).to.deep.equal(['quick', 'quick,long', 'long', 'long'])
+    expect(runsOf('test/cli/unlisted.spec.ts')).to.deep.equal(['long', 'long', 'long', 'long'])
+  })
+
+  it('decide what mocha keeps of a file', () => {
+    const keep = (run: Run): string[] => {
+      const root = new Mocha.Suite('')
+      const suite = Mocha.Suite.create(root, 'suite')
+      for (const title of ['a', 'b [long]', 'c [slow]']) {
+        suite.addTest(Object.assign(new Mocha.Test(title), { file: 'test/store/any.spec.ts' }))
+      }
+      select(root, run)
+      return suite.tests.map(({ title }) => title)
+    }
+    expect(keep('quick')).to.deep.equal(['a', 'b [long]'])
+    expect(keep('long')).to.deep.equal(['b [long]', 'c [slow]'])
   })
 
   it('are in each spec that has a long form, which would otherwise never run', () => {

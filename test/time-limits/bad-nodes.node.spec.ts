@@ -63,9 +63,10 @@ describe('one bad node out of two, in a simulation [long]', () => {
   for (const [index, name] of (Object.keys(CALLS) as CallName[]).entries()) {
     const usual = new Map<boolean, number[]>()
     const sample: Trouble = { fault: 'hung', node: index % 2, isLate: false }
+    const tag = /^(push|page|query|count|has)/.test(name) ? '' : ' [slow]'
     for (const trouble of isLong ? TROUBLES : [sample]) {
       const { fault, node, isLate } = trouble
-      it(`delays ${name} only at first, if node ${node} ${isLate ? 'becomes' : 'is'} ${fault}`, async () => {
+      it(`delays ${name} only at first, if node ${node} ${isLate ? 'becomes' : 'is'} ${fault}${tag}`, async () => {
         usual.set(isLate, usual.get(isLate) ?? (await measure(name, isLate)))
         const times = await measure(name, isLate, trouble)
         const delays = times.map((ms, call) => ms - usual.get(isLate)![call]!)
@@ -241,7 +242,7 @@ describe('several service nodes, in a simulation', () => {
     expect(await setting.time(await prepare('outbox'))).to.be.below(3_500)
   })
 
-  it("fills a channel's gap while a comparison in the background waits for a hung node", async () => {
+  it("fills a channel's gap while a comparison in the background waits for a hung node [slow]", async () => {
     const { world, node, run } = await start(2)
     FAULTS.hung(world, 1, OUTAGE_MS)
     world.network.publish(ROOM, setting.payload(), 100_000)
@@ -399,7 +400,7 @@ describe('several service nodes, in a simulation', () => {
   })
 
   for (const kbit of [50, 400]) {
-    it(`downloads each page of a channel once over ${kbit} kbit/s`, async () => {
+    it(`downloads each page of a channel once over ${kbit} kbit/s [slow]`, async () => {
       const { world, node } = await start(2, { latencyMs: 150, kbit })
       for (let index = 0; index < 400; index++) {
         world.network.publish(ROOM, new Uint8Array(1_000).fill(65), 30_000_000 + 1_000 * index)
@@ -412,7 +413,7 @@ describe('several service nodes, in a simulation', () => {
       expect(pages).to.have.length(4) // The last is read ahead.
     })
 
-    it(`uploads a file to one node over ${kbit} kbit/s`, async () => {
+    it(`uploads a file to one node over ${kbit} kbit/s [slow]`, async () => {
       const { world, store, lightPush } = await start(2, { latencyMs: 300, kbit })
       const file = new Blob([new Uint8Array(300_000)])
       await world.waitFor(uploadFile({ store, lightPush }, file, { contentTopic: ROOM }), 300_000)
