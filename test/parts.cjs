@@ -1,15 +1,19 @@
 // The parts of the product, as `npm test` counts them. Each spec belongs to the first part with a path that its own begins with.
 //
-// `npm test` runs all specs of the two clients and of what they build on. Of a part with `quick`, it runs only the specs that are
-// listed there, which cover the part's main path and main failure. The long run has the others.
+// `npm test` runs the specs of the two clients and of what they build on, except those under `long`. Of a part with `quick`, it
+// runs only the specs that are listed there, which cover the part's main path and main failure. The long run has all others.
 
 exports.PARTS = [
   { name: 'light push', paths: ['test/light-push/', 'test/conformance/light-push'] },
   { name: 'store', paths: ['test/store/', 'test/conformance/'] },
   { name: 'slow and failing nodes', paths: ['test/time-limits/'] },
-  { name: 'wire formats', paths: ['test/base/wire/', 'test/fuzz/'] },
+  { name: 'wire formats', paths: ['test/base/wire/', 'test/fuzz/'], long: ['fuzz'] },
   { name: 'messages and codecs', paths: ['test/base/message/', 'test/base/decoding/'] },
-  { name: 'connections', paths: ['test/base/', 'test/node/'] },
+  {
+    name: 'connections',
+    paths: ['test/base/', 'test/node/'],
+    long: ['browser-bundle', 'deployments', 'one-server', 'tcp']
+  },
   { name: 'exports and errors', paths: ['test/api/', 'test/components', 'test/errors'] },
   {
     name: 'filter',
@@ -44,7 +48,6 @@ exports.PARTS = [
       'message-list',
       'needs',
       'reading',
-      'related',
       'replays',
       'sending',
       'server',
@@ -54,7 +57,16 @@ exports.PARTS = [
   {
     name: 'outbox',
     paths: ['test/extras/outbox/'],
-    quick: ['deprecated', 'indexed-db', 'input', 'light-push', 'no-locks', 'outbox', 'storage', 'tabs']
+    quick: [
+      'deprecated',
+      'indexed-db',
+      'input',
+      'light-push',
+      'no-locks',
+      'outbox',
+      'storage',
+      'tabs'
+    ]
   },
   {
     name: 'resume',
@@ -64,7 +76,15 @@ exports.PARTS = [
   {
     name: 'archive and SQLite',
     paths: ['test/extras/archive/', 'test/extras/sqlite/', 'test/extras/lib/'],
-    quick: ['chunk', 'import', 'indexed-db', 'indexed-db-archive', 'memory-archive', 'records', 'sqlite-storage']
+    quick: [
+      'chunk',
+      'import',
+      'indexed-db',
+      'indexed-db-archive',
+      'memory-archive',
+      'records',
+      'sqlite-storage'
+    ]
   },
   {
     name: 'encryption',
@@ -93,8 +113,16 @@ exports.PARTS = [
       'store-reference'
     ]
   },
-  { name: 'waku-light-rln', paths: ['rln/test/'], quick: ['counter', 'counter-store', 'prover', 'values'] },
-  { name: 'waku-light-sdk', paths: ['sdk/test/'], quick: ['options', 'switch/imports', 'switch/switch'] },
+  {
+    name: 'waku-light-rln',
+    paths: ['rln/test/'],
+    quick: ['counter', 'counter-store', 'prover', 'values']
+  },
+  {
+    name: 'waku-light-sdk',
+    paths: ['sdk/test/'],
+    quick: ['options', 'switch/imports', 'switch/switch']
+  },
   { name: 'README and guides', paths: ['test/samples/', 'test/e2e/'], quick: ['guides'] },
   { name: 'data of earlier releases', paths: ['test/releases/'], quick: ['data'] },
   {

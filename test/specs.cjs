@@ -33,7 +33,7 @@ exports.listNodeSpecs = (run) =>
     .filter((spec) => run !== 'quick' || exports.isQuickSpec(spec))
     .sort((a, b) => LONGEST.test(b) - LONGEST.test(a))
 
-/** Returns the part of a spec, and the name that `quick` has for it. */
+/** Returns the part of a spec, and the name that its lists have for the spec. */
 exports.findPart = (file) => {
   const spec = toSpec(file)
   for (const part of PARTS) {
@@ -47,7 +47,7 @@ exports.findPart = (file) => {
 
 exports.isQuickSpec = (file) => {
   const { part, name } = exports.findPart(file)
-  return part.quick?.includes(name) ?? true
+  return part.quick?.includes(name) ?? !part.long?.includes(name)
 }
 
 /** True if Node.js runs a test in the `quick` or the `long` run. */

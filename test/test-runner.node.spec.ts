@@ -73,7 +73,13 @@ describe('the runner of the tests', () => {
 
 describe('the summary of the tests', () => {
   const counts = { passed: 2, failed: 0, skipped: 0 }
-  const spec = (file: string, changes = {}) => ({ file, ...counts, elapsedMs: 0, cpuMs: 0, ...changes })
+  const spec = (file: string, changes = {}) => ({
+    file,
+    ...counts,
+    elapsedMs: 0,
+    cpuMs: 0,
+    ...changes
+  })
 
   it('has a line for each part that has run, and one for Chromium', () => {
     const specs = [
@@ -112,7 +118,9 @@ describe('the parts of the product', () => {
 
   it('list only specs that exist', () => {
     const stale = PARTS.flatMap((part) =>
-      (part.quick ?? []).filter((name) => !found.some((one) => one.part === part && one.name === name))
+      (part.quick ?? part.long ?? []).filter(
+        (name) => !found.some((one) => one.part === part && one.name === name)
+      )
     )
     expect(stale).to.deep.equal([])
   })
@@ -125,7 +133,9 @@ describe('the parts of the product', () => {
 describe('the tags of tests', () => {
   const titles = ['a [FI-5]', 'a [long]', 'suite [slow] a', 'suite [long] a [slow]']
   const runsOf = (file: string) =>
-    titles.map((title) => (['quick', 'long'] as const).filter((run) => isInRun(run, file, title)).join())
+    titles.map((title) =>
+      (['quick', 'long'] as const).filter((run) => isInRun(run, file, title)).join()
+    )
 
   it('put each test into at least one run', () => {
     expect(runsOf('test/store/any.spec.ts')).to.deep.equal(['quick', 'quick,long', 'long', 'long'])

@@ -61,7 +61,10 @@ export async function runJobs(
       results.push({ name, ...counts, specs: progress?.results ?? [] })
       const time = formatTime(performance.now() - jobStartMs).trim()
       const place = `${results.length} of ${Object.keys(jobs).length} jobs are done`
-      say(name, `${counts.failed > 0 ? 'FAILED' : 'ok'} after ${time}: ${formatCounts(counts)}; ${place}`)
+      say(
+        name,
+        `${counts.failed > 0 ? 'FAILED' : 'ok'} after ${time}: ${formatCounts(counts)}; ${place}`
+      )
       if (counts.failed > 0) {
         const notes = warnings.map((warning) => `A test has printed a warning: ${warning}`)
         const report = [`\n--- ${name}: ${job.command}`, output, ...notes].join('\n')

@@ -3,6 +3,7 @@ import fc from 'fast-check'
 interface Environment {
   readonly FC_SEED?: string
   readonly TEST_LONG?: string
+  readonly TEST_RUN?: string
 }
 
 interface Global {
@@ -19,9 +20,9 @@ export const isLong = environment.TEST_LONG !== undefined
 /** The seed of every random test in this run. Only the long run draws a new one. Titles show it; set `FC_SEED` to repeat a run. */
 export const seed = Number(environment.FC_SEED ?? (isLong ? Date.now() & 0x7fffffff : 1))
 
-/** The number of runs of a random test: `count` in `npm run test:long`, otherwise a tenth of it. */
+/** The number of runs of a random test: `count` in its long form, 4 % of that in `npm test`, and otherwise a tenth. */
 export function runs(count: number): number {
-  return isLong ? count : Math.ceil(count / 10)
+  return isLong ? count : Math.ceil(count / (environment.TEST_RUN === 'quick' ? 25 : 10))
 }
 
 /** Asserts a synchronous property. */

@@ -32,6 +32,9 @@ const TROUBLES = (Object.keys(FAULTS) as Trouble['fault'][]).flatMap((fault) =>
   [0, 1].flatMap((node) => [false, true].map((isLate): Trouble => ({ fault, node, isLate })))
 )
 
+/** `npm test` has only the calls of the two clients. */
+const tagOf = (name: CallName) => (/^(push|page|query|count|has)/.test(name) ? '' : ' [slow]')
+
 /** Returns how long each of a series of calls takes. */
 async function measure(name: CallName, isLate: boolean, trouble?: Trouble) {
   const setting = new Setting(2)
@@ -63,10 +66,9 @@ describe('one bad node out of two, in a simulation [long]', () => {
   for (const [index, name] of (Object.keys(CALLS) as CallName[]).entries()) {
     const usual = new Map<boolean, number[]>()
     const sample: Trouble = { fault: 'hung', node: index % 2, isLate: false }
-    const tag = /^(push|page|query|count|has)/.test(name) ? '' : ' [slow]'
     for (const trouble of isLong ? TROUBLES : [sample]) {
       const { fault, node, isLate } = trouble
-      it(`delays ${name} only at first, if node ${node} ${isLate ? 'becomes' : 'is'} ${fault}${tag}`, async () => {
+      it(`delays ${name} only at first, if node ${node} ${isLate ? 'becomes' : 'is'} ${fault}${tagOf(name)}`, async () => {
         usual.set(isLate, usual.get(isLate) ?? (await measure(name, isLate)))
         const times = await measure(name, isLate, trouble)
         const delays = times.map((ms, call) => ms - usual.get(isLate)![call]!)
@@ -119,7 +121,7 @@ describe('several service nodes, in a simulation', () => {
   })
 
   for (const name of ['push', 'page', 'has', 'page with sources', 'synced'] as const) {
-    it(`gets past three hung nodes out of four: ${name}`, async () => {
+    it(`gets past three hung nodes out of four: ${name}${tagOf(name)}`, async () => {
       const { world, node } = await start(4)
       for (const index of [0, 1, 2]) {
         FAULTS.hung(world, index, OUTAGE_MS)
@@ -215,7 +217,7 @@ describe('several service nodes, in a simulation', () => {
   }
 
   for (const name of ['push with confirm', 'page with sources', 'page', 'synced'] as const) {
-    it(`remembers a hung node between rare calls: ${name}`, async () => {
+    it(`remembers a hung node between rare calls: ${name}${tagOf(name)}`, async () => {
       const { world, prepare } = await start(2)
       FAULTS.hung(world, name === 'page' ? 0 : 1, OUTAGE_MS)
       const call = await prepare(name)
@@ -339,7 +341,7 @@ describe('several service nodes, in a simulation', () => {
     expect(await archive.has([hash])).to.deep.equal([true])
   })
 
-  it('fetches what only a skipped node has when that is back', async () => {
+  it('fetches what only a skipped node has when that is back [slow]', async () => {
     const { world, node, run, askedIn, setApart } = await start(2)
     setApart(1, false).add(oldMessage(ROOM), PUBSUB_TOPIC)
     FAULTS.hung(world, 1, 600_000)
