@@ -6,7 +6,7 @@
 exports.PARTS = [
   { name: 'light push', paths: ['test/light-push/', 'test/conformance/light-push'] },
   { name: 'store', paths: ['test/store/', 'test/conformance/'] },
-  { name: 'slow and failing nodes', paths: ['test/time-limits/'] },
+  { name: 'slow and failing nodes', paths: ['test/time-limits/'], long: ['simulation'] },
   { name: 'wire formats', paths: ['test/base/wire/', 'test/fuzz/'], long: ['fuzz'] },
   { name: 'messages and codecs', paths: ['test/base/message/', 'test/base/decoding/'] },
   {

@@ -200,7 +200,7 @@ describe('filter pushes', () => {
     expect(messages[0]).to.deep.include({ meta, ephemeral: true, contentTopic: CONTENT_TOPIC })
   })
 
-  it('sends messages in order on one stream while the client keeps it open', async () => {
+  it('sends messages in order on one stream while the client keeps it open [slow]', async () => {
     const node = await resources.node({ standalone: true, admin: { port: 0 } })
     const { client, texts, streams } = await subscribe(node)
     const sent = Array.from({ length: 50 }, (_, index) => `message ${index}`)
@@ -276,7 +276,7 @@ describe('filter pushes', () => {
     expect(texts.slice(-2)).to.deep.equal(['meanwhile', 'after'])
   })
 
-  it('uses the newest connection when an older one is dead but not closed', async () => {
+  it('uses the newest connection when an older one is dead but not closed [slow]', async () => {
     const node = await resources.node({ standalone: true })
     const privateKey = await generateKey()
     const texts: string[][] = []

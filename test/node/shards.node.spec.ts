@@ -115,7 +115,7 @@ describe('nodes with different shards', () => {
     }
   })
 
-  it("show in the status of both users' channels, unless the app has chosen the shard", async () => {
+  it("show in the status of both users' channels, unless the app has chosen the shard [slow]", async () => {
     const addresses = [await serve(FOUR), await serve(EIGHT)]
     await warningsOf(async () => {
       for (const serviceNodes of [addresses, addresses.toReversed()]) {

@@ -238,7 +238,7 @@ describe('several service nodes, in a simulation', () => {
     expect(world.link.sockets).to.have.length(length)
   })
 
-  it("does not wait for a node to confirm an outbox's message that it has left unanswered", async () => {
+  it("does not wait for a node to confirm an outbox's message that it has left unanswered [slow]", async () => {
     const { world, prepare } = await start(2)
     FAULTS.hung(world, 0, OUTAGE_MS)
     expect(await setting.time(await prepare('outbox'))).to.be.below(3_500)
@@ -326,7 +326,7 @@ describe('several service nodes, in a simulation', () => {
     expect(channel.messages).to.have.length(1)
   })
 
-  it('lets no empty node push out a slow one, in sources or in a single run of resume', async () => {
+  it('lets no empty node push out a slow one, in sources or in a single run of resume [slow]', async () => {
     const { world, node, store, run, setApart } = await start(2)
     setApart(1, false)
     world.network.delaysMs.set(0, 9_000)
@@ -373,7 +373,7 @@ describe('several service nodes, in a simulation', () => {
     expect(await askedIn(confirm)).to.deep.equal([2])
   })
 
-  it('stores the message of an outbox once, although one node lacks it', async () => {
+  it('stores the message of an outbox once, although one node lacks it [slow]', async () => {
     const { world, prepare, setApart } = await start(3)
     setApart(1, true)
     expect(await setting.time(await prepare('outbox'))).to.be.below(5_000)

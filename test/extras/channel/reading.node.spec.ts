@@ -16,7 +16,7 @@ inBothRoles('the history of a channel', (it) => {
     expect(textsOf(chat)).to.deep.equal([...texts.slice(-60), 'new'])
   })
 
-  it('is loaded to its end with an infinite page size', async (world, open) => {
+  it('is loaded to its end with an infinite page size [slow]', async (world, open) => {
     world.store(numbered('old', 150), 3 * DAY)
     world.store(numbered('new', 150), HOUR)
     const poll = await open({ pageSize: Infinity })
@@ -27,7 +27,7 @@ inBothRoles('the history of a channel', (it) => {
     expect(poll.status.completeSince).to.deep.equal(new Date(0))
   })
 
-  it("is whole with 'all', although each node has a hole, and is never pruned", async (world, open) => {
+  it("is whole with 'all', although each node has a hole, and is never pruned [slow]", async (world, open) => {
     const { nodes } = world.network
     world.store(numbered('old', 120), 100 * DAY, nodes.slice(1))
     world.store(numbered('new', 120), HOUR, nodes.slice(0, 1))
@@ -180,7 +180,7 @@ inBothRoles('receiving', (it) => {
     expect(textsOf(chat)).to.include('new')
   })
 
-  it('counts unread messages for all tabs, late ones too, and keeps both facts over a reload', async (world, open) => {
+  it('counts unread messages for all tabs, late ones too, and keeps both facts over a reload [slow]', async (world, open) => {
     world.store(numbered('history', 120), 3 * DAY)
     const [chat, other] = [await open(), await open()]
     const unread = (): number[] => [chat.status.unread, other.status.unread]

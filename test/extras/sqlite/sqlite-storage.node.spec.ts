@@ -39,7 +39,7 @@ describe('sqliteStorage', () => {
     describeStorage(() => opened.outbox)
   })
 
-  it('refuses a second process, and has everything that the first reported when it is killed', async () => {
+  it('refuses a second process, and has everything that the first reported when it is killed [slow]', async () => {
     const path = newPath()
     const writer = spawn(process.execPath, [
       '--import=./scripts/use-sources.js',
