@@ -32,11 +32,11 @@ const STORAGE_SPECS = [
 /** Each browser has its own WebCrypto. */
 const HASH_SPEC = 'test/store/large-messages.spec.ts'
 /** These use no socket, storage or WebCrypto. Chromium has the engine of Node.js, so only Firefox repeats them. */
-const PURE_SPECS = [
+const PURE_SPECS = listSpecs([
   'test/light-push/*/*.spec.ts',
   'test/store/*/*.spec.ts',
   'test/extras/sync/*.spec.ts'
-]
+]).filter((spec) => !spec.endsWith('.browser.spec.ts'))
 /** These simulate many histories on code that other specs run in browsers too. */
 const SIMULATIONS = [
   'test/light-push/**/*.property.spec.ts',

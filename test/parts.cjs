@@ -41,17 +41,16 @@ exports.PARTS = [
     name: 'channels and React',
     paths: ['test/extras/channel/', 'test/extras/react/'],
     quick: [
-      'closing',
       'consumer',
       'hidden-copies',
-      'leaving',
       'message-list',
       'needs',
       'reading',
       'replays',
       'sending',
       'server',
-      'simulation'
+      'simulation',
+      'use-channel'
     ]
   },
   {
@@ -80,7 +79,7 @@ exports.PARTS = [
       'chunk',
       'import',
       'indexed-db',
-      'indexed-db-archive',
+
       'memory-archive',
       'records',
       'sqlite-storage'
@@ -89,11 +88,11 @@ exports.PARTS = [
   {
     name: 'encryption',
     paths: ['test/extras/encryption/', 'test/extras/key-file/'],
-    quick: ['arguments', 'binding', 'encryption', 'key-file', 'keys', 'replays']
+    quick: ['arguments', 'binding', 'codec', 'encryption', 'key-file', 'keys']
   },
   { name: 'files', paths: ['test/extras/files/'], quick: ['real-nodes', 'reference'] },
   { name: 'discovery', paths: ['test/extras/networks/'], quick: ['dns-list', 'networks'] },
-  { name: 'command line', paths: ['test/cli/'], quick: ['check-shards', 'lines', 'usage'] },
+  { name: 'command line', paths: ['test/cli/'], quick: ['lines', 'messages', 'usage'] },
   {
     name: 'waku-light-service-node',
     paths: ['service-node/test/'],
@@ -110,7 +109,8 @@ exports.PARTS = [
       'rate-limiter',
       'retention-bytes',
       'store-query',
-      'store-reference'
+      'store-reference',
+      'sync'
     ]
   },
   {

@@ -39,7 +39,8 @@ exports.findPart = (file) => {
   for (const part of PARTS) {
     const path = part.paths.find((one) => spec.startsWith(one))
     if (path !== undefined) {
-      return { part, name: spec.slice(path.length).replace(/(\.node|\.browser)?\.spec\.ts$/, '') }
+      const inFolder = spec.slice(path.lastIndexOf('/') + 1)
+      return { part, name: inFolder.replace(/(\.node|\.browser)?\.spec\.ts$/, '') }
     }
   }
   throw new Error(`${spec} belongs to no part: add its folder to test/parts.cjs`)

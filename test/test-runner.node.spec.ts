@@ -98,6 +98,11 @@ describe('the summary of the tests', () => {
     ])
   })
 
+  it('has a line for failures that belong to no test', () => {
+    const node = { name: 'node', ...counts, failed: 1, specs: [spec('test/store/any.spec.ts')] }
+    expect(listParts([node]).at(-1)).to.equal('  outside of tests     0 passed, 1 failed')
+  })
+
   it('names the five slowest files', () => {
     const specs = [3, 1, 20, 6, 5, 4].map((seconds) =>
       spec(`${seconds}.ts`, { elapsedMs: seconds * 1_000, cpuMs: 1_500 })

@@ -29,7 +29,8 @@ export function listParts(results: readonly JobResult[]): string[] {
   )
   const rows = [
     ...PARTS.map((part) => ({ name: part.name, all: byPart.get(part) ?? [] })),
-    { name: 'in Chromium', all: results.filter(({ name }) => name === 'chromium') }
+    { name: 'in Chromium', all: results.filter(({ name }) => name === 'chromium') },
+    { name: 'outside of tests', all: results.flatMap(countOtherFailures) }
   ].filter(({ all }) => all.length > 0)
   const width = Math.max(...rows.map(({ name }) => name.length))
   const lines = rows.map(({ name, all }) => {
@@ -38,6 +39,12 @@ export function listParts(results: readonly JobResult[]): string[] {
     return `  ${name.padEnd(width)}  ${indent}${formatCounts(counts)}`
   })
   return withHeading('Tests by part:', lines)
+}
+
+/** A failed hook, a file that does not load and a warning fail a job, even if each of its tests has passed. */
+function countOtherFailures({ name, failed, specs }: JobResult): Counts[] {
+  const others = name === 'chromium' ? 0 : failed - sumCounts(specs).failed
+  return others > 0 ? [{ passed: 0, failed: others, skipped: 0 }] : []
 }
 
 export function listSlowest(results: readonly JobResult[]): string[] {

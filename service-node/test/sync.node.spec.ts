@@ -125,7 +125,7 @@ describe('sync', () => {
     expect(types, 'released clients do not try again').not.to.include('sync:failed')
   })
 
-  it('syncs as soon as it connects', async () => {
+  it('syncs as soon as it connects [slow]', async () => {
     const node = await nodeWith(makeStored(3))
     const light = await lightNode(node)
     const archive = createMemoryArchive()
@@ -133,7 +133,7 @@ describe('sync', () => {
     await waitFor('the messages', async () => (await archive.count()) === 3)
   })
 
-  it('tries another node if one does not support sync', async () => {
+  it('tries another node if one does not support sync [slow]', async () => {
     const messages = makeStored(3)
     const [plain, syncing] = [await resources.node(), await nodeWith(messages)]
     const light = await lightNode(plain, syncing)
@@ -143,7 +143,7 @@ describe('sync', () => {
     expect({ peerId, received }).to.deep.equal({ peerId: syncing.peerId, received: 3 })
   })
 
-  it('fetches messages from the store when they are too large to transfer', async () => {
+  it('fetches messages from the store when they are too large to transfer [slow]', async () => {
     // The message fits the limit only without the overhead of a transfer.
     const [large] = makeStored(1)
     const payload = new Uint8Array(153_560)
@@ -157,7 +157,7 @@ describe('sync', () => {
     expect(result).to.deep.include({ outcome: 'reconciled', received: 1, missing: 0 })
   })
 
-  it('without a store client, reports messages that are too large to transfer as missing', async () => {
+  it('without a store client, reports messages that are too large to transfer as missing [slow]', async () => {
     const [large] = makeStored(1)
     const message = { ...large!, payload: new Uint8Array(153_560) }
     const stored = { ...message, messageHash: messageHash(TOPIC, message) }
@@ -182,7 +182,7 @@ describe('sync', () => {
     expect(await metric(a, 'waku_sync_received_total')).to.equal(30)
   })
 
-  it('exchanges messages that are too large to transfer between two service nodes [SY-5]', async () => {
+  it('exchanges messages that are too large to transfer between two service nodes [SY-5] [slow]', async () => {
     const [large] = makeStored(1)
     const message = { ...large!, payload: new Uint8Array(153_560) }
     const stored = { ...message, messageHash: messageHash(TOPIC, message) }
@@ -225,7 +225,7 @@ describe('sync', () => {
     expect(progress).to.include.members(['sync:start', 'sync:round', 'sync:received', 'sync:end'])
   })
 
-  it('starts and answers sessions with a light node that serves sync', async () => {
+  it('starts and answers sessions with a light node that serves sync [slow]', async () => {
     const [theirs, ours] = [makeStored(3), makeStored(4, 9n)]
     const node = await nodeWith(theirs, { sync: { intervalMs: 20 } })
     const light = await lightNode(node)

@@ -69,7 +69,7 @@ describe('waku-light pub, sub and history', () => {
     )
   })
 
-  it('keeps meta and nanoseconds, and escapes topics', async () => {
+  it('keeps meta and nanoseconds, and escapes topics [slow]', async () => {
     const { url } = await startNode()
     const contentTopic = '/app/1/a\u009b b/json'
     const message = {
@@ -110,7 +110,7 @@ describe('waku-light pub, sub and history', () => {
     expect(line).to.include({ ...fields, rateLimitProof: 'AP8=' })
   })
 
-  it('selects by time and number', async () => {
+  it('selects by time and number [slow]', async () => {
     const { url } = await startNode()
     const pusher = await openPusher(url)
     const first = BigInt(Date.now()) * 1_000_000n
@@ -196,7 +196,7 @@ describe('waku-light pub, sub and history', () => {
     expect(line).to.include({ status: 'published', pubsubTopic: '/waku/2/rs/66/4' })
   })
 
-  it('takes cluster and shards from a named network, and stays with the given node', async () => {
+  it('takes cluster and shards from a named network, and stays with the given node [slow]', async () => {
     const { url } = await startNode({
       clusterId: LOGOS_TEST.clusterId,
       shards: [toShard(TOPIC, 8)]
@@ -231,7 +231,7 @@ describe('waku-light pub, sub and history', () => {
     )
   })
 
-  it('keeps live messages while its reader waits, and fails if they are too many', async () => {
+  it('keeps live messages while its reader waits, and fails if they are too many [slow]', async () => {
     const { url } = await startNode()
     const args = ['sub', TOPIC, '-n', url, '-c']
     const startSlow = (count: string, maxBacklogBytes?: number) => {
@@ -299,7 +299,7 @@ describe('waku-light pub, sub and history', () => {
     expect(chunks).to.be.below(10)
   })
 
-  it('says plainly that a restricted node refuses', async () => {
+  it('says plainly that a restricted node refuses [slow]', async () => {
     const address = await startAnswering({ statusCode: 403, statusDesc: NASTY })
     for (const args of [['pub', TOPIC, 'hi'], ['sub', TOPIC], ['history', TOPIC], ['history']]) {
       const { code, stderr } = await command([...args, '-n', address])
@@ -342,7 +342,7 @@ describe('waku-light pub, sub and history', () => {
     expect(damaged.stderr).to.include('the history is incomplete')
   })
 
-  it('polls the store if the filter refuses, and warns if the store does', async () => {
+  it('polls the store if the filter refuses, and warns if the store does [slow]', async () => {
     const noFilter = await startAnswering({ statusCode: 403, statusDesc: '' }, () => ({
       statusCode: 200
     }))
@@ -353,7 +353,7 @@ describe('waku-light pub, sub and history', () => {
     await start(['sub', TOPIC, '-n', noStore]).says('may be missed')
   })
 
-  it('says so if polling ends too', async () => {
+  it('says so if polling ends too [slow]', async () => {
     let statusCode = 200
     const address = await startAnswering({ statusCode: 400, statusDesc: '' }, () => ({
       statusCode
@@ -364,7 +364,7 @@ describe('waku-light pub, sub and history', () => {
     await listening.says('cannot poll')
   })
 
-  it('fails if the node forbids polling too', async () => {
+  it('fails if the node forbids polling too [slow]', async () => {
     let statusCode = 200
     const address = await startAnswering({ statusCode: 403, statusDesc: '' }, () => ({
       statusCode
@@ -400,7 +400,7 @@ describe('waku-light pub, sub and history', () => {
     expect((await command(['history', TOPIC, '-n', url])).stdout).to.equal('old\nduring\nafter\n')
   })
 
-  it('fails after its time only if the count is not reached, or it is not listening', async () => {
+  it('fails after its time only if the count is not reached, or it is not listening [slow]', async () => {
     const { service, url } = await startNode()
     const endIn = async (text: string, flags: string[], meanwhile?: () => Promise<void>) => {
       const { setTimeout } = globalThis

@@ -180,7 +180,7 @@ inBothRoles('receiving', (it) => {
     expect(textsOf(chat)).to.include('new')
   })
 
-  it('counts unread messages for all tabs, late ones too, and keeps both facts over a reload [slow]', async (world, open) => {
+  it('counts unread messages for all tabs, late ones too, and keeps both facts over a reload', async (world, open) => {
     world.store(numbered('history', 120), 3 * DAY)
     const [chat, other] = [await open(), await open()]
     const unread = (): number[] => [chat.status.unread, other.status.unread]
