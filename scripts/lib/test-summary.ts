@@ -1,6 +1,6 @@
 // What a run of the tests prints at its end.
 import { relative } from 'node:path'
-import { PARTS } from '../../test/parts.cjs'
+import { PARTS, type Part } from '../../test/parts.cjs'
 import { findPart } from '../../test/specs.cjs'
 import type { Counts, SpecResult } from './spec-progress.ts'
 
@@ -23,12 +23,10 @@ export function formatCounts({ passed, failed, skipped }: Counts): string {
 
 /** One line for each part of the product that has run in Node.js, and one for Chromium. */
 export function listParts(results: readonly JobResult[]): string[] {
-  const byPart = Map.groupBy(
-    results.flatMap(({ specs }) => specs),
-    ({ file }) => findPart(file).part
-  )
+  const specs = results.flatMap((job) => job.specs)
+  const specsOf = (part: Part): Counts[] => specs.filter(({ file }) => findPart(file).part === part)
   const rows = [
-    ...PARTS.map((part) => ({ name: part.name, all: byPart.get(part) ?? [] })),
+    ...PARTS.map((part) => ({ name: part.name, all: specsOf(part) })),
     { name: 'in Chromium', all: results.filter(({ name }) => name === 'chromium') },
     { name: 'outside of tests', all: results.flatMap(countOtherFailures) }
   ].filter(({ all }) => all.length > 0)
