@@ -76,7 +76,7 @@ function withQuotedSizes(text) {
   )
   const saved = (size) => Math.round((chat[size] - mini[size]) / 1000)
   return text.replace(
-    /(?<=has the same `createLightNode`, and saves ).*?gzip\)/,
+    /(?<=has the same `createLightNode` and saves ).*?gzip\)/,
     `${saved('measuredBytes')} kB with brotli (${saved('gzipBytes')} kB with gzip)`
   )
 }
