@@ -8,9 +8,9 @@ import { runScript } from './lib/run-script.ts'
 
 const TOPICS = [
   { topic: 'silent, after 10 messages of 100 kB', bytes: 100_000, pauseMs: 0, count: 10 },
-  { topic: '1 message of 200 bytes a second', bytes: 200, pauseMs: 1_000 },
-  { topic: '10 messages of 200 bytes a second', bytes: 200, pauseMs: 100 },
-  { topic: '1 message of 10 kB a second', bytes: 10_000, pauseMs: 1_000 }
+  { topic: '1 message of 200 bytes per second', bytes: 200, pauseMs: 1_000 },
+  { topic: '10 messages of 200 bytes per second', bytes: 200, pauseMs: 100 },
+  { topic: '1 message of 10 kB per second', bytes: 10_000, pauseMs: 1_000 }
 ].map((traffic, index) => ({ ...traffic, contentTopic: `/bench/1/follow-${index}/bytes` }))
 const SECONDS = 60
 const ROUND_TRIP_MS = 100
@@ -22,7 +22,7 @@ if (delayed === undefined) {
   console.log('and the packages iproute2, vde-switch and vde-wirefilter')
 } else {
   try {
-    rows.push(...(await measure('our model of logos-delivery', 'reference-node.ts', delayed)))
+    rows.push(...(await measure('logos-delivery simulator', 'reference-node.ts', delayed)))
   } finally {
     delayed.close()
   }
@@ -40,7 +40,7 @@ async function measure(node: string, script: string, link?: DelayedLink): Promis
   try {
     return await Promise.all(
       TOPICS.flatMap(({ topic, contentTopic }) =>
-        ['polling', 'with a filter'].map(async (way) => {
+        ['polling', 'subscribed'].map(async (way) => {
           const args = [address, contentTopic, way, String(SECONDS)]
           const { message } = await runScript<FollowCost>('follow-client.ts', args, link?.client)
           return { node, topic, way, ...message }

@@ -15,7 +15,7 @@ const OUTAGES = [
 /** The seconds after which each run's outage starts, so that it meets the nodes' timers at different points. */
 const STARTS = [5, 35]
 
-const PEERS = { 'the same version': 'this version', 'logos-delivery (model)': 'model' } as const
+const PEERS = { 'the same version': 'this version', 'logos-delivery simulator': 'model' } as const
 
 const rows: Row[] = []
 for (const outage of OUTAGES) {

@@ -9,7 +9,7 @@ type Times = Readonly<Record<string, readonly number[]>>
 
 const ROUND_TRIP_MS = 100
 const ROUNDS = Number(process.env['ROUNDS'] ?? 5)
-const NODES = { ours: 'service-node.ts', 'our model of logos-delivery': 'reference-node.ts' }
+const NODES = { ours: 'service-node.ts', 'logos-delivery simulator': 'reference-node.ts' }
 /**
  * The last one sends on streams that were negotiated before, which is the lower limit for any
  * client.

@@ -60,16 +60,16 @@ const TABLES = {
       node: 'service node',
       topic: 'topic',
       way: '',
-      megabytesPerHour: 'download (MB an hour)',
+      megabytesPerHour: 'download (MB per hour)',
       timesOneQuery: 'as a multiple of one `query`',
-      requestsPerMinute: 'store requests a minute'
+      requestsPerMinute: 'store requests per minute'
     }
   },
   throughput: {
     columns: {
       client: 'client',
       pushCpuUs: 'CPU time of a push (µs)',
-      fastestMessagesPerSecond: 'messages read a second'
+      fastestMessagesPerSecond: 'messages read per second'
     }
   },
   history: {
@@ -77,7 +77,7 @@ const TABLES = {
     columns: { way: 'strategy', seconds: 'time (s)', requests: 'requests' }
   },
   idle: {
-    columns: { topics: 'calls of `createResume`', megabytesPerDay: 'data (MB a day)' }
+    columns: { topics: '`createResume` calls', megabytesPerDay: 'data (MB per day)' }
   },
   sync: {
     shows: ({ side, entries }) => side === 'waku-light' && entries === 100_000,
@@ -88,7 +88,7 @@ const TABLES = {
     joins: joinClients,
     columns: {
       case: 'case',
-      kbitPerSecond: 'link (kbit/s)',
+      kbitPerSecond: 'bandwidth (kbit/s)',
       limitSeconds: 'limit (s)',
       'waku-light': 'waku-light (s)',
       '@waku/sdk': '@waku/sdk (s)'
@@ -110,13 +110,13 @@ const TABLES = {
     isTurned: true,
     columns: {
       nodes: 'service nodes',
-      connectedPerSecond: 'new clients a second',
-      nodeMemoryPerClientKiB: "the nodes' memory for each client (KiB)",
+      connectedPerSecond: 'new clients per second',
+      nodeMemoryPerClientKiB: "the nodes' memory per client (KiB)",
       delivered: 'live messages that reached their subscribers (%)',
       delayMedianMs: 'their delay, median (ms)',
       delayP99Ms: 'their delay, 99th percentile (ms)',
-      pushesPerSecond: 'pushes a second',
-      pagesPerSecond: 'pages of history a second'
+      pushesPerSecond: 'pushes per second',
+      pagesPerSecond: 'history pages per second'
     }
   },
   outages: {
@@ -183,22 +183,23 @@ export function readBenchTables() {
  */
 export function readComparison() {
   const clients = ['waku-light', '@waku/sdk']
-  const [download, roundTrips, core] = readResults(['download', 'round-trips', 'core'])
+  const names = ['download', 'round-trips', 'failover', 'core']
+  const [download, roundTrips, failover, core] = readResults(names)
   const sizes = clients.map((client) => findRow(download, { client, bundler: 'Vite' }))
   const calls = clients.map((client) => findRow(roundTrips, { client, node: 'ours' }))
-  const times = (call) => calls.map((row) => withUnit(row[call], 'ms'))
+  const hung = clients.map((client) => findRow(failover, { client, nodes: 'hung, healthy' }))
+  const times = (call) => calls.map((row) => formatTime(row[call]))
   const cpuTimes = (task, size) => {
     const { ours, sdk } = findRow(core, { task, size })
-    return [ours, sdk].map((time) => withUnit(time, 'µs'))
+    return [ours, sdk].map((time) => `${round(time)} µs`)
   }
   return [
     ['', ...clients.map((client) => `${client} ${core.versions[client]}`)],
-    ['download, built by Vite, with brotli', ...sizes.map((row) => withUnit(row.brotliKB, 'kB'))],
-    ['the same with gzip', ...sizes.map((row) => withUnit(row.gzipKB, 'kB'))],
-    ['time to connect and publish', ...times('coldPush')],
-    ['time to publish again', ...times('warmPush')],
-    ['time to read an older page', ...times('olderPage')],
-    ['CPU to publish 200 bytes', ...cpuTimes('`push`, one at a time', '200 bytes')],
+    ['download (Vite, brotli)', ...sizes.map((row) => `${row.brotliKB} kB`)],
+    ['connect and publish', ...times('coldPush')],
+    ['publish again', ...times('warmPush')],
+    ['read an older page', ...times('olderPage')],
+    ['first page if one of two nodes hangs', ...hung.map((row) => formatTime(row.firstPage))],
     ['CPU to read 200 bytes', ...cpuTimes('`page`, scrolling back', '200 bytes')],
     ['CPU to read 10 kB', ...cpuTimes('`page`, scrolling back', '10 kB')]
   ]
@@ -229,10 +230,17 @@ function findRow({ rows }, wanted) {
   return row
 }
 
+/** @param {number | string} ms - a time, or the benchmark's own words for a call that did not finish */
+function formatTime(ms) {
+  if (typeof ms === 'string') return ms
+  return ms < 1000 ? `${round(ms)} ms` : `${round(ms / 1000)} s`
+}
+
 /**
+ * Keeps two significant digits, because the third differs from run to run.
+ *
  * @param {number} value
- * @param {string} unit
  */
-function withUnit(value, unit) {
-  return `${value.toLocaleString('en')} ${unit}`
+function round(value) {
+  return value.toLocaleString('en', { maximumSignificantDigits: 2 })
 }
