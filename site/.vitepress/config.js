@@ -5,7 +5,7 @@ import { PAGES, sidebar } from './sidebar.js'
 
 export default {
   title: 'waku-light',
-  description: 'Lets web pages send messages over Waku and page through their history',
+  description: 'Lets web apps send messages over Waku and page through message history',
   lang: 'en',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
   srcDir: `../${PAGES}`,
