@@ -1,7 +1,7 @@
 // Runs the recipes of docs/history.md and docs/feed.md as they stand there.
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
-import { filter, firstValueFrom, Observable } from 'rxjs'
+import { filter, firstValueFrom, from, Observable } from 'rxjs'
 import { createFeed, type FeedState, LightPushClient, text as textCodec } from 'waku-light'
 import { createLightNode } from 'waku-light/node'
 import { StoreClient, type StoredMessage } from 'waku-light/store'
@@ -134,6 +134,27 @@ describe('the recipes for reading history', () => {
     await feed.loadOlder() // It does nothing without a subscriber.
     expect(messages.map(({ data }) => data)).to.deep.equal(texts(1, 3))
     expect(feed.getState().messages).to.equal(messages)
+  })
+
+  it('needs a signal to stop a follow that RxJS wraps', async () => {
+    const service = closeLater(await startHistoryNode(0))
+    const store = await connect(service.address)
+    const controller = new AbortController()
+    let polls = 0
+    const messages = store.follow(
+      { contentTopics: [TOPIC] },
+      {
+        signal: controller.signal,
+        intervalMs: 10,
+        onProgress: ({ type }) => (polls += Number(type === 'store:caught-up'))
+      }
+    )
+    from(messages).subscribe().unsubscribe()
+    await waitFor('polls after unsubscribing', () => polls > 1)
+    controller.abort()
+    const pollsAtAbort = polls
+    expect(await messages.next()).to.deep.equal({ done: true, value: undefined })
+    expect(polls).to.equal(pollsAtAbort)
   })
 
   it('tells a shutdown of follow from a failure', async () => {

@@ -1,4 +1,5 @@
-// Runs what the guides say about wrong clocks and unknown results.
+// Runs what the guides say about wrong clocks, unknown results and the errors of a push.
+import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { openChannel, text } from 'waku-light/channel'
 import { LIGHT_PUSH_2, LIGHT_PUSH_3, LightPushClient } from 'waku-light/light-push'
@@ -148,5 +149,49 @@ describe('a push to our node from a device whose clock is wrong', () => {
         await chat.close()
       }
     })
+  })
+})
+
+describe('the symptoms of a push that Troubleshooting quotes', () => {
+  const guide = readFileSync('docs/troubleshooting.md', 'utf8').replace(/\s+/g, ' ')
+  const open: { close(): unknown }[] = []
+
+  afterEach(async () => {
+    for (const one of open.splice(0)) await one.close()
+  })
+
+  async function connect(standalone: boolean) {
+    const listen = ['/ip4/127.0.0.1/tcp/0/ws']
+    const service = await createServiceNode({ clusterId: 66, shardCount: 8, standalone, listen })
+    const node = await createLightNode({ serviceNodes: [service.multiaddrs[0]!] })
+    open.push(node, service)
+    return new LightPushClient(node)
+  }
+
+  function expectQuoted(actual: unknown, words: string) {
+    expect(String(actual)).to.include(words)
+    expect(guide).to.include(`"${words}"`)
+  }
+
+  it('include a node without relay peers', async () => {
+    const { error } = await (await connect(false)).push(message, { retry: false })
+    expectQuoted(error, '505: No peers for topic')
+  })
+
+  it('include a result that is not JSON, unlike its status and id', async () => {
+    const { contentTopic } = message
+    const result = await (await connect(true)).push({ contentTopic, data: 'a' }, { codec: text() })
+    const respond = async () => Response.json(result)
+    expectQuoted(await respond().catch(String), 'Do not know how to serialize a BigInt')
+    const { status, id } = result
+    expect(await Response.json({ status, id }).json()).to.deep.equal({ status: 'published', id })
+  })
+
+  it('include a topic with six parts, which works with a pubsub topic', async () => {
+    const lightPush = await connect(true)
+    const foreign = { ...message, contentTopic: '/railgun/v2/0/1/fees/json' }
+    expectQuoted(await lightPush.push(foreign).catch(String), 'has a slash too many')
+    const { status } = await lightPush.push(foreign, { pubsubTopic: '/waku/2/rs/66/1' })
+    expect(status).to.equal('published')
   })
 })
