@@ -57,7 +57,11 @@ async function measure(client: string, call: Call, isHung: boolean): Promise<Tim
 
   // The nodes do not relay to each other, so a message that only the hung node got is missing here.
   const healthy = nodes.slice(isHung ? 1 : 0)
-  const stored = new Set(healthy.flatMap(({ archive }) => archive.rows.map(({ hash }) => hash)))
+  const archived = healthy.flatMap(({ archive }) => archive.rows)
+  // `@waku/sdk` can send a message again with a new timestamp, which gives the copy another hash.
+  const stored = new Set(
+    archived.map(({ hash, message }) => (client === '@waku/sdk' ? message.payload.join() : hash))
+  )
   if (call === 'push' && stored.size !== 10) {
     throw new Error(`the healthy nodes have ${stored.size} messages after 10 pushes of ${client}`)
   }
