@@ -199,7 +199,10 @@ export function readComparison() {
     ['connect and publish', ...times('coldPush')],
     ['publish again', ...times('warmPush')],
     ['read an older page', ...times('olderPage')],
-    ['connect and read if the first of two nodes hangs', ...hung.map((row) => formatTime(row.firstPage))],
+    [
+      'connect and read if the first of two nodes hangs',
+      ...hung.map((row) => formatTime(row.firstPage))
+    ],
     ['CPU to read 200 bytes', ...cpuTimes('`page`, scrolling back', '200 bytes')],
     ['CPU to read 10 kB', ...cpuTimes('`page`, scrolling back', '10 kB')]
   ]
