@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
+import ts from 'typescript'
 import { CONNECTS, readExamples } from '../samples/examples.ts'
 import { readGuides } from '../samples/guides.ts'
 import { type Expectation, itRuns, type Sample, withoutRepeats } from '../samples/run.ts'
@@ -7,6 +8,7 @@ const READS = { shows: /earlier/ }
 const FOLLOWS = { shows: /later/, isEndless: true }
 const CONFIRMS = { append: 'show(status, stored)', shows: /"published",true/ }
 const PUBLISHES = { append: 'show(status)', shows: /published/ }
+const RESULT_IS_PUBLISHED = { append: 'show(result.status)', shows: /published/ }
 const SHOWS_PAGE = { append: 'show(page.messages)', ...READS }
 const SYNCS = /in-sync|reconciled/
 const SDK_CHAT = {
@@ -337,6 +339,78 @@ const RELEASES: Record<string, Record<string, Expectation>> = {
         show(data, data.constructor === Object)`,
       shows: /\{"text":"hello"\},true/
     }
+  },
+  e928a95: {
+    'README.md:26': { shows: /published[^]*earlier[^]*hello/ },
+    'README.md:61': {
+      prepend: 'const codec = text()',
+      shows: /earlier.*,.*later/,
+      isEndless: true
+    },
+    'docs/connections.md:150': { shows: /messages[^]*messages/ },
+    'docs/feed.md:12': {
+      // A full page of posts follows "earlier", so only the button can load it.
+      prepend: `for (let count = 0; count < 20; count++) {
+          const post = { contentTopic: '/team-chat/1/lobby/plain', data: 'post ' + count }
+          await globalThis.lightPush.push(post, { codec: text() })
+        }`,
+      append: 'setInterval(() => button.click(), 500)',
+      shows: /later[^]*post 19[^]*earlier/,
+      isEndless: true
+    },
+    'docs/feed.md:72': {
+      append: `import { createElement } from 'react'
+        import { flushSync } from 'react-dom'
+        import { createRoot } from 'react-dom/client'
+        const root = createRoot(document.body)
+        flushSync(() => root.render(createElement(LiveFeed, { node, room: 'lobby' })))
+        document.querySelector('input').focus()
+        document.execCommand('insertText', false, 'from the form')
+        document.querySelector('form').requestSubmit()`,
+      shows: /later[^]*from the form[^]*earlier/,
+      isEndless: true
+    },
+    'docs/feed.md:184': {
+      append: `const feed = createFeed(store, criteria, { codec: text() })
+        toObservable(feed).subscribe(({ status, messages }) => show(status, messages))`,
+      shows: /loading[^]*"ready".*earlier.*later/,
+      isEndless: true
+    },
+    'docs/feed.md:198': {
+      append: `import { QueryClient, QueryClientProvider } from '@tanstack/react-query'
+        import { createElement } from 'react'
+        import { createRoot } from 'react-dom/client'
+        const [contentTopic] = criteria.contentTopics
+        await lightPush.push({ contentTopic, data: { text: 'hello' } }, { codec })
+        const app = createElement(QueryClientProvider, { client: new QueryClient() }, createElement(History))
+        createRoot(document.body).render(app)`,
+      shows: /hello/
+    },
+    'docs/more/encryption.md:125': { shows: /\["hello",/ },
+    'docs/more/resume.md:91': {
+      prepend: `const resume = createResume({ archive, store, node }, { contentTopics, name: 'chat' })
+        await resume.run()`,
+      append: "show('close', Math.abs(getCorrectedTime() - Date.now()) < 11_000, error)",
+      shows: /"close",true,null/
+    },
+    'docs/publishing.md:58': { append: 'show(stored)', shows: /true/ },
+    'docs/publishing.md:97': RESULT_IS_PUBLISHED,
+    'docs/reference/limits.md:63': RESULT_IS_PUBLISHED,
+    'docs/troubleshooting.md:10': { shows: /published[^]*recentDurationMs/ },
+    'docs/your-data.md:6': { shows: /earlier[^]*hello/ },
+    'docs/your-data.md:71': { shows: /Ada[^]*hello/ },
+    'docs/your-data.md:89': {
+      append: "show((await codec.encode({ nick: 'Ada', text: '' })).payload.length)",
+      shows: /7/
+    },
+    'docs/your-data.md:206': {
+      append: `const contentTopic = '/team-chat/1/objects/proto'
+        await lightPush.push({ contentTopic, data: { text: 'hello' } }, { codec })
+        const [{ data }] = await store.last({ contentTopics: [contentTopic] }, 1, { codec })
+        show(data, data.constructor === Object)`,
+      shows: /\{"text":"hello"\},true/
+    },
+    'sdk/README.md:274': PUBLISHES
   }
 }
 
@@ -431,6 +505,7 @@ NOT_RUN.push(
 )
 // These need a bridge.
 NOT_RUN.push('docs/more/hiding.md:31 of 6c8cf86', 'docs/more/hiding.md:43 of 6c8cf86')
+NOT_RUN.push('rln/README.md:42 of e928a95') // It needs the crate.
 
 /** Applies the alias that the guide asks for. The import of `node:` makes the sample run in Node.js: pages lack a preset that the package imports. */
 function withSdk(code: string): string {
@@ -438,10 +513,21 @@ function withSdk(code: string): string {
   return code.replace(sdk, "import 'node:process'\n$1 'waku-light-sdk'")
 }
 
+/** Unlike esbuild, TypeScript keeps the single quotes by which `itRuns` finds the addresses to replace. */
+function withoutJsx(code: string): string {
+  const compilerOptions = { jsx: ts.JsxEmit.ReactJSX, target: ts.ScriptTarget.ESNext }
+  return ts.transpileModule(code, { compilerOptions }).outputText
+}
+
 function readRelease(release: string): Sample[] {
   const text = readFileSync(`test/releases/${release}/samples.md`, 'utf8')
-  const samples = [...text.matchAll(/^## (.+)\n\n```[jt]s\n([^]*?)^```/gm)].map(
-    ([, name = '', code = '']) => ({ name, code: withSdk(code), ...RELEASES[release]?.[name] })
+  const samples = [...text.matchAll(/^## (.+)\n\n```([jt]s|tsx)\n([^]*?)^```/gm)].flatMap(
+    ([, name = '', type, code = '']) => {
+      const expectation = RELEASES[release]?.[name]
+      if (type !== 'tsx') return { name, code: withSdk(code), ...expectation }
+      // A component runs only if it is listed, with code that renders it.
+      return expectation === undefined ? [] : { name, code: withoutJsx(code), ...expectation }
+    }
   )
   const examples = `test/releases/${release}/examples`
   return [...samples, ...(existsSync(examples) ? readExamples(examples) : [])]
