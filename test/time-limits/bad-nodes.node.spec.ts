@@ -269,7 +269,7 @@ describe('several service nodes, in a simulation', () => {
       (isOwn) => topics.find((topic) => (toPubsubTopic(topic, network) === PUBSUB_TOPIC) === isOwn)!
     )
     const criteria = { contentTopics: [own!, other!] }
-    world.network.ofOtherShard.add(1)
+    world.network.shards.set(1, [1])
     setApart(1, true)
     world.network.publish(own!, setting.payload(), 100_000)
     const store = new StoreClient(setting.keep(await world.createNode({ network })))
@@ -315,7 +315,7 @@ describe('several service nodes, in a simulation', () => {
   it("waits for a shard's only node, however slow", async () => {
     const { world, node, run, setApart } = await start(4)
     for (const index of [1, 2, 3]) {
-      world.network.ofOtherShard.add(index)
+      world.network.shards.set(index, [1])
       setApart(index, true)
     }
     world.network.delaysMs.set(0, 4_000)

@@ -75,7 +75,7 @@ class Direction {
   }
 
   #arrive(socket: Socket, { deliver, lose }: Parcel, sendingMs: number): void {
-    setTimeout(() => (socket.isAlive ? deliver() : lose?.()), sendingMs + this.#link.latencyMs)
+    setTimeout(() => (socket.isAlive ? deliver() : lose?.()), sendingMs + socket.latencyMs)
   }
 }
 
@@ -107,6 +107,11 @@ export class Socket extends EventTarget {
     return this.record.diedAtMs === undefined && this.record.closedAtMs === undefined
   }
 
+  /** One way. */
+  get latencyMs(): number {
+    return this.#link.latencyMs + (this.#link.distancesMs.get(this.record.node) ?? 0)
+  }
+
   send(bytes: Uint8Array): void {
     const data = new Uint8Array(bytes)
     const sentAtMs = performance.now()
@@ -120,7 +125,7 @@ export class Socket extends EventTarget {
       this.readyState = Socket.CLOSING
       this.record.closedAtMs = performance.now()
       if (this.record.diedAtMs === undefined) {
-        setTimeout(() => this.#confirmClose(), 2 * this.#link.latencyMs)
+        setTimeout(() => this.#confirmClose(), 2 * this.latencyMs)
       }
     }
   }
@@ -158,7 +163,7 @@ export class Socket extends EventTarget {
     } else if (link.isReachable(this.record.node)) {
       setTimeout(
         () => link.up.send(this, { restBytes: UPGRADE_BYTES, deliver }),
-        2 * link.latencyMs
+        2 * this.latencyMs + link.openingMs
       )
     } else if (this.isAlive) {
       setTimeout(() => this.#connect(2 * pauseMs), pauseMs)
@@ -185,6 +190,10 @@ export class Link {
   /** The speed in each direction, in kbit/s. */
   kbit: number
   readonly latencyMs: number
+  /** How much longer the way to some nodes takes, in each direction. */
+  readonly distancesMs = new Map<number, number>()
+  /** How much longer each socket takes to open, as with a slow DNS server. */
+  openingMs = 0
   readonly accept: (socket: Socket) => NodeEnd
   readonly sockets: Socket[] = []
   /** The nodes whose machines refuse connections. */

@@ -1,6 +1,6 @@
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { messageHash, toHex, type WakuMessage } from 'waku-light/message'
+import { messageHash, toHex, toPubsubTopic, type WakuMessage } from 'waku-light/message'
 import { SyncIndex, SyncSession } from 'waku-light/sync'
 import {
   decodeFilterSubscribeRequest,
@@ -55,7 +55,19 @@ export interface Restriction {
   readonly untilMs: number
 }
 
-type NetworkInit = Pick<Scenario, 'maxFrameBytes' | 'keepsDeadConnections' | 'reportsClock'>
+/** A node's own history. */
+interface Apart {
+  readonly archive: Archive
+  readonly isCutOff: boolean
+  /** The node has no message from before this time. */
+  readonly since?: bigint
+}
+
+export interface NetworkInit
+  extends Pick<Scenario, 'maxFrameBytes' | 'keepsDeadConnections' | 'reportsClock'> {
+  /** The shards that topics are spread over. Only nodes that are set apart keep to their own. @default only shard 0 */
+  readonly shards?: readonly number[]
+}
 
 type Verdict = Pick<Exchange, 'status' | 'refusedBy'>
 
@@ -66,10 +78,10 @@ export class Network {
   readonly restrictions: Restriction[] = []
   /** How long some nodes take for a request. One that hangs takes `Infinity`, and still answers pings. */
   readonly delaysMs = new Map<number, number>()
-  /** The nodes that state another shard than the network's. */
-  readonly ofOtherShard = new Set<number>()
+  /** The shards of the nodes that state others than the usual one. */
+  readonly shards = new Map<number, number[]>()
   /** The nodes that have a history of their own. A node that is cut off gets no new messages from the others. */
-  readonly apart = new Map<number, { readonly archive: Archive; readonly isCutOff: boolean }>()
+  readonly apart = new Map<number, Apart>()
   readonly addresses = KEYS.map(
     (key, node) =>
       `/ip4/127.0.0.1/tcp/${Link.FIRST_PORT + node}/ws/p2p/${peerIdFromPrivateKey(key).toString()}`
@@ -89,7 +101,7 @@ export class Network {
       privateKey: KEYS[socket.record.node]!,
       maxFrameBytes: this.#init.maxFrameBytes,
       admits: this.#init.keepsDeadConnections ? (record) => this.#admits(record) : undefined,
-      shard: Number(this.ofOtherShard.has(socket.record.node)),
+      shards: this.#shardsOf(socket.record.node),
       delayMs: () => this.delaysMs.get(socket.record.node) ?? 0,
       serve: (request) => this.#serve(request)
     })
@@ -109,12 +121,26 @@ export class Network {
 
   /** Returns the message's hash. */
   #store(message: WakuMessage): string {
-    for (const { archive, isCutOff } of this.apart.values()) {
-      if (!isCutOff) {
-        archive.add(message, PUBSUB_TOPIC)
+    const pubsubTopic = this.#toPubsubTopic(message)
+    for (const [node, { archive, isCutOff, since = 0n }] of this.apart) {
+      if (!isCutOff && this.serves(node, message) && (message.timestamp ?? 0n) >= since) {
+        archive.add(message, pubsubTopic)
       }
     }
-    return this.archive.add(message, PUBSUB_TOPIC).hash
+    return this.archive.add(message, pubsubTopic).hash
+  }
+
+  serves(node: number, message: Pick<WakuMessage, 'contentTopic'>): boolean {
+    return this.#shardsOf(node).includes(Number(this.#toPubsubTopic(message).split('/').at(-1)))
+  }
+
+  #shardsOf(node: number): number[] {
+    return this.shards.get(node) ?? NETWORK.shards
+  }
+
+  #toPubsubTopic({ contentTopic }: Pick<WakuMessage, 'contentTopic'>): string {
+    const { shards } = this.#init
+    return shards ? toPubsubTopic(contentTopic, { clusterId: CLUSTER_ID, shards }) : PUBSUB_TOPIC
   }
 
   #admits(added: SocketRecord): boolean {
@@ -281,12 +307,13 @@ export class Network {
   }
 
   #relay(message: WakuMessage): void {
+    const pubsubTopic = this.#toPubsubTopic(message)
     for (const connection of this.#connections) {
       if (connection.socket.isAlive && connection.topics.has(message.contentTopic)) {
         connection.relay(
           this.#record(
             { connection, bytes: new Uint8Array(), sentAtMs: performance.now() },
-            encodeMessagePush({ message: encodeWakuMessage(message), pubsubTopic: PUBSUB_TOPIC }),
+            encodeMessagePush({ message: encodeWakuMessage(message), pubsubTopic }),
             { status: 200, service: 'live', app: appOf(message.contentTopic) }
           )
         )

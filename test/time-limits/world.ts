@@ -4,7 +4,7 @@ import { createLightNode as createMiniNode } from 'waku-light/node/mini'
 import { FakeClock } from '../helpers/fake-clock.ts'
 import { replaceGlobals } from './globals.ts'
 import { Link } from './link.ts'
-import { NETWORK, Network } from './network.ts'
+import { NETWORK, Network, type NetworkInit } from './network.ts'
 import type { Random } from './random.ts'
 import { type Incident, toSeconds } from './records.ts'
 import type { Fault, Scenario } from './scenario.ts'
@@ -13,7 +13,7 @@ const START_MS = Date.UTC(2026, 0, 15, 12)
 
 const privateKey = await generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(9))
 
-export type WorldInit = Omit<Scenario, 'actions' | 'faults'>
+export type WorldInit = Omit<Scenario, 'actions' | 'faults'> & NetworkInit
 
 /** A device, its link and the nodes, in fake time. Replaces globals until {@link World.restore}. */
 export class World {

@@ -1,0 +1,105 @@
+import { toPubsubTopic } from 'waku-light/message'
+import { CLUSTER_ID } from './node-connection.ts'
+import type { Random } from './random.ts'
+
+const HOUR_MS = 3_600_000
+
+/** The oldest message of any topic is this old. */
+export const HISTORY_MS = 48 * HOUR_MS
+
+/** One topic on each of two shards. */
+const TOPICS = [0, 1].map(
+  (shard) =>
+    ['a', 'b', 'c', 'd', 'e']
+      .map((name) => `/${name}/1/room/text`)
+      .find((topic) =>
+        toPubsubTopic(topic, { clusterId: CLUSTER_ID, shards: [0, 1] }).endsWith(`/${shard}`)
+      )!
+)
+
+export interface UnequalNode {
+  readonly shards: number[]
+  /** How far back its history goes when the run begins. */
+  readonly historyMs: number
+  readonly distanceMs: number
+}
+
+export interface Trouble {
+  /** `down` is a restart. `slow` takes three seconds for a request. `sleep` and `slow sockets` concern the device. */
+  readonly kind: 'down' | 'silent' | 'hung' | 'slow' | 'sleep' | 'slow sockets'
+  readonly node: number
+  readonly atMs: number
+  readonly forMs: number
+}
+
+export interface Reader {
+  readonly kind: 'scroll' | 'after' | 'around' | 'backward' | 'forward' | 'feed' | 'channel' | 'all'
+  readonly contentTopics: string[]
+  readonly strategy: 'none' | 'readAhead' | 'parallel' | 'one source' | 'two sources'
+  readonly size: number
+  /** How old the place of `after` and `around` is. */
+  readonly ageMs: number
+  readonly atMs: number
+  /** The pause between two pages. */
+  readonly pauseMs: number
+}
+
+/** Everything that a seed decides in advance. The nodes are in the order in which the app lists them. */
+export interface UnequalScenario {
+  readonly shards: number[]
+  /** False if the app leaves it to the first node that answers to name the shards. */
+  readonly namesNetwork: boolean
+  readonly nodes: readonly UnequalNode[]
+  /** The number of old messages, by topic. */
+  readonly counts: Record<string, number>
+  readonly troubles: readonly Trouble[]
+  readonly readers: readonly Reader[]
+}
+
+export function drawUnequalScenario(random: Random): UnequalScenario {
+  const shards = random.chance(0.35) ? [0, 1] : [0]
+  const times = <T>(count: number, draw: (index: number) => T): T[] =>
+    Array.from({ length: count }, (_, index) => draw(index))
+  const nodeCount = random.pick(shards.length > 1 ? [2, 3, 3] : [2, 2, 3, 4])
+  const nodes = times(nodeCount, (index) => ({
+    // The last node has all shards, so that each is served.
+    shards: index < nodeCount - 1 && random.chance(0.6) ? [random.pick(shards)] : shards,
+    historyMs: random.chance(index === 0 ? 0.85 : 0.25)
+      ? HISTORY_MS
+      : random.pick([0, 2, 12, 30]) * HOUR_MS,
+    distanceMs: random.pick([0, 0, 20, 120])
+  }))
+  const troubles = times(random.pick([0, 1, 1, 2, 3]), () => ({
+    kind: random.pick(['down', 'down', 'silent', 'hung', 'slow', 'sleep', 'slow sockets']),
+    node: random.chance(0.7) ? 0 : random.integer(1, nodeCount - 1),
+    atMs: random.pick([0, 0, random.integer(0, 20_000)]),
+    forMs: random.pick([3_000, 3_000, 20_000, 60_000, 60_000, 900_000])
+  }))
+  const topics = TOPICS.slice(0, shards.length)
+  const readers = times(random.integer(2, 5), (): Reader => {
+    const kind = random.pick([
+      ...(['scroll', 'after', 'around', 'backward', 'forward'] as const),
+      ...(['feed', 'feed', 'channel', 'all'] as const)
+    ])
+    const isChannel = kind === 'channel' || kind === 'all'
+    return {
+      kind,
+      contentTopics: !isChannel && random.chance(0.5) ? topics : [random.pick(topics)],
+      strategy: random.chance(0.6)
+        ? 'none'
+        : random.pick(['readAhead', 'parallel', 'one source', 'two sources']),
+      size: random.pick([7, 20, 50]),
+      ageMs: random.integer(0, 1.2 * HISTORY_MS),
+      atMs: random.pick([0, random.integer(0, 20_000), random.integer(0, 120_000)]),
+      pauseMs: random.pick([0, 0, 2_000])
+    }
+  })
+  return {
+    shards,
+    namesNetwork: shards.length > 1 || random.chance(0.5),
+    nodes,
+    counts: Object.fromEntries(topics.map((topic) => [topic, random.pick([0, 3, 40, 130, 130])])),
+    troubles,
+    readers
+  }
+}
