@@ -20,6 +20,8 @@ export interface ServicePeer {
   readonly pace?: Pace | undefined
   /** The shards that the node says it serves. Undefined or empty: it does not say. */
   readonly shards?: readonly number[] | undefined
+  /** The node's place among those that the app has listed. Undefined if it was discovered. @internal */
+  readonly listIndex?: number | undefined
   /** True if the node was last known not to offer the service, or must not be used, as one of another cluster. @internal */
   readonly lacksService?: boolean | undefined
   /** True if the node lacks the service, or has failed in the last minute or so. @internal */

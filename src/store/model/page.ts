@@ -46,6 +46,12 @@ export interface MessagePage {
   readonly protocol: string
 }
 
+/** Marks a page of a walk that will end as `unverifiable`. */
+export function toUnverifiable<Page extends MessagePage>(page: Page): Page {
+  const completeness = page.completeness === 'more' ? 'more' : 'unverifiable'
+  return { ...page, completeness, isUnverifiable: true }
+}
+
 /** Progress events of {@link StoreClient} calls. Later versions may add new kinds. */
 export type StoreProgress =
   | ProgressEvent<

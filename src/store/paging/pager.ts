@@ -4,7 +4,7 @@ import type { ClientContext } from '../calls.ts'
 import type { Criteria } from '../model/criteria.ts'
 import type { MessagePage } from '../model/page.ts'
 import { MAX_PAGE_LIMIT, type WalkOptions } from '../options.ts'
-import { ON_BYTES } from '../session/session.ts'
+import { ON_BYTES, TRUSTS_SPARES } from '../session/session.ts'
 import { type DecodedPage, readDecodedPage } from './decoded-page.ts'
 import { type HistoryPage, type HistoryPageInit, readHistoryPage } from './history-page.ts'
 import { Scroll } from './scroll.ts'
@@ -49,9 +49,9 @@ export class Pager {
       scroll,
       keeps: isPlain,
       aheadMs: Math.min(MAX_AHEAD_MS, timeoutMs / 4, requestTimeoutMs / 4),
-      walk: (range, forward, pageLimit) => {
+      walk: (range, forward, pageLimit, trustsSpares) => {
         hasAsked = true
-        const own = { ...options, [ON_BYTES]: scroll.countBytes }
+        const own = { ...options, [ON_BYTES]: scroll.countBytes, [TRUSTS_SPARES]: trustsSpares }
         return call.queryPages(range, {
           ...own,
           direction: forward ? 'forward' : 'backward',

@@ -4,7 +4,7 @@ import { formatPubsubTopic, type NetworkConfig } from '../../base/message/topics
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { findUnserved } from '../../base/peers/shards.ts'
 import { type Criteria, type SubQuery, toSubQueries } from '../model/criteria.ts'
-import type { MessagePage } from '../model/page.ts'
+import { type MessagePage, toUnverifiable } from '../model/page.ts'
 import type { StoreSession } from './session.ts'
 
 /** Splits criteria into one for each shard, so that each can go to a node that serves it. Criteria without topics match every shard. */
@@ -56,8 +56,7 @@ export function withDoubt<Page extends MessagePage>(
       'history may lack some shards, because a node has not answered in time; name the contentTopics that you need'
     )
   }
-  const completeness = page.completeness === 'more' ? 'more' : 'unverifiable'
-  return isInDoubt ? { ...page, completeness, isUnverifiable: true } : page
+  return isInDoubt ? toUnverifiable(page) : page
 }
 
 /** A page says that it is unverifiable, but `query` and `last` have no other way to say that a topic is missing. */

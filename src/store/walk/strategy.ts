@@ -21,7 +21,7 @@ export interface WalkInit extends FailuresInit {
   /** False: does without WebCrypto, so that a later answer cannot overtake one that is being hashed. @default true */
   readonly mayWaitForHash?: boolean
   /** Gets the time of each message that a node is known to have, even if it is not delivered again. */
-  readonly onMet?: (timestamp: bigint) => void
+  readonly onMet?: ((timestamp: bigint) => void) | undefined
   readonly signal?: AbortSignal
 }
 

@@ -91,6 +91,16 @@ export class Deadline implements Work {
     return deadline
   }
 
+  /** Returns the time until the earliest `timeoutMs` of a caller is over. Default limits do not count, because they are renewed. */
+  static timeLeftMs(caller: Caller): number {
+    const deadline = (caller as OwnedSignal | undefined)?.[OWNER] ?? caller
+    if (!(deadline instanceof Deadline)) {
+      return Infinity
+    }
+    const ownMs = deadline.#isFixed ? deadline.dueAtMs - monotonicNow() : Infinity
+    return Math.min(ownMs, ...deadline.#callers.map((one) => Deadline.timeLeftMs(one)))
+  }
+
   /** For code that takes no deadline. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {

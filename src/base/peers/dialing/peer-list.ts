@@ -25,10 +25,14 @@ export class PeerList {
   /** Ids of the nodes that the app has removed, which a search must not add again. */
   readonly #removed = new Set<string>()
   readonly #listeners = new Listeners<void>()
+  #listedCount = 0
 
   constructor(libp2p: DialingLibp2p, peers: readonly Peer[]) {
     this.#libp2p = libp2p
     this.#peers = [...peers]
+    for (const peer of peers) {
+      peer.listIndex = this.#listedCount++
+    }
   }
 
   /** Follows libp2p's events until the signal is aborted. */
@@ -100,6 +104,7 @@ export class PeerList {
   ): Peer {
     const peer = this.usable.find((known) => known.hasId(peerId)) ?? new Peer(peerId, limits)
     peer.source = undefined
+    peer.listIndex ??= this.#listedCount++
     if (!peer.multiaddrs.some((known) => known.equals(multiaddr))) {
       peer.multiaddrs.push(multiaddr)
     }

@@ -120,6 +120,10 @@ export class PeerService implements Work {
     return this.pace.retryAfterMs
   }
 
+  get listIndex(): number | undefined {
+    return this.#peer.listIndex
+  }
+
   get lacksService(): boolean {
     const { lastProtocols, listedServices, refusal } = this.#peer
     const services = lastProtocols === undefined ? listedServices : servicesOf(lastProtocols)
@@ -174,6 +178,8 @@ export class PeerService implements Work {
 export class Peer {
   /** Where the node was found: the name of a {@link NodeSource}, or `cache`. Undefined if the app configured it. */
   source: string | undefined
+  /** See {@link ServicePeer.listIndex}. */
+  listIndex: number | undefined
   /** The services that its source lists. */
   listedServices: readonly Service[] | undefined
   /** True once the node has listed its protocols. */

@@ -1,0 +1,206 @@
+// Any node can supply messages, but only the first listed node that serves a shard can confirm that there are no more of them.
+
+import { Deadline } from '../../base/lib/async/deadline.ts'
+import { warnOnce } from '../../base/lib/input.ts'
+import { report } from '../../base/lib/listeners.ts'
+import { isNodeError, isUnsupported } from '../../base/lib/verdict.ts'
+import type { StoredMessage } from '../../base/message/message.ts'
+import type { NetworkConfig } from '../../base/message/topics.ts'
+import { inListedOrder } from '../../base/peers/listed.ts'
+import { giveUpWhenOverdue } from '../../base/peers/patience.ts'
+import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
+import { servesTopic } from '../../base/peers/shards.ts'
+import type { WalkPosition } from '../model/position.ts'
+import { candidatesOf, TRUSTS_SPARES } from '../session/session.ts'
+import { splitByShard } from '../session/shards.ts'
+import type { ShardPage, ShardWalk } from './shard-merge.ts'
+import type { WalkInit } from './strategy.ts'
+
+/** A walk that another one runs as a step of its own. */
+export interface InnerWalk extends ShardWalk {
+  readonly position: () => WalkPosition
+}
+
+type Open = (init: WalkInit) => InnerWalk
+
+/** Returns the nodes that can confirm the end of a walk, in the app's order. A list of hashes cannot continue at another node. */
+export function findListed(init: WalkInit): ServicePeer[] {
+  const applies = init.peerId === undefined && init.includeData && !init[TRUSTS_SPARES]
+  return applies ? inListedOrder(candidatesOf(init)) : []
+}
+
+/** Returns the nodes that are listed before this one, and may serve a shard of the criteria. */
+export function findEarlier(init: WalkInit, peerId: string, network: NetworkConfig): ServicePeer[] {
+  const listed = findListed(init)
+  const index = listed.findIndex((peer) => hasId(peer, peerId))
+  return (index < 0 ? listed : listed.slice(0, index)).filter((peer) =>
+    splitByShard(init.criteria, network).some(({ pubsubTopic }) =>
+      servesTopic(peer, pubsubTopic, network)
+    )
+  )
+}
+
+/** A page says that it is unverifiable, but `query` and `last` have no other way to say so. */
+export function warnAboutSpare(): void {
+  warnOnce(
+    'history may be incomplete, because it was read from a spare node and the first listed service node has not confirmed it'
+  )
+}
+
+/**
+ * Tells whether a forward walk would skip messages if it went on with the first one that a spare node has sent. That is so unless the
+ * message before that one lies before the walk's position, or the first node confirms that there is none.
+ */
+export async function mayHaveSkipped(
+  init: WalkInit,
+  { timestamp = 0n }: StoredMessage,
+  open: Open,
+  signal: AbortSignal
+): Promise<boolean> {
+  const { criteria, position } = init
+  const start = position.last ? position.last.time + 1n : (criteria.timeStart ?? 1n)
+  if (timestamp <= start) {
+    return false
+  }
+  const walk = open({
+    ...init,
+    // Some nodes include the end of a range, and would send each message of that instant.
+    criteria: { ...criteria, timeStart: undefined, timeEnd: timestamp - 1n },
+    position: { digest: position.digest },
+    forward: false,
+    pageLimit: 1,
+    onMet: undefined
+  })
+  try {
+    return await startCheck(signal).run(async (check) => {
+      for (;;) {
+        const { messages, completeness, isUnverifiable = false } = await walk.fetch(check.signal)
+        if (messages[0] !== undefined) {
+          return (messages[0].timestamp ?? 0n) >= start
+        }
+        if (completeness !== 'more') {
+          return isUnverifiable
+        }
+      }
+    })
+  } catch (error) {
+    assertNodeError(error, signal)
+    return true
+  } finally {
+    await walk.close()
+  }
+}
+
+/** Continues one shard after a spare node has run out, at the nodes that are listed before it. It does not change their ranking. */
+export class EarlierNodes implements ShardWalk {
+  readonly #init: WalkInit
+  readonly #network: NetworkConfig
+  readonly #open: Open
+  /** The nodes that have turned out to lack the protocol or the shard. */
+  readonly #unfit: string[] = []
+  #position: WalkPosition
+  /** The last page of the node that has run out most recently. */
+  #end: ShardPage
+  #current: { readonly peer: ServicePeer; readonly walk: InnerWalk } | undefined
+
+  constructor(init: WalkInit, end: ShardPage, network: NetworkConfig, open: Open) {
+    this.#init = init
+    this.#position = init.position
+    this.#end = end
+    this.#network = network
+    this.#open = open
+  }
+
+  /** If the first node cannot be asked, the last page is empty and unverifiable. */
+  async fetch(signal: AbortSignal): Promise<ShardPage> {
+    const failed: string[] = []
+    for (;;) {
+      const peer = this.#current?.peer ?? this.#findNodes(failed)[0]
+      if (peer === undefined) {
+        return this.#toLastPage()
+      }
+      try {
+        const page = await this.#ask(peer, signal)
+        if (page.completeness !== 'more') {
+          this.#end = page
+          await this.close()
+          if (this.#findNodes().length === 0) {
+            return page
+          }
+        }
+        if (page.messages.length + page.rejected.length > 0) {
+          return { ...page, completeness: 'more' }
+        }
+      } catch (error) {
+        assertNodeError(error, signal)
+        const skipped = isUnsupported(error) ? this.#unfit : failed
+        skipped.push(peer.peerId)
+        await this.close()
+      }
+    }
+  }
+
+  async close(): Promise<void> {
+    const walk = this.#current?.walk
+    this.#current = undefined
+    await walk?.close()
+  }
+
+  #findNodes(failed: readonly string[] = []): ServicePeer[] {
+    const skipped = [...this.#unfit, ...failed]
+    return findEarlier(this.#init, this.#end.peerId, this.#network).filter(
+      (peer) => !skipped.some((peerId) => hasId(peer, peerId))
+    )
+  }
+
+  /** Once a node has answered, its further pages get the usual time limits. */
+  async #ask(peer: ServicePeer, signal: AbortSignal): Promise<ShardPage> {
+    const isNew = this.#current === undefined
+    const init = { ...this.#init, peerId: peer.peerId, position: this.#position }
+    const { walk } = (this.#current ??= { peer, walk: this.#open(init) })
+    const page = await (isNew ? this.#askBriefly(peer, walk, signal) : walk.fetch(signal))
+    this.#position = walk.position()
+    return page
+  }
+
+  async #askBriefly(peer: ServicePeer, walk: InnerWalk, signal: AbortSignal): Promise<ShardPage> {
+    const { sleep, onProgress } = this.#init
+    const check = startCheck(signal)
+    giveUpWhenOverdue('query', check, { peer, signal: check.signal, sleep })
+    try {
+      return await check.run(() => walk.fetch(check.signal))
+    } catch (error) {
+      // The walk reports all other failures itself.
+      if (check.aborted && !signal.aborted) {
+        const detail = { peerId: peer.peerId, error: error as Error }
+        report(onProgress, { type: 'store:peer-failed', detail })
+      }
+      throw error
+    } finally {
+      check.abort()
+    }
+  }
+
+  #toLastPage(): ShardPage {
+    const page = { ...this.#end, messages: [], rejected: [] }
+    if (this.#findNodes().length === 0) {
+      return page
+    }
+    warnAboutSpare()
+    return { ...page, completeness: 'unverifiable', isUnverifiable: true }
+  }
+}
+
+/** A check takes at most half of what is left of the app's `timeoutMs`, so that the call still gets the spare node's messages. */
+function startCheck(signal: AbortSignal): Deadline {
+  const timeoutMs = Math.max(1, Math.floor(Deadline.timeLeftMs(signal) / 2))
+  return Deadline.start('query', { signal, timeoutMs }, Infinity)
+}
+
+/** @throws the signal's own reason, or the error if no node has caused it */
+function assertNodeError(error: unknown, signal: AbortSignal): void {
+  signal.throwIfAborted()
+  if (!isNodeError(error)) {
+    throw error
+  }
+}
