@@ -92,5 +92,7 @@ function toList<T>(page: DecodedPage<T>, criteria: Criteria): FeedList<T> | unde
     (contentTopics.length === 0 || contentTopics.includes(one.contentTopic)) &&
     (pubsubTopic ?? one.pubsubTopic) === one.pubsubTopic
   const messages = page.messages.toSorted(byHistoryOrder)
-  return messages.every(fits) ? new FeedList({ ...page, messages }) : undefined
+  // The page does not say why it is unverifiable, so it is asked for again at least once.
+  const unconfirmed = page.completeness === 'unverifiable' ? { before: undefined } : undefined
+  return messages.every(fits) ? new FeedList({ ...page, messages, unconfirmed }) : undefined
 }

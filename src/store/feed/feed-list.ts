@@ -1,7 +1,7 @@
 import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { partitionPoint } from '../../base/lib/partition-point.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
-import { readAnchor, toAnchor } from '../../base/message/anchor.ts'
+import { compareAnchors, readAnchor, toAnchor } from '../../base/message/anchor.ts'
 import type { DecodedMessage, Skipped } from '../../base/message/decoded-message.ts'
 import { byHistoryOrder } from '../../base/message/history-order.ts'
 import { compareMessages, type SortKey } from '../../base/message/order.ts'
@@ -17,12 +17,20 @@ export interface Arrival<T> {
   readonly message: DecodedMessage<T> | undefined
 }
 
+/** A page of a feed. */
+export interface ListPage<T> extends DecodedPage<T> {
+  /** Set if the page may lack messages, because the first listed node could not be asked. It says how to ask for the page again. */
+  readonly unconfirmed?: { readonly before: string | undefined } | undefined
+}
+
 /** The messages of a feed from one place on, without a hole, and the place where `follow` continues. */
 export class FeedList<T> {
   messages: readonly DecodedMessage<T>[] = []
   /** The anchor before the oldest page. */
   start = ''
   hasOlder = false
+  /** The newest page that may lack messages. */
+  unconfirmed: ListPage<T>['unconfirmed']
   /** Why the first message that did not decode was skipped. */
   decodeError: Error | undefined
   /** Set if `follow` has to start again, because an older page can still get late messages. */
@@ -33,13 +41,13 @@ export class FeedList<T> {
   #recent: SortKey[] = []
   readonly #createdAtMs = monotonicNow()
 
-  constructor(page: DecodedPage<T>) {
+  constructor(page: ListPage<T>) {
     this.#addPage(page)
     this.#addRecent(page)
   }
 
   /** Adds the page before `start`, which was requested at this monotonic time. */
-  addOlder(page: DecodedPage<T>, askedAtMs: number): void {
+  addOlder(page: ListPage<T>, askedAtMs: number): void {
     if (this.#from === this.start && askedAtMs < this.#createdAtMs + LATE_MS) {
       this.#addRecent(page)
       this.settle(page.messages.length)
@@ -51,14 +59,35 @@ export class FeedList<T> {
   /** Sorts in what `follow` has delivered. */
   add(arrivals: readonly Arrival<T>[]): void {
     this.#recent = this.#recent.concat(arrivals.map(({ key }) => key)).sort(compareMessages)
-    const added = arrivals.flatMap(({ message }) => message ?? []).sort(byHistoryOrder)
-    const { messages } = this
-    const [first] = added
-    if (first !== undefined) {
-      const isBefore = (at: number): boolean => byHistoryOrder(messages[at] ?? first, first) < 0
-      const all = [...messages]
-      const tail = all.splice(partitionPoint(0, all.length, isBefore)).concat(added)
-      this.messages = Object.freeze(all.concat(tail.sort(byHistoryOrder)))
+    this.#insert(arrivals.flatMap(({ message }) => message ?? []).sort(byHistoryOrder))
+  }
+
+  /**
+   * Takes the unconfirmed page once it is confirmed. Its messages fill the holes of the list, or an empty list. Older ones are left to
+   * `loadOlder`. If the list goes back further than the page, the page before it is the next to be confirmed.
+   */
+  confirm(page: DecodedPage<T>): void {
+    const [oldest] = this.messages
+    const edge = this.hasOlder
+      ? this.start
+      : oldest
+        ? toAnchor(readAnchor(oldest.anchor))
+        : page.start
+    const inside = page.messages.filter(({ anchor }) => compareAnchors(anchor, edge) >= 0)
+    const hasOlder =
+      inside.length < page.messages.length ||
+      (page.older !== undefined && compareAnchors(page.older, edge) <= 0)
+    this.#insert(inside)
+    this.noteSkipped(page)
+    this.unconfirmed = hasOlder || page.older === undefined ? undefined : { before: page.older }
+    if (hasOlder) {
+      this.start = edge
+      this.hasOlder = true
+      // Otherwise `follow` would download all the older messages when it moves to the first node.
+      if (compareAnchors(this.#from, edge) < 0) {
+        this.#from = edge
+        this.needsRestart = true
+      }
     }
   }
 
@@ -87,8 +116,26 @@ export class FeedList<T> {
     return { start: this.#from, messages: this.#recent, compares: true }
   }
 
-  #addPage(page: DecodedPage<T>): void {
-    this.messages = Object.freeze([...page.messages, ...this.messages])
+  /** Leaves out the messages that the list has. `follow` and a confirmed page can bring the same ones. */
+  #insert(sorted: readonly DecodedMessage<T>[]): void {
+    const { messages } = this
+    const [first] = sorted
+    if (first !== undefined) {
+      const isBefore = (at: number): boolean => byHistoryOrder(messages[at] ?? first, first) < 0
+      const all = [...messages]
+      const tail = all.splice(partitionPoint(0, all.length, isBefore)).concat(sorted)
+      const merged = all.concat(
+        tail.sort(byHistoryOrder).filter(({ anchor }, at) => anchor !== tail[at - 1]?.anchor)
+      )
+      this.messages = merged.length > messages.length ? Object.freeze(merged) : messages
+    }
+  }
+
+  #addPage(page: ListPage<T>): void {
+    const [oldest] = this.messages
+    const older = page.messages.filter((one) => !oldest || byHistoryOrder(one, oldest) < 0)
+    this.messages = Object.freeze([...older, ...this.messages])
+    this.unconfirmed ??= page.unconfirmed
     this.start = page.start
     this.hasOlder = Boolean(page.older)
     this.noteSkipped(page)

@@ -1,13 +1,13 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { monotonicNow } from '../../base/lib/async/clock.ts'
 import { Deadline, delay } from '../../base/lib/async/deadline.ts'
-import { causeOf } from '../../base/lib/verdict.ts'
+import { causeOf, isUnsupported } from '../../base/lib/verdict.ts'
 import { onConnect, PEERS_OF_CLIENTS } from '../../base/peers/client-peers.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { isFinal } from '../follow/follow.ts'
-import type { DecodedPage } from '../paging/decoded-page.ts'
+import type { StoreProgress } from '../model/page.ts'
 import type { StoreClient } from '../store-client.ts'
-import { FeedList } from './feed-list.ts'
+import { FeedList, type ListPage } from './feed-list.ts'
 import { type FeedSettings, followList } from './follow-list.ts'
 import type { FeedState } from './types.ts'
 
@@ -23,6 +23,8 @@ export class FeedReader<T> {
   #isBehind: boolean
   /** Aborted by `stop` and by a final error. */
   #running: Deadline | undefined
+  /** The value of `#running` for which unconfirmed pages are being asked for. */
+  #confirming: Deadline | undefined
   #older: PromiseWithResolvers<void> | undefined
   #errors: Partial<Record<'final' | 'page' | 'follow', Error | undefined>> = {}
 
@@ -74,6 +76,7 @@ export class FeedReader<T> {
         this.#isBehind = isBack = false
         onChange()
       }
+      this.#confirm(store, running).catch((error: unknown) => this.#fail(error, running))
       const init = { ...this.#settings, store, list: this.#list, isBack, running, onChange }
       this.#isBehind = await followList(init)
     }
@@ -87,9 +90,33 @@ export class FeedReader<T> {
       // Otherwise the newest page has replaced the list in the meantime.
       if (list === this.#list) {
         list.addOlder(page, askedAtMs)
+        this.#confirm(store, running).catch((error: unknown) => this.#fail(error, running))
         return this.#endOlder()
       }
     }
+  }
+
+  /** Asks for the unconfirmed pages again until the first listed node answers. Only `follow` reports an outage in the meantime. */
+  async #confirm(store: StoreClient, running: Deadline): Promise<void> {
+    if (this.#confirming === running) {
+      return
+    }
+    this.#confirming = running
+    for (let failures = 0; this.#list?.unconfirmed; failures++) {
+      await pause(store, failures, running)
+      for (let list = this.#list; list.unconfirmed; list = this.#list) {
+        const page = await this.#askPage(store, list.unconfirmed.before, running).catch(
+          (error: unknown) => throwIfFinal(error, running)
+        )
+        running.throwIfAborted()
+        if (page === undefined || page.unconfirmed) {
+          break
+        }
+        list.confirm(page)
+        this.#update()
+      }
+    }
+    this.#confirming = undefined
   }
 
   /** Retries as `follow` does. */
@@ -97,29 +124,36 @@ export class FeedReader<T> {
     store: StoreClient,
     before: string | undefined,
     running: Deadline
-  ): Promise<DecodedPage<T>> {
-    const { criteria, codec, pageSize: size, strategy } = this.#settings
-    const { intervalMs: minBackoffMs, maxBackoffMs } = STORE_DEFAULTS
-    const { signal } = running
-    const peers = PEERS_OF_CLIENTS.get(store)
+  ): Promise<ListPage<T>> {
     for (let failures = 0; ; failures++) {
       try {
-        const page = await store.page(criteria, { codec, size, strategy, before, signal })
+        const page = await this.#askPage(store, before, running)
         this.#errors = { follow: this.#errors.follow }
         return page
       } catch (error) {
-        if (running.aborted || isFinal(error)) {
-          throw error
-        }
+        throwIfFinal(error, running)
         this.#errors = { follow: this.#errors.follow, page: error as Error }
         this.#update()
       }
-      const pause = new Deadline([running, peers?.closing])
-      const stopWatching = onConnect(peers, () => pause.abort())
-      await delay(backoffMs({ minBackoffMs, maxBackoffMs }, failures), pause).catch(() => {})
-      stopWatching()
-      pause.close()
+      await pause(store, failures, running)
     }
+  }
+
+  async #askPage(
+    store: StoreClient,
+    before: string | undefined,
+    { signal }: Deadline
+  ): Promise<ListPage<T>> {
+    const { criteria, codec, pageSize: size, strategy } = this.#settings
+    // If no node has failed, an unverifiable page would stay so: the node is old, or lacks a shard.
+    let hasFailure = false
+    const onProgress = ({ type, detail }: StoreProgress): void => {
+      hasFailure ||= type === 'store:peer-failed' && !isUnsupported(detail.error)
+    }
+    const page = await store.page(criteria, { codec, size, strategy, before, signal, onProgress })
+    return hasFailure && page.completeness === 'unverifiable'
+      ? { ...page, unconfirmed: { before } }
+      : page
   }
 
   #fail(error: unknown, running: Deadline): void {
@@ -155,4 +189,21 @@ export class FeedReader<T> {
       error: final ?? page ?? follow ?? (messages.length === 0 ? decodeError : undefined)
     })
   }
+}
+
+function throwIfFinal(error: unknown, running: Deadline): undefined {
+  if (running.aborted || isFinal(error)) {
+    throw error
+  }
+}
+
+/** Waits before another attempt, but only until a further node is connected. */
+async function pause(store: StoreClient, failures: number, running: Deadline): Promise<void> {
+  const { intervalMs: minBackoffMs, maxBackoffMs } = STORE_DEFAULTS
+  const peers = PEERS_OF_CLIENTS.get(store)
+  const waiting = new Deadline([running, peers?.closing])
+  const stopWatching = onConnect(peers, () => waiting.abort())
+  await delay(backoffMs({ minBackoffMs, maxBackoffMs }, failures), waiting).catch(() => {})
+  stopWatching()
+  waiting.close()
 }
