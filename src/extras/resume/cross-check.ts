@@ -68,11 +68,12 @@ export async function compareUnsettled(
   signal: AbortSignal
 ): Promise<boolean> {
   const parts = scopes.flatMap((scope) => toParts(scope, addRange(scope.unsettled, scope.tail)))
-  return await context.nodes.askAll(
+  const { isComplete } = await context.nodes.askAll(
     (request) => compareAll(context, parts, request),
-    () => true,
+    { isUrgent: () => true, needsFirst: () => scopes.some(({ isWhole }) => isWhole) },
     signal
   )
+  return isComplete
 }
 
 /** Asks again about recent times that rest on one node's word. Store sync may have filled a hole of that node since. */
@@ -93,7 +94,7 @@ export async function repeatUnverified(
   })
   if (parts.length > 0) {
     const ask = (request: NodeRequest): Promise<void> => compareAll(context, parts, request)
-    await context.nodes.askAll(ask, () => scopes.some(needsFilling), signal)
+    await context.nodes.askAll(ask, { isUrgent: () => scopes.some(needsFilling) }, signal)
   }
 }
 
@@ -144,12 +145,16 @@ async function crossCheck(
     // In the background, gaps are filled only after this.
     const isUrgent = (): boolean =>
       attempt === 'first' || (attempt === 'again' && batch.some(({ scope }) => needsFilling(scope)))
-    const isComplete = await nodes.askAll(ask, isUrgent, signal)
+    const needsFirst = (): boolean =>
+      attempt === 'first' && batch.some(({ scope }) => scope.isWhole)
+    const { isComplete, isConfirmed } = await nodes.askAll(ask, { isUrgent, needsFirst }, signal)
     const isDone = isComplete || attempt === 'last'
     const recent = toRecent(context)
-    // One node's word is not enough while it can still get messages from others.
+    // One node's word is not enough while it can still get messages from others. Nor is that of spare nodes, however long we wait.
     const verified = (part: Part): readonly TimeRange[] =>
-      subtractRanges(valid(part), answers > 1 || goal === 'settled' ? [] : [recent])
+      isConfirmed
+        ? subtractRanges(valid(part), answers > 1 || goal === 'settled' ? [] : [recent])
+        : []
     if (isDone) {
       await updater.put(batch, [], signal, (coverage, part) => {
         const settled = goal === 'settled' ? valid(part) : []

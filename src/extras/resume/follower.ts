@@ -33,6 +33,8 @@ export interface FollowedNeed extends Topic {
   readonly firstCount?: number | undefined
   /** See {@link Scope.openedAt}. */
   readonly openedAt?: bigint | undefined
+  /** See {@link Scope.isWhole}. */
+  readonly isWhole?: boolean | undefined
   readonly backlog?: Backlog | undefined
 }
 
@@ -264,12 +266,18 @@ export function createFollower(
       entries.forEach((entry, name) => names.has(name) || remove(entry))
       for (const wanted of isStopped ? [] : topics) {
         const { topic, home } = entries.get(toName(wanted)) ?? add(wanted)
-        const { maxMessages, firstCount = Infinity, openedAt = NO_END, backlog } = wanted
+        const {
+          maxMessages,
+          firstCount = Infinity,
+          openedAt = NO_END,
+          isWhole = false,
+          backlog
+        } = wanted
         const { scope } = topic
         if (maxMessages > scope.maxMessages || firstCount > scope.firstCount) {
           home.group.wake()
         }
-        Object.assign(scope, { maxMessages, firstCount, openedAt, backlog })
+        Object.assign(scope, { maxMessages, firstCount, openedAt, isWhole, backlog })
       }
     },
     stateOf: (topic) => entries.get(toName(topic))?.state,

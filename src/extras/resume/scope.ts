@@ -74,6 +74,8 @@ export class Scope {
   firstCount = Infinity
   /** What was published since this time is owed to the reader, so the first fill leaves none of it out. */
   openedAt = NO_END
+  /** True if an open channel wants the whole history. */
+  isWhole = false
   /** The value of `maxMessages` that the newest range is known to have reached. */
   reachedLimit: number | undefined
   /** A gap was read lately. Its messages may still turn out to be undecodable, which makes room for more. */

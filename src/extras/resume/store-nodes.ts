@@ -7,6 +7,7 @@ import {
   judge,
   REFUSAL_RETRY_MS
 } from '../../base/lib/verdict.ts'
+import { inListedOrder } from '../../base/peers/listed.ts'
 import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../../base/wire/store-query-3.ts'
@@ -36,6 +37,22 @@ interface Hooks {
   readonly onAnswer?: () => void
 }
 
+/** Who waits for the answers of all nodes. */
+export interface Waiting {
+  /** Tells whether somebody waits. Once a node has answered, a silent one is then given up. */
+  readonly isUrgent: () => boolean
+  /** Tells whether they want the whole history. The first listed node then gets its time, as long as it is connected. */
+  readonly needsFirst?: () => boolean
+}
+
+/** The outcome of asking all nodes. */
+export interface Answers {
+  /** False if a node has failed that may answer later. */
+  readonly isComplete: boolean
+  /** False if that is the first listed node of the shard. */
+  readonly isConfirmed: boolean
+}
+
 type Ask<T> = (request: NodeRequest) => Promise<T>
 
 /** Chooses the store nodes to ask, and collects their failures. */
@@ -46,6 +63,8 @@ export class StoreNodes {
   isLastChance = false
   readonly #node: ResumeNode | undefined
   readonly #settings: ResumeSettings
+  /** The nodes for which a whole history has waited in vain. */
+  readonly #timedOut = new Set<string | undefined>()
   #onForbidden: (() => void) | undefined
 
   constructor(node: ResumeNode | undefined, settings: ResumeSettings) {
@@ -121,16 +140,27 @@ export class StoreNodes {
   /**
    * Asks all nodes at once.
    *
-   * @param isUrgent - tells whether somebody waits. Once a node has answered, a silent one is then given up
-   * @returns false if a node has failed that may answer later
    * @throws {@link NoUsablePeerError} if all have failed
    */
-  async askAll(ask: Ask<unknown>, isUrgent: () => boolean, signal: AbortSignal): Promise<boolean> {
+  async askAll(ask: Ask<unknown>, waiting: Waiting, signal: AbortSignal): Promise<Answers> {
+    const { isUrgent, needsFirst } = waiting
     const { maxNodes, sleep } = this.#settings
+    const all = this.#candidates
+    const listed = inListedOrder(all ?? [])
+    const mayAdd = maxNodes >= RESUME_DEFAULTS.maxNodes
+    const peers = all?.filter((peer, index) => index < maxNodes || (mayAdd && peer === listed[0]))
+    const failed = new Map<ServicePeer | undefined, PeerFailure[]>()
+    const isUnfit = (peer: ServicePeer | undefined): boolean =>
+      failed.get(peer)?.some(({ error }) => isUnsupported(error)) === true
+    const findFirst = (): ServicePeer | undefined =>
+      listed.find((peer) => peers?.includes(peer) && !peer.lacksService && !isUnfit(peer))
     const answered = Promise.withResolvers<void>()
-    const askOne = (peer: ServicePeer | undefined): Promise<PeerFailure[] | void> => {
+    const askOne = async (peer: ServicePeer | undefined): Promise<void> => {
+      const isAwaited = (): boolean =>
+        peer !== undefined && peer === findFirst() && !!needsFirst?.() && this.#isOnlySlow(peer)
       const watch = (request: Deadline): void => {
-        const options = { peer, mayGiveUp: isUrgent, signal: request.signal, sleep }
+        const mayGiveUp = (): boolean => isUrgent() && !isAwaited()
+        const options = { peer, mayGiveUp, signal: request.signal, sleep }
         const isDead = (): boolean => isUrgent() && request.movedAtMs(Infinity) === -Infinity
         this.#limit(request, SILENCE_MS, isDead)
         answered.promise.then(
@@ -138,19 +168,32 @@ export class StoreNodes {
           () => {}
         )
       }
-      return this.#ask(peer, ask, signal, { watch }).then(
-        () => (this.isLastChance ? undefined : answered.resolve()),
-        (error: unknown) => toFailures(peer?.peerId, toPeerError(error, signal))
-      )
+      try {
+        await this.#ask(peer, ask, signal, { watch })
+        this.#timedOut.delete(peer?.peerId)
+        if (!this.isLastChance) {
+          answered.resolve()
+        }
+      } catch (error) {
+        const reason = toPeerError(error, signal)
+        if (isAwaited()) {
+          this.#timedOut.add(peer?.peerId)
+        }
+        failed.set(peer, toFailures(peer?.peerId, reason))
+      }
     }
-    const results = await Promise.all(
-      (this.#candidates?.slice(0, maxNodes) ?? [undefined]).map(askOne)
-    )
-    const failures = results.flatMap((result) => result ?? [])
-    if (!results.includes(undefined)) {
-      throw toError(failures)
+    const asked = peers ?? [undefined]
+    await Promise.all(asked.map(askOne))
+    if (failed.size === asked.length) {
+      throw toError(asked.flatMap((peer) => failed.get(peer) ?? []))
     }
-    return results.every((result) => result?.some(({ error }) => isUnsupported(error)) ?? true)
+    return { isComplete: [...failed.keys()].every(isUnfit), isConfirmed: !failed.has(findFirst()) }
+  }
+
+  /** True if a node is connected, and has not already used up a long wait without coming back since. */
+  #isOnlySlow({ peerId, isUnresponsive }: ServicePeer): boolean {
+    const isConnected = this.#node?.connectedPeers?.includes(peerId) === true
+    return isConnected && !(isUnresponsive && this.#timedOut.has(peerId))
   }
 
   /** Undefined if the store client chooses. */

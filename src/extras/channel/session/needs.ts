@@ -80,10 +80,12 @@ export class Needs {
   async toFetch(maxMessages: number, maxBytes?: number): Promise<FollowedNeed[]> {
     // Live messages are shown even while the storage fails.
     const lasting = groupBy(await this.#lasting().catch(() => []), toKey)
-    const open = new Map((await this.#open.list()).map((topic) => [toKey(topic), topic]))
+    const listed = await this.#open.list()
+    const open = new Map(listed.map((topic) => [toKey(topic), topic]))
+    const whole = listed.filter(({ newest }) => newest === Number.MAX_SAFE_INTEGER).map(toKey)
     const followed = [...open].map(async ([key, { contentTopic, pubsubTopic }]) => {
       const openedAt = await readOpenedAt(this.#archive, key).catch(() => undefined)
-      const topic = { contentTopic, pubsubTopic, openedAt }
+      const topic = { contentTopic, pubsubTopic, openedAt, isWhole: whole.includes(key) }
       const needs = lasting.get(key)
       if (needs === undefined) {
         return { ...topic, maxMessages, firstCount: this.#limits.firstCount }
