@@ -43,7 +43,7 @@ export function findEarlier(init: WalkInit, peerId: string, network: NetworkConf
 /** A page says that it is unverifiable, but `query` and `last` have no other way to say so. */
 export function warnAboutSpare(): void {
   warnOnce(
-    'history may be incomplete, because it was read from a spare node and the first listed service node has not confirmed it'
+    'older messages may be missing, because history was read from a spare node and the first listed service node has not confirmed it'
   )
 }
 
@@ -186,7 +186,9 @@ export class EarlierNodes implements ShardWalk {
     if (this.#findNodes().length === 0) {
       return page
     }
-    warnAboutSpare()
+    if (!this.#init.forward) {
+      warnAboutSpare()
+    }
     return { ...page, completeness: 'unverifiable', isUnverifiable: true }
   }
 }
