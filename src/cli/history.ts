@@ -3,6 +3,7 @@ import { toHex } from '../base/message/index.ts'
 import {
   type MessagePage,
   type SourcesPage,
+  STORE_QUERY_3,
   StoreClient,
   type StoreCriteria,
   type StoredMessage,
@@ -108,7 +109,8 @@ function describeSearch(
 /** Reads pages, and keeps count of what was wrong with them. */
 class Reader {
   damagedCount = 0
-  isUnverifiable = false
+  /** The last page, if it is unverifiable. */
+  unverifiable: MessagePage | undefined
   /** Why a node of several was not read to the end, by its name. */
   readonly dropped = new Map<string, Error>()
   readonly #isMerging: boolean
@@ -152,7 +154,7 @@ class Reader {
       this.damagedCount += page.rejected.filter(
         ({ reason }) => reason === 'undecodable' || reason === 'hash-mismatch'
       ).length
-      this.isUnverifiable = page.completeness === 'unverifiable'
+      this.unverifiable = page.completeness === 'unverifiable' ? page : undefined
       this.#count += messages.length
       this.#reached = messages.at(-1)?.timestamp ?? this.#reached
       yield messages
@@ -200,7 +202,7 @@ async function* readLast(reader: Reader, criteria: StoreCriteria, count: number)
 
 function summarize(
   { terminal }: Context,
-  { damagedCount, isUnverifiable, dropped }: Reader,
+  { damagedCount, unverifiable, dropped }: Reader,
   { readCount, undecryptedCount }: Printer,
   search: string
 ): number {
@@ -213,7 +215,13 @@ function summarize(
   }
   if (damagedCount > 0) {
     terminal.warn(`the history is incomplete: ${damagedCount} of the node's entries were damaged`)
-  } else if (isUnverifiable) {
+  } else if (unverifiable?.protocol === STORE_QUERY_3.protocol) {
+    terminal.warn(
+      dropped.size > 0
+        ? 'the history may be incomplete, because the first node that serves its shard has not confirmed it'
+        : 'the history may be incomplete, because the nodes do not say that they serve all its shards'
+    )
+  } else if (unverifiable !== undefined) {
     terminal.warn(
       `the node sent no ${count === 0 ? 'messages' : 'more'}, but its old store protocol answers in the same way if it fails`
     )

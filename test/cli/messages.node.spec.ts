@@ -231,6 +231,16 @@ describe('waku-light pub, sub and history', () => {
     )
   })
 
+  it('says that the first node has not confirmed a history [slow]', async () => {
+    const { url } = await startNode()
+    await (await openPusher(url)).push({ contentTopic: TOPIC, payload: Buffer.from('hi') })
+    const nodes = ['-n', `ws://127.0.0.1:${await closedPort()}`, '-n', url]
+    const { code, stdout, stderr } = await command(['history', TOPIC, '-q', ...nodes])
+    expect([code, stdout]).to.deep.equal([3, 'hi\n'])
+    expect(stderr).to.include('the first node that serves its shard has not confirmed it')
+    expect(stderr).to.not.include('old store protocol')
+  })
+
   it('keeps live messages while its reader waits, and fails if they are too many [slow]', async () => {
     const { url } = await startNode()
     const args = ['sub', TOPIC, '-n', url, '-c']
