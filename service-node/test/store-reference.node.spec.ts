@@ -61,7 +61,8 @@ describe('StoreClient with reference nodes', () => {
     const criteria = { contentTopics: [CONTENT_TOPIC] }
     await client.last(criteria, 1, { peerId: silent.peerId }) // makes it the preferred node
     silent.answer(STORE_QUERY_3_PROTOCOL, () => undefined)
-    for (const failed of [[silent.peerId], []]) {
+    // The first call gives up on it at the start. At the end, both ask it in vain to confirm that there is no more.
+    for (const failed of [[silent.peerId, silent.peerId], [silent.peerId]]) {
       const failures: string[] = []
       const onProgress = ({ type, detail }: StoreProgress): void => {
         if (type === 'store:peer-failed') {

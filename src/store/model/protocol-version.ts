@@ -36,7 +36,7 @@ export interface RawEntry {
 
 /**
  * Whether there are more messages after a page. `unverifiable`: the node sent no more, but would answer in the same
- * way if it had failed.
+ * way if it had failed; or it is a spare node, and the first listed one has not confirmed its answer.
  */
 export type Completeness = 'more' | 'complete' | 'unverifiable'
 

@@ -18,6 +18,8 @@ import type { WalkInit } from './strategy.ts'
 
 /** A walk that another one runs as a step of its own. */
 export interface InnerWalk extends ShardWalk {
+  /** @param mayPause - false: fails instead of waiting for a node's rate limit */
+  fetch(signal: AbortSignal, mayPause?: boolean): Promise<ShardPage>
   readonly position: () => WalkPosition
 }
 
@@ -168,7 +170,7 @@ export class EarlierNodes implements ShardWalk {
     const check = startCheck(signal)
     giveUpWhenOverdue('query', check, { peer, signal: check.signal, sleep })
     try {
-      return await check.run(() => walk.fetch(check.signal))
+      return await check.run(() => walk.fetch(check.signal, !peer.isUnresponsive))
     } catch (error) {
       // The walk reports all other failures itself.
       if (check.aborted && !signal.aborted) {
