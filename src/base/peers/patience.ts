@@ -6,7 +6,7 @@ import { MAX_HEDGED_NODES, PATIENCE_MS } from '../lib/async/hedge.ts'
 import type { ServicePeer } from './service-peers.ts'
 
 /** How long an unresponsive node may go without progress, and how often progress is checked, in milliseconds. */
-const BRIEF_MS = 250
+export const BRIEF_MS = 250
 
 /** The option of a look-up that holds {@link LookUpHooks}. It is a symbol, so that apps neither pass nor see it. */
 export const LOOK_UP_HOOKS: unique symbol = /* @__PURE__ */ Symbol('hooks')

@@ -7,7 +7,7 @@ import { isNodeError, isUnsupported } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import type { NetworkConfig } from '../../base/message/topics.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
-import { giveUpWhenOverdue } from '../../base/peers/patience.ts'
+import { BRIEF_MS, giveUpWhenOverdue } from '../../base/peers/patience.ts'
 import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
 import { servesTopic } from '../../base/peers/shards.ts'
 import type { WalkPosition } from '../model/position.ts'
@@ -18,8 +18,6 @@ import type { WalkInit } from './strategy.ts'
 
 /** A walk that another one runs as a step of its own. */
 export interface InnerWalk extends ShardWalk {
-  /** @param mayPause - false: fails instead of waiting for a node's rate limit */
-  fetch(signal: AbortSignal, mayPause?: boolean): Promise<ShardPage>
   readonly position: () => WalkPosition
 }
 
@@ -167,10 +165,12 @@ export class EarlierNodes implements ShardWalk {
 
   async #askBriefly(peer: ServicePeer, walk: InnerWalk, signal: AbortSignal): Promise<ShardPage> {
     const { sleep, onProgress } = this.#init
-    const check = startCheck(signal)
+    // A busy node's refusals would count as progress.
+    const isBusy = peer.isUnresponsive && peer.pace?.keepsRefusing
+    const check = startCheck(signal, isBusy ? BRIEF_MS : Infinity)
     giveUpWhenOverdue('query', check, { peer, signal: check.signal, sleep })
     try {
-      return await check.run(() => walk.fetch(check.signal, !peer.isUnresponsive))
+      return await check.run(() => walk.fetch(check.signal))
     } catch (error) {
       // The walk reports all other failures itself.
       if (check.aborted && !signal.aborted) {
@@ -196,8 +196,8 @@ export class EarlierNodes implements ShardWalk {
 }
 
 /** A check takes at most half of what is left of the app's `timeoutMs`, so that the call still gets the spare node's messages. */
-function startCheck(signal: AbortSignal): Deadline {
-  const timeoutMs = Math.max(1, Math.floor(Deadline.timeLeftMs(signal) / 2))
+function startCheck(signal: AbortSignal, maxMs = Infinity): Deadline {
+  const timeoutMs = Math.max(1, Math.min(maxMs, Math.floor(Deadline.timeLeftMs(signal) / 2)))
   return Deadline.start('query', { signal, timeoutMs }, Infinity)
 }
 
