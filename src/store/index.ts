@@ -47,10 +47,10 @@ export { createStoreReader } from './store-reader.ts'
 export { fillGaps, type MergeOptions } from './strategies/deprecated.ts'
 export { parallel } from './strategies/parallel.ts'
 export { readAhead } from './strategies/read-ahead.ts'
+export type { SourceState } from './strategies/source.ts'
 export {
   SOURCES_DEFAULTS,
   type SourceLack,
-  type SourceState,
   type SourcesOptions,
   type SourcesPage,
   sources

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { createFeed, json } from 'waku-light'
 import { ClosedError, RemoteStatusError } from 'waku-light/errors'
-import { sources } from 'waku-light/store'
+import { STORE_BETA4, sources } from 'waku-light/store'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { CRITERIA, codec, FakeFilter, put } from '../follow/feed.ts'
 import { Room, range } from './room.ts'
@@ -42,6 +42,20 @@ describe('createFeed', () => {
     await loadOlder()
     expect([shown(), getState().hasOlder]).to.deep.equal([range(0, 50), false])
     expect(room.link.requests).to.equal(requests)
+  })
+
+  it('does not ask again for a page that is unverifiable because its node is old', async () => {
+    room = new Room(clock, STORE_BETA4.protocol)
+    const page = room.store.page.bind(room.store)
+    const ends: string[] = []
+    room.store.page = async (...args: Parameters<typeof page>) => {
+      const result = await page(...args)
+      ends.push(result.completeness)
+      return result
+    }
+    room.open().watch()
+    await clock.pass(120_000)
+    expect(ends).to.deep.equal(['unverifiable'])
   })
 
   it('lets a listener load pages until the screen is full', async () => {
