@@ -59,8 +59,8 @@ export interface Restriction {
 interface Apart {
   readonly archive: Archive
   readonly isCutOff: boolean
-  /** The node has no message from before this time. */
-  readonly since?: bigint
+  /** For each shard, the time before which the node has no message. */
+  readonly since?: readonly bigint[]
 }
 
 export interface NetworkInit
@@ -122,8 +122,9 @@ export class Network {
   /** Returns the message's hash. */
   #store(message: WakuMessage): string {
     const pubsubTopic = this.#toPubsubTopic(message)
-    for (const [node, { archive, isCutOff, since = 0n }] of this.apart) {
-      if (!isCutOff && this.serves(node, message) && (message.timestamp ?? 0n) >= since) {
+    for (const [node, { archive, isCutOff, since }] of this.apart) {
+      const isKept = (message.timestamp ?? 0n) >= (since?.[this.#toShard(message)] ?? 0n)
+      if (!isCutOff && isKept && this.serves(node, message)) {
         archive.add(message, pubsubTopic)
       }
     }
@@ -131,7 +132,11 @@ export class Network {
   }
 
   serves(node: number, message: Pick<WakuMessage, 'contentTopic'>): boolean {
-    return this.#shardsOf(node).includes(Number(this.#toPubsubTopic(message).split('/').at(-1)))
+    return this.#shardsOf(node).includes(this.#toShard(message))
+  }
+
+  #toShard(message: Pick<WakuMessage, 'contentTopic'>): number {
+    return Number(this.#toPubsubTopic(message).split('/').at(-1))
   }
 
   #shardsOf(node: number): number[] {

@@ -7,6 +7,7 @@ import {
   parallel,
   readAhead,
   StoreClient,
+  type StoreProgress,
   sources,
   type WalkOptions
 } from 'waku-light/store'
@@ -14,10 +15,13 @@ import { Archive } from '../helpers/archive.ts'
 import { collect } from '../helpers/collect.ts'
 import { warningsOf } from '../helpers/warnings.ts'
 import { FAULTS, HISTORY, Setting } from './bad-nodes.ts'
+import { NETWORK } from './network.ts'
+import { TOPICS } from './unequal-scenario.ts'
 
 const codec = text()
 const OUTAGE_MS = 3_600_000
 const STRATEGIES = { none: undefined, readAhead: readAhead(1), parallel: parallel(4) }
+const OLDEST_FIRST = Array.from({ length: 130 }, (_, index) => `message ${129 - index}`)
 
 /** The age of the history's messages, which are numbered from the newest on. */
 const ageOf = (index: number): number => 30_000_000 + 600_000 * index
@@ -36,8 +40,7 @@ describe('a spare node with a shorter history, in a simulation', () => {
       for (const { message, pubsubTopic } of network.archive.rows.slice(0, count)) {
         archive.add(message, pubsubTopic)
       }
-      const since = BigInt(Date.now() - ageOf(count - 1)) * 1_000_000n
-      network.apart.set(index + 1, { archive, isCutOff: false, since })
+      network.apart.set(index + 1, { archive, isCutOff: false })
     }
     if (downMs > 0) {
       FAULTS.down(world, 0, downMs)
@@ -129,6 +132,39 @@ describe('a spare node with a shorter history, in a simulation', () => {
     expect(await scroll({ timeoutMs: 1_000, size: 50 })).to.equal('30 unverifiable')
   })
 
+  for (const timeoutMs of [undefined, 3_000]) {
+    it(`ends a query without an error if the first node stalls after a page, with timeoutMs ${timeoutMs}`, async () => {
+      const { world, read } = await startAfterFailover()
+      const onProgress = ({ type, detail }: StoreProgress): void => {
+        if (type === 'store:page' && detail.peerId === setting.peerId(0)) {
+          FAULTS.hung(world, 0, OUTAGE_MS)
+        }
+      }
+      expect(await read({ direction: 'backward', timeoutMs, onProgress })).to.equal(
+        '49 unverifiable'
+      )
+    })
+  }
+
+  it('hands over each shard where its own history of that shard ends', async () => {
+    const shards = [0, 1]
+    setting = new Setting(2, { shards })
+    const { world } = setting
+    const since = [BigInt(Date.now() - ageOf(9) - 1_000) * 1_000_000n, 0n]
+    world.network.shards.set(1, shards)
+    world.network.apart.set(1, { archive: new Archive(), isCutOff: false, since })
+    for (let index = 0; index < 60; index++) {
+      world.network.publish(TOPICS[index % 2]!, setting.payload(), ageOf(index))
+    }
+    const node = await world.createNode({ network: { clusterId: NETWORK.clusterId, shards } })
+    const store = new StoreClient(setting.keep(node))
+    // The second call knows that only the spare node serves both shards.
+    for (let call = 0; call < 2; call++) {
+      const messages = await world.waitFor(store.last({ contentTopics: TOPICS }, 100), 40_000)
+      expect(messages).to.have.length(60)
+    }
+  })
+
   it('hands over to the second node while the first is away', async () => {
     const { world, store, run, scroll } = await start(OUTAGE_MS, [60, 30])
     FAULTS.down(world, 1, 5_000)
@@ -202,8 +238,7 @@ describe('a spare node with a shorter history, in a simulation', () => {
       FAULTS.down(world, 1, OUTAGE_MS)
       await world.clock.pass(20_000)
       expect(feed.getState().messages).to.have.length(count || 20)
-      const all = Array.from({ length: 130 }, (_, index) => `message ${129 - index}`)
-      expect(await loadAll()).to.deep.equal(all)
+      expect(await loadAll()).to.deep.equal(OLDEST_FIRST)
       leave()
     })
   }
@@ -221,13 +256,38 @@ describe('a spare node with a shorter history, in a simulation', () => {
     expect(channel.messages).to.have.length(130)
   })
 
+  it("lets a whole history's consumer wait for a slow first node [slow]", async () => {
+    const started = await start(0)
+    started.world.network.delaysMs.set(0, 3_000)
+    const channel = await openAll(started)
+    const handled: string[] = []
+    channel.consume('bot', ({ data }) => void handled.push(data)).catch(expect.fail)
+    await started.world.clock.pass(60_000)
+    expect(handled).to.deep.equal(OLDEST_FIRST)
+  })
+
+  it('lets a whole history wait for the first node of its own shard [slow]', async () => {
+    const started = await start(0, [130, 30])
+    const { network } = started.world
+    network.shards.set(0, [1])
+    network.apart.set(0, { archive: new Archive(), isCutOff: true })
+    network.delaysMs.set(0, 300).set(1, 3_000)
+    const channel = await openAll(started)
+    await started.run(channel.synced())
+    expect(channel.messages).to.have.length(130)
+  })
+
   it('lets a whole history wait only once for a hung first node [slow]', async () => {
     const started = await start(0)
-    FAULTS.hung(started.world, 0, OUTAGE_MS)
+    started.world.network.publish(HISTORY.contentTopics[0]!, setting.payload(), 600_000)
     const channel = await openAll(started)
+    await started.run(channel.synced())
+    FAULTS.hung(started.world, 0, OUTAGE_MS)
     expect(await setting.time(() => channel.synced())).to.be.within(10_000, 16_000)
-    expect(await setting.time(() => channel.synced())).to.be.below(1_000)
-    expect(channel.messages).to.have.length(30)
+    for (let call = 0; call < 10; call++) {
+      await started.world.clock.pass(20_000)
+      expect(await setting.time(() => channel.synced())).to.be.below(1_000)
+    }
   })
 
   for (const counts of [[30], [30, 30, 30]]) {

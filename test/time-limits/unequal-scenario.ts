@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000
 export const HISTORY_MS = 48 * HOUR_MS
 
 /** One topic on each of two shards. */
-const TOPICS = [0, 1].map(
+export const TOPICS = [0, 1].map(
   (shard) =>
     ['a', 'b', 'c', 'd', 'e']
       .map((name) => `/${name}/1/room/text`)
@@ -19,8 +19,8 @@ const TOPICS = [0, 1].map(
 
 export interface UnequalNode {
   readonly shards: number[]
-  /** How far back its history goes when the run begins. */
-  readonly historyMs: number
+  /** How far back its history of each shard goes when the run begins. */
+  readonly historyMs: number[]
   readonly distanceMs: number
 }
 
@@ -64,9 +64,9 @@ export function drawUnequalScenario(random: Random): UnequalScenario {
   const nodes = times(nodeCount, (index) => ({
     // The last node has all shards, so that each is served.
     shards: index < nodeCount - 1 && random.chance(0.6) ? [random.pick(shards)] : shards,
-    historyMs: random.chance(index === 0 ? 0.85 : 0.25)
-      ? HISTORY_MS
-      : random.pick([0, 2, 12, 30]) * HOUR_MS,
+    historyMs: shards.map(() =>
+      random.chance(index === 0 ? 0.85 : 0.25) ? HISTORY_MS : random.pick([0, 2, 12, 30]) * HOUR_MS
+    ),
     distanceMs: random.pick([0, 0, 20, 120])
   }))
   const troubles = times(random.pick([0, 1, 1, 2, 3]), () => ({

@@ -46,7 +46,7 @@ export class UnequalSimulation {
     this.#world = new World({ host: 'mini', nodeCount: nodes.length, shards, ...link }, random)
     const { network } = this.#world
     for (const [index, node] of nodes.entries()) {
-      const since = BigInt(Date.now() - node.historyMs) * 1_000_000n
+      const since = node.historyMs.map((ms) => BigInt(Date.now() - ms) * 1_000_000n)
       network.apart.set(index, { archive: new Archive(), isCutOff: false, since })
       network.shards.set(index, node.shards)
       this.#world.link.distancesMs.set(index, node.distanceMs)

@@ -63,7 +63,7 @@ export class StoreNodes {
   isLastChance = false
   readonly #node: ResumeNode | undefined
   readonly #settings: ResumeSettings
-  /** The nodes for which a whole history has waited in vain. */
+  /** The nodes for which a whole history has waited in vain, until they answer again. */
   readonly #timedOut = new Set<string | undefined>()
   #onForbidden: (() => void) | undefined
 
@@ -144,20 +144,20 @@ export class StoreNodes {
    */
   async askAll(ask: Ask<unknown>, waiting: Waiting, signal: AbortSignal): Promise<Answers> {
     const { isUrgent, needsFirst } = waiting
-    const { maxNodes, sleep } = this.#settings
-    const all = this.#candidates
-    const listed = inListedOrder(all ?? [])
-    const mayAdd = maxNodes >= RESUME_DEFAULTS.maxNodes
-    const peers = all?.filter((peer, index) => index < maxNodes || (mayAdd && peer === listed[0]))
-    const failed = new Map<ServicePeer | undefined, PeerFailure[]>()
+    const { sleep } = this.#settings
+    const peers = this.#selectAll()
+    const listed = inListedOrder(peers ?? [])
+    /** The nodes whose requests have ended, with their failures unless they have succeeded. */
+    const results = new Map<ServicePeer | undefined, PeerFailure[] | undefined>()
     const isUnfit = (peer: ServicePeer | undefined): boolean =>
-      failed.get(peer)?.some(({ error }) => isUnsupported(error)) === true
-    const findFirst = (): ServicePeer | undefined =>
-      listed.find((peer) => peers?.includes(peer) && !peer.lacksService && !isUnfit(peer))
+      results.get(peer)?.some(({ error }) => isUnsupported(error)) === true
+    /** Only the answers of the nodes before it show whether a node is the first that serves the shard. */
+    const mayBeFirst = (peer: ServicePeer): boolean =>
+      listed.find((one) => one === peer || (results.has(one) && !isUnfit(one))) === peer
     const answered = Promise.withResolvers<void>()
     const askOne = async (peer: ServicePeer | undefined): Promise<void> => {
       const isAwaited = (): boolean =>
-        peer !== undefined && peer === findFirst() && !!needsFirst?.() && this.#isOnlySlow(peer)
+        !!peer && !!needsFirst?.() && mayBeFirst(peer) && this.#isOnlySlow(peer)
       const watch = (request: Deadline): void => {
         const mayGiveUp = (): boolean => isUrgent() && !isAwaited()
         const options = { peer, mayGiveUp, signal: request.signal, sleep }
@@ -170,30 +170,38 @@ export class StoreNodes {
       }
       try {
         await this.#ask(peer, ask, signal, { watch })
-        this.#timedOut.delete(peer?.peerId)
+        results.set(peer, undefined)
         if (!this.isLastChance) {
           answered.resolve()
         }
       } catch (error) {
-        const reason = toPeerError(error, signal)
+        results.set(peer, toFailures(peer?.peerId, toPeerError(error, signal)))
         if (isAwaited()) {
           this.#timedOut.add(peer?.peerId)
         }
-        failed.set(peer, toFailures(peer?.peerId, reason))
       }
     }
     const asked = peers ?? [undefined]
     await Promise.all(asked.map(askOne))
-    if (failed.size === asked.length) {
-      throw toError(asked.flatMap((peer) => failed.get(peer) ?? []))
+    const failed = asked.filter((peer) => results.get(peer) !== undefined)
+    if (failed.length === asked.length) {
+      throw toError(failed.flatMap((peer) => results.get(peer) ?? []))
     }
-    return { isComplete: [...failed.keys()].every(isUnfit), isConfirmed: !failed.has(findFirst()) }
+    // A node may have turned out to be of another cluster.
+    const first = inListedOrder(listed).find((peer) => !isUnfit(peer))
+    return { isComplete: failed.every(isUnfit), isConfirmed: !failed.includes(first) }
   }
 
-  /** True if a node is connected, and has not already used up a long wait without coming back since. */
-  #isOnlySlow({ peerId, isUnresponsive }: ServicePeer): boolean {
-    const isConnected = this.#node?.connectedPeers?.includes(peerId) === true
-    return isConnected && !(isUnresponsive && this.#timedOut.has(peerId))
+  /** The best nodes and, unless the app has lowered their number, the first listed one. */
+  #selectAll(): readonly ServicePeer[] | undefined {
+    const { maxNodes } = this.#settings
+    const all = this.#candidates
+    const [first] = maxNodes < RESUME_DEFAULTS.maxNodes ? [] : inListedOrder(all ?? [])
+    return all?.filter((peer, index) => index < maxNodes || peer === first)
+  }
+
+  #isOnlySlow({ peerId }: ServicePeer): boolean {
+    return this.#node?.connectedPeers?.includes(peerId) === true && !this.#timedOut.has(peerId)
   }
 
   /** Undefined if the store client chooses. */
@@ -224,6 +232,7 @@ export class StoreNodes {
     const noteAnswer = (): void => {
       if (!ended.aborted) {
         ended.renew()
+        this.#timedOut.delete(peerId)
         onAnswer?.()
       }
     }

@@ -10,6 +10,7 @@ import { inListedOrder } from '../../base/peers/listed.ts'
 import { BRIEF_MS, giveUpWhenOverdue } from '../../base/peers/patience.ts'
 import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
 import { servesTopic } from '../../base/peers/shards.ts'
+import { STORE_DEFAULTS } from '../defaults.ts'
 import type { WalkPosition } from '../model/position.ts'
 import { candidatesOf, TRUSTS_SPARES } from '../session/session.ts'
 import { splitByShard } from '../session/shards.ts'
@@ -153,24 +154,22 @@ export class EarlierNodes implements ShardWalk {
     )
   }
 
-  /** Once a node has answered, its further pages get the usual time limits. */
+  /** Once a node has answered, it is known to have more, and its further pages are worth a longer wait. */
   async #ask(peer: ServicePeer, signal: AbortSignal): Promise<ShardPage> {
-    const isNew = this.#current === undefined
-    const init = { ...this.#init, peerId: peer.peerId, position: this.#position }
-    const { walk } = (this.#current ??= { peer, walk: this.#open(init) })
-    const page = await (isNew ? this.#askBriefly(peer, walk, signal) : walk.fetch(signal))
-    this.#position = walk.position()
-    return page
-  }
-
-  async #askBriefly(peer: ServicePeer, walk: InnerWalk, signal: AbortSignal): Promise<ShardPage> {
     const { sleep, onProgress } = this.#init
     // A busy node's refusals would count as progress.
     const isBusy = peer.isUnresponsive && peer.pace?.keepsRefusing
     const check = startCheck(signal, isBusy ? BRIEF_MS : Infinity)
-    giveUpWhenOverdue('query', check, { peer, signal: check.signal, sleep })
+    if (this.#current === undefined) {
+      const walk = this.#open({ ...this.#init, peerId: peer.peerId, position: this.#position })
+      this.#current = { peer, walk }
+      giveUpWhenOverdue('query', check, { peer, signal: check.signal, sleep })
+    }
+    const { walk } = this.#current
     try {
-      return await check.run(() => walk.fetch(check.signal))
+      const page = await check.run(() => walk.fetch(check.signal))
+      this.#position = walk.position()
+      return page
     } catch (error) {
       // The walk reports all other failures itself.
       if (check.aborted && !signal.aborted) {
@@ -195,10 +194,11 @@ export class EarlierNodes implements ShardWalk {
   }
 }
 
-/** A check takes at most half of what is left of the app's `timeoutMs`, so that the call still gets the spare node's messages. */
+/** A check ends before its call does, so that the call keeps the spare node's messages: within half of what is left of `timeoutMs`. */
 function startCheck(signal: AbortSignal, maxMs = Infinity): Deadline {
-  const timeoutMs = Math.max(1, Math.min(maxMs, Math.floor(Deadline.timeLeftMs(signal) / 2)))
-  return Deadline.start('query', { signal, timeoutMs }, Infinity)
+  const limitMs = Math.min(maxMs, Math.floor(Deadline.timeLeftMs(signal) / 2))
+  const timeoutMs = limitMs < Infinity ? Math.max(1, limitMs) : undefined
+  return Deadline.start('query', { signal, timeoutMs }, STORE_DEFAULTS.requestTimeoutMs)
 }
 
 /** @throws the signal's own reason, or the error if no node has caused it */

@@ -1,5 +1,5 @@
 import { monotonicNow } from '../../../base/lib/async/clock.ts'
-import { addRange, earlier } from '../../../base/lib/ranges.ts'
+import { addRange, earlier, subtractRanges } from '../../../base/lib/ranges.ts'
 import { NO_END } from '../../resume/scope.ts'
 import type { ChannelContext } from '../context.ts'
 import { loadScope } from '../session/needs.ts'
@@ -20,9 +20,14 @@ export function createHold(
   let movedAtMs = 0
   return async () => {
     // The state first: a catch-up has saved its gap by the time it ends.
-    const { isCatchingUp, untried = [], status = 'offline' } = tabs.state.topics[key] ?? {}
-    const { gaps, tail } = await loadScope(stores.archive, topic)
-    const from = untried.reduce(addRange, gaps).find(({ to }) => to > skipBefore)?.from
+    const state = tabs.state.topics[key]
+    const { isCatchingUp, untried = [], status = 'offline' } = state ?? {}
+    const { gaps, tail, unverified } = await loadScope(stores.archive, topic)
+    // A range that was saved after that state has been read from only one node.
+    const fresh = subtractRanges(unverified, state?.unverified ?? unverified)
+    const from = [...untried, ...fresh]
+      .reduce(addRange, gaps)
+      .find(({ to }) => to > skipBefore)?.from
     if (from !== known || status === 'offline') {
       known = from
       movedAtMs = monotonicNow()
