@@ -173,6 +173,19 @@ describe('a spare node with a shorter history, in a simulation', () => {
     expect(await scroll()).to.equal('60 unverifiable')
   })
 
+  it('does not hand a forward query over to the second node', async () => {
+    const { world, store, run, read } = await start(OUTAGE_MS, [60, 0])
+    FAULTS.down(world, 1, 5_000)
+    expect(await run(store.count(HISTORY))).to.equal(0)
+    await world.clock.pass(10_000)
+    const onProgress = ({ type, detail }: StoreProgress): void => {
+      if (type === 'store:page' && detail.count > 0) {
+        world.link.refusing.clear()
+      }
+    }
+    expect(await read({ onProgress })).to.equal('0 unverifiable')
+  })
+
   it('has the last word if it is named, or if the first node is removed or has another shard', async () => {
     const { world, node, scroll } = await start(3_000)
     expect(await scroll({ peerId: setting.peerId(1) })).to.equal('30 complete')

@@ -49,8 +49,8 @@ export function warnAboutSpare(): void {
 }
 
 /**
- * Tells whether a forward walk would skip messages if it went on with the first one that a spare node has sent. That is so unless the
- * message before that one lies before the walk's position, or the first node confirms that there is none.
+ * Tells whether a spare node may have skipped messages between the position of a forward walk and the first message that it has sent.
+ * Reads one message backward from there, which asks the first node only if the spare has nothing older.
  */
 export async function mayHaveSkipped(
   init: WalkInit,
@@ -148,10 +148,11 @@ export class EarlierNodes implements ShardWalk {
   }
 
   #findNodes(failed: readonly string[] = []): ServicePeer[] {
-    const skipped = [...this.#unfit, ...failed]
-    return findEarlier(this.#init, this.#end.peerId, this.#network).filter(
-      (peer) => !skipped.some((peerId) => hasId(peer, peerId))
-    )
+    const without = (peers: ServicePeer[], ids: readonly string[]): ServicePeer[] =>
+      peers.filter((peer) => !ids.some((peerId) => hasId(peer, peerId)))
+    const earlier = without(findEarlier(this.#init, this.#end.peerId, this.#network), this.#unfit)
+    // On the way forward, another spare node could skip messages unnoticed.
+    return without(this.#init.forward ? earlier.slice(0, 1) : earlier, failed)
   }
 
   /** Once a node has answered, it is known to have more, and its further pages are worth a longer wait. */
