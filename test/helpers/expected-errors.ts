@@ -1,4 +1,5 @@
 // Hides the errors that specs deliberately throw in listeners from the console, and the warnings about their small or old timestamps.
+// The warning about a spare node follows any failover, and `spare-nodes.node.spec.ts` checks when it is printed.
 const { error: print, warn } = console
 
 console.error = (...values: readonly unknown[]): void => {
@@ -11,7 +12,9 @@ console.warn = (...values: readonly unknown[]): void => {
   const [text] = values
   if (
     typeof text !== 'string' ||
-    !/seconds, but a bigint counts|timestamp is more than 20 s off/.test(text)
+    !/seconds, but a bigint counts|timestamp is more than 20 s off|read from a spare node/.test(
+      text
+    )
   ) {
     warn(...values)
   }

@@ -79,14 +79,19 @@ describe('a spare node with a shorter history, in a simulation', () => {
 
   it('is not asked while the first node works', async () => {
     const { scroll, read, countRequests } = await start(0)
-    expect([await scroll(), await read({})]).to.deep.equal(['130 complete', '130 complete'])
-    expect(countRequests(1)).to.equal(0)
+    const warnings = await warningsOf(async () => {
+      expect([await scroll(), await read({})]).to.deep.equal(['130 complete', '130 complete'])
+    })
+    expect([countRequests(1), warnings]).to.deep.equal([0, []])
   })
 
   it('hands over to the first node, and stays the preferred one', async () => {
     const { store, run, scroll, countRequests } = await startAfterFailover()
-    expect(await scroll()).to.equal('130 complete')
-    expect(await run(store.last(HISTORY, 100, { codec }))).to.have.length(100)
+    const warnings = await warningsOf(async () => {
+      expect(await scroll()).to.equal('130 complete')
+      expect(await run(store.last(HISTORY, 100, { codec }))).to.have.length(100)
+    })
+    expect(warnings).to.deep.equal([])
     const before = countRequests(0)
     await run(store.page(HISTORY))
     expect(countRequests(0)).to.equal(before)
