@@ -121,6 +121,13 @@ describe('a spare node with a shorter history, in a simulation', () => {
     expect(summarize(pages)).to.equal('10 unverifiable')
   })
 
+  it('hands over at the first attempt after a restart of the first node', async () => {
+    const { world, scroll } = await start(10_000)
+    expect([await scroll(), await scroll()]).to.deep.equal(['30 unverifiable', '30 unverifiable'])
+    await world.clock.pass(15_000)
+    expect(await scroll()).to.equal('130 complete')
+  })
+
   it('gives last and query what it has, with one warning', async () => {
     const { store, run } = await start(OUTAGE_MS)
     const warnings = await warningsOf(async () => {

@@ -28,6 +28,8 @@ export interface ServicePeer {
   readonly isFailing?: boolean | undefined
   /** True if the node has left its last request unanswered while another one was connected, or keeps refusing as busy. @internal */
   readonly isUnresponsive?: boolean | undefined
+  /** True while a dial is on time, and the one before it was refused. The node is back from a restart, or will soon refuse again. @internal */
+  readonly isRedialing?: boolean | undefined
   /**
    * Finds out in the background when an unresponsive node is back. Probes it once a minute, for a quarter of an hour.
    *

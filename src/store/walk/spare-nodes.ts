@@ -164,7 +164,9 @@ export class EarlierNodes implements ShardWalk {
     if (this.#current === undefined) {
       const walk = this.#open({ ...this.#init, peerId: peer.peerId, position: this.#position })
       this.#current = { peer, walk }
-      giveUpWhenOverdue('query', check, { peer, signal: check.signal, sleep })
+      // The brief wait for an unresponsive node is shorter than a dial.
+      const mayGiveUp = (): boolean => !peer.isRedialing
+      giveUpWhenOverdue('query', check, { peer, mayGiveUp, signal: check.signal, sleep })
     }
     const { walk } = this.#current
     try {

@@ -139,6 +139,11 @@ export class PeerService implements Work {
     return this.silence.isUnresponsive
   }
 
+  get isRedialing(): boolean {
+    const { isDialOnTime, dialError } = this.#peer
+    return hasErrorCode(dialError, 'ERR_CONNECTION') && isDialOnTime?.() === true
+  }
+
   recheck(once?: Probe): void {
     this.silence.recheck(once)
   }
