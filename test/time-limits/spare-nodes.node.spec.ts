@@ -158,7 +158,8 @@ describe('a spare node with a shorter history, in a simulation', () => {
     })
   }
 
-  it('hands over each shard where its own history of that shard ends', async () => {
+  /** Of 60 messages on two shards, the spare node lacks the older ones of the only shard that the first node serves. */
+  async function startWithShards(downMs: number) {
     const shards = [0, 1]
     setting = new Setting(2, { shards })
     const { world } = setting
@@ -168,13 +169,35 @@ describe('a spare node with a shorter history, in a simulation', () => {
     for (let index = 0; index < 60; index++) {
       world.network.publish(TOPICS[index % 2]!, setting.payload(), ageOf(index))
     }
+    if (downMs > 0) {
+      FAULTS.down(world, 0, downMs)
+    }
     const node = await world.createNode({ network: { clusterId: NETWORK.clusterId, shards } })
-    const store = new StoreClient(setting.keep(node))
+    return { world, store: new StoreClient(setting.keep(node)) }
+  }
+
+  it('hands over each shard where its own history of that shard ends', async () => {
+    const { world, store } = await startWithShards(0)
     // The second call knows that only the spare node serves both shards.
     for (let call = 0; call < 2; call++) {
       const messages = await world.waitFor(store.last({ contentTopics: TOPICS }, 100), 40_000)
       expect(messages).to.have.length(60)
     }
+  })
+
+  it('lets a feed fill the holes of one shard in all its pages [slow]', async () => {
+    const { world, store } = await startWithShards(60_000)
+    const feed = createFeed(store, { contentTopics: TOPICS }, { codec, pageSize: 10 })
+    const leave = feed.subscribe(() => {})
+    await world.clock.pass(10_000)
+    while (feed.getState().hasOlder) {
+      await world.waitFor(feed.loadOlder(), 10_000)
+    }
+    expect(feed.getState().messages).to.have.length(35)
+    await world.clock.pass(180_000)
+    leave()
+    const all = Array.from({ length: 60 }, (_, index) => `message ${189 - index}`)
+    expect(feed.getState().messages.map(({ data }) => data)).to.deep.equal(all)
   })
 
   it('hands over to the second node while the first is away', async () => {
@@ -222,6 +245,23 @@ describe('a spare node with a shorter history, in a simulation', () => {
     }
     const page = await run(store.page(HISTORY, { codec, around: at(27) }))
     expect([page.messages[0]!.data, page.completeness]).to.deep.equal(['message 36', 'complete'])
+  })
+
+  it('reports that messages may have expired if it does not reach back to a position', async () => {
+    const { store, run } = await startAfterFailover()
+    const pages = store.queryPages(HISTORY, { peerId: setting.peerId(0), pageLimit: 20 })
+    const { position } = (await run(pages.next())).value
+    await pages.return(undefined)
+    FAULTS.down(setting.world, 0, 3_000)
+    const types: string[] = []
+    const onProgress = ({ type, detail }: StoreProgress): void => {
+      types.push(type)
+      if (type === 'store:page' && detail.peerId === setting.peerId(1)) {
+        setting.world.link.refusing.clear()
+      }
+    }
+    expect(await run(collect(store.query(HISTORY, { position, onProgress })))).to.have.length(30)
+    expect(types).to.include('store:may-have-expired')
   })
 
   it('lets follow report that messages may have expired, without asking the first node', async () => {
