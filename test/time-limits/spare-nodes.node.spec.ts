@@ -249,17 +249,12 @@ describe('a spare node with a shorter history, in a simulation', () => {
 
   it('reports that messages may have expired if it does not reach back to a position', async () => {
     const { store, run } = await startAfterFailover()
-    const pages = store.queryPages(HISTORY, { peerId: setting.peerId(0), pageLimit: 20 })
+    // The positions of `sources` name no node.
+    const pages = store.queryPages(HISTORY, { strategy: sources(2), pageLimit: 20 })
     const { position } = (await run(pages.next())).value
     await pages.return(undefined)
-    FAULTS.down(setting.world, 0, 3_000)
     const types: string[] = []
-    const onProgress = ({ type, detail }: StoreProgress): void => {
-      types.push(type)
-      if (type === 'store:page' && detail.peerId === setting.peerId(1)) {
-        setting.world.link.refusing.clear()
-      }
-    }
+    const onProgress = ({ type }: StoreProgress) => types.push(type)
     expect(await run(collect(store.query(HISTORY, { position, onProgress })))).to.have.length(30)
     expect(types).to.include('store:may-have-expired')
   })
