@@ -74,6 +74,20 @@ describe('StoreClient with reference nodes', () => {
     }
   })
 
+  const unfit: Record<string, Partial<ReferenceNodeOptions>> = {
+    'has no store': { services: ['light-push'] },
+    'is of another cluster': { clusterId: NETWORK.clusterId + 1 }
+  }
+  for (const [name, options] of Object.entries(unfit)) {
+    it(`lets the second node end a history if the first ${name}`, async () => {
+      await start(options)
+      await start()
+      const store = await connect()
+      const { messages, completeness } = await store.page({ contentTopics: [CONTENT_TOPIC] })
+      expect([messages.length, completeness]).to.deep.equal([3, 'complete'])
+    })
+  }
+
   it('does not report an empty history as complete when the node does not serve the shard', async () => {
     const shards = NETWORK.shards.filter(
       (shard) => formatPubsubTopic({ clusterId: NETWORK.clusterId, shard }) !== PUBSUB_TOPIC
