@@ -48,8 +48,9 @@ export function closingWebSockets(create: CreateWebSockets): ClosingWebSockets {
     if (!isFirst || !closable.isQueued) {
       return await whenOpen(closable, signal)
     }
-    const ahead = [...queued.keys()].filter((other) => mayShareServer(other.url, url))
-    const cancel = after(STUCK_MS, () => ahead.forEach((other) => queued.get(other)?.()))
+    const cancels = [...queued.keys()].map((ahead) =>
+      after(toStuckMs(ahead.url, url), () => queued.get(ahead)?.())
+    )
     const first = new Deadline([signal])
     queued.set(closable.socket, () => first.abort())
     try {
@@ -59,7 +60,7 @@ export function closingWebSockets(create: CreateWebSockets): ClosingWebSockets {
         throw error
       }
     } finally {
-      cancel()
+      cancels.forEach((cancel) => cancel())
       first.close()
       queued.delete(closable.socket)
     }
@@ -116,13 +117,26 @@ interface ClosableSocket extends Omit<OpenSocket, 'destroy'> {
   terminate(): void
 }
 
-/** A socket that has not opened after this long may be stuck behind another one. A shorter time would hit slow links. In milliseconds. */
+/** A socket that has not opened after this long may be stuck behind an earlier one to the same host and port. In milliseconds. */
 const STUCK_MS = 3_000
 
-/** Browsers tell servers apart by their IP address, and Firefox ignores the port. A page cannot see the address of a name. */
-function mayShareServer(first: string, second: string): boolean {
-  const hosts = [first, second].map((url) => new URL(url).hostname)
-  return hosts[0] === hosts[1] || !hosts.every((host) => /^(\[.*]|[\d.]+)$/.test(host))
+/**
+ * The same for any other one. It is more likely that the link is slow, and a restart would then let a spare node win. A socket that needs
+ * even longer leaves too little of the default dial timeout for the handshake.
+ */
+const MAYBE_STUCK_MS = 6_000
+
+/**
+ * Returns how long a socket waits before it restarts one that is ahead of it. Browsers tell servers apart by their IP address, and Firefox
+ * ignores the port. A page cannot see the address of a name.
+ */
+function toStuckMs(ahead: string, behind: string): number {
+  const [first, second] = [new URL(ahead), new URL(behind)]
+  if (first.origin === second.origin) {
+    return STUCK_MS
+  }
+  const hasName = [first, second].some(({ hostname }) => !/^(\[.*]|[\d.]+)$/.test(hostname))
+  return hasName || first.hostname === second.hostname ? MAYBE_STUCK_MS : Infinity
 }
 
 /** How long a peer may take to confirm that the socket is closed, in milliseconds. */

@@ -2,6 +2,7 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { AddressError, ClosedError, ConnectionError, type PeerFailure } from '../../errors.ts'
 import { monotonicNow } from '../lib/async/clock.ts'
 import { Deadline, withSignals } from '../lib/async/deadline.ts'
+import { PATIENCE_MS } from '../lib/async/hedge.ts'
 import { warnOnce } from '../lib/input.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { METADATA_PROTOCOL } from '../wire/metadata.ts'
@@ -249,8 +250,9 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     return await new Deadline([this.#closing, signal]).run(async (deadline) => {
       const peer = this.#find(peerId)
       deadline.explain = () => this.#peers.explainOutage([peer])
+      // The dial outlives the request. Otherwise calls that wait only briefly for a node would never reach it again.
       const connect = (): Promise<ReadyConnection> =>
-        this.#connector.connectTo(peer, deadline.signal)
+        new Deadline([deadline]).run(() => this.#connector.connectTo(peer, this.closing))
       const trace = this.#monitor.trace(peer, protocols[0] ?? '', given.contentTopics)
       const isOnlyNode = (): boolean =>
         this.#peers.usable.every((one) => one === peer || !one.mayOffer(protocols))
@@ -259,10 +261,15 @@ export class Libp2pServicePeers implements ManagedServicePeers {
       if (given.probe !== undefined) {
         service.silence.setProbe(given.probe, this.closing)
       }
-      const hasOthers = (): boolean => this.#peers.connected.some((one) => one !== peer)
       const startedAtMs = monotonicNow()
+      // After a sleep, all connections are dead but look open. So it takes news from another node to blame this one, though not to keep
+      // blaming it.
+      const isLinkUp = (): boolean => {
+        const recentMs = Math.min(startedAtMs, monotonicNow() - PATIENCE_MS)
+        return this.#peers.hasHeardOthers(peer, service.isUnresponsive ? 0 : recentMs)
+      }
       deadline.follow(service)
-      const response = await requestService(service, connect, request, deadline, hasOthers)
+      const response = await requestService(service, connect, request, deadline, isLinkUp)
       this.#dialer.noteRoundTrip(monotonicNow() - startedAtMs)
       return response
     })

@@ -26,7 +26,7 @@ export interface ServicePeer {
   readonly lacksService?: boolean | undefined
   /** True if the node lacks the service, or has failed in the last minute or so. @internal */
   readonly isFailing?: boolean | undefined
-  /** True if the node has left its last request unanswered while another one was connected, or keeps refusing as busy. @internal */
+  /** True if the node has left its last request unanswered while another one could be reached, or keeps refusing as busy. @internal */
   readonly isUnresponsive?: boolean | undefined
   /** True while a dial is on time, and the one before it was refused. The node is back from a restart, or will soon refuse again. @internal */
   readonly isRedialing?: boolean | undefined

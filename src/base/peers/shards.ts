@@ -54,7 +54,8 @@ export function findUnserved<Request extends Routed>(
 
 /**
  * Puts the nodes first that serve most of a call's shards. The others follow, because some nodes serve more than they state. But they are
- * left out while a right node is only busy: asking them would use up the requests that their own shards need.
+ * left out while a right node is only busy: asking them would use up the requests that their own shards need. A node that is failing,
+ * or was never reached, gains nothing over a working one from serving more of the shards.
  *
  * @param peers - best first
  */
@@ -65,9 +66,11 @@ export function rankByShards(
 ): ServicePeer[] {
   const counted = peers.map((peer) => ({ peer, count: served(peer) }))
   const mustWait = counted.some(({ peer, count }) => count > 0 && isBusy(peer))
+  const proven = counted.filter(({ peer }) => peer.shards !== undefined && !peer.isFailing)
+  const most = Math.max(0, ...proven.map(({ count }) => count)) || Infinity
   return counted
     .filter(({ count }) => count > 0 || !mustWait)
-    .sort((a, b) => b.count - a.count)
+    .sort((a, b) => Math.min(b.count, most) - Math.min(a.count, most))
     .map(({ peer }) => peer)
 }
 

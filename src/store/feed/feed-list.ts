@@ -19,8 +19,15 @@ export interface Arrival<T> {
 
 /** A page of a feed. */
 export interface ListPage<T> extends DecodedPage<T> {
-  /** Set if the page may lack messages, because the first listed node could not be asked. It says how to ask for the page again. */
-  readonly unconfirmed?: { readonly before: string | undefined } | undefined
+  /** Set if the page may lack messages, because the first listed node could not be asked, or `sources` has dropped one. */
+  readonly unconfirmed?: Unconfirmed | undefined
+}
+
+/** How to ask for a page again, and whose answer is missing. */
+export interface Unconfirmed {
+  readonly before: string | undefined
+  /** The nodes that `sources` has dropped. */
+  readonly dropped?: readonly string[]
 }
 
 /** The messages of a feed from one place on, without a hole, and the place where `follow` continues. */
@@ -30,7 +37,7 @@ export class FeedList<T> {
   start = ''
   hasOlder = false
   /** The newest page that may lack messages. */
-  unconfirmed: ListPage<T>['unconfirmed']
+  unconfirmed: Unconfirmed | undefined
   /** Why the first message that did not decode was skipped. */
   decodeError: Error | undefined
   /** Set if `follow` has to start again, because an older page can still get late messages. */

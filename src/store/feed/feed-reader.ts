@@ -7,7 +7,8 @@ import { STORE_DEFAULTS } from '../defaults.ts'
 import { isFinal } from '../follow/follow.ts'
 import type { StoreProgress } from '../model/page.ts'
 import type { StoreClient } from '../store-client.ts'
-import { FeedList, type ListPage } from './feed-list.ts'
+import { collectDropped } from '../strategies/dropped.ts'
+import { FeedList, type ListPage, type Unconfirmed } from './feed-list.ts'
 import { type FeedSettings, followList } from './follow-list.ts'
 import type { FeedState } from './types.ts'
 
@@ -96,7 +97,7 @@ export class FeedReader<T> {
     }
   }
 
-  /** Asks for the unconfirmed pages again until the first listed node answers. Only `follow` reports an outage in the meantime. */
+  /** Asks for the unconfirmed pages again until a missing node answers. Only `follow` reports an outage in the meantime. */
   async #confirm(store: StoreClient, running: Deadline): Promise<void> {
     if (this.#confirming === running) {
       return
@@ -105,11 +106,12 @@ export class FeedReader<T> {
     for (let failures = 0; this.#list?.unconfirmed; failures++) {
       await pause(store, failures, running)
       for (let list = this.#list; list.unconfirmed; list = this.#list) {
-        const page = await this.#askPage(store, list.unconfirmed.before, running).catch(
+        const { unconfirmed } = list
+        const page = await this.#askPage(store, unconfirmed.before, running).catch(
           (error: unknown) => throwIfFinal(error, running)
         )
         running.throwIfAborted()
-        if (page === undefined || page.unconfirmed) {
+        if (page === undefined || !confirms(page, unconfirmed)) {
           break
         }
         list.confirm(page)
@@ -144,15 +146,17 @@ export class FeedReader<T> {
     before: string | undefined,
     { signal }: Deadline
   ): Promise<ListPage<T>> {
-    const { criteria, codec, pageSize: size, strategy } = this.#settings
+    const { criteria, codec, pageSize: size } = this.#settings
+    const dropped: string[] = []
+    const strategy = this.#settings.strategy && collectDropped(this.#settings.strategy, dropped)
     // If no node has failed, an unverifiable page would stay so: the node is old, or lacks a shard.
     let hasFailure = false
     const onProgress = ({ type, detail }: StoreProgress): void => {
       hasFailure ||= type === 'store:peer-failed' && !isUnsupported(detail.error)
     }
     const page = await store.page(criteria, { codec, size, strategy, before, signal, onProgress })
-    return hasFailure && page.completeness === 'unverifiable'
-      ? { ...page, unconfirmed: { before } }
+    return dropped.length > 0 || (hasFailure && page.completeness === 'unverifiable')
+      ? { ...page, unconfirmed: { before, dropped } }
       : page
   }
 
@@ -189,6 +193,13 @@ export class FeedReader<T> {
       error: final ?? page ?? follow ?? (messages.length === 0 ? decodeError : undefined)
     })
   }
+}
+
+/** A source that is gone for good must not keep out the messages of one that is back. */
+function confirms<T>(page: ListPage<T>, { dropped = [] }: Unconfirmed): boolean {
+  const stillDropped = page.unconfirmed?.dropped ?? []
+  const isAnyBack = dropped.length === 0 || dropped.some((id) => !stillDropped.includes(id))
+  return page.unconfirmed === undefined || (page.completeness === 'complete' && isAnyBack)
 }
 
 function throwIfFinal(error: unknown, running: Deadline): undefined {

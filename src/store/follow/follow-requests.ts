@@ -11,6 +11,7 @@ import type { StoreProtocol } from '../model/protocol-version.ts'
 import { reportExpiry } from '../session/expiry.ts'
 import { findVersion, IS_POLL } from '../session/session.ts'
 import { hasTopics } from '../session/shards.ts'
+import { findDropped } from '../strategies/dropped.ts'
 
 /** How long to wait without progress for one particular node. No other can step in for it, as it can for a download. */
 const PATIENCE_MS = 5_000
@@ -74,6 +75,8 @@ export interface RequestsInit {
 export class FollowRequests {
   /** The node that has answered last. */
   peerId: string | undefined
+  /** The nodes that `sources` has left out of the last page. */
+  dropped: readonly string[] = []
   /** Whether its list of hashes shows all that a download would bring. */
   canList = false
   /** Hashes have no timestamps, so a list that is merged from several requests is not sorted. */
@@ -208,6 +211,7 @@ export class FollowRequests {
   #noteAnswer(page: MessagePage): void {
     const version = findVersion(this.#init.store.protocols, page.protocol)
     this.peerId = page.peerId
+    this.dropped = findDropped(page)
     // One node's list says nothing about a page that a strategy has merged from several.
     this.canList = version?.looksUpHashes === true && !('sources' in page)
     this.answeredAtMs = monotonicNowWithSleep()

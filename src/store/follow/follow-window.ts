@@ -5,9 +5,21 @@ import { fromMilliseconds } from '../../base/lib/time.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import type { SortKey } from '../../base/message/order.ts'
 
+/** How many messages are remembered while a source is away. */
+const MAX_PASSED = 10_000
+/** A source that fails only in long readings must not cause one after the other. */
+const REWIND_GAP_MS = 60_000
+
 interface Known {
   readonly timestamp: bigint
   readonly seenAtMs: number
+}
+
+/** The time that the window has passed without the answers of some nodes. */
+interface Passed {
+  readonly from: bigint
+  readonly peerIds: Set<string>
+  readonly known: Map<string, Known>
 }
 
 /** The part of a window that lies more than an overlap before all messages that may still have late neighbours. It exists only if our clock is behind. */
@@ -18,7 +30,7 @@ export interface Settled {
 
 /** The time range in which `follow` still looks for late messages, and the messages that it knows from there. */
 export class FollowWindow {
-  /** Never moves back, because the messages before it are forgotten. */
+  /** The messages before it are forgotten, unless the window may have to be rewound. */
   start: bigint
   /** Time of the newest known message. */
   newest: bigint | undefined
@@ -28,6 +40,8 @@ export class FollowWindow {
   readonly #known = new Map<string, Known>()
   /** Added to the monotonic clock, it gives a time that has come by the timestamps that we have seen. */
   #offset: bigint | undefined
+  #passed: Passed | undefined
+  #rewoundAtMs = -Infinity
 
   constructor(start: bigint, overlapMs: number, now: () => number) {
     this.start = start
@@ -93,17 +107,44 @@ export class FollowWindow {
    * Moves the start after the window has been read up to a time. It stays one overlap before that time, however quiet the topic is.
    *
    * @param horizon - as it was before the first request of that reading
+   * @param dropped - the nodes that `sources` has gone on without
    */
-  advance(reached: bigint | undefined, horizon: bigint): void {
+  advance(reached: bigint | undefined, horizon: bigint, dropped: readonly string[] = []): void {
     const start = earlier((reached ?? 0n) - fromMilliseconds(this.#overlapMs), horizon)
-    if (start > this.start) {
-      this.start = start
-      for (const [key, { timestamp }] of this.#known) {
-        if (timestamp < start) {
-          this.#known.delete(key)
-        }
+    if (start <= this.start) {
+      return
+    }
+    for (const peerId of dropped) {
+      this.#passed ??= { from: this.start, peerIds: new Set(), known: new Map() }
+      this.#passed.peerIds.add(peerId)
+    }
+    this.start = start
+    for (const [key, known] of this.#known) {
+      if (known.timestamp < start) {
+        this.#known.delete(key)
+        this.#passed?.known.set(key, known)
       }
     }
+    if (this.#passed !== undefined && this.#passed.known.size > MAX_PASSED) {
+      this.#passed = undefined
+    }
+  }
+
+  /** Moves the start back to where a node was dropped, and returns true, if that node is no longer among the dropped ones. */
+  rewind(dropped: readonly string[]): boolean {
+    const passed = this.#passed
+    if (
+      passed === undefined ||
+      [...passed.peerIds].every((peerId) => dropped.includes(peerId)) ||
+      monotonicNow() < this.#rewoundAtMs + REWIND_GAP_MS
+    ) {
+      return false
+    }
+    this.start = passed.from
+    passed.known.forEach((known, key) => this.#known.set(key, known))
+    this.#passed = undefined
+    this.#rewoundAtMs = monotonicNow()
+    return true
   }
 
   /** Finds the part that had settled when a query began. This needs no wall clock. */

@@ -200,7 +200,8 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
   /** Reads on from the start of the window, or from the end of the last step, and moves the window. */
   function check(from: bigint, until?: bigint): Delivery<Completeness> {
     const { horizon } = window
-    const onReached = (time: bigint | undefined): void => window.advance(time, until ?? horizon)
+    const onReached = (time: bigint | undefined): void =>
+      window.advance(time, until ?? horizon, requests.dropped)
     return reader.read({ from, until, between, onReached })
   }
 
@@ -244,7 +245,8 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
         report(onProgress, { type: 'store:caught-up', detail })
         const topics = { contentTopics: criteria.contentTopics, pubsubTopic: criteria.pubsubTopic }
         subscription ??= filter && news.listen(filter, topics, schedule, ended.signal)
-        kind = await schedule.afterSuccess(toRestMs(settled))
+        const readsAgain = window.rewind(requests.dropped)
+        kind = readsAgain ? schedule.beginWhole() : await schedule.afterSuccess(toRestMs(settled))
       } catch (error) {
         await recover(error)
         kind = schedule.beginWhole()

@@ -13,14 +13,14 @@ import { type ReadyConnection, sendRequest } from './request.ts'
 /**
  * See {@link ServicePeers.request}.
  *
- * @param hasOthers - tells whether another node is connected. Otherwise a failure may be that of our own link
+ * @param isLinkUp - tells whether another node can be reached. Otherwise a failure may be that of our own link
  */
 export async function requestService(
   { pace, score, silence }: PeerService,
   connect: () => Promise<ReadyConnection>,
   request: PeerRequest & { readonly trace: RequestTrace },
   deadline: Deadline,
-  hasOthers: () => boolean
+  isLinkUp: () => boolean
 ): Promise<PeerResponse & ServicePeer> {
   const { trace, turn } = request
   trace.queuedAtMs = turn?.queuedAtMs ?? trace.queuedAtMs
@@ -44,7 +44,7 @@ export async function requestService(
     trace.fail(error, deadline.aborted || (isTooLong && request.isResponseLarge === true))
     if (isFault(error) && !isTooLong && !isOffline()) {
       score.failed()
-      silence.note(hasErrorCode(error, 'ERR_CONNECTION', 'ERR_TIMEOUT') && hasOthers())
+      silence.note(hasErrorCode(error, 'ERR_CONNECTION', 'ERR_TIMEOUT') && isLinkUp())
     }
     throw error
   }
