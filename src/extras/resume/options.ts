@@ -32,7 +32,8 @@ export interface ResumeComponents {
 
 /** The part of a light node that resume uses. */
 export interface ResumeNode {
-  readonly servicePeers: Pick<ServicePeers, 'candidates' | 'waitForConnection'>
+  readonly servicePeers: Pick<ServicePeers, 'candidates' | 'waitForConnection'> &
+    Partial<Pick<ServicePeers, 'network'>>
   /** The status becomes `offline` as soon as this list is empty. */
   readonly connectedPeers?: readonly string[] | undefined
   /** Lets resume retry as soon as a node connects. */

@@ -10,8 +10,10 @@ import {
 import { inListedOrder } from '../../base/peers/listed.ts'
 import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
+import { countServed, rankByShards } from '../../base/peers/shards.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../../base/wire/store-query-3.ts'
 import { hasErrorCode, NoUsablePeerError, type PeerFailure, TimeoutError } from '../../errors.ts'
+import { type Criteria, toSubQueries } from '../../store/model/criteria.ts'
 import { RESUME_DEFAULTS, type ResumeNode, type ResumeSettings } from './options.ts'
 
 /** Longest time with one node, because a node can invent messages endlessly. Messages read before that stay stored. */
@@ -53,6 +55,22 @@ export interface Answers {
   readonly isConfirmed: boolean
 }
 
+/** Topics that share their requests. */
+export interface Group {
+  /** Returns one of them, since all are on the same shards. */
+  readonly sample: () => Criteria | undefined
+  /** Called when a node forbids one of them. */
+  readonly onForbidden: (() => void) | undefined
+}
+
+/** The nodes for a group of topics. */
+interface Candidates {
+  /** Best first, and those of other shards last. */
+  readonly ranked: readonly ServicePeer[]
+  /** The nodes of the shard that the app has listed, in its order. */
+  readonly listed: readonly ServicePeer[]
+}
+
 type Ask<T> = (request: NodeRequest) => Promise<T>
 
 /** Chooses the store nodes to ask, and collects their failures. */
@@ -65,7 +83,7 @@ export class StoreNodes {
   readonly #settings: ResumeSettings
   /** The nodes for which a whole history has waited in vain, until they answer again. */
   readonly #timedOut = new Set<string | undefined>()
-  #onForbidden: (() => void) | undefined
+  #group: Group | undefined
 
   constructor(node: ResumeNode | undefined, settings: ResumeSettings) {
     this.#node = node
@@ -73,9 +91,9 @@ export class StoreNodes {
   }
 
   /** The same nodes for one group of topics, since a node may forbid only some. */
-  forGroup(onForbidden: (() => void) | undefined): StoreNodes {
+  forGroup(group: Group): StoreNodes {
     const nodes = new StoreNodes(this.#node, this.#settings)
-    nodes.#onForbidden = onForbidden
+    nodes.#group = group
     return nodes
   }
 
@@ -86,7 +104,7 @@ export class StoreNodes {
    */
   async askAny<T>(turn: number, ask: Ask<T>, signal: AbortSignal): Promise<T> {
     const { maxNodes } = this.#settings
-    const all = this.#candidates
+    const all = (await this.#findCandidates(signal))?.ranked
     const inUse = all?.slice(0, maxNodes)
     const working = worthWaitingFor(inUse ?? [])
     const start = turn % (working.length || 1)
@@ -109,6 +127,8 @@ export class StoreNodes {
       } catch (error) {
         if (inner.aborted) {
           queue.push(peer) // The node that has overtaken it may still fail.
+        } else if (isUnsupported(error)) {
+          left.push(...spare.splice(0, 1)) // It has turned out to lack the shard.
         }
         failures.push(...toFailures(peer?.peerId, toPeerError(error, inner)))
         return undefined
@@ -138,15 +158,19 @@ export class StoreNodes {
   }
 
   /**
-   * Asks all nodes at once.
+   * Asks the best nodes at once. Unless the app has lowered their number, it also asks as many from the top of the app's list, since one
+   * that has failed would never get its rank back.
    *
    * @throws {@link NoUsablePeerError} if all have failed
    */
   async askAll(ask: Ask<unknown>, waiting: Waiting, signal: AbortSignal): Promise<Answers> {
     const { isUrgent, needsFirst } = waiting
-    const { sleep } = this.#settings
-    const peers = this.#selectAll()
-    const listed = inListedOrder(peers ?? [])
+    const { sleep, maxNodes } = this.#settings
+    const candidates = await this.#findCandidates(signal)
+    const best: (ServicePeer | undefined)[] = candidates?.ranked.slice(0, maxNodes) ?? [undefined]
+    const listed = (candidates?.listed ?? []).filter(
+      (peer) => maxNodes >= RESUME_DEFAULTS.maxNodes || best.includes(peer)
+    )
     /** The nodes whose requests have ended, with their failures unless they have succeeded. */
     const results = new Map<ServicePeer | undefined, PeerFailure[] | undefined>()
     const isUnfit = (peer: ServicePeer | undefined): boolean =>
@@ -181,8 +205,17 @@ export class StoreNodes {
         }
       }
     }
-    const asked = peers ?? [undefined]
-    await Promise.all(asked.map(askOne))
+    const findDue = (): ServicePeer[] =>
+      listed
+        .filter((peer) => !isUnfit(peer))
+        .slice(0, maxNodes)
+        .filter((peer) => !results.has(peer))
+    const asked: (ServicePeer | undefined)[] = []
+    // A node that turns out to lack the shard makes room for the next listed one.
+    for (let due = [...new Set([...best, ...findDue()])]; due.length > 0; due = findDue()) {
+      asked.push(...due)
+      await Promise.all(due.map(askOne))
+    }
     const failed = asked.filter((peer) => results.get(peer) !== undefined)
     if (failed.length === asked.length) {
       throw toError(failed.flatMap((peer) => results.get(peer) ?? []))
@@ -192,21 +225,27 @@ export class StoreNodes {
     return { isComplete: failed.every(isUnfit), isConfirmed: !failed.includes(first) }
   }
 
-  /** The best nodes and, unless the app has lowered their number, the first listed one. */
-  #selectAll(): readonly ServicePeer[] | undefined {
-    const { maxNodes } = this.#settings
-    const all = this.#candidates
-    const [first] = maxNodes < RESUME_DEFAULTS.maxNodes ? [] : inListedOrder(all ?? [])
-    return all?.filter((peer, index) => index < maxNodes || peer === first)
-  }
-
   #isOnlySlow({ peerId }: ServicePeer): boolean {
     return this.#node?.connectedPeers?.includes(peerId) === true && !this.#timedOut.has(peerId)
   }
 
   /** Undefined if the store client chooses. */
-  get #candidates(): readonly ServicePeer[] | undefined {
-    return this.#node?.servicePeers.candidates([STORE_QUERY_3_PROTOCOL])
+  async #findCandidates(signal: AbortSignal): Promise<Candidates | undefined> {
+    const servicePeers = this.#node?.servicePeers
+    const peers = servicePeers?.candidates([STORE_QUERY_3_PROTOCOL])
+    if (peers === undefined) {
+      return undefined
+    }
+    // Once a node has stated its shards, the network is known.
+    const criteria = peers.some(({ shards }) => shards?.length) && this.#group?.sample()
+    const network = criteria && (await servicePeers?.network?.(signal))
+    const served = (peer: ServicePeer): number =>
+      criteria && network ? countServed(peer, toSubQueries(criteria, network), network) : 1
+    const servers = peers.filter((peer) => served(peer) > 0)
+    return {
+      ranked: rankByShards(peers, served),
+      listed: inListedOrder(servers.length > 0 ? servers : peers)
+    }
   }
 
   #limit(request: Deadline, ms: number, isOver = (): boolean => true): void {
@@ -246,7 +285,7 @@ export class StoreNodes {
           error: error as Error,
           untilMs: monotonicNow() + REFUSAL_RETRY_MS
         })
-        this.#onForbidden?.()
+        this.#group?.onForbidden?.()
       }
       throw error
     } finally {

@@ -34,7 +34,8 @@ export class TopicGroup {
 
   /** @param onForbidden - called when a node forbids one of the topics */
   constructor(context: StoreContext, onForbidden?: () => void) {
-    this.#context = { ...context, nodes: context.nodes.forGroup(onForbidden) }
+    const sample = (): Scope | undefined => [...this.topics][0]?.scope
+    this.#context = { ...context, nodes: context.nodes.forGroup({ sample, onForbidden }) }
     this.#background = toBackground(this.#context)
     this.#latest = createPauses(context.settings)
     this.#older = createPauses(context.settings)

@@ -212,14 +212,6 @@ export class PeerList {
     return this.usable.filter((peer) => this.#isConnected(peer))
   }
 
-  /** True if a connected node other than this one has given a sign of life since a monotonic time. */
-  hasHeardOthers(peer: Peer, sinceMs: number): boolean {
-    return this.usable.some((other) => {
-      const connection = other === peer ? undefined : other.connectionIn(this.#libp2p)
-      return connection !== undefined && linkOf(connection).aliveAtMs >= sinceMs
-    })
-  }
-
   /** See {@link ManagedServicePeers.isSettled}. */
   get isSettled(): boolean {
     const { connected, usable, services = [] } = this
