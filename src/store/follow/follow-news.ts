@@ -29,7 +29,11 @@ export interface FollowFilter {
     onMessage: (message: StoredMessage) => void,
     options: { readonly signal: AbortSignal }
   ): Promise<{
-    readonly state: { readonly missingTopics: readonly string[] }
+    readonly state: {
+      readonly missingTopics: readonly string[]
+      /** The nodes that push. They are asked for messages that the store node in use lacks. */
+      readonly peerIds?: readonly string[] | undefined
+    }
     /** Calls the listener when `state` changes. */
     onStateChange(listener: () => void): unknown
     /** Ends the subscription. */
@@ -55,9 +59,13 @@ interface Pushed {
 export class FollowNews {
   /** True while nodes push all topics. */
   isLive = false
+  /** The nodes that push. */
+  peerIds: readonly string[] = []
   readonly #window: FollowWindow
   /** By hash. */
   readonly #pushed = new Map<string, Pushed>()
+  /** The timestamps of the messages that were given up, by hash. */
+  #missed = new Map<string, bigint>()
   #bytes = 0
   /** When a query may next start far back. */
   #farAtMs = -Infinity
@@ -69,11 +77,24 @@ export class FollowNews {
   /** Forgets the messages that were found or given up, and says whether any are left. */
   hasAny(): boolean {
     for (const [key, { timestamp, tries }] of this.#pushed) {
-      if (tries >= MAX_TRIES || !this.#window.lacks(key, timestamp)) {
+      if (!this.#window.lacks(key, timestamp)) {
         this.#forget(key)
+      } else if (tries >= MAX_TRIES) {
+        this.#forget(key)
+        if (this.#missed.size < MAX_PUSHED) {
+          this.#missed.set(key, timestamp)
+        }
       }
     }
     return this.#pushed.size > 0
+  }
+
+  /** Returns the hashes of the messages that were given up since the last call, and are still missing. */
+  takeMissed(): string[] {
+    this.hasAny()
+    const missed = [...this.#missed].filter((entry) => this.#window.lacks(...entry))
+    this.#missed = new Map()
+    return missed.map(([key]) => key)
   }
 
   /** True if the content of this message was pushed, and is kept. */
@@ -127,6 +148,7 @@ export class FollowNews {
         const subscription = await filter.subscribe(topics, onMessage, { signal })
         const update = (): void => {
           this.isLive = subscription.state.missingTopics.length === 0
+          this.peerIds = subscription.state.peerIds ?? []
           listener.onChange()
         }
         subscription.onStateChange(update)

@@ -2,6 +2,7 @@ import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { isRateLimit, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
+import { isWorking } from '../../base/peers/patience.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -9,7 +10,7 @@ import { type Criteria, toSubQueries } from '../model/criteria.ts'
 import type { MessagePage, StoreProgress } from '../model/page.ts'
 import type { StoreProtocol } from '../model/protocol-version.ts'
 import { reportExpiry } from '../session/expiry.ts'
-import { findVersion, IS_POLL } from '../session/session.ts'
+import { ASKS_FIRST, findVersion, IS_POLL, toProtocolIds } from '../session/session.ts'
 import { hasTopics } from '../session/shards.ts'
 import { findDropped } from '../strategies/dropped.ts'
 
@@ -25,6 +26,7 @@ interface OwnOptions {
   readonly direction?: 'backward'
   readonly pageLimit?: number
   readonly [IS_POLL]?: boolean
+  readonly [ASKS_FIRST]?: string | undefined
 }
 
 /** The calls of a client, with the options that the app has given to `follow`. */
@@ -63,7 +65,9 @@ export interface Span {
 
 export interface RequestsInit {
   readonly store: FollowStore
-  readonly servicePeers: Pick<ServicePeers, 'network'>
+  readonly servicePeers: Pick<ServicePeers, 'network' | 'candidates'>
+  /** The only node to ask, if the app has named one. */
+  readonly peerId?: string | undefined
   readonly criteria: Criteria
   readonly pageLimit?: number | undefined
   readonly options: { signal: AbortSignal; onProgress: (event: StoreProgress) => void }
@@ -75,6 +79,8 @@ export interface RequestsInit {
 export class FollowRequests {
   /** The node that has answered last. */
   peerId: string | undefined
+  /** The node to ask first, until it fails. Undefined: the best one. */
+  firstPeerId: string | undefined
   /** The nodes that `sources` has left out of the last page. */
   dropped: readonly string[] = []
   /** Whether its list of hashes shows all that a download would bring. */
@@ -93,7 +99,10 @@ export class FollowRequests {
 
   constructor(init: RequestsInit) {
     const onProgress = (event: StoreProgress): void => {
-      this.isLimited ||= event.type === 'store:peer-failed' && isRateLimit(event.detail.error)
+      if (event.type === 'store:peer-failed') {
+        this.isLimited ||= isRateLimit(event.detail.error)
+        this.firstPeerId = event.detail.peerId === this.firstPeerId ? undefined : this.firstPeerId
+      }
       init.options.onProgress(event)
     }
     this.#init = { ...init, options: { ...init.options, onProgress } }
@@ -104,12 +113,11 @@ export class FollowRequests {
 
   /** @param hasBegun - true if the reading has got an answer. From then on, a download that fails continues from where it stopped */
   async *download(span: Span, hasBegun: boolean): AsyncGenerator<MessagePage> {
-    const { store, options, recover } = this.#init
+    const { store, recover } = this.#init
     const criteria = this.#toCriteria(span)
     for (let position: string | undefined; ; ) {
       try {
-        const own = { ...options, position, [IS_POLL]: this.isPolling }
-        for await (const page of store.download(criteria, own)) {
+        for await (const page of store.download(criteria, { ...this.#options, position })) {
           hasBegun = true
           this.#noteAnswer(page)
           yield page
@@ -132,7 +140,7 @@ export class FollowRequests {
    */
   async *list(span: Span, hasBegun: boolean): AsyncGenerator<MessagePage | undefined> {
     const { store, options, criteria, servicePeers } = this.#init
-    const own = { ...options, pageLimit: this.#pageLimit, [IS_POLL]: this.isPolling }
+    const own = { ...this.#options, pageLimit: this.#pageLimit }
     try {
       for await (const page of store.list(this.#toCriteria(span), own)) {
         hasBegun = true
@@ -160,6 +168,16 @@ export class FollowRequests {
     }
   }
 
+  /** Returns those of some nodes that could be read instead of the one that has answered last. */
+  findOthers(peerIds: readonly string[]): string[] {
+    const { servicePeers, store, peerId: only } = this.#init
+    const peers = only === undefined ? servicePeers.candidates(toProtocolIds(store.protocols)) : []
+    return peers
+      .filter(isWorking)
+      .map(({ peerId }) => peerId)
+      .filter((peerId) => peerId !== this.peerId && peerIds.includes(peerId))
+  }
+
   hasTopicsOf({ contentTopic, pubsubTopic }: StoredMessage): boolean {
     const { criteria } = this.#init
     return (
@@ -181,6 +199,10 @@ export class FollowRequests {
         store.download({ ...criteria, timeStart: undefined, timeEnd }, back)
       await reportExpiry(last, readBack, options)
     }
+  }
+
+  get #options(): OwnOptions {
+    return { ...this.#init.options, [IS_POLL]: this.isPolling, [ASKS_FIRST]: this.firstPeerId }
   }
 
   /** The time that the app takes for an answer does not count against the node. */

@@ -18,6 +18,7 @@ import type { StoreProgress } from '../model/page.ts'
 import { type DecodedTarget, toPlace } from '../model/place.ts'
 import type { Completeness } from '../model/protocol-version.ts'
 import { toMessageTime } from '../session/expiry.ts'
+import { FollowChoice } from './follow-choice.ts'
 import { type FollowFilter, FollowNews } from './follow-news.ts'
 import { type Delivery, FollowReader, type ReaderInit } from './follow-reader.ts'
 import { FollowRequests, type FollowStore } from './follow-requests.ts'
@@ -69,6 +70,7 @@ export interface FollowInit extends ScheduleInit {
   readonly criteria: Criteria
   readonly after?: FollowStart | null | undefined
   readonly filter?: FollowFilter | undefined
+  readonly peerId?: string | undefined
   readonly pageLimit?: number | undefined
   readonly overlapMs?: number | undefined
   readonly now: () => number
@@ -189,6 +191,7 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
     requests.canList = true // If the first answer shows otherwise, their time is downloaded.
   }
   const reader = new FollowReader({ ...start, requests, window, news, intervalMs, signal })
+  const choice = new FollowChoice(requests, news, window)
 
   const readNews = (): Delivery<Completeness> => reader.read({ from: news.beginQuery() })
   async function* between(): Delivery {
@@ -245,7 +248,7 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
         report(onProgress, { type: 'store:caught-up', detail })
         const topics = { contentTopics: criteria.contentTopics, pubsubTopic: criteria.pubsubTopic }
         subscription ??= filter && news.listen(filter, topics, schedule, ended.signal)
-        const readsAgain = window.rewind(requests.dropped)
+        const readsAgain = window.rewind(requests.dropped) || choice.moveOn()
         kind = readsAgain ? schedule.beginWhole() : await schedule.afterSuccess(toRestMs(settled))
       } catch (error) {
         await recover(error)
