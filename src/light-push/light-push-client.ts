@@ -16,6 +16,7 @@ import { Confirmation } from './sending/confirmation.ts'
 import { startInOrder } from './sending/encoding-line.ts'
 import { checkMessage, copyOptions, encodeData } from './sending/prepare.ts'
 import { Push } from './sending/push.ts'
+import { SPREAD, type Spread, spread } from './sending/spread.ts'
 
 /* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- the interface only adds an overload */
 // TypeScript 7 reports only the overload that it tries last, so this repeats the one with a codec.
@@ -61,6 +62,11 @@ export class LightPushClient {
   /** Our own `push`. If an app has replaced it, a {@link Sender} may not get through. @internal */
   get pushWithSender(): unknown {
     return PUSH
+  }
+
+  /** @internal */
+  get [SPREAD](): Spread {
+    return (...args) => spread(this.#components.servicePeers, this.#settings, ...args)
   }
 
   /** The size limit of an encoded message, in bytes: the option of that name, or the network's limit. */
@@ -111,7 +117,9 @@ export class LightPushClient {
       ? encodeData(message as OutgoingData<unknown>, options, this.#components, settings)
       : checkMessage(message as OutgoingMessage, options, this.#components, settings)
     const confirmation =
-      options.confirm === 'stored' ? store && new Confirmation(store, settings) : undefined
+      options.confirm === 'stored'
+        ? store && new Confirmation(store, settings, this[SPREAD])
+        : undefined
     const start = async (ready: WakuMessage, copied: PushOptions): Promise<PushResult> => {
       const result = await new Push(servicePeers, settings, copied, ready, confirmation).run()
       const { messageHash } = result

@@ -9,11 +9,13 @@ import {
 import type { PushResult } from './result.ts'
 import { copyMessage } from './sending/prepare.ts'
 import { Push } from './sending/push.ts'
+import { SPREAD, type Spread, spread } from './sending/spread.ts'
 
 /** Publishes messages whose topics and options need no checks. @internal */
 export interface Pusher {
   /** See `LightPushClient.push`. The options must not change during the push. */
   push(message: OutgoingMessage, options?: Omit<PushOptions, 'confirm'>): Promise<PushResult>
+  readonly [SPREAD]: Spread
 }
 
 /**
@@ -31,6 +33,7 @@ export function createPusher(
     async push(message, options = {}) {
       const draft = copyMessage(message, settings)
       return await new Push(components.servicePeers, settings, options, draft).run()
-    }
+    },
+    [SPREAD]: (...args) => spread(components.servicePeers, settings, ...args)
   }
 }

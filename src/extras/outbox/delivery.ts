@@ -1,17 +1,21 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { type Caller, type Changing, type Deadline, until } from '../../base/lib/async/deadline.ts'
-import { copyBytes } from '../../base/lib/bytes.ts'
+import { copyBytes, isSame } from '../../base/lib/bytes.ts'
 import { definedOnly } from '../../base/lib/checks.ts'
 import { MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
 import { judge, REFUSAL_RETRY_MS } from '../../base/lib/verdict.ts'
-import type { StoredMessage } from '../../base/message/message.ts'
+import { messageHash, type StoredMessage } from '../../base/message/message.ts'
 import { LARGE_BYTES } from '../../base/peers/transport/link.ts'
+import { encodeWakuMessage } from '../../base/wire/message.ts'
+import { LimitExceededError } from '../../errors.ts'
 import type { PresenceStore } from '../../light-push/options.ts'
+import type { PushAttempt } from '../../light-push/result.ts'
 import { isAlreadySeen } from '../../light-push/sending/attempt.ts'
+import { findReached, SPREAD } from '../../light-push/sending/spread.ts'
 import { chooseCorrection } from './corrections.ts'
 import { isFinished, type OutboxEntry, type OutboxMessage, type SentMessage } from './entry.ts'
 import { findExcess } from './limits.ts'
-import type { LookUps } from './look-ups.ts'
+import { isOldEnough, type LookUps } from './look-ups.ts'
 import type { OutboxSettings } from './options.ts'
 import { ProofRounds } from './proof-rounds.ts'
 import {
@@ -77,6 +81,8 @@ export class Delivery {
   #refused: readonly number[] = []
   /** The nodes that did not answer the last push that another node has accepted. */
   #silent: readonly string[] = []
+  /** The attempts to bring that message to further nodes. */
+  #spreads: readonly PushAttempt[] = []
 
   constructor(session: OutboxSession, batches: LookUps, id: string, queue: Queue) {
     this.#session = session
@@ -132,6 +138,7 @@ export class Delivery {
       return await this.#finish(entry, { state })
     }
     const store = entry.ephemeral || sent.length === 0 ? undefined : components.store
+    const isThorough = isOldEnough(sent.slice(-1), settings)
     const found = store === undefined ? undefined : await this.#lookUp(entry, store)
     if (typeof found === 'object') {
       const copies = sent.map((copy) => (copy === found ? { ...copy, isStored: true } : copy))
@@ -155,6 +162,9 @@ export class Delivery {
     }
     if (state === 'sending' && isFresh(entry, settings)) {
       return await this.#send(entry, last)
+    }
+    if (found === false && isThorough && (await this.#spread(entry, last))) {
+      return undefined
     }
     const settlingMs = backoffMs(SETTLING, sent.length - 1) - ageMs(last, settings)
     if (store !== undefined && settlingMs > 0) {
@@ -183,7 +193,8 @@ export class Delivery {
   ): Promise<SentMessage | false | 'no-answer' | 'forbidden'> {
     const { signal } = this.#session
     try {
-      const found = await this.#batches.find(entry, store, signal, this.#silent)
+      const others = [...this.#silent, ...findReached(this.#spreads)]
+      const found = await this.#batches.find(entry, store, signal, others)
       this.#failedLookups = 0
       this.#session.onAnswer(entry.contentTopic)
       return found
@@ -192,6 +203,37 @@ export class Delivery {
       this.#failedLookups++
       return entry.state === 'published' && judge(error) === 'login' ? 'forbidden' : 'no-answer'
     }
+  }
+
+  /** Sends a published message, unchanged, to one more node. Returns true if that has taken it. Saves nothing, since nothing new can come of it. */
+  async #spread(entry: OutboxEntry, last: SentMessage): Promise<boolean> {
+    const { components, entries, semaphores, settings, signal } = this.#session
+    const spread = components.lightPush[SPREAD]
+    const { acceptedBy } = last
+    if (!spread || !acceptedBy || !isFresh(entry, settings)) {
+      return false
+    }
+    const checkAge = (): Error | undefined =>
+      isFresh(entry, settings)
+        ? undefined
+        : new LimitExceededError('the message is too old to be sent again', MAX_RESEND_AGE_MS)
+    const attempt = await semaphores.unordered.run(async (turn) => {
+      const content = this.#message ?? (await components.storage.message(entry.id))
+      const message = content && toStoredMessage(content, last)
+      // An app's own `push` may have changed the content.
+      const isAsSent = message && isSame(messageHash(last.pubsubTopic, message), last.messageHash)
+      if (!isAsSent || findWithdrawals(entries).has(entry.id)) {
+        return undefined
+      }
+      const bytes = encodeWakuMessage(message)
+      const pushedTo = [...acceptedBy, ...this.#silent]
+      return await spread(
+        { contentTopic: entry.contentTopic, info: last, bytes, checkAge },
+        { pushedTo, earlier: this.#spreads, signal: turn.signal }
+      )
+    }, signal)
+    this.#spreads = this.#spreads.concat(attempt ?? [])
+    return attempt !== undefined && findReached([attempt]).length > 0
   }
 
   /**
@@ -237,6 +279,7 @@ export class Delivery {
     this.#tooSlow = isProved ? tooSlow : undefined
     if (result.status === 'published' || acceptedBy.length > 0) {
       this.#lookups = 0
+      this.#spreads = []
       this.#silent = result.attempts.flatMap((one) =>
         one.reason === 'no-answer' ? one.peerId : []
       )

@@ -2,6 +2,7 @@ import { Deadline } from '../../base/lib/async/deadline.ts'
 import type { PresenceStore } from '../../light-push/options.ts'
 import { findInStore } from '../../light-push/sending/look-up.ts'
 import type { OutboxEntry, SentMessage } from './entry.ts'
+import type { OutboxSettings } from './options.ts'
 import { ageMs, MAX_RESEND_AGE_MS } from './push-entry.ts'
 import type { OutboxSession } from './session.ts'
 
@@ -22,6 +23,11 @@ interface Batch {
   readonly found: Promise<ReadonlySet<Uint8Array>>
 }
 
+/** True if a look-up of these messages asks further nodes, so that its answer says more than "not yet". */
+export function isOldEnough(sent: readonly SentMessage[], settings: OutboxSettings): boolean {
+  return sent.some((copy) => ageMs(copy, settings) >= THOROUGH_AGE_MS)
+}
+
 /** Asks store nodes for the messages of many entries in one request. */
 export class LookUps {
   readonly #session: OutboxSession
@@ -35,16 +41,16 @@ export class LookUps {
   /**
    * Returns the last message of an entry that a store node has, or false. Rejects if no node answers.
    *
-   * @param silent - the nodes that got the message too, but did not answer
+   * @param others - the nodes that got the message too, beyond those that the entry names
    */
   async find(
     entry: OutboxEntry,
     store: PresenceStore,
     signal: AbortSignal,
-    silent: readonly string[]
+    others: readonly string[]
   ): Promise<SentMessage | false> {
     const { sent } = entry
-    const pushedTo = [...new Set([...sent.flatMap(({ acceptedBy = [] }) => acceptedBy), ...silent])]
+    const pushedTo = [...new Set([...sent.flatMap(({ acceptedBy = [] }) => acceptedBy), ...others])]
     const last = sent.at(-1)
     // A node may leave out the topics that we may not read. Before a message counts as lost, its topic is asked about alone.
     const isOverdue = last && ageMs(last, this.#session.settings) >= MAX_RESEND_AGE_MS
@@ -78,7 +84,7 @@ export class LookUps {
       this.#batches.delete(key)
       const topics = [...new Set(batch.map(({ contentTopic }) => contentTopic))]
       const sent = batch.flatMap((entry) => entry.sent)
-      const isThorough = sent.some((copy) => ageMs(copy, this.#session.settings) >= THOROUGH_AGE_MS)
+      const isThorough = isOldEnough(sent, this.#session.settings)
       const options = { pushedTo, isThorough, signal, defaultTimeoutMs: TIMEOUT_MS }
       return findInStore(store, topics, sent, options)
     }, work)

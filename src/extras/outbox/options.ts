@@ -11,6 +11,7 @@ import { DEFAULT_MAX_MESSAGE_BYTES } from '../../base/message/message.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightPushClient } from '../../light-push/light-push-client.ts'
 import { assertProver, type RateLimitProver } from '../../light-push/proof.ts'
+import type { SPREAD, Spread } from '../../light-push/sending/spread.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import type { StoreClient } from '../../store/store-client.ts'
 import type { Archive } from '../archive/archive.ts'
@@ -27,6 +28,8 @@ export interface OutboxComponents {
     readonly maxMessageBytes?: number | undefined
     /** @internal */
     readonly pushWithSender?: unknown
+    /** @internal */
+    readonly [SPREAD]?: Spread
   }
   /**
    * Where entries are kept: {@link indexedDbStorage}, {@link memoryStorage}, or an adapter of your own. Do not share one between

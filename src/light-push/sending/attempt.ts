@@ -13,7 +13,7 @@ import { type PeerFailure, RemoteStatusError } from '../../errors.ts'
 import type { PushSettings } from '../options.ts'
 import { type LightPushProtocol, toOutcome } from '../protocols.ts'
 import type { PushAttempt, PushOutcome, PushStatus } from '../result.ts'
-import type { EncodedMessage } from './encoded-message.ts'
+import type { SendableMessage } from './encoded-message.ts'
 
 /** Largest response to a push, in bytes. */
 export const MAX_RESPONSE_BYTES = 64 * 1024
@@ -32,16 +32,18 @@ export interface AttemptContext {
   readonly settings: PushSettings
   readonly signal: AbortSignal
   /** Returns the message, at the moment when the request is first written. */
-  readonly take: () => EncodedMessage
+  readonly take: () => SendableMessage
   /** Returns whether an earlier attempt may have brought the message to the network. */
   readonly mayBeKnown: () => boolean
+  /** True if the answer must not change the ranking. */
+  readonly isSteered?: boolean
 }
 
 /** Asks a node to publish a message, and ends the turn. Never rejects. */
 export async function askNode(
   { peer, turn }: Slot,
   contentTopic: string,
-  { servicePeers, settings, signal, take, mayBeKnown }: AttemptContext
+  { servicePeers, settings, signal, take, mayBeKnown, isSteered }: AttemptContext
 ): Promise<PushAttempt> {
   const { now, clock, attemptTimeoutMs } = settings
   const protocols = settings.protocols.map(({ protocol }) => protocol)
@@ -51,7 +53,7 @@ export async function askNode(
   const decode = decodeOnce(({ protocol, bytes, peerId }) =>
     findVersion(settings, protocol).decode(bytes, requestId, peerId)
   )
-  let message: EncodedMessage | undefined
+  let message: SendableMessage | undefined
   let isSent = false
   let protocol: string | undefined
   let response: (PeerResponse & ServicePeer) | undefined
@@ -96,7 +98,9 @@ export async function askNode(
     outcome = correctOutcome(decode(response), isRepeated, isRepeated || mayBeKnown())
     const refusal = outcome.status === 'published' ? undefined : toStatusError(outcome, peerId)
     turn.end(refusal)
-    servicePeers.reportResult?.(peer, protocols, canRetry(outcome) ? refusal : undefined)
+    if (!isSteered) {
+      servicePeers.reportResult?.(peer, protocols, canRetry(outcome) ? refusal : undefined)
+    }
   } catch (reason) {
     error = reason
     turn.cancel()

@@ -1,9 +1,12 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { hasErrorCode } from '../../errors.ts'
-import type { PresenceStore, PushSettings } from '../options.ts'
+import type { PresenceStore, PushOptions, PushSettings } from '../options.ts'
 import type { PushAttempt } from '../result.ts'
+import type { AttemptLog } from './attempt-log.ts'
+import { findClockError } from './clock-report.ts'
 import type { EncodedMessage } from './encoded-message.ts'
 import { findInStore } from './look-up.ts'
+import { findReached, type Spread } from './spread.ts'
 
 /** How often a message must be missing in the store before it counts as not stored. */
 const MAX_LOOKUPS = 4
@@ -17,23 +20,44 @@ export class Confirmation {
   stored: boolean | 'unknown' = 'unknown'
   readonly #store: PresenceStore
   readonly #settings: PushSettings
+  readonly #spread: Spread
+  /** The attempts at further nodes. */
+  readonly #spreads: PushAttempt[] = []
 
-  constructor(store: PresenceStore, settings: PushSettings) {
+  constructor(store: PresenceStore, settings: PushSettings, spread: Spread) {
     this.#store = store
     this.#settings = settings
+    this.#spread = spread
   }
 
-  /** Looks the message up several times, with growing pauses, until the store has it. */
+  /** Looks the message up several times, with growing pauses, until the store has it. Sends it to further nodes if that seems in vain. */
   async run(
     message: EncodedMessage,
-    attempts: readonly PushAttempt[],
-    signal: AbortSignal
+    log: AttemptLog,
+    signal: AbortSignal,
+    onProgress: PushOptions['onProgress']
   ): Promise<void> {
+    const pushedTo = toPushedTo(log.ended)
+    const spreadOnce = async (): Promise<boolean> => {
+      const isWorthIt = log.left > 0 && findClockError(log.ended, message) === undefined
+      const options = { pushedTo, earlier: this.#spreads, signal, onProgress }
+      const attempt = isWorthIt ? await this.#spread(message, options) : undefined
+      if (attempt !== undefined) {
+        this.#spreads.push(attempt)
+        log.ended.push(attempt)
+      }
+      return attempt !== undefined && findReached([attempt]).length > 0
+    }
+    const attempts = [...log.ended]
     let absences = 0
     for (let count = 0; count < MAX_LOOKUPS && this.stored !== true; count++) {
       await this.#settings.sleep(backoffMs(this.#settings, count), signal)
       const isThorough = count >= MAX_LOOKUPS - THOROUGH_LOOKUPS
-      absences += (await this.lookUp(message, attempts, signal, isThorough)) === false ? 1 : 0
+      let isStored: boolean | undefined
+      do {
+        isStored = await this.lookUp(message, attempts, signal, isThorough)
+      } while (isStored === false && isThorough && (await spreadOnce()))
+      absences += isStored === false ? 1 : 0
     }
     if (absences === MAX_LOOKUPS) {
       this.stored = false
@@ -49,7 +73,7 @@ export class Confirmation {
   ): Promise<boolean | undefined> {
     try {
       const found = await findInStore(this.#store, [contentTopic], [info], {
-        pushedTo: attempts.flatMap(({ status, peerId }) => (status === 'failed' ? [] : peerId)),
+        pushedTo: [...toPushedTo(attempts), ...findReached(this.#spreads)],
         isThorough,
         timeoutMs: this.#settings.given.attemptTimeoutMs,
         defaultTimeoutMs: this.#settings.attemptTimeoutMs,
@@ -67,4 +91,8 @@ export class Confirmation {
       return undefined
     }
   }
+}
+
+function toPushedTo(attempts: readonly PushAttempt[]): string[] {
+  return attempts.flatMap(({ status, peerId }) => (status === 'failed' ? [] : peerId))
 }

@@ -22,7 +22,8 @@ export async function sendCopy(
   const copy = new Deadline([deadline])
   const { signal } = copy
   const wasUnresponsive = peer.isUnresponsive
-  giveUpWhenOverdue('push', copy, { peer, signal, mayGiveUp: () => findPublished() !== undefined })
+  const mayGiveUp = (): boolean => findPublished() !== undefined && !peer.isRedialing
+  giveUpWhenOverdue('push', copy, { peer, signal, mayGiveUp })
   try {
     return await send(signal)
   } catch (error) {

@@ -27,6 +27,9 @@ export interface EncodedMessage {
   readonly renewProof: () => Promise<EncodedMessage>
 }
 
+/** What one attempt needs of a message. */
+export type SendableMessage = Pick<EncodedMessage, 'contentTopic' | 'info' | 'bytes' | 'checkAge'>
+
 /** What a message is encoded with. It stays the same during a push. */
 export interface Encoding {
   readonly draft: WakuMessage

@@ -96,6 +96,16 @@ export async function findInStore(
     }
   }
 
+  /** Asks several of the nodes that have not answered yet. */
+  const askFurther = async (exceptPeerIds: readonly string[]): Promise<void> => {
+    const further = nodes.filter((peer) => !isAmong(peer, exceptPeerIds) && !peer.lacksService)
+    await Promise.all(
+      further
+        .slice(0, MAX_HEDGED_NODES - 1)
+        .map((peer) => ask({ exceptPeerIds, peer, mayGiveUp: () => true }).catch(throwIfEnded))
+    )
+  }
+
   try {
     const mayGiveUp = (): boolean =>
       nodes.some((peer) => isAmong(peer, pushedTo) && isWorking(peer))
@@ -107,18 +117,17 @@ export async function findInStore(
     }
     await ask({ exceptPeerIds: [] })
     nodes.forEach((peer) => peer.recheck?.())
+    // A node that got the message, but has no relay peers, may not have kept it.
+    if (isThorough && findMissing().length > 0) {
+      nodes = nodes.filter((peer) => isAmong(peer, pushedTo))
+      await askFurther([...answered])
+    }
     return found
   }
   const { size } = found
   if (isThorough && findMissing().length > 0) {
     const lacking = nodes.filter((peer) => isAmong(peer, answered))
-    const exceptPeerIds = [...pushedTo, ...answered]
-    const further = nodes.filter((peer) => !isAmong(peer, exceptPeerIds) && !peer.lacksService)
-    await Promise.all(
-      further
-        .slice(0, MAX_HEDGED_NODES - 1)
-        .map((peer) => ask({ exceptPeerIds, peer, mayGiveUp: () => true }).catch(throwIfEnded))
-    )
+    await askFurther([...pushedTo, ...answered])
     if (found.size > size) {
       lacking.forEach((peer) => peer.demote?.('lacking'))
     }

@@ -148,7 +148,12 @@ export class Push {
         queue.settle(this.#pending)
         await Promise.all(log.running.values())
         if (this.#message !== undefined && toStatus(log.ended) !== 'failed') {
-          await this.#confirmation?.run(this.#message, log.ended, deadline.signal)
+          await this.#confirmation?.run(
+            this.#message,
+            log,
+            deadline.signal,
+            this.#options.onProgress
+          )
         }
       })
     } catch (reason) {

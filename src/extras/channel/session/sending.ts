@@ -1,3 +1,4 @@
+import { SPREAD, type Spread } from '../../../light-push/sending/spread.ts'
 import { byTopic } from '../../archive/receipts.ts'
 import type { DurableOutbox } from '../../outbox/durable-outbox.ts'
 import { checkClock, createSettings, type OutboxComponents } from '../../outbox/options.ts'
@@ -25,8 +26,10 @@ export async function startSending(
 ): Promise<DurableOutbox> {
   checkClock(now)
   const { push } = connection
+  // A refusal by a further node is no reason to log in again, so this goes straight to the node in use.
+  const spread: Spread = (...args) => connection.clients.lightPush[SPREAD](...args)
   const components: OutboxComponents = {
-    lightPush: { push, pushWithSender: push },
+    lightPush: { push, pushWithSender: push, [SPREAD]: spread },
     store: { has: connection.has },
     node: connection,
     archive: stores.archive,

@@ -1,0 +1,82 @@
+// Sends a published message, unchanged, to a node that has not had it. If a store node lacks the message, either that node or the one that
+// accepted it is cut off from the network, and no answer shows which. A new message would be a second one in everybody else's history.
+
+import { Deadline } from '../../base/lib/async/deadline.ts'
+import { report } from '../../base/lib/listeners.ts'
+import { giveUpWhenOverdue, isWorking } from '../../base/peers/patience.ts'
+import { hasId, type ServicePeers } from '../../base/peers/service-peers.ts'
+import { withoutOtherShards } from '../../base/peers/shards.ts'
+import type { PushOptions, PushSettings } from '../options.ts'
+import type { PushAttempt } from '../result.ts'
+import { askNode, toUnsent } from './attempt.ts'
+import type { SendableMessage } from './encoded-message.ts'
+
+/** How many further nodes get one message at most. */
+const MAX_SPREADS = 2
+
+/** The member of our own clients with which an outbox calls {@link spread}. It is a symbol, so that apps do not see it. */
+export const SPREAD: unique symbol = /* @__PURE__ */ Symbol('spread')
+
+/** Options of {@link spread}. */
+export interface SpreadOptions extends Pick<PushOptions, 'onProgress'> {
+  /** The nodes that the message was first pushed to. */
+  readonly pushedTo: readonly string[]
+  /** The results of earlier calls for this message. */
+  readonly earlier: readonly PushAttempt[]
+  readonly signal: AbortSignal
+}
+
+/** {@link spread}, for the nodes of one client. */
+export type Spread = (
+  message: SendableMessage,
+  options: SpreadOptions
+) => Promise<PushAttempt | undefined>
+
+/** Makes one attempt at the best working node of the shard. Returns undefined if none is left, or if the message is too old. */
+export async function spread(
+  servicePeers: ServicePeers,
+  settings: PushSettings,
+  message: SendableMessage,
+  { pushedTo, earlier, signal, onProgress }: SpreadOptions
+): Promise<PushAttempt | undefined> {
+  const reached = findReached(earlier)
+  const refusing = earlier.flatMap(({ retryHelps, peerId }) => (retryHelps ? [] : peerId))
+  const asked = [...pushedTo, ...reached, ...refusing]
+  const peers = servicePeers.candidates(settings.protocols.map(({ protocol }) => protocol))
+  const peer = withoutOtherShards(peers, message.info.pubsubTopic).find(
+    (one) => isWorking(one) && !asked.some((peerId) => hasId(one, peerId))
+  )
+  if (peer === undefined || reached.length >= MAX_SPREADS || message.checkAge() !== undefined) {
+    return undefined
+  }
+  const { peerId } = peer
+  const request = new Deadline([signal, servicePeers.closing])
+  let attempt: PushAttempt
+  report(onProgress, { type: 'light-push:attempt', detail: { peerId } })
+  try {
+    const ticket = { bytes: () => message.bytes.length }
+    const turn = await settings.queue.paceOf(peer).enter(ticket, request)
+    giveUpWhenOverdue('push', request, { peer, signal: request.signal })
+    attempt = await askNode({ peer, turn }, message.contentTopic, {
+      servicePeers,
+      settings,
+      signal: request.signal,
+      take: () => message,
+      mayBeKnown: () => true,
+      isSteered: true // A node that is cut off may accept the message too.
+    })
+  } catch (error) {
+    attempt = toUnsent({ peerId, error: error as Error }, settings.now())
+  }
+  request.close()
+  request.abort(null)
+  report(onProgress, { type: 'light-push:attempted', detail: attempt })
+  return attempt
+}
+
+/** Returns the nodes that have taken a message. logos-delivery says "no relay peers" both when it is cut off and when it has the message. */
+export function findReached(attempts: readonly PushAttempt[]): string[] {
+  return attempts.flatMap(({ status, reason, peerId }) =>
+    status === 'published' || reason === 'not-relayed' ? peerId : []
+  )
+}
