@@ -2,7 +2,6 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { AddressError, ClosedError, ConnectionError, type PeerFailure } from '../../errors.ts'
 import { monotonicNow } from '../lib/async/clock.ts'
 import { Deadline, withSignals } from '../lib/async/deadline.ts'
-import { PATIENCE_MS } from '../lib/async/hedge.ts'
 import { warnOnce } from '../lib/input.ts'
 import type { NetworkConfig } from '../message/topics.ts'
 import { METADATA_PROTOCOL } from '../wire/metadata.ts'
@@ -38,6 +37,7 @@ import type {
   RequestQueue,
   ServicePeer
 } from './service-peers.ts'
+import type { Link } from './transport/link.ts'
 import { openStream } from './transport/streams.ts'
 
 /** Service peers over a libp2p. Puts their parts together, and ends all calls when it is closed. */
@@ -262,14 +262,9 @@ export class Libp2pServicePeers implements ManagedServicePeers {
         service.silence.setProbe(given.probe, this.closing)
       }
       const startedAtMs = monotonicNow()
-      // After a sleep, all connections are dead but look open. So it takes news from another node to blame this one, though not to keep
-      // blaming it.
-      const isLinkUp = (): boolean => {
-        const recentMs = Math.min(startedAtMs, monotonicNow() - PATIENCE_MS)
-        return this.#peers.hasHeardOthers(peer, service.isUnresponsive ? 0 : recentMs)
-      }
+      const findOthers = (): Link[] => this.#peers.linksExcept(peer)
       deadline.follow(service)
-      const response = await requestService(service, connect, request, deadline, isLinkUp)
+      const response = await requestService(service, connect, request, deadline, findOthers)
       this.#dialer.noteRoundTrip(monotonicNow() - startedAtMs)
       return response
     })

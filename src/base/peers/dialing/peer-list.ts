@@ -7,7 +7,7 @@ import { Peer, type RequestLimits, type Service, servicesOf } from '../model/pee
 import type { DialingLibp2p } from '../options.ts'
 import type { KnownPeer, RequestQueue } from '../service-peers.ts'
 import { hooksOf } from '../transport/connection-hooks.ts'
-import { linkOf } from '../transport/link.ts'
+import { type Link, linkOf } from '../transport/link.ts'
 
 /** How long a node may take to list its protocols, in milliseconds. */
 const IDENTIFY_TIMEOUT_MS = 5_000
@@ -210,6 +210,13 @@ export class PeerList {
   /** The nodes that may be used and are connected. */
   get connected(): readonly Peer[] {
     return this.usable.filter((peer) => this.#isConnected(peer))
+  }
+
+  /** Returns the links to the connected nodes other than this one. */
+  linksExcept(peer: Peer): Link[] {
+    return this.usable
+      .flatMap((other) => (other === peer ? [] : (other.connectionIn(this.#libp2p) ?? [])))
+      .map(linkOf)
   }
 
   /** See {@link ManagedServicePeers.isSettled}. */

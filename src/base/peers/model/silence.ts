@@ -24,7 +24,7 @@ interface RecurringProbe {
 export class Silence {
   readonly #pace: Pace
   #recurring: RecurringProbe | undefined
-  #isSilent = false
+  #isSilent = (): boolean => false
   #notedAtMs = -Infinity
   #probeAtMs = -Infinity
   #probesLeft = 0
@@ -37,11 +37,12 @@ export class Silence {
   /** Without a recurring probe, only a real request could confirm this, so it does not expire. */
   get isUnresponsive(): boolean {
     const isCurrent = this.#recurring === undefined || now() - this.#notedAtMs < TRUSTED_MS
-    return isCurrent && (this.#isSilent || this.#pace.keepsRefusing)
+    return isCurrent && (this.#isSilent() || this.#pace.keepsRefusing)
   }
 
-  note(isSilent: boolean): void {
-    this.#isSilent = isSilent
+  /** @param isSilent - a function, if the proof may come later */
+  note(isSilent: boolean | (() => boolean)): void {
+    this.#isSilent = typeof isSilent === 'function' ? isSilent : () => isSilent
     this.#notedAtMs = now()
   }
 

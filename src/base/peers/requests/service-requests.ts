@@ -1,6 +1,7 @@
 // Sends requests to one service of a node, and feeds their results to its pace, its score and their events.
 
 import { hasErrorCode } from '../../../errors.ts'
+import { monotonicNow } from '../../lib/async/clock.ts'
 import type { Deadline } from '../../lib/async/deadline.ts'
 import { isOffline } from '../../lib/listeners.ts'
 import { isNodeError, isRateLimit, isUnsupported } from '../../lib/verdict.ts'
@@ -8,21 +9,23 @@ import { upgradeRequest } from '../deprecated.ts'
 import type { RequestTrace } from '../events/request-trace.ts'
 import { type PeerService } from '../model/peer.ts'
 import type { PeerRequest, PeerResponse, ServicePeer } from '../service-peers.ts'
+import type { Link } from '../transport/link.ts'
 import { type ReadyConnection, sendRequest } from './request.ts'
 
 /**
  * See {@link ServicePeers.request}.
  *
- * @param isLinkUp - tells whether another node can be reached. Otherwise a failure may be that of our own link
+ * @param findOthers - returns the links to other nodes. Unless one of them works, a failure may be that of our own connection
  */
 export async function requestService(
   { pace, score, silence }: PeerService,
   connect: () => Promise<ReadyConnection>,
   request: PeerRequest & { readonly trace: RequestTrace },
   deadline: Deadline,
-  isLinkUp: () => boolean
+  findOthers: () => readonly Link[]
 ): Promise<PeerResponse & ServicePeer> {
   const { trace, turn } = request
+  const startedAtMs = monotonicNow()
   trace.queuedAtMs = turn?.queuedAtMs ?? trace.queuedAtMs
   try {
     // Requests to a node that is down fail at once, also those that wait for a turn.
@@ -44,7 +47,10 @@ export async function requestService(
     trace.fail(error, deadline.aborted || (isTooLong && request.isResponseLarge === true))
     if (isFault(error) && !isTooLong && !isOffline()) {
       score.failed()
-      silence.note(hasErrorCode(error, 'ERR_CONNECTION', 'ERR_TIMEOUT') && isLinkUp())
+      const others = hasErrorCode(error, 'ERR_CONNECTION', 'ERR_TIMEOUT') ? findOthers() : []
+      // After a sleep, connections are dead but look open. So a node gets the blame only once one of them has shown a sign of life.
+      const sinceMs = silence.isUnresponsive ? -Infinity : startedAtMs
+      silence.note(() => others.some(({ aliveAtMs }) => aliveAtMs >= sinceMs))
     }
     throw error
   }
