@@ -38,11 +38,16 @@ export const TAG_BYTES = 12
 /** Stores drop a message whose timestamp is further off than this. */
 const MAX_SKEW_MS = 20_000
 
+/** A node of the network that the app has not listed. */
+const ELSEWHERE = -1
+
 /** How long a node keeps a dead connection. */
 const KEEP_MS = 960_000
 
 const KEYS = await Promise.all(
-  [1, 2, 3, 4].map((value) => generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(value)))
+  [1, 2, 3, 4, 5, 6].map((value) =>
+    generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(value))
+  )
 )
 
 /** A period in which a node refuses requests. */
@@ -58,7 +63,10 @@ export interface Restriction {
 /** A node's own history. */
 interface Apart {
   readonly archive: Archive
-  readonly isCutOff: boolean
+  /** True while the node has no relay peers. It still serves its clients. */
+  isCutOff: boolean
+  /** True once it has noticed, and answers pushes with 505. It keeps them all the same. */
+  isAlone?: boolean
   /** For each shard, the time before which the node has no message. */
   readonly since?: readonly bigint[]
 }
@@ -71,7 +79,7 @@ export interface NetworkInit
 
 type Verdict = Pick<Exchange, 'status' | 'refusedBy'>
 
-/** Up to four service nodes that relay to each other at once, and so have the same history, unless one is set apart. */
+/** Up to six service nodes that relay to each other at once, and so have the same history, unless one is set apart. */
 export class Network {
   readonly archive = new Archive()
   readonly exchanges: Exchange[] = []
@@ -80,7 +88,7 @@ export class Network {
   readonly delaysMs = new Map<number, number>()
   /** The shards of the nodes that state others than the usual one. */
   readonly shards = new Map<number, number[]>()
-  /** The nodes that have a history of their own. A node that is cut off gets no new messages from the others. */
+  /** The nodes that have a history of their own. A node that is cut off exchanges no messages with the others. */
   readonly apart = new Map<number, Apart>()
   readonly addresses = KEYS.map(
     (key, node) =>
@@ -119,16 +127,26 @@ export class Network {
     return Buffer.from(hash, 'hex')
   }
 
-  /** Returns the message's hash. */
-  #store(message: WakuMessage): string {
+  /**
+   * Returns the message's hash.
+   *
+   * @param origin - the node that a client has pushed it to
+   */
+  #store(message: WakuMessage, origin = ELSEWHERE): string {
     const pubsubTopic = this.#toPubsubTopic(message)
-    for (const [node, { archive, isCutOff, since }] of this.apart) {
+    for (const [node, { archive, since }] of this.apart) {
       const isKept = (message.timestamp ?? 0n) >= (since?.[this.#toShard(message)] ?? 0n)
-      if (!isCutOff && isKept && this.serves(node, message)) {
+      if (this.#areLinked(origin, node) && isKept && this.serves(node, message)) {
         archive.add(message, pubsubTopic)
       }
     }
-    return this.archive.add(message, pubsubTopic).hash
+    return this.#areLinked(origin, ELSEWHERE)
+      ? this.archive.add(message, pubsubTopic).hash
+      : toHex(messageHash(pubsubTopic, message))
+  }
+
+  #areLinked(first: number, second: number): boolean {
+    return first === second || [first, second].every((node) => !this.apart.get(node)?.isCutOff)
   }
 
   serves(node: number, message: Pick<WakuMessage, 'contentTopic'>): boolean {
@@ -180,14 +198,15 @@ export class Network {
     const message = decodeWakuMessage(encoded)
     const { contentTopic, payload, timestamp = 0n } = message
     const verdict = this.#judge(request, 'push')
+    const { node } = request.connection.socket.record
     const leadMs = Number(timestamp / 1_000_000n) - this.#now()
     const isInTime = Math.abs(leadMs) <= MAX_SKEW_MS
     const isStored = verdict.status === 200 && isInTime
     const hash = isStored
-      ? this.#store(message)
+      ? this.#store(message, node)
       : toHex(messageHash(PUBSUB_TOPIC, { ...message, payload: payload.subarray(0, TAG_BYTES) }))
     if (verdict.status === 200) {
-      this.#relay(message)
+      this.#relay(message, node)
     }
     const tag = Buffer.from(payload.subarray(0, TAG_BYTES)).toString().trim()
     const isArchived = (): boolean =>
@@ -201,7 +220,7 @@ export class Network {
       request,
       encodeLightPushResponse({
         requestId,
-        statusCode: toCode(verdict),
+        statusCode: verdict.status === 200 && this.apart.get(node)?.isAlone ? 505 : toCode(verdict),
         statusDesc,
         relayPeerCount: 3
       }),
@@ -311,10 +330,12 @@ export class Network {
     }
   }
 
-  #relay(message: WakuMessage): void {
+  #relay(message: WakuMessage, origin = ELSEWHERE): void {
     const pubsubTopic = this.#toPubsubTopic(message)
     for (const connection of this.#connections) {
-      if (connection.socket.isAlive && connection.topics.has(message.contentTopic)) {
+      const { isAlive, record } = connection.socket
+      const isSubscribed = isAlive && connection.topics.has(message.contentTopic)
+      if (isSubscribed && this.#areLinked(origin, record.node)) {
         connection.relay(
           this.#record(
             { connection, bytes: new Uint8Array(), sentAtMs: performance.now() },

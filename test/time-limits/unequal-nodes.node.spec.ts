@@ -10,7 +10,7 @@ const { FC_SEED = 1, UNEQUAL_SEEDS = runs(50) } = process.env
 describe('nodes that differ in history, distance and shards, in a simulation [long]', () => {
   for (let index = 0; index < Number(UNEQUAL_SEEDS); index++) {
     const seed = Number(FC_SEED) + index
-    it(`lets no spare node cut history short with FC_SEED=${seed}`, async () => {
+    it(`loses no message and stores none twice with FC_SEED=${seed}`, async () => {
       const random = new Random(seed)
       const scenario = drawUnequalScenario(random)
       const violations = await new UnequalSimulation(scenario, random).run()

@@ -1,16 +1,29 @@
 import { openChannel, text } from 'waku-light/channel'
 import { isWakuLightError } from 'waku-light/errors'
+import { FilterClient } from 'waku-light/filter'
+import type { WakuMessage } from 'waku-light/message'
 import type { LightNode } from 'waku-light/node'
 import { createFeed, parallel, readAhead, StoreClient, sources } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { FAULTS } from './bad-nodes.ts'
 import { CLUSTER_ID } from './node-connection.ts'
 import type { Random } from './random.ts'
-import { HISTORY_MS, type Reader, type Trouble, type UnequalScenario } from './unequal-scenario.ts'
+import {
+  type CutOff,
+  HISTORY_MS,
+  isOwn,
+  type Reader,
+  type Trouble,
+  type UnequalScenario,
+  type Writer
+} from './unequal-scenario.ts'
+import { write } from './unequal-writers.ts'
 import { World } from './world.ts'
 
 /** How long feeds and channels get to recover after the last trouble. */
 const RECOVERY_MS = 240_000
+/** A feed with a filter has subscribed this long after it has started, or after a sleep. */
+const SUBSCRIBED_MS = 45_000
 /** A reader that takes longer than this is stuck. */
 const MAX_READ_MS = 1_800_000
 
@@ -32,11 +45,14 @@ interface Result {
   readonly untilMs?: number
 }
 
-/** An app whose nodes differ in history, distance and shards. */
+/** An app whose nodes differ in history, distance and shards, and one of which may stop relaying. */
 export class UnequalSimulation {
   readonly #scenario: UnequalScenario
   readonly #world: World
+  readonly #startMs: number
   readonly #violations: string[] = []
+  /** When each of other people's new messages was published. One that came during a sleep has no entry. */
+  readonly #publishedAtMs = new Map<string, number>()
   #published = 0
 
   constructor(scenario: UnequalScenario, random: Random) {
@@ -44,6 +60,7 @@ export class UnequalSimulation {
     const link = { kbit: 10_000, latencyMs: 25, maxFrameBytes: 65_536, keepsDeadConnections: false }
     this.#scenario = scenario
     this.#world = new World({ host: 'mini', nodeCount: nodes.length, shards, ...link }, random)
+    this.#startMs = Date.now()
     const { network } = this.#world
     for (const [index, node] of nodes.entries()) {
       const since = node.historyMs.map((ms) => BigInt(Date.now() - ms) * 1_000_000n)
@@ -61,16 +78,23 @@ export class UnequalSimulation {
   /** Returns the violations of the rules. */
   async run(): Promise<string[]> {
     const world = this.#world
-    const { troubles, readers, shards, namesNetwork, counts } = this.#scenario
+    const { troubles, cutOff, readers, writers, shards, namesNetwork } = this.#scenario
     try {
       for (const trouble of troubles) {
         setTimeout(() => this.#apply(trouble), trouble.atMs)
       }
-      const calmMs = Math.max(0, ...troubles.map(({ atMs, forMs }) => atMs + forMs))
+      if (cutOff) {
+        setTimeout(() => this.#cut(cutOff), cutOff.atMs)
+      }
+      const periods = [...troubles, ...(cutOff ? [cutOff] : [])]
+      const calmMs = Math.max(0, ...periods.map(({ atMs, forMs }) => atMs + forMs))
       const recovered = world.clock.sleep(calmMs + RECOVERY_MS)
       // New messages arrive during the troubles, and after them.
-      for (const atMs of [10_000, calmMs + 30_000]) {
-        setTimeout(() => Object.keys(counts).map((topic) => this.#publish(topic, 0)), atMs)
+      for (const atMs of [10_000, 70_000, 95_000, calmMs + 30_000]) {
+        setTimeout(
+          () => this.#publishNews(0).map((one) => this.#publishedAtMs.set(one, atMs)),
+          atMs
+        )
       }
       const network = namesNetwork ? { clusterId: CLUSTER_ID, shards } : undefined
       const node = await world.createNode({ network })
@@ -80,7 +104,14 @@ export class UnequalSimulation {
         const result = await this.#read(reader, node, recovered, closers)
         this.#judge(`reader ${index} (${reader.kind})`, reader, result)
       })
-      await world.waitFor(Promise.all(reading), MAX_READ_MS)
+      const writing = writers.map(async (writer, index) => {
+        await world.clock.sleep(writer.atMs)
+        const text = `writer ${index} (${writer.kind})`
+        const isStored = await write(writer, text, node, closers)
+        await recovered
+        this.#judgeWriter(text, writer, isStored())
+      })
+      await world.waitFor(Promise.all([...reading, ...writing]), MAX_READ_MS)
       const closing = [...closers.map((close) => close()), node.close()]
       await world.waitFor(Promise.all(closing), 60_000)
       return this.#violations
@@ -89,14 +120,31 @@ export class UnequalSimulation {
     }
   }
 
-  #publish(topic: string, ageMs: number): void {
-    this.#world.network.publish(topic, new TextEncoder().encode(`m${this.#published++}`), ageMs)
+  #publish(topic: string, ageMs: number): string {
+    const text = `m${this.#published++}`
+    this.#world.network.publish(topic, new TextEncoder().encode(text), ageMs)
+    return text
+  }
+
+  #publishNews(ageMs: number): string[] {
+    return Object.keys(this.#scenario.counts).map((topic) => this.#publish(topic, ageMs))
+  }
+
+  #cut({ node, forMs, unawareMs }: CutOff): void {
+    const apart = this.#world.network.apart.get(node)!
+    apart.isCutOff = true
+    if (unawareMs < forMs) {
+      setTimeout(() => (apart.isAlone = true), unawareMs)
+    }
+    setTimeout(() => (apart.isCutOff = apart.isAlone = false), forMs)
   }
 
   #apply({ kind, node, forMs }: Trouble): void {
     const world = this.#world
     if (kind === 'sleep') {
       world.apply({ kind, forMs })
+      this.#publishNews(forMs / 2)
+      this.#publishNews(1_000)
     } else if (kind === 'slow sockets') {
       world.link.openingMs = 3_500
       setTimeout(() => (world.link.openingMs = 0), forMs)
@@ -173,13 +221,14 @@ export class UnequalSimulation {
 
   /** Scrolls to the end at once, and again after the recovery. */
   async #readFeed(
-    { contentTopics, size: pageSize, strategy, pauseMs }: Reader,
+    { contentTopics, size: pageSize, strategy, isLive, pauseMs }: Reader,
     node: LightNode,
     recovered: Promise<void>,
     closers: (() => unknown)[]
   ): Promise<Result> {
     const { clock } = this.#world
-    const options = { codec, pageSize, strategy: STRATEGIES[strategy] }
+    const filter = isLive ? new FilterClient(node) : undefined
+    const options = { codec, pageSize, filter, strategy: STRATEGIES[strategy] }
     const feed = createFeed(new StoreClient(node), { contentTopics }, options)
     closers.push(feed.subscribe(() => {}))
     const scroll = async (): Promise<void> => {
@@ -213,25 +262,83 @@ export class UnequalSimulation {
     return { texts: channel.messages.map(({ data }) => data), isComplete: true }
   }
 
-  /** Each message comes once. A complete result has all that the first node of each shard has. */
-  #judge(name: string, { contentTopics }: Reader, result: Result): void {
-    const { texts, isComplete, untilMs = Infinity } = result
+  /** The histories of the nodes that serve a topic, in the app's order. */
+  #historiesOf(contentTopic: string): WakuMessage[][] {
     const { network } = this.#world
-    const wanted = contentTopics.flatMap((contentTopic) => {
-      const first = this.#scenario.nodes.findIndex((_, node) =>
-        network.serves(node, { contentTopic })
+    return [...network.apart]
+      .filter(([node]) => network.serves(node, { contentTopic }))
+      .map(([, { archive }]) =>
+        archive.rows
+          .map(({ message }) => message)
+          .filter((one) => one.contentTopic === contentTopic)
       )
-      return network.apart
-        .get(first)!
-        .archive.rows.map(({ message }) => message)
-        .filter((one) => one.contentTopic === contentTopic && Number(one.timestamp) < untilMs * 1e6)
-    })
+  }
+
+  /** Returns other people's messages that a complete result must have. */
+  #findWanted(reader: Reader, contentTopic: string): WakuMessage[] {
+    const { nodes, troubles, cutOff } = this.#scenario
+    const histories = this.#historiesOf(contentTopic)
+    const isNew = ({ timestamp }: WakuMessage): boolean => Number(timestamp) / 1e6 >= this.#startMs
+    const isEverywhere = (message: WakuMessage): boolean =>
+      histories.every((one) => one.includes(message))
+    const isPushed = (message: WakuMessage): boolean => {
+      const atMs = this.#publishedAtMs.get(toText(message)) ?? -Infinity
+      const starts = [
+        reader.atMs,
+        ...troubles.map((one) => one.atMs).filter((ms) => ms < atMs + 10_000)
+      ]
+      return reader.isLive && troubles.every(isOwn) && atMs > Math.max(...starts) + SUBSCRIBED_MS
+    }
+    const asksAll = reader.strategy === 'two sources' && nodes.length === 2
+    // A node that was cut off has a hole, which a reader finds only if it asks another node, or hears from one.
+    const fillsHole = (message: WakuMessage): boolean =>
+      reader.kind === 'feed' ? asksAll || isPushed(message) : /channel|all/.test(reader.kind)
+    return [...new Set(histories.flat())]
+      .filter((message) => toText(message).startsWith('m'))
+      .filter((message) =>
+        cutOff && isNew(message)
+          ? isEverywhere(message) || fillsHole(message)
+          : histories[0]!.includes(message)
+      )
+  }
+
+  /** A message is stored once, and its writer is told so. */
+  #judgeWriter(text: string, { contentTopic, kind, atMs }: Writer, isStored: boolean): void {
+    const { cutOff, troubles } = this.#scenario
+    const { network } = this.#world
+    const countIn = (messages: WakuMessage[]): number =>
+      messages.filter((one) => toText(one) === text).length
+    const copies = countIn(network.archive.rows.map(({ message }) => message))
+    const histories = this.#historiesOf(contentTopic)
+    // Without a second node that works, no client can tell a cut-off node from a healthy one. And a sleep can outlast a timestamp.
+    const isDisturbed = troubles.some(
+      (one) => !isOwn(one) || (one.atMs > atMs - 30_000 && one.atMs < atMs + 30_000)
+    )
+    const isFair = !cutOff || (histories.length > 1 && !isDisturbed)
+    if (isFair && Math.max(copies, ...histories.map(countIn)) > 1) {
+      this.#violations.push(`${text} is stored twice`)
+    }
+    if (isFair && copies === 0 && (isStored || kind !== 'push' || !isDisturbed)) {
+      this.#violations.push(`${text} is lost`)
+    }
+    if (isFair && copies > 0 && !isStored && !isDisturbed) {
+      this.#violations.push(`${text} is stored, but not confirmed`)
+    }
+  }
+
+  /** Each message comes once. A complete result has all that the first node of each shard has. */
+  #judge(name: string, reader: Reader, result: Result): void {
+    const { texts, isComplete, untilMs = Infinity } = result
+    const wanted = reader.contentTopics
+      .flatMap((contentTopic) => this.#findWanted(reader, contentTopic))
+      .filter(({ timestamp }) => Number(timestamp) < untilMs * 1e6)
     const missing = wanted.map(toText).filter((one) => !texts.includes(one))
     if (isComplete && missing.length > 0) {
       this.#violations.push(`${name} lacks ${missing.length} of ${wanted.length} messages`)
     }
-    if (new Set(texts).size < texts.length) {
-      this.#violations.push(`${name} has ${texts.length - new Set(texts).size} duplicates`)
+    const others = texts.filter((one) => one.startsWith('m')) // Writers are judged by themselves.
+    if (new Set(others).size < others.length) {
+      this.#violations.push(`${name} has ${others.length - new Set(others).size} duplicates`)
     }
   }
 }
