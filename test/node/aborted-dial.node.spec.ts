@@ -24,7 +24,7 @@ describe('an aborted dial', () => {
       await askEcho(node, { peerId: first.peerId }) // the node makes no connection to the second peer on its own from now on
       for (let turns = 0; turns < 400; turns += 1) {
         const controller = new AbortController()
-        const asked = caught(askEcho(node, { peerId: second.peerId, signal: controller.signal }))
+        const asked = caught(node.dial(second.address, { signal: controller.signal }))
         for (let count = 0; count < turns; count++) {
           await Promise.resolve()
         }

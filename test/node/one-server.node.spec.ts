@@ -5,10 +5,14 @@ import { type Browser, chromium } from 'playwright-core'
 import type * as library from 'waku-light/node'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { serveBuiltPage, type TestPage } from '../helpers/test-page.ts'
+import { startBlackHole, stopRawServers } from './helpers/raw-server.ts'
 import { startScriptedNode, stopScriptedNodes } from './helpers/scripted-node.ts'
 
 /** A global variable in the page. */
 declare const page: typeof library
+
+/** How long the proxy takes for an upgrade, by path. It never answers any other. */
+const DELAYS_MS: Record<string, number> = { '/good': 0, '/slow': 3_600 }
 
 describe('service nodes behind one proxy, in Chromium [slow]', () => {
   let browser: Browser
@@ -21,10 +25,11 @@ describe('service nodes behind one proxy, in Chromium [slow]', () => {
     sockets.push(socket.on('error', () => {}))
     socket.once('data', (request) => {
       paths.push(String(request).split(' ')[1]!)
-      if (paths.at(-1) === '/good') {
+      const delayMs = DELAYS_MS[paths.at(-1)!]
+      if (delayMs !== undefined) {
         const far = createConnection(port, '127.0.0.1').on('error', () => {})
         sockets.push(far)
-        far.write(request)
+        setTimeout(() => far.write(request), delayMs)
         socket.pipe(far).pipe(socket)
       }
     })
@@ -45,6 +50,7 @@ describe('service nodes behind one proxy, in Chromium [slow]', () => {
       socket.destroy()
     }
     await stopScriptedNodes()
+    await stopRawServers()
   })
 
   /** Returns whether a light node connects within a time, and the upgrades that it has sent until then. */
@@ -61,7 +67,7 @@ describe('service nodes behind one proxy, in Chromium [slow]', () => {
           setTimeout(resolve, timeoutMs, false)
         })
       },
-      { serviceNodes: names.map((name) => `${origin}/${name}`), timeoutMs }
+      { serviceNodes: names.map((name) => new URL(name, origin).href), timeoutMs }
     )
     await tab.close()
     return { isConnected, paths: [...paths] }
@@ -71,6 +77,13 @@ describe('service nodes behind one proxy, in Chromium [slow]', () => {
     const { isConnected, paths } = await connect(['hung', 'good'], 25_000)
     expect(isConnected).to.equal(true)
     expect(paths.slice(0, 2)).to.deep.equal(['/hung', '/good'])
+  })
+
+  it('does not restart a slow upgrade for one to another port', async () => {
+    const spare = await startBlackHole('tcp')
+    const { isConnected, paths } = await connect(['slow', `ws://127.0.0.1:${spare.port}`], 25_000)
+    expect(isConnected).to.equal(true)
+    expect(paths).to.deep.equal(['/slow'])
   })
 
   it('does not let two upgrades that hang push each other out', async () => {

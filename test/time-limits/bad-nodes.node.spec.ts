@@ -381,11 +381,12 @@ describe('several service nodes, in a simulation', () => {
     expect(world.network.exchanges.filter(({ service }) => service === 'push')).to.have.length(1)
   })
 
-  it('does not believe the accepting node while a working one lacks the message', async () => {
+  it('believes the accepting node only once the working one that lacked the message has got it', async () => {
     const { world, confirm, setApart } = await start(3)
-    setApart(1, true)
+    const lacking = setApart(1, true)
     FAULTS.hung(world, 2, OUTAGE_MS)
-    expect(await confirm()).to.include({ stored: false })
+    expect(await confirm()).to.include({ stored: true })
+    expect(lacking.rows).to.have.length(1)
   })
 
   it('takes no healthy node for silent while it is dialed over a slow link', async () => {

@@ -113,8 +113,14 @@ describe("LightPushClient.push, confirm: 'stored'", () => {
     full.add(message, '/waku/2/rs/1/2')
     const found = { status: 'published', stored: true, asked: ['1'] }
     expect(await pushTo(empty, full)).to.deep.equal(found)
-    const missing = { status: 'published', stored: false, asked: ['1'] }
-    expect(await pushTo(full, empty)).to.deep.equal(missing)
+  })
+
+  it('asks the accepting node once the other one has got the message too, even if that does not keep it', async () => {
+    const [empty, full] = [new Archive(), new Archive()]
+    full.add(message, '/waku/2/rs/1/2')
+    const found = { status: 'published', stored: true, asked: ['1', '0'] }
+    expect(await pushTo(full, empty)).to.deep.equal(found)
+    expect(await pushTo(empty, empty)).to.deep.equal({ ...found, stored: false })
   })
 
   it('believes the only node', async () => {

@@ -1,0 +1,210 @@
+import { expect } from 'chai'
+import { text } from 'waku-light/channel'
+import { FilterClient } from 'waku-light/filter'
+import { LightPushClient, type PushOptions } from 'waku-light/light-push'
+import { createOutbox, memoryStorage } from 'waku-light/outbox'
+import { StoreClient } from 'waku-light/store'
+import { encodeWakuMessage } from 'waku-light/wire'
+import { Archive } from '../helpers/archive.ts'
+import { FAULTS, ROOM, Setting } from './bad-nodes.ts'
+import { write } from './unequal-writers.ts'
+import type { WorldInit } from './world.ts'
+
+const codec = text()
+const CRITERIA = { contentTopics: [ROOM] }
+
+describe('a node without relay peers, in a simulation', () => {
+  let setting: Setting
+  afterEach(() => setting.close())
+
+  /** Each node has a history of its own, and some are cut off. */
+  async function start(nodeCount: number, cutOff: number[], init?: Partial<WorldInit>) {
+    setting = new Setting(nodeCount, init)
+    const { world } = setting
+    const { network } = world
+    for (let index = 0; index < nodeCount; index++) {
+      network.apart.set(index, { archive: new Archive(), isCutOff: cutOff.includes(index) })
+    }
+    const node = setting.keep(await world.createNode())
+    const store = new StoreClient(node)
+    const lightPush = new LightPushClient(node, { store })
+    const run = <T>(call: Promise<T>): Promise<T> => world.waitFor(call, 40_000)
+    const push = (options?: PushOptions) =>
+      run(lightPush.push({ contentTopic: ROOM, payload: setting.payload() }, options))
+    /** The nodes that have got requests, in order. */
+    const asked = (service: string, from = 0): number[] =>
+      network.exchanges
+        .slice(from)
+        .flatMap((one) => (one.service === service ? one.socket.node : []))
+    const rowsOf = ({ archive }: { archive: Archive }) =>
+      archive.rows.filter(({ message }) => message.contentTopic === ROOM)
+    return { world, network, node, store, lightPush, run, push, asked, rowsOf }
+  }
+
+  describe('publishing', () => {
+    for (const kind of ['push', 'outbox', 'channel'] as const) {
+      for (const cutOff of [0, 1]) {
+        it(`stores the message of a ${kind} once if node ${cutOff} is cut off${kind === 'channel' ? ' [slow]' : ''}`, async () => {
+          const { world, network, node, run, asked, rowsOf } = await start(2, [cutOff])
+          const closers: (() => Promise<void>)[] = []
+          const isStored = await run(write({ kind, contentTopic: ROOM }, 'once', node, closers))
+          closers.forEach((close) => setting.keep({ close }))
+          await world.clock.pass(6_000)
+          expect(isStored()).to.equal(true)
+          await world.clock.pass(100_000)
+          expect(asked('push')).to.deep.equal([0, 1])
+          expect(rowsOf(network)).to.have.length(1)
+        })
+      }
+    }
+
+    it('takes "no relay peers" for an answer, and reports the further attempt', async () => {
+      const { network, push } = await start(2, [1])
+      network.apart.get(1)!.isAlone = true
+      const events: string[] = []
+      const result = await push({ confirm: 'stored', onProgress: ({ type }) => events.push(type) })
+      expect(result).to.include({ status: 'published', stored: true })
+      expect(result.attempts.map(({ reason }) => reason)).to.deep.equal(['accepted', 'not-relayed'])
+      expect(events.filter((type) => type === 'light-push:attempted')).to.have.length(2)
+    })
+
+    it('goes on publishing at the first node afterwards', async () => {
+      const { push, asked } = await start(2, [1])
+      await push({ confirm: 'stored' })
+      await push()
+      expect(asked('push')).to.deep.equal([0, 1, 0])
+    })
+
+    it('gets a message past two nodes that are cut off', async () => {
+      const { network, push, rowsOf } = await start(3, [0, 1])
+      expect(await push({ confirm: 'stored' })).to.include({ stored: true })
+      expect(rowsOf(network)).to.have.length(1)
+    })
+
+    for (const options of [{ retry: false }, { maxAttempts: 1 }]) {
+      it(`makes no further attempt with ${JSON.stringify(options)}`, async () => {
+        const { push, asked } = await start(2, [0])
+        expect(await push({ confirm: 'stored', ...options })).to.include({ stored: false })
+        expect(asked('push')).to.deep.equal([0])
+      })
+    }
+
+    it('does not say stored if the node that lacks the message refuses it', async () => {
+      const { world, push, asked } = await start(2, [0])
+      const refusal = { nodes: [1], service: 'push', by: 'forbidden', perTenSeconds: 0 } as const
+      world.apply({ kind: 'refusal', ...refusal, forMs: 60_000 })
+      expect(await push({ confirm: 'stored' })).to.include({ status: 'published', stored: false })
+      expect(asked('push')).to.deep.equal([0, 1])
+    })
+
+    for (const reportsClock of [false, true]) {
+      it(`stops after ${reportsClock ? 'the node that reports' : 'two further nodes with'} a wrong clock`, async () => {
+        const { push, asked } = await start(5, [], { skewMs: 60_000, reportsClock })
+        const { stored, error } = await push({ confirm: 'stored' })
+        expect(stored).to.equal(false)
+        expect(error?.code).to.equal(reportsClock ? 'ERR_NOT_STORED' : undefined)
+        expect(asked('push')).to.have.length(reportsClock ? 1 : 3)
+      })
+    }
+
+    for (const hasProof of [false, true]) {
+      it(`lets an outbox repeat the very same bytes, ${hasProof ? 'with' : 'without'} a proof`, async () => {
+        const { world, network, store, lightPush, rowsOf } = await start(2, [1])
+        let proofs = 0
+        const proof = hasProof ? async () => Uint8Array.of(++proofs) : undefined
+        const components = { lightPush, store, storage: memoryStorage() }
+        const outbox = setting.keep(await createOutbox(components, { confirm: 'stored', proof }))
+        const extras = { meta: Uint8Array.of(7), version: 1 }
+        await outbox.enqueue({ contentTopic: ROOM, payload: setting.payload(), ...extras })
+        await world.clock.pass(10_000)
+        const [first, second] = [...network.apart.values()].map((one) =>
+          rowsOf(one).map(({ message }) => encodeWakuMessage(message))
+        )
+        expect(second).to.have.length(1)
+        expect(second).to.deep.equal(first)
+        expect(proofs).to.equal(Number(hasProof))
+      })
+    }
+
+    it("does not bypass an app's own push that changes the content", async () => {
+      const { world, node, store, asked } = await start(2, [1])
+      class Encrypting extends LightPushClient {
+        override push = ((message, options) =>
+          super.push({ ...message, payload: Uint8Array.of(9) }, options)) as LightPushClient['push']
+      }
+      const components = { lightPush: new Encrypting(node), store, storage: memoryStorage() }
+      const outbox = setting.keep(await createOutbox(components, { confirm: 'stored' }))
+      await outbox.enqueue({ contentTopic: ROOM, payload: setting.payload() })
+      await world.clock.pass(30_000)
+      expect(asked('push')).to.deep.equal([0])
+    })
+  })
+
+  describe('follow with a filter', () => {
+    async function startFollowing(nodeCount: number, cutOff: number[], isPinned = false) {
+      const started = await start(nodeCount, cutOff)
+      const { world, network, node, store } = started
+      const texts: string[] = []
+      const stop = new AbortController()
+      const own = { codec, filter: new FilterClient(node), signal: stop.signal }
+      const messages = store.follow(CRITERIA, {
+        ...own,
+        peerId: isPinned ? setting.peerId(0) : undefined
+      })
+      Array.fromAsync(messages, ({ data }) => texts.push(data)).catch(() => {})
+      setting.keep({ close: async () => stop.abort() })
+      await world.clock.pass(5_000)
+      const say = async (data: string, waitMs: number): Promise<void> => {
+        network.publish(ROOM, new TextEncoder().encode(data))
+        await world.clock.pass(waitMs)
+      }
+      return { ...started, texts, say }
+    }
+
+    it('moves to the node that has the messages, and leaves other calls where they are', async () => {
+      const { network, store, run, asked, texts, say } = await startFollowing(2, [0])
+      await say('one', 5_000)
+      await say('two', 1_000)
+      expect(texts).to.deep.equal(['one', 'two'])
+      const { length } = network.exchanges
+      await run(store.page(CRITERIA))
+      expect(asked('store', length)).to.deep.equal([0])
+    })
+
+    it('returns to the best node when that one fails', async () => {
+      const { world, network, asked, texts, say } = await startFollowing(2, [0])
+      await say('one', 5_000)
+      network.apart.get(0)!.isCutOff = false
+      FAULTS.hung(world, 1, 30_000)
+      await say('two', 120_000)
+      const { length } = network.exchanges
+      await say('three', 30_000)
+      expect(texts).to.deep.equal(['one', 'two', 'three'])
+      expect(asked('store', length)).to.not.include(1)
+    })
+
+    it('rarely asks another node, and stays, if no store keeps the messages', async () => {
+      const { network, asked, say } = await startFollowing(2, [])
+      for (const apart of [...network.apart.keys()]) {
+        network.apart.set(apart, { archive: new Archive(), isCutOff: false, since: [2n ** 62n] })
+      }
+      for (let count = 0; count < 60; count++) {
+        await say('junk', 1_000)
+      }
+      expect(asked('store').filter((node) => node === 1).length).to.be.within(1, 6)
+    })
+
+    it('asks no other node if all are healthy', async () => {
+      const { asked, texts, say } = await startFollowing(2, [])
+      await say('one', 30_000)
+      expect(texts).to.deep.equal(['one'])
+      expect(asked('store')).to.not.include(1)
+    })
+
+    it('stays at a node that the app has named', async () => {
+      const { asked, say } = await startFollowing(2, [0], true)
+      await say('one', 30_000)
+      expect(asked('store')).to.not.include(1)
+    })
+  })
+})
