@@ -381,11 +381,11 @@ describe('several service nodes, in a simulation', () => {
     expect(world.network.exchanges.filter(({ service }) => service === 'push')).to.have.length(1)
   })
 
-  it('believes the accepting node only once the working one that lacked the message has got it', async () => {
+  it('does not believe the accepting node if a working one lacked the message, and the third is hung', async () => {
     const { world, confirm, setApart } = await start(3)
     const lacking = setApart(1, true)
     FAULTS.hung(world, 2, OUTAGE_MS)
-    expect(await confirm()).to.include({ stored: true })
+    expect(await confirm()).to.include({ stored: 'unknown' })
     expect(lacking.rows).to.have.length(1)
   })
 

@@ -84,6 +84,16 @@ export class Setting {
   }
 }
 
+/** Adds the texts of a call of `follow` to a list as they arrive, until the call is aborted. */
+export function collectTexts(messages: AsyncIterable<{ data: string }>, texts: string[]): void {
+  const read = async (): Promise<void> => {
+    for await (const { data } of messages) {
+      texts.push(data)
+    }
+  }
+  read().catch(() => {})
+}
+
 /** Each breaks a node for a time. */
 export const FAULTS = {
   silent: ({ link }, node, forMs) => link.kill(node, forMs),

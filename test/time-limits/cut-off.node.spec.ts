@@ -6,7 +6,7 @@ import { createOutbox, memoryStorage } from 'waku-light/outbox'
 import { StoreClient } from 'waku-light/store'
 import { encodeWakuMessage } from 'waku-light/wire'
 import { Archive } from '../helpers/archive.ts'
-import { FAULTS, ROOM, Setting } from './bad-nodes.ts'
+import { collectTexts, FAULTS, ROOM, Setting } from './bad-nodes.ts'
 import { write } from './unequal-writers.ts'
 import type { WorldInit } from './world.ts'
 
@@ -41,10 +41,15 @@ describe('a node without relay peers, in a simulation', () => {
     return { world, network, node, store, lightPush, run, push, asked, rowsOf }
   }
 
+  function forbidPushes(node: number): void {
+    const rule = { service: 'push', by: 'forbidden', perTenSeconds: 0, forMs: 60_000 } as const
+    setting.world.apply({ kind: 'refusal', nodes: [node], ...rule })
+  }
+
   describe('publishing', () => {
     for (const kind of ['push', 'outbox', 'channel'] as const) {
       for (const cutOff of [0, 1]) {
-        it(`stores the message of a ${kind} once if node ${cutOff} is cut off${kind === 'channel' ? ' [slow]' : ''}`, async () => {
+        it(`stores the message of one ${kind} once if node ${cutOff} is cut off${kind === 'channel' ? ' [slow]' : ''}`, async () => {
           const { world, network, node, run, asked, rowsOf } = await start(2, [cutOff])
           const closers: (() => Promise<void>)[] = []
           const isStored = await run(write({ kind, contentTopic: ROOM }, 'once', node, closers))
@@ -81,6 +86,45 @@ describe('a node without relay peers, in a simulation', () => {
       expect(rowsOf(network)).to.have.length(1)
     })
 
+    for (const fault of ['down', 'forbidden'] as const) {
+      it(`does not take its own copies for proof while the only node that relays is ${fault}`, async () => {
+        const { world, network, node, run, rowsOf } = await start(3, [0, 1])
+        if (fault === 'down') {
+          FAULTS.down(world, 2, 60_000)
+        } else {
+          forbidPushes(2)
+        }
+        const closers: (() => Promise<void>)[] = []
+        const isStored = await run(
+          write({ kind: 'outbox', contentTopic: ROOM }, 'once', node, closers)
+        )
+        setting.keep({ close: closers[0]! })
+        await world.clock.pass(55_000)
+        expect(isStored()).to.equal(false)
+        await world.clock.pass(150_000)
+        expect([isStored(), rowsOf(network).length]).to.deep.equal([true, 1])
+      })
+    }
+
+    it('holds no grudge against a node that was once slow to take the message', async () => {
+      const { world, network, node, lightPush, run, push, asked } = await start(2, [1])
+      let attempts = 0
+      const onProgress: PushOptions['onProgress'] = ({ type }) => {
+        if (type === 'light-push:attempt' && ++attempts === 2) {
+          network.delaysMs.set(1, 3_000)
+          setTimeout(() => network.delaysMs.clear(), 1_000)
+        }
+      }
+      const message = { contentTopic: ROOM, payload: setting.payload() }
+      await run(lightPush.push(message, { confirm: 'stored', onProgress }))
+      const peers = node.servicePeers.candidates(['/vac/waku/lightpush/3.0.0'])
+      expect(peers.some(({ isFailing }) => isFailing)).to.equal(false)
+      await world.clock.pass(60_000)
+      const { length } = network.exchanges
+      expect(await push({ confirm: 'stored' })).to.include({ stored: true })
+      expect(asked('push', length)).to.deep.equal([0, 1])
+    })
+
     for (const options of [{ retry: false }, { maxAttempts: 1 }]) {
       it(`makes no further attempt with ${JSON.stringify(options)}`, async () => {
         const { push, asked } = await start(2, [0])
@@ -90,20 +134,19 @@ describe('a node without relay peers, in a simulation', () => {
     }
 
     it('does not say stored if the node that lacks the message refuses it', async () => {
-      const { world, push, asked } = await start(2, [0])
-      const refusal = { nodes: [1], service: 'push', by: 'forbidden', perTenSeconds: 0 } as const
-      world.apply({ kind: 'refusal', ...refusal, forMs: 60_000 })
+      const { push, asked } = await start(2, [0])
+      forbidPushes(1)
       expect(await push({ confirm: 'stored' })).to.include({ status: 'published', stored: false })
       expect(asked('push')).to.deep.equal([0, 1])
     })
 
     for (const reportsClock of [false, true]) {
-      it(`stops after ${reportsClock ? 'the node that reports' : 'two further nodes with'} a wrong clock`, async () => {
+      it(`stops after ${reportsClock ? 'the node that reports' : 'three further nodes with'} a wrong clock`, async () => {
         const { push, asked } = await start(5, [], { skewMs: 60_000, reportsClock })
         const { stored, error } = await push({ confirm: 'stored' })
         expect(stored).to.equal(false)
         expect(error?.code).to.equal(reportsClock ? 'ERR_NOT_STORED' : undefined)
-        expect(asked('push')).to.have.length(reportsClock ? 1 : 3)
+        expect(asked('push')).to.have.length(reportsClock ? 1 : 4)
       })
     }
 
@@ -151,7 +194,7 @@ describe('a node without relay peers, in a simulation', () => {
         ...own,
         peerId: isPinned ? setting.peerId(0) : undefined
       })
-      Array.fromAsync(messages, ({ data }) => texts.push(data)).catch(() => {})
+      collectTexts(messages, texts)
       setting.keep({ close: async () => stop.abort() })
       await world.clock.pass(5_000)
       const say = async (data: string, waitMs: number): Promise<void> => {
@@ -181,6 +224,22 @@ describe('a node without relay peers, in a simulation', () => {
       await say('three', 30_000)
       expect(texts).to.deep.equal(['one', 'two', 'three'])
       expect(asked('store', length)).to.not.include(1)
+    })
+
+    it('returns to the best node after two minutes', async () => {
+      const { world, network, asked, say } = await startFollowing(2, [0])
+      await say('one', 125_000)
+      const { length } = network.exchanges
+      await world.clock.pass(30_000)
+      expect(new Set(asked('store', length))).to.deep.equal(new Set([0]))
+    })
+
+    it('asks again if the node that has pushed a message is away just then', async () => {
+      const { world, texts, say } = await startFollowing(2, [0])
+      await say('one', 1_000)
+      FAULTS.down(world, 1, 10_000)
+      await world.clock.pass(120_000)
+      expect(texts).to.deep.equal(['one'])
     })
 
     it('rarely asks another node, and stays, if no store keeps the messages', async () => {

@@ -9,7 +9,7 @@ import {
   sources
 } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
-import { FAULTS, ROOM, Setting } from './bad-nodes.ts'
+import { collectTexts, FAULTS, ROOM, Setting } from './bad-nodes.ts'
 import { NETWORK } from './network.ts'
 import { TOPICS } from './unequal-scenario.ts'
 import type { WorldInit } from './world.ts'
@@ -52,15 +52,15 @@ describe('restarts and sleep, in a simulation', () => {
     const texts: string[] = []
     const stop = new AbortController()
     const messages = store.follow(criteria, { ...options, codec, signal: stop.signal })
-    Array.fromAsync(messages, ({ data }) => texts.push(data)).catch(() => {})
+    collectTexts(messages, texts)
     setting.keep({ close: async () => stop.abort() })
     return texts
   }
 
   describe('redundancy', () => {
     for (const [fault, outageMs, gapMs] of [
-      ['down', 5_000, 500],
-      ['down', 30_000, 15_000],
+      ['down', 15_000, 500],
+      ['down', 40_000, 5_000],
       ['silent', 30_000, 500]
     ] as const) {
       it(`reaches a distant node that was ${fault}, with a push every ${gapMs} ms`, async () => {
@@ -106,7 +106,7 @@ describe('restarts and sleep, in a simulation', () => {
 
     it('does not drop the farther node after a sleep', async () => {
       const { world, say, connect, run, pass } = create(2)
-      world.link.distancesMs.set(1, 50)
+      world.link.distancesMs.set(1, 150)
       const store = new StoreClient(await connect())
       const read = async () => (await store.queryPages(CRITERIA, { strategy }).next()).value
       await run(read())
@@ -114,19 +114,20 @@ describe('restarts and sleep, in a simulation', () => {
       await run(read())
       world.apply({ kind: 'sleep', forMs: 600_000 })
       say('meanwhile', { only: 1, ageMs: 300_000 })
-      const page: SourcesPage = await run(read().catch(read))
+      await run(store.page(CRITERIA, { strategy, timeoutMs: 3_000 }).catch(() => {}))
+      const page: SourcesPage = await run(read())
       expect(page.sources.map(({ state }) => state)).to.deep.equal(['complete', 'complete'])
       expect(page.messages).to.have.length(1)
     })
 
     it('waits for the dial of a node that is back from a restart', async () => {
-      const { world, say, connect, run, pass } = create(2)
+      const { world, say, connect, run, pass } = create(2, { latencyMs: 200 })
       FAULTS.down(world, 1, 20_000)
       say('rare', { only: 1, ageMs: 300_000 })
       const store = new StoreClient(await connect())
       const count = async () => (await run(store.page(CRITERIA, { strategy }))).messages.length
-      expect([await count(), await count()]).to.deep.equal([0, 0])
-      await pass(30_000)
+      expect([await count(), await count(), await count()]).to.deep.equal([0, 0, 0])
+      await pass(25_000)
       expect(await count()).to.equal(1)
     })
 
@@ -156,6 +157,19 @@ describe('restarts and sleep, in a simulation', () => {
       }
       const sizes = world.network.exchanges.map(({ answerBytes }) => answerBytes)
       expect(Math.max(...sizes)).to.be.below(10_000)
+    })
+
+    it("rarely downloads a feed's page again while a node stays away", async () => {
+      const { world, say, connect, pass } = create(2)
+      say('x'.repeat(10_000), { ageMs: 600_000 })
+      say('newest', { ageMs: 300_000 })
+      FAULTS.down(world, 1, FOREVER_MS)
+      const feed = createFeed(new StoreClient(await connect()), CRITERIA, { codec, strategy })
+      const leave = feed.subscribe(() => {})
+      await pass(600_000)
+      leave()
+      const downloads = world.network.exchanges.filter(({ answerBytes }) => answerBytes > 10_000)
+      expect(downloads.length).to.be.within(2, 5)
     })
 
     it('fills the pages of a feed when a node is back, although another one is gone', async () => {

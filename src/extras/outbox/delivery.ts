@@ -83,6 +83,8 @@ export class Delivery {
   #silent: readonly string[] = []
   /** The attempts to bring that message to further nodes. */
   #spreads: readonly PushAttempt[] = []
+  /** How many earlier copies are no longer looked up. We have brought them to further nodes ourselves, so finding them proves nothing. */
+  #outdated = 0
 
   constructor(session: OutboxSession, batches: LookUps, id: string, queue: Queue) {
     this.#session = session
@@ -163,7 +165,12 @@ export class Delivery {
     if (state === 'sending' && isFresh(entry, settings)) {
       return await this.#send(entry, last)
     }
-    if (found === false && isThorough && (await this.#spread(entry, last))) {
+    if (
+      found === false &&
+      isThorough &&
+      isFresh(entry, settings) &&
+      (await this.#spread(entry, last))
+    ) {
       return undefined
     }
     const settlingMs = backoffMs(SETTLING, sent.length - 1) - ageMs(last, settings)
@@ -193,8 +200,9 @@ export class Delivery {
   ): Promise<SentMessage | false | 'no-answer' | 'forbidden'> {
     const { signal } = this.#session
     try {
-      const others = [...this.#silent, ...findReached(this.#spreads)]
-      const found = await this.#batches.find(entry, store, signal, others)
+      const wanted = { ...entry, sent: entry.sent.slice(this.#outdated) }
+      const spreadTo = findReached(this.#spreads)
+      const found = await this.#batches.find(wanted, store, signal, this.#silent, spreadTo)
       this.#failedLookups = 0
       this.#session.onAnswer(entry.contentTopic)
       return found
@@ -210,7 +218,7 @@ export class Delivery {
     const { components, entries, semaphores, settings, signal } = this.#session
     const spread = components.lightPush[SPREAD]
     const { acceptedBy } = last
-    if (!spread || !acceptedBy || !isFresh(entry, settings)) {
+    if (!spread || !acceptedBy) {
       return false
     }
     const checkAge = (): Error | undefined =>
@@ -279,6 +287,8 @@ export class Delivery {
     this.#tooSlow = isProved ? tooSlow : undefined
     if (result.status === 'published' || acceptedBy.length > 0) {
       this.#lookups = 0
+      this.#outdated =
+        findReached(this.#spreads).length > 0 ? saved.sent.length - 1 : this.#outdated
       this.#spreads = []
       this.#silent = result.attempts.flatMap((one) =>
         one.reason === 'no-answer' ? one.peerId : []

@@ -1,6 +1,6 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import type { PresenceStore } from '../../light-push/options.ts'
-import { findInStore } from '../../light-push/sending/look-up.ts'
+import { findInStore, type LookUpOptions } from '../../light-push/sending/look-up.ts'
 import type { OutboxEntry, SentMessage } from './entry.ts'
 import type { OutboxSettings } from './options.ts'
 import { ageMs, MAX_RESEND_AGE_MS } from './push-entry.ts'
@@ -41,20 +41,28 @@ export class LookUps {
   /**
    * Returns the last message of an entry that a store node has, or false. Rejects if no node answers.
    *
-   * @param others - the nodes that got the message too, beyond those that the entry names
+   * @param silent - the nodes that got the message too, but did not answer
+   * @param spreadTo - the nodes that got it later
    */
   async find(
     entry: OutboxEntry,
     store: PresenceStore,
     signal: AbortSignal,
-    others: readonly string[]
+    silent: readonly string[],
+    spreadTo: readonly string[]
   ): Promise<SentMessage | false> {
     const { sent } = entry
-    const pushedTo = [...new Set([...sent.flatMap(({ acceptedBy = [] }) => acceptedBy), ...others])]
+    const pushedTo = [...new Set([...sent.flatMap(({ acceptedBy = [] }) => acceptedBy), ...silent])]
     const last = sent.at(-1)
     // A node may leave out the topics that we may not read. Before a message counts as lost, its topic is asked about alone.
     const isOverdue = last && ageMs(last, this.#session.settings) >= MAX_RESEND_AGE_MS
-    const key = [last?.pubsubTopic, isOverdue && entry.contentTopic, ...pushedTo].join()
+    const key = [
+      last?.pubsubTopic,
+      isOverdue && entry.contentTopic,
+      ...pushedTo,
+      '+',
+      ...spreadTo
+    ].join()
     let batch = this.#batches.get(key)
     if (batch === undefined) {
       const entries: OutboxEntry[] = []
@@ -62,7 +70,7 @@ export class LookUps {
       batch = {
         entries,
         work,
-        found: work.run(() => this.#ask(key, entries, pushedTo, store, work))
+        found: work.run(() => this.#ask(key, entries, { pushedTo, spreadTo }, store, work))
       }
       this.#batches.set(key, batch)
     }
@@ -75,7 +83,7 @@ export class LookUps {
   async #ask(
     key: string,
     batch: readonly OutboxEntry[],
-    pushedTo: readonly string[],
+    recipients: Pick<LookUpOptions, 'pushedTo' | 'spreadTo'>,
     store: PresenceStore,
     work: Deadline
   ): Batch['found'] {
@@ -85,7 +93,7 @@ export class LookUps {
       const topics = [...new Set(batch.map(({ contentTopic }) => contentTopic))]
       const sent = batch.flatMap((entry) => entry.sent)
       const isThorough = isOldEnough(sent, this.#session.settings)
-      const options = { pushedTo, isThorough, signal, defaultTimeoutMs: TIMEOUT_MS }
+      const options = { ...recipients, isThorough, signal, defaultTimeoutMs: TIMEOUT_MS }
       return findInStore(store, topics, sent, options)
     }, work)
   }

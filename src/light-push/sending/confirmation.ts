@@ -37,9 +37,10 @@ export class Confirmation {
     signal: AbortSignal,
     onProgress: PushOptions['onProgress']
   ): Promise<void> {
-    const pushedTo = toPushedTo(log.ended)
+    const attempts = [...log.ended]
+    const pushedTo = toPushedTo(attempts)
     const spreadOnce = async (): Promise<boolean> => {
-      const isWorthIt = log.left > 0 && findClockError(log.ended, message) === undefined
+      const isWorthIt = log.left > 0 && findClockError(attempts, message) === undefined
       const options = { pushedTo, earlier: this.#spreads, signal, onProgress }
       const attempt = isWorthIt ? await this.#spread(message, options) : undefined
       if (attempt !== undefined) {
@@ -48,7 +49,6 @@ export class Confirmation {
       }
       return attempt !== undefined && findReached([attempt]).length > 0
     }
-    const attempts = [...log.ended]
     let absences = 0
     for (let count = 0; count < MAX_LOOKUPS && this.stored !== true; count++) {
       await this.#settings.sleep(backoffMs(this.#settings, count), signal)
@@ -73,7 +73,8 @@ export class Confirmation {
   ): Promise<boolean | undefined> {
     try {
       const found = await findInStore(this.#store, [contentTopic], [info], {
-        pushedTo: [...toPushedTo(attempts), ...findReached(this.#spreads)],
+        pushedTo: toPushedTo(attempts),
+        spreadTo: findReached(this.#spreads),
         isThorough,
         timeoutMs: this.#settings.given.attemptTimeoutMs,
         defaultTimeoutMs: this.#settings.attemptTimeoutMs,

@@ -1,6 +1,8 @@
 import { withDeadline } from '../../base/lib/async/deadline.ts'
 import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
 import { fromMilliseconds, MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
+import { isUnsupported, judge } from '../../base/lib/verdict.ts'
+import { inListedOrder } from '../../base/peers/listed.ts'
 import {
   giveUpWhenOverdue,
   isWorking,
@@ -22,6 +24,8 @@ const MAX_LOOKUP_MS = 300_000
 export interface LookUpOptions {
   /** Peer ids of the nodes that the message was pushed to. */
   readonly pushedTo: readonly string[]
+  /** Those that were sent it later, because a store node lacked it. */
+  readonly spreadTo: readonly string[]
   /** True if further nodes are asked for the messages that the first one lacks, since that one may have lost its relay peers. */
   readonly isThorough: boolean
   /** Time limit for a look-up, in milliseconds. */
@@ -42,7 +46,7 @@ interface Target {
 
 /**
  * Looks for messages of one pubsub topic. Prefers a store node outside `pushedTo`, whose answer also shows that they were relayed. If
- * none answers in time, the node that accepted them is trusted.
+ * none answers in time, the node that accepted them is trusted. But once a node has lacked them, every listed node must have been sent them.
  *
  * @returns the `messageHash` of each message that a node has
  * @throws what the look-up throws
@@ -51,8 +55,9 @@ export async function findInStore(
   store: PresenceStore,
   contentTopics: readonly string[],
   messages: readonly PreparedMessage[],
-  { pushedTo, isThorough, defaultTimeoutMs, ...options }: LookUpOptions
+  { pushedTo: firstPushedTo, spreadTo, isThorough, defaultTimeoutMs, ...options }: LookUpOptions
 ): Promise<ReadonlySet<Uint8Array>> {
+  const pushedTo = [...firstPushedTo, ...spreadTo]
   const times = messages.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
   const [first = 0n] = times
   const within = {
@@ -96,11 +101,12 @@ export async function findInStore(
     }
   }
 
-  /** Asks several of the nodes that have not answered yet. */
-  const askFurther = async (exceptPeerIds: readonly string[]): Promise<void> => {
-    const further = nodes.filter((peer) => !isAmong(peer, exceptPeerIds) && !peer.lacksService)
+  /** Asks several of these nodes at once, unless they have answered. */
+  const askEach = async (peers: readonly ServicePeer[]): Promise<void> => {
+    const exceptPeerIds = [...answered]
     await Promise.all(
-      further
+      peers
+        .filter((peer) => !isAmong(peer, exceptPeerIds) && !peer.lacksService)
         .slice(0, MAX_HEDGED_NODES - 1)
         .map((peer) => ask({ exceptPeerIds, peer, mayGiveUp: () => true }).catch(throwIfEnded))
     )
@@ -119,15 +125,19 @@ export async function findInStore(
     nodes.forEach((peer) => peer.recheck?.())
     // A node that got the message, but has no relay peers, may not have kept it.
     if (isThorough && findMissing().length > 0) {
-      nodes = nodes.filter((peer) => isAmong(peer, pushedTo))
-      await askFurther([...answered])
+      await askEach(nodes.filter((peer) => isAmong(peer, pushedTo)))
+    }
+    const mayAnswerLater = judge(error) !== 'login' && !isUnsupported(error)
+    const hasWitness = inListedOrder(nodes).some((peer) => !isAmong(peer, pushedTo))
+    if (found.size > 0 && spreadTo.length > 0 && hasWitness && mayAnswerLater) {
+      throw error
     }
     return found
   }
   const { size } = found
   if (isThorough && findMissing().length > 0) {
     const lacking = nodes.filter((peer) => isAmong(peer, answered))
-    await askFurther([...pushedTo, ...answered])
+    await askEach(nodes.filter((peer) => !isAmong(peer, pushedTo)))
     if (found.size > size) {
       lacking.forEach((peer) => peer.demote?.('lacking'))
     }

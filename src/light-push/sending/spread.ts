@@ -2,8 +2,9 @@
 // accepted it is cut off from the network, and no answer shows which. A new message would be a second one in everybody else's history.
 
 import { Deadline } from '../../base/lib/async/deadline.ts'
+import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
-import { giveUpWhenOverdue, isWorking } from '../../base/peers/patience.ts'
+import { untilOverdue } from '../../base/peers/patience.ts'
 import { hasId, type ServicePeers } from '../../base/peers/service-peers.ts'
 import { withoutOtherShards } from '../../base/peers/shards.ts'
 import type { PushOptions, PushSettings } from '../options.ts'
@@ -12,7 +13,7 @@ import { askNode, toUnsent } from './attempt.ts'
 import type { SendableMessage } from './encoded-message.ts'
 
 /** How many further nodes get one message at most. */
-const MAX_SPREADS = 2
+const MAX_SPREADS = MAX_HEDGED_NODES - 1
 
 /** The member of our own clients with which an outbox calls {@link spread}. It is a symbol, so that apps do not see it. */
 export const SPREAD: unique symbol = /* @__PURE__ */ Symbol('spread')
@@ -32,7 +33,7 @@ export type Spread = (
   options: SpreadOptions
 ) => Promise<PushAttempt | undefined>
 
-/** Makes one attempt at the best working node of the shard. Returns undefined if none is left, or if the message is too old. */
+/** Makes one attempt at the best node of the shard. Returns undefined if none is left, or if the message is too old. */
 export async function spread(
   servicePeers: ServicePeers,
   settings: PushSettings,
@@ -41,11 +42,12 @@ export async function spread(
 ): Promise<PushAttempt | undefined> {
   const reached = findReached(earlier)
   const refusing = earlier.flatMap(({ retryHelps, peerId }) => (retryHelps ? [] : peerId))
-  const asked = [...pushedTo, ...reached, ...refusing]
-  const peers = servicePeers.candidates(settings.protocols.map(({ protocol }) => protocol))
-  const peer = withoutOtherShards(peers, message.info.pubsubTopic).find(
-    (one) => isWorking(one) && !asked.some((peerId) => hasId(one, peerId))
+  const done = [...pushedTo, ...reached, ...refusing]
+  const candidates = servicePeers.candidates(settings.protocols.map(({ protocol }) => protocol))
+  const peers = withoutOtherShards(candidates, message.info.pubsubTopic).filter(
+    (one) => !one.lacksService && !done.some((peerId) => hasId(one, peerId))
   )
+  const peer = peers.find((one) => !earlier.some(({ peerId }) => hasId(one, peerId))) ?? peers[0]
   if (peer === undefined || reached.length >= MAX_SPREADS || message.checkAge() !== undefined) {
     return undefined
   }
@@ -56,7 +58,11 @@ export async function spread(
   try {
     const ticket = { bytes: () => message.bytes.length }
     const turn = await settings.queue.paceOf(peer).enter(ticket, request)
-    giveUpWhenOverdue('push', request, { peer, signal: request.signal })
+    // Unlike a timeout, an abort does not count against the node.
+    untilOverdue(request, { signal: request.signal }).then(
+      () => request.abort(),
+      () => {}
+    )
     attempt = await askNode({ peer, turn }, message.contentTopic, {
       servicePeers,
       settings,

@@ -28,6 +28,8 @@ export interface Unconfirmed {
   readonly before: string | undefined
   /** The nodes that `sources` has dropped. */
   readonly dropped?: readonly string[]
+  /** True if that is the only doubt. */
+  readonly isOnlyPartial?: boolean
 }
 
 /** The messages of a feed from one place on, without a hole, and the place where `follow` continues. */

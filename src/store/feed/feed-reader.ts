@@ -14,6 +14,12 @@ import type { FeedState } from './types.ts'
 
 const NO_MESSAGES = /* @__PURE__ */ Object.freeze([])
 
+/** The pauses before a page is asked for again, if it has failed or is unverifiable. */
+const RETRY = { minBackoffMs: STORE_DEFAULTS.intervalMs, maxBackoffMs: STORE_DEFAULTS.maxBackoffMs }
+
+/** The same if `sources` has only dropped a spare node, which may be gone for good. */
+const PARTIAL_PAGE = { minBackoffMs: 60_000, maxBackoffMs: 3_600_000 }
+
 /** Reads the pages of a feed and follows them, between `start` and `stop`. */
 export class FeedReader<T> {
   state: FeedState<T>
@@ -104,7 +110,8 @@ export class FeedReader<T> {
     }
     this.#confirming = running
     for (let failures = 0; this.#list?.unconfirmed; failures++) {
-      await pause(store, failures, running)
+      const { isOnlyPartial } = this.#list.unconfirmed
+      await pause(store, backoffMs(isOnlyPartial ? PARTIAL_PAGE : RETRY, failures), running)
       for (let list = this.#list; list.unconfirmed; list = this.#list) {
         const { unconfirmed } = list
         const page = await this.#askPage(store, unconfirmed.before, running).catch(
@@ -137,7 +144,7 @@ export class FeedReader<T> {
         this.#errors = { follow: this.#errors.follow, page: error as Error }
         this.#update()
       }
-      await pause(store, failures, running)
+      await pause(store, backoffMs(RETRY, failures), running)
     }
   }
 
@@ -155,8 +162,9 @@ export class FeedReader<T> {
       hasFailure ||= type === 'store:peer-failed' && !isUnsupported(detail.error)
     }
     const page = await store.page(criteria, { codec, size, strategy, before, signal, onProgress })
-    return dropped.length > 0 || (hasFailure && page.completeness === 'unverifiable')
-      ? { ...page, unconfirmed: { before, dropped } }
+    const isUnverifiable = hasFailure && page.completeness === 'unverifiable'
+    return isUnverifiable || dropped.length > 0
+      ? { ...page, unconfirmed: { before, dropped, isOnlyPartial: !isUnverifiable } }
       : page
   }
 
@@ -209,12 +217,11 @@ function throwIfFinal(error: unknown, running: Deadline): undefined {
 }
 
 /** Waits before another attempt, but only until a further node is connected. */
-async function pause(store: StoreClient, failures: number, running: Deadline): Promise<void> {
-  const { intervalMs: minBackoffMs, maxBackoffMs } = STORE_DEFAULTS
+async function pause(store: StoreClient, ms: number, running: Deadline): Promise<void> {
   const peers = PEERS_OF_CLIENTS.get(store)
   const waiting = new Deadline([running, peers?.closing])
   const stopWatching = onConnect(peers, () => waiting.abort())
-  await delay(backoffMs({ minBackoffMs, maxBackoffMs }, failures), waiting).catch(() => {})
+  await delay(ms, waiting).catch(() => {})
   stopWatching()
   waiting.close()
 }

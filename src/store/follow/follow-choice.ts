@@ -11,13 +11,14 @@ interface Search {
   readonly hashes: readonly string[]
   /** The nodes that have yet to be read. */
   readonly peerIds: string[]
-  /** The reader's choice before the search. */
-  readonly before: string | undefined
+  /** The one that is being read. */
+  current?: string | undefined
 }
 
 /**
  * Chooses the node that one call of `follow` reads. After an outage, logos-delivery answers queries for about 100 s before it relays
- * again. So if the node in use lacks messages that a filter has pushed, the other nodes of the filter are read, and one that has them stays.
+ * again. So if the node in use lacks messages that a filter has pushed, the other nodes of the filter are read, and one that has them is kept
+ * for a while.
  */
 export class FollowChoice {
   readonly #requests: FollowRequests
@@ -35,24 +36,29 @@ export class FollowChoice {
   /** Call this after each reading. Returns true if the window has to be read at another node now. */
   moveOn(): boolean {
     const search = (this.#search ??= this.#beginSearch())
-    if (search === undefined || search.hashes.some((hash) => this.#window.has(hash))) {
+    if (search === undefined) {
+      return false
+    }
+    // If the node could not be read, the next search is for these messages too.
+    if (search.current !== undefined && search.current === this.#requests.firstPeerId) {
+      this.#news.forgetMissed(search.hashes)
+    }
+    if (search.hashes.some((hash) => this.#window.has(hash))) {
       this.#search = undefined
       return false
     }
-    const next = search.peerIds.shift()
-    this.#requests.firstPeerId = next ?? search.before
-    if (next === undefined) {
+    search.current = search.peerIds.shift()
+    this.#requests.prefer(search.current)
+    if (search.current === undefined) {
       this.#search = undefined
       this.#searchAtMs = monotonicNow() + IN_VAIN_MS
     }
-    return next !== undefined
+    return search.current !== undefined
   }
 
   #beginSearch(): Search | undefined {
-    const requests = this.#requests
-    const hashes = monotonicNow() >= this.#searchAtMs ? this.#news.takeMissed() : []
-    return hashes.length > 0
-      ? { hashes, peerIds: requests.findOthers(this.#news.peerIds), before: requests.firstPeerId }
-      : undefined
+    const hashes = monotonicNow() >= this.#searchAtMs ? this.#news.findMissed() : []
+    const peerIds = hashes.length > 0 ? this.#requests.findOthers(this.#news.peerIds) : []
+    return peerIds.length > 0 ? { hashes, peerIds } : undefined
   }
 }

@@ -65,7 +65,7 @@ export class FollowNews {
   /** By hash. */
   readonly #pushed = new Map<string, Pushed>()
   /** The timestamps of the messages that were given up, by hash. */
-  #missed = new Map<string, bigint>()
+  readonly #missed = new Map<string, bigint>()
   #bytes = 0
   /** When a query may next start far back. */
   #farAtMs = -Infinity
@@ -89,12 +89,17 @@ export class FollowNews {
     return this.#pushed.size > 0
   }
 
-  /** Returns the hashes of the messages that were given up since the last call, and are still missing. */
-  takeMissed(): string[] {
+  /** Returns the hashes of the messages that were given up, and are still missing. */
+  findMissed(): string[] {
     this.hasAny()
-    const missed = [...this.#missed].filter((entry) => this.#window.lacks(...entry))
-    this.#missed = new Map()
-    return missed.map(([key]) => key)
+    this.forgetMissed(
+      [...this.#missed].flatMap(([key, time]) => (this.#window.lacks(key, time) ? [] : key))
+    )
+    return [...this.#missed.keys()]
+  }
+
+  forgetMissed(keys: readonly string[]): void {
+    keys.forEach((key) => this.#missed.delete(key))
   }
 
   /** True if the content of this message was pushed, and is kept. */

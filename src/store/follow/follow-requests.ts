@@ -17,6 +17,9 @@ import { findDropped } from '../strategies/dropped.ts'
 /** How long to wait without progress for one particular node. No other can step in for it, as it can for a download. */
 const PATIENCE_MS = 5_000
 
+/** How long one reader prefers another node than the best. By then, that one has usually found its relay peers again. */
+const PREFERRED_MS = 120_000
+
 /** The options of a call that `follow` sets itself. */
 interface OwnOptions {
   readonly signal?: AbortSignal
@@ -79,8 +82,6 @@ export interface RequestsInit {
 export class FollowRequests {
   /** The node that has answered last. */
   peerId: string | undefined
-  /** The node to ask first, until it fails. Undefined: the best one. */
-  firstPeerId: string | undefined
   /** The nodes that `sources` has left out of the last page. */
   dropped: readonly string[] = []
   /** Whether its list of hashes shows all that a download would bring. */
@@ -96,12 +97,13 @@ export class FollowRequests {
   hashesPerPage: number
   readonly #init: RequestsInit
   readonly #pageLimit: number
+  #first: { readonly peerId: string | undefined; readonly untilMs: number } | undefined
 
   constructor(init: RequestsInit) {
     const onProgress = (event: StoreProgress): void => {
       if (event.type === 'store:peer-failed') {
         this.isLimited ||= isRateLimit(event.detail.error)
-        this.firstPeerId = event.detail.peerId === this.firstPeerId ? undefined : this.firstPeerId
+        this.#first = event.detail.peerId === this.firstPeerId ? undefined : this.#first
       }
       init.options.onProgress(event)
     }
@@ -109,6 +111,17 @@ export class FollowRequests {
     // An app lowers the limit because of large messages, which is no reason to list fewer hashes.
     this.#pageLimit = Math.max(init.pageLimit ?? 0, STORE_DEFAULTS.pageLimit)
     this.hashesPerPage = this.#pageLimit
+  }
+
+  /** The node to ask first. Undefined: the best one. */
+  get firstPeerId(): string | undefined {
+    const first = this.#first
+    return first && monotonicNowWithSleep() < first.untilMs ? first.peerId : undefined
+  }
+
+  /** Asks a node first for a while, or until it fails. */
+  prefer(peerId: string | undefined): void {
+    this.#first = { peerId, untilMs: monotonicNowWithSleep() + PREFERRED_MS }
   }
 
   /** @param hasBegun - true if the reading has got an answer. From then on, a download that fails continues from where it stopped */

@@ -7,7 +7,7 @@ import type { SortKey } from '../../base/message/order.ts'
 
 /** How many messages are remembered while a source is away. */
 const MAX_PASSED = 10_000
-/** A source that fails only in long readings must not cause one after the other. */
+/** The least time between two rewinds. It doubles while they get no further, as with a node that is too slow for old messages. */
 const REWIND_GAP_MS = 60_000
 
 interface Known {
@@ -41,7 +41,7 @@ export class FollowWindow {
   /** Added to the monotonic clock, it gives a time that has come by the timestamps that we have seen. */
   #offset: bigint | undefined
   #passed: Passed | undefined
-  #rewoundAtMs = -Infinity
+  #rewound = { from: -1n, atMs: -Infinity, gapMs: 0 }
 
   constructor(start: bigint, overlapMs: number, now: () => number) {
     this.start = start
@@ -136,14 +136,15 @@ export class FollowWindow {
     if (
       passed === undefined ||
       [...passed.peerIds].every((peerId) => dropped.includes(peerId)) ||
-      monotonicNow() < this.#rewoundAtMs + REWIND_GAP_MS
+      monotonicNow() < this.#rewound.atMs + this.#rewound.gapMs
     ) {
       return false
     }
     this.start = passed.from
     passed.known.forEach((known, key) => this.#known.set(key, known))
     this.#passed = undefined
-    this.#rewoundAtMs = monotonicNow()
+    const gapMs = passed.from === this.#rewound.from ? 2 * this.#rewound.gapMs : REWIND_GAP_MS
+    this.#rewound = { from: passed.from, atMs: monotonicNow(), gapMs }
     return true
   }
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { FollowWindow } from '../../../src/store/follow/follow-window.ts'
+import { FakeClock } from '../../helpers/fake-clock.ts'
 
 const SECOND = 1_000_000_000n
 
@@ -26,8 +27,22 @@ describe('the window of follow, while a source is away', () => {
     expect(pass(10_001).rewind([])).to.equal(false)
   })
 
-  it('does not go back again at once for a node that keeps failing', () => {
-    const window = pass(1)
-    expect([window.rewind([]), pass(1, window).rewind([])]).to.deep.equal([true, false])
+  it('goes back less and less often for a node that fails at the same place', async () => {
+    const clock = new FakeClock()
+    clock.install()
+    try {
+      const window = pass(0)
+      const minutes: number[] = []
+      for (let minute = 0; minute < 10; minute++) {
+        if (window.rewind([])) {
+          minutes.push(minute)
+          pass(0, window)
+        }
+        await clock.pass(60_000)
+      }
+      expect(minutes).to.deep.equal([0, 1, 3, 7])
+    } finally {
+      clock.uninstall()
+    }
   })
 })
