@@ -127,8 +127,8 @@ export interface PushOptions extends CallOptions<PushProgress> {
    */
   readonly redundancy?: number | undefined
   /**
-   * `'stored'`: looks the message up in the store afterwards, several times before it counts as missing. See
-   * {@link PushResult.stored}. Requires `new LightPushClient(node, { store })`. @default 'published'
+   * `'stored'`: looks the message up in the store afterwards, several times before it counts as missing. If other nodes lack it, they
+   * are sent the same bytes. See {@link PushResult.stored}. Requires `new LightPushClient(node, { store })`. @default 'published'
    */
   readonly confirm?: 'published' | 'stored' | undefined
   /** @internal */

@@ -106,6 +106,13 @@ describe('a node without relay peers, in a simulation', () => {
       })
     }
 
+    it('waits for a slow third node, and so gets the message to it', async () => {
+      const { network, push, rowsOf } = await start(3, [0, 1])
+      network.delaysMs.set(2, 3_000)
+      expect(await push({ confirm: 'stored' })).to.include({ stored: true })
+      expect(rowsOf(network)).to.have.length(1)
+    })
+
     it('holds no grudge against a node that was once slow to take the message', async () => {
       const { world, network, node, lightPush, run, push, asked } = await start(2, [1])
       let attempts = 0

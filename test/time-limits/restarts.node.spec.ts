@@ -58,32 +58,33 @@ describe('restarts and sleep, in a simulation', () => {
   }
 
   describe('redundancy', () => {
-    for (const [fault, outageMs, gapMs] of [
-      ['down', 15_000, 500],
-      ['down', 40_000, 5_000],
-      ['silent', 30_000, 500]
+    for (const [fault, outageMs, quietMs] of [
+      ['down', 15_000, 0],
+      ['down', 15_000, 20_000],
+      ['silent', 30_000, 0]
     ] as const) {
-      it(`reaches a distant node that was ${fault}, with a push every ${gapMs} ms`, async () => {
+      it(`reaches a distant node that was ${fault}, ${quietMs > 0 ? 'after a quiet time' : 'while pushes go on'}`, async () => {
         const { world, connect, run, pass, countRequests } = create(2, { latencyMs: 300 })
         const client = new LightPushClient(await connect())
         const push = async (): Promise<void> => {
           await run(
             client.push({ contentTopic: ROOM, payload: setting.payload() }, { redundancy: 2 })
           )
-          await pass(gapMs)
+          await pass(500)
         }
         await push()
         await pass(5_000)
         FAULTS[fault](world, 1, outageMs)
         const dueAtMs = performance.now() + outageMs + (fault === 'down' ? 6_000 : 15_000)
-        while (performance.now() < dueAtMs) {
+        while (performance.now() < dueAtMs - quietMs / 2) {
           await push()
         }
+        await pass(quietMs)
         const before = countRequests(1, 'push')
         for (let count = 0; count < 5; count++) {
           await push()
         }
-        expect(countRequests(1, 'push') - before).to.be.at.least(5)
+        expect(countRequests(1, 'push') - before).to.equal(5)
       })
     }
 
@@ -110,8 +111,7 @@ describe('restarts and sleep, in a simulation', () => {
       const store = new StoreClient(await connect())
       const read = async () => (await store.queryPages(CRITERIA, { strategy }).next()).value
       await run(read())
-      await pass(1_000)
-      await run(read())
+      await pass(5_000)
       world.apply({ kind: 'sleep', forMs: 600_000 })
       say('meanwhile', { only: 1, ageMs: 300_000 })
       await run(store.page(CRITERIA, { strategy, timeoutMs: 3_000 }).catch(() => {}))

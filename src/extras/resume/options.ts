@@ -87,7 +87,11 @@ export interface ResumeOptions extends DeprecatedResumeOptions {
   readonly intervalMs?: number | undefined
   /** Time between two comparisons while no messages are pushed, in milliseconds. @default 5000 */
   readonly pollIntervalMs?: number | undefined
-  /** How many store nodes to use. With three, a fourth is asked while all of them are silent. @default 3 */
+  /**
+   * How many store nodes to use. With three or more, further nodes are asked if some of them fail.
+   *
+   * @default 3
+   */
   readonly maxNodes?: number | undefined
   /** `'time-range'` hides the content topics from the store nodes, at the cost of reading all messages. */
   readonly privacy?: 'time-range' | undefined

@@ -58,6 +58,8 @@ export async function findInStore(
   { pushedTo: firstPushedTo, spreadTo, isThorough, defaultTimeoutMs, ...options }: LookUpOptions
 ): Promise<ReadonlySet<Uint8Array>> {
   const pushedTo = [...firstPushedTo, ...spreadTo]
+  // Only a node that we have not sent the message to can now show that it was relayed.
+  const isPatient = spreadTo.length > 0
   const times = messages.map(({ timestamp }) => timestamp).sort((a, b) => (a < b ? -1 : 1))
   const [first = 0n] = times
   const within = {
@@ -79,7 +81,7 @@ export async function findInStore(
     const hashes = findMissing()
     const select = (peers: readonly ServicePeer[]): readonly ServicePeer[] => {
       nodes = peers
-      return peer ? [peer] : exceptPeerIds.length > 0 ? worthWaitingFor(peers) : peers
+      return peer ? [peer] : exceptPeerIds.length > 0 && !isPatient ? worthWaitingFor(peers) : peers
     }
     const ended = new AbortController()
     const has = await withDeadline('look-up', options, defaultTimeoutMs, (request) => {
@@ -114,7 +116,7 @@ export async function findInStore(
 
   try {
     const mayGiveUp = (): boolean =>
-      nodes.some((peer) => isAmong(peer, pushedTo) && isWorking(peer))
+      !isPatient && nodes.some((peer) => isAmong(peer, pushedTo) && isWorking(peer))
     await ask({ exceptPeerIds: pushedTo, mayGiveUp })
   } catch (error) {
     throwIfEnded(error)
@@ -129,7 +131,7 @@ export async function findInStore(
     }
     const mayAnswerLater = judge(error) !== 'login' && !isUnsupported(error)
     const hasWitness = inListedOrder(nodes).some((peer) => !isAmong(peer, pushedTo))
-    if (found.size > 0 && spreadTo.length > 0 && hasWitness && mayAnswerLater) {
+    if (found.size > 0 && isPatient && hasWitness && mayAnswerLater) {
       throw error
     }
     return found
