@@ -6,7 +6,6 @@ import { MAX_ARRIVAL_MS } from '../../base/lib/time.ts'
 import { judge, REFUSAL_RETRY_MS } from '../../base/lib/verdict.ts'
 import { messageHash, type StoredMessage } from '../../base/message/message.ts'
 import { LARGE_BYTES } from '../../base/peers/transport/link.ts'
-import { encodeWakuMessage } from '../../base/wire/message.ts'
 import { LimitExceededError } from '../../errors.ts'
 import type { PresenceStore } from '../../light-push/options.ts'
 import type { PushAttempt } from '../../light-push/result.ts'
@@ -233,10 +232,9 @@ export class Delivery {
       if (!isAsSent || findWithdrawals(entries).has(entry.id)) {
         return undefined
       }
-      const bytes = encodeWakuMessage(message)
       const pushedTo = [...acceptedBy, ...this.#silent]
       return await spread(
-        { contentTopic: entry.contentTopic, info: last, bytes, checkAge },
+        { contentTopic: entry.contentTopic, info: last, saved: message, checkAge },
         { pushedTo, earlier: this.#spreads, signal: turn.signal }
       )
     }, signal)

@@ -4,9 +4,11 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { MAX_HEDGED_NODES } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
+import type { WakuMessage } from '../../base/message/message.ts'
 import { untilOverdue } from '../../base/peers/patience.ts'
 import { hasId, type ServicePeers } from '../../base/peers/service-peers.ts'
 import { withoutOtherShards } from '../../base/peers/shards.ts'
+import { encodeWakuMessage } from '../../base/wire/message.ts'
 import type { PushOptions, PushSettings } from '../options.ts'
 import type { PushAttempt } from '../result.ts'
 import { askNode, toUnsent } from './attempt.ts'
@@ -27,9 +29,14 @@ export interface SpreadOptions extends Pick<PushOptions, 'onProgress'> {
   readonly signal: AbortSignal
 }
 
+/** A published message: as the push has encoded it, or as an outbox has saved it. */
+export type PublishedMessage =
+  | SendableMessage
+  | (Omit<SendableMessage, 'bytes'> & { readonly saved: WakuMessage })
+
 /** {@link spread}, for the nodes of one client. */
 export type Spread = (
-  message: SendableMessage,
+  message: PublishedMessage,
   options: SpreadOptions
 ) => Promise<PushAttempt | undefined>
 
@@ -37,9 +44,11 @@ export type Spread = (
 export async function spread(
   servicePeers: ServicePeers,
   settings: PushSettings,
-  message: SendableMessage,
+  published: PublishedMessage,
   { pushedTo, earlier, signal, onProgress }: SpreadOptions
 ): Promise<PushAttempt | undefined> {
+  const message =
+    'saved' in published ? { ...published, bytes: encodeWakuMessage(published.saved) } : published
   const reached = findReached(earlier)
   const refusing = earlier.flatMap(({ retryHelps, peerId }) => (retryHelps ? [] : peerId))
   const done = [...pushedTo, ...reached, ...refusing]

@@ -12,7 +12,7 @@ import type { StoreProtocol } from '../model/protocol-version.ts'
 import { reportExpiry } from '../session/expiry.ts'
 import { ASKS_FIRST, findVersion, IS_POLL, toProtocolIds } from '../session/session.ts'
 import { hasTopics } from '../session/shards.ts'
-import { findDropped } from '../strategies/dropped.ts'
+import { findDropped } from '../walk/dropped.ts'
 
 /** How long to wait without progress for one particular node. No other can step in for it, as it can for a download. */
 const PATIENCE_MS = 5_000

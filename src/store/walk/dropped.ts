@@ -1,10 +1,14 @@
 import { isUnsupported } from '../../base/lib/verdict.ts'
 import type { MessagePage } from '../model/page.ts'
-import type { WalkStrategy } from '../walk/strategy.ts'
-import type { SourcesPage } from './sources.ts'
+import type { WalkStrategy } from './strategy.ts'
+
+/** A page that may come from `sources`. */
+interface MergedPage extends MessagePage {
+  readonly sources?: readonly { readonly peerId: string; readonly failure?: { error: Error } }[]
+}
 
 /** Returns the nodes that `sources` has gone on without, and that may have more later. Other strategies drop none. */
-export function findDropped(page: MessagePage & Partial<SourcesPage>): string[] {
+export function findDropped(page: MergedPage): string[] {
   return (page.sources ?? []).flatMap(({ peerId, failure }) =>
     failure === undefined || isUnsupported(failure.error) ? [] : peerId
   )
