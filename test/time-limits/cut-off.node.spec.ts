@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { text } from 'waku-light/channel'
+import { deleteForEveryone, json, openChannel, text } from 'waku-light/channel'
+import { encrypted } from 'waku-light/encryption'
 import { FilterClient } from 'waku-light/filter'
 import { LightPushClient, type PushOptions } from 'waku-light/light-push'
 import { createOutbox, memoryStorage } from 'waku-light/outbox'
@@ -176,6 +177,27 @@ describe('a node without relay peers, in a simulation', () => {
       })
     }
 
+    it('takes a message to no further node once its author has deleted it [slow]', async () => {
+      const { world, network, node, run, rowsOf } = await start(2, [1])
+      type Data = { target?: string }
+      const channel = await openChannel<Data>(ROOM, {
+        codec: encrypted(json(), {
+          key: new Uint8Array(32).fill(1),
+          signingKey: new Uint8Array(32).fill(2)
+        }),
+        connect: async () => node,
+        about: ({ target }) => target,
+        deletion: deleteForEveryone<Data>({ isDeletion: ({ target }) => !!target, placeholder: {} })
+      })
+      setting.keep(channel)
+      const id = await run(channel.send({}))
+      await world.clock.pass(1_000)
+      await run(channel.send({ target: id }))
+      await world.clock.pass(60_000)
+      const counts = [...network.apart.values()].map((one) => rowsOf(one).length)
+      expect(counts).to.deep.equal([2, 1])
+    })
+
     it("does not bypass an app's own push that changes the content", async () => {
       const { world, node, store, asked } = await start(2, [1])
       class Encrypting extends LightPushClient {
@@ -226,7 +248,8 @@ describe('a node without relay peers, in a simulation', () => {
       await say('one', 5_000)
       network.apart.get(0)!.isCutOff = false
       FAULTS.hung(world, 1, 30_000)
-      await say('two', 120_000)
+      await say('two', 20_000)
+      await world.clock.pass(15_000)
       const { length } = network.exchanges
       await say('three', 30_000)
       expect(texts).to.deep.equal(['one', 'two', 'three'])
@@ -241,16 +264,18 @@ describe('a node without relay peers, in a simulation', () => {
       expect(new Set(asked('store', length))).to.deep.equal(new Set([0]))
     })
 
-    it('asks again if the node that has pushed a message is away just then', async () => {
-      const { world, texts, say } = await startFollowing(2, [0])
-      await say('one', 1_000)
-      FAULTS.down(world, 1, 10_000)
-      await world.clock.pass(120_000)
-      expect(texts).to.deep.equal(['one'])
-    })
+    for (const fault of ['down', 'hung'] as const) {
+      it(`asks again if the node that has pushed a message is ${fault} just then`, async () => {
+        const { world, texts, say } = await startFollowing(2, [0])
+        await say('one', 1_000)
+        FAULTS[fault](world, 1, 10_000)
+        await world.clock.pass(120_000)
+        expect(texts).to.deep.equal(['one'])
+      })
+    }
 
     it('rarely asks another node, and stays, if no store keeps the messages', async () => {
-      const { network, asked, say } = await startFollowing(2, [])
+      const { world, network, asked, say } = await startFollowing(2, [])
       for (const apart of [...network.apart.keys()]) {
         network.apart.set(apart, { archive: new Archive(), isCutOff: false, since: [2n ** 62n] })
       }
@@ -258,6 +283,10 @@ describe('a node without relay peers, in a simulation', () => {
         await say('junk', 1_000)
       }
       expect(asked('store').filter((node) => node === 1).length).to.be.within(1, 6)
+      await world.clock.pass(30_000)
+      const { length } = network.exchanges
+      await world.clock.pass(60_000)
+      expect(asked('store', length)).to.not.include(1)
     })
 
     it('asks no other node if all are healthy', async () => {

@@ -1,6 +1,8 @@
 import { expect } from 'chai'
+import { createMemoryArchive } from 'waku-light/archive'
 import { text } from 'waku-light/channel'
 import { LightPushClient } from 'waku-light/light-push'
+import { createResume } from 'waku-light/resume'
 import {
   createFeed,
   type FollowOptions,
@@ -178,7 +180,7 @@ describe('restarts and sleep, in a simulation', () => {
       for (const [index, data] of all.entries()) {
         say(data, { only: index % 4 === 1 ? 1 : -1, ageMs: 3_600_000 - 60_000 * index })
       }
-      FAULTS.down(world, 1, 60_000)
+      FAULTS.down(world, 1, 100_000)
       FAULTS.down(world, 2, FOREVER_MS)
       const options = { codec, strategy: sources('all'), pageSize: 5 }
       const feed = createFeed(new StoreClient(await connect()), CRITERIA, options)
@@ -212,13 +214,38 @@ describe('restarts and sleep, in a simulation', () => {
       })
     }
 
+    it('does not take a node that was never reached for one that has all shards', async () => {
+      const { world, connect, pass, countRequests } = create(3, TWO_SHARDS)
+      world.network.shards.set(1, [1])
+      follow(new StoreClient(await connect(TWO_SHARDS)), {}, { contentTopics: TOPICS })
+      await pass(20_000)
+      expect([0, 1, 2].map((node) => countRequests(node, 'store') > 0)).to.deep.equal([
+        true,
+        true,
+        false
+      ])
+    })
+
+    it('chooses the only node of a lowered maxNodes by its shard', async () => {
+      const { world, say, connect, run } = create(2, TWO_SHARDS)
+      world.network.shards.set(1, [1])
+      say('old', { ageMs: 300_000, topic: TOPICS[1] })
+      const node = await connect(TWO_SHARDS)
+      const store = new StoreClient(node)
+      await run(store.page({ contentTopics: [TOPICS[0]!] }))
+      const archive = createMemoryArchive()
+      const options = { contentTopics: [TOPICS[1]!], maxNodes: 1 }
+      await run(createResume({ node, store, archive }, options).run())
+      expect(await archive.count()).to.equal(1)
+    })
+
     for (const nodeCount of [4, 6]) {
       it(`shows a channel's history at once if its shard is on the last of ${nodeCount} nodes`, async () => {
         const { world, say, connect } = create(nodeCount, TWO_SHARDS)
         world.network.shards.set(nodeCount - 1, [1])
         say('old', { ageMs: 600_000, topic: TOPICS[1] })
         const channel = await setting.open(TOPICS[1]!, await connect(TWO_SHARDS))
-        expect(await setting.time(() => channel.synced())).to.be.below(6_000)
+        expect(await setting.time(() => channel.synced())).to.be.below(nodeCount * 600)
         expect(channel.messages).to.have.length(1)
       })
     }

@@ -2,7 +2,7 @@ import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { Deadline } from '../../base/lib/async/deadline.ts'
 import { isRateLimit, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
-import { isWorking } from '../../base/peers/patience.ts'
+import { isWorking, worthWaitingFor } from '../../base/peers/patience.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -185,7 +185,7 @@ export class FollowRequests {
   findOthers(peerIds: readonly string[]): string[] {
     const { servicePeers, store, peerId: only } = this.#init
     const peers = only === undefined ? servicePeers.candidates(toProtocolIds(store.protocols)) : []
-    return peers
+    return worthWaitingFor(peers)
       .filter(isWorking)
       .map(({ peerId }) => peerId)
       .filter((peerId) => peerId !== this.peerId && peerIds.includes(peerId))
