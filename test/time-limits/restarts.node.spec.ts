@@ -226,18 +226,23 @@ describe('restarts and sleep, in a simulation', () => {
       ])
     })
 
-    it('chooses the only node of a lowered maxNodes by its shard', async () => {
-      const { world, say, connect, run } = create(2, TWO_SHARDS)
-      world.network.shards.set(1, [1])
-      say('old', { ageMs: 300_000, topic: TOPICS[1] })
-      const node = await connect(TWO_SHARDS)
-      const store = new StoreClient(node)
-      await run(store.page({ contentTopics: [TOPICS[0]!] }))
-      const archive = createMemoryArchive()
-      const options = { contentTopics: [TOPICS[1]!], maxNodes: 1 }
-      await run(createResume({ node, store, archive }, options).run())
-      expect(await archive.count()).to.equal(1)
-    })
+    for (const [nodeCount, maxNodes] of [
+      [2, 1],
+      [6, 3]
+    ] as const) {
+      it(`lets resume find its shard on the last of ${nodeCount} nodes, with maxNodes ${maxNodes}`, async () => {
+        const { world, say, connect, run } = create(nodeCount, TWO_SHARDS)
+        world.network.shards.set(nodeCount - 1, [1])
+        say('old', { ageMs: 300_000, topic: TOPICS[1] })
+        const node = await connect(TWO_SHARDS)
+        const store = new StoreClient(node)
+        await run(store.page({ contentTopics: [TOPICS[0]!] }))
+        const archive = createMemoryArchive()
+        const options = { contentTopics: [TOPICS[1]!], maxNodes }
+        await run(createResume({ node, store, archive }, options).run())
+        expect(await archive.count()).to.equal(1)
+      })
+    }
 
     for (const nodeCount of [4, 6]) {
       it(`shows a channel's history at once if its shard is on the last of ${nodeCount} nodes`, async () => {
