@@ -86,6 +86,12 @@ describe('service nodes behind one proxy, in Chromium [slow]', () => {
     expect(paths).to.deep.equal(['/slow'])
   })
 
+  it('restarts an upgrade that hangs for one to another port too, but later', async () => {
+    const spare = await startBlackHole('tcp')
+    const { paths } = await connect(['hung', `ws://127.0.0.1:${spare.port}`], 9_000)
+    expect(paths).to.deep.equal(['/hung', '/hung'])
+  })
+
   it('does not let two upgrades that hang push each other out', async () => {
     const { isConnected, paths } = await connect(['first', 'second'], 7_000)
     expect(isConnected).to.equal(false)
