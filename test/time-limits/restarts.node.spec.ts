@@ -174,6 +174,24 @@ describe('restarts and sleep, in a simulation', () => {
       expect(downloads.length).to.be.within(2, 5)
     })
 
+    it('offers the older messages of a feed soon after its first node has hung for long', async () => {
+      const { world, say, connect, run, pass } = create(2)
+      for (let index = 0; index < 12; index++) {
+        say(`m${index}`, { only: index < 4 ? 0 : -1, ageMs: 3_600_000 - 60_000 * index })
+      }
+      FAULTS.hung(world, 0, 1_000_000)
+      const options = { codec, strategy, pageSize: 5 }
+      const feed = createFeed(new StoreClient(await connect()), CRITERIA, options)
+      const leave = feed.subscribe(() => {})
+      await pass(500_000)
+      await run(feed.loadOlder())
+      expect(feed.getState().hasOlder).to.equal(false)
+      await pass(620_000)
+      const { hasOlder } = feed.getState()
+      leave()
+      expect(hasOlder).to.equal(true)
+    })
+
     it('fills the pages of a feed when a node is back, although another one is gone', async () => {
       const { world, say, connect, run, pass } = create(3)
       const all = Array.from({ length: 12 }, (_, index) => `m${index}`)

@@ -29,7 +29,7 @@ export interface Unconfirmed {
   /** The nodes that `sources` has dropped. */
   readonly dropped?: readonly string[]
   /** True if that is the only doubt. */
-  readonly isOnlyPartial?: boolean
+  readonly isOnlyPartial?: boolean | undefined
 }
 
 /** The messages of a feed from one place on, without a hole, and the place where `follow` continues. */
@@ -144,7 +144,7 @@ export class FeedList<T> {
     const [oldest] = this.messages
     const older = page.messages.filter((one) => !oldest || byHistoryOrder(one, oldest) < 0)
     this.messages = Object.freeze([...older, ...this.messages])
-    this.unconfirmed ??= page.unconfirmed
+    this.unconfirmed = joinDoubts(this.unconfirmed, page.unconfirmed)
     this.start = page.start
     this.hasOlder = Boolean(page.older)
     this.noteSkipped(page)
@@ -153,5 +153,17 @@ export class FeedList<T> {
   #addRecent({ start, messages }: DecodedPage<T>): void {
     this.#from = start
     this.#recent = messages.map(({ anchor }) => readAnchor(anchor)).concat(this.#recent)
+  }
+}
+
+/** Pages are confirmed from the newest one on, so that one stands for the older ones too. */
+function joinDoubts(newer?: Unconfirmed, older?: Unconfirmed): Unconfirmed | undefined {
+  if (newer === undefined || older === undefined) {
+    return newer ?? older
+  }
+  return {
+    before: newer.before,
+    dropped: [...new Set([...(newer.dropped ?? []), ...(older.dropped ?? [])])],
+    isOnlyPartial: newer.isOnlyPartial && older.isOnlyPartial
   }
 }

@@ -14,10 +14,7 @@ import type { FeedState } from './types.ts'
 
 const NO_MESSAGES = /* @__PURE__ */ Object.freeze([])
 
-/** The pauses before a page is asked for again, if it has failed or is unverifiable. */
-const RETRY = { minBackoffMs: STORE_DEFAULTS.intervalMs, maxBackoffMs: STORE_DEFAULTS.maxBackoffMs }
-
-/** The same if `sources` has only dropped a spare node, which may be gone for good. */
+/** The pauses before a page is asked for again, if `sources` has only dropped a node. That one may be gone for good. */
 const PARTIAL_PAGE = { minBackoffMs: 60_000, maxBackoffMs: 3_600_000 }
 
 /** Reads the pages of a feed and follows them, between `start` and `stop`. */
@@ -110,8 +107,12 @@ export class FeedReader<T> {
     }
     this.#confirming = running
     for (let failures = 0; this.#list?.unconfirmed; failures++) {
-      const { isOnlyPartial } = this.#list.unconfirmed
-      await pause(store, backoffMs(isOnlyPartial ? PARTIAL_PAGE : RETRY, failures), running)
+      const dueAtMs = monotonicNow() + backoffMs(PARTIAL_PAGE, failures)
+      // The long pause is taken in steps, since an older page can add a greater doubt meanwhile.
+      let isEarly: boolean
+      do {
+        isEarly = await pause(store, failures, running)
+      } while (!isEarly && this.#list.unconfirmed?.isOnlyPartial && monotonicNow() < dueAtMs)
       for (let list = this.#list; list.unconfirmed; list = this.#list) {
         const { unconfirmed } = list
         const page = await this.#askPage(store, unconfirmed.before, running).catch(
@@ -144,7 +145,7 @@ export class FeedReader<T> {
         this.#errors = { follow: this.#errors.follow, page: error as Error }
         this.#update()
       }
-      await pause(store, backoffMs(RETRY, failures), running)
+      await pause(store, failures, running)
     }
   }
 
@@ -216,12 +217,14 @@ function throwIfFinal(error: unknown, running: Deadline): undefined {
   }
 }
 
-/** Waits before another attempt, but only until a further node is connected. */
-async function pause(store: StoreClient, ms: number, running: Deadline): Promise<void> {
+/** Waits before another attempt, but only until a further node is connected. Returns true if the wait was cut short. */
+async function pause(store: StoreClient, failures: number, running: Deadline): Promise<boolean> {
+  const { intervalMs: minBackoffMs, maxBackoffMs } = STORE_DEFAULTS
   const peers = PEERS_OF_CLIENTS.get(store)
   const waiting = new Deadline([running, peers?.closing])
   const stopWatching = onConnect(peers, () => waiting.abort())
-  await delay(ms, waiting).catch(() => {})
+  await delay(backoffMs({ minBackoffMs, maxBackoffMs }, failures), waiting).catch(() => {})
   stopWatching()
   waiting.close()
+  return waiting.aborted
 }
