@@ -107,6 +107,19 @@ describe('a node without relay peers, in a simulation', () => {
       })
     }
 
+    it('sends a message again if two nodes were cut off, and the third is gone for good', async () => {
+      const { world, network, node, run, rowsOf } = await start(3, [0, 1])
+      FAULTS.down(world, 2, 3_600_000)
+      const closers: (() => Promise<void>)[] = []
+      const writer = { kind: 'outbox', contentTopic: ROOM } as const
+      const isStored = await run(write(writer, 'once', node, closers))
+      setting.keep({ close: closers[0]! })
+      await world.clock.pass(100_000)
+      network.apart.forEach((one) => (one.isCutOff = false))
+      await world.clock.pass(400_000)
+      expect([isStored(), rowsOf(network).length]).to.deep.equal([true, 1])
+    })
+
     it('waits for a slow third node, and so gets the message to it', async () => {
       const { network, push, rowsOf } = await start(3, [0, 1])
       network.delaysMs.set(2, 3_000)

@@ -37,7 +37,7 @@ import { findWithdrawals, isUnpublished, type Withdrawal } from './withdrawals.t
 const SETTLING = { minBackoffMs: MAX_ARRIVAL_MS + 5_000, maxBackoffMs: Infinity }
 /** How often a message gets a new timestamp without the app asking for it. */
 const MAX_RESTAMPS = 5
-/** Failed look-ups in a row after which a message that no node has accepted is sent again without asking a store node. */
+/** Failed look-ups in a row after which a message is sent again anyway, if no node has accepted it or one has lacked it. */
 const MAX_FAILED_LOOKUPS = 5
 /** Pause before the first look-up of a message that was just sent. Doubles with each further one. */
 const CONFIRM_PAUSE_MS = 1_000
@@ -179,8 +179,8 @@ export class Delivery {
         ++this.#lookups
       )
     }
-    const isLost =
-      found === false || (state === 'sending' && this.#failedLookups >= MAX_FAILED_LOOKUPS)
+    const isInDoubt = state === 'sending' || findReached(this.#spreads).length > 0
+    const isLost = found === false || (isInDoubt && this.#failedLookups >= MAX_FAILED_LOOKUPS)
     if (isLost && this.#tooSlow !== undefined) {
       return await this.#giveUp(entry, this.#tooSlow)
     }
