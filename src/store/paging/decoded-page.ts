@@ -79,7 +79,7 @@ export async function readDecodedPage(
     const edge = passed.at(forward ? -1 : 0) as SortKey
     const page = await readHistoryPage({
       ...init,
-      aheadMs: 0, // Making up for junk does not show that the reader will go further back.
+      readsAhead: false, // Making up for junk does not show that the reader will go further back.
       target: { name: forward ? 'after' : 'before', place: placeAt(edge, Number(forward)) },
       // Where there was junk, more is likely.
       size: Math.max(missing, Math.min(missing + 4 * skipped, ONE_REQUEST_SIZE))

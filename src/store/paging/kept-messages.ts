@@ -1,4 +1,4 @@
-import { monotonicNowWithSleep, timeoutSignal } from '../../base/lib/async/clock.ts'
+import { monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { fromMilliseconds, MAX_ARRIVAL } from '../../base/lib/time.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { compareMessages, type SortKey } from '../../base/message/order.ts'
@@ -15,12 +15,13 @@ export interface Run {
   readonly askedAtMs: number
 }
 
-/** Holds the messages that were downloaded beyond the older end of a page, as the start of the page before it. */
+/**
+ * Holds the messages that were downloaded beyond the older end of a page, as the start of the page before it. They stay in memory until
+ * the client's next `page` call, because a timer to free them would keep a Deno process alive.
+ */
 export class KeptMessages {
   #run: Run | undefined
   #place: Place | undefined
-  /** The `askedAtMs` for which the latest timer runs. */
-  #timedAtMs: number | undefined
   #newest = -MAX_TIME
   /** No late message can arrive before this time. */
   #settledBefore = -MAX_TIME
@@ -44,10 +45,6 @@ export class KeptMessages {
     // The hash is copied, since the app may change its message.
     this.#place = { timestamp, messageHash: messageHash.slice() }
     this.#run = timestamp < this.#settledBefore ? run : undefined
-    if (this.#run && run.askedAtMs !== this.#timedAtMs) {
-      this.#timedAtMs = run.askedAtMs
-      KeptMessages.#forgetLater(this, run.askedAtMs)
-    }
   }
 
   /** Forgets the messages, so that a repeated page asks a node. Returns them if they precede this place, and are still fresh. */
@@ -55,22 +52,6 @@ export class KeptMessages {
     const run = this.#run
     this.#run = undefined
     const isNext = place && this.#place && compareMessages(place, this.#place) === 0
-    return isNext && run && remainingMs(run.askedAtMs) > 0 ? run : undefined
+    return isNext && run && monotonicNowWithSleep() < run.askedAtMs + KEEP_MS ? run : undefined
   }
-
-  /** Frees the memory. The timer keeps neither a process alive, nor the messages of a client that a server has used for one request. */
-  static #forgetLater(kept: KeptMessages, askedAtMs: number): void {
-    // Cloudflare Workers with an old compatibility date have no WeakRef.
-    const weak = globalThis.WeakRef && new WeakRef(kept)
-    timeoutSignal(Math.max(0, Math.ceil(remainingMs(askedAtMs)))).addEventListener('abort', () => {
-      const alive = weak?.deref()
-      if (alive && alive.#timedAtMs === askedAtMs) {
-        alive.#run = undefined
-      }
-    })
-  }
-}
-
-function remainingMs(askedAtMs: number): number {
-  return askedAtMs + KEEP_MS - monotonicNowWithSleep()
 }

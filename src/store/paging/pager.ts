@@ -4,13 +4,10 @@ import type { ClientContext } from '../calls.ts'
 import type { Criteria } from '../model/criteria.ts'
 import type { MessagePage } from '../model/page.ts'
 import { MAX_PAGE_LIMIT, type WalkOptions } from '../options.ts'
-import { ON_BYTES, TRUSTS_SPARES } from '../session/session.ts'
+import { ON_BYTES, ON_PENDING, TRUSTS_SPARES } from '../session/session.ts'
 import { type DecodedPage, readDecodedPage } from './decoded-page.ts'
 import { type HistoryPage, type HistoryPageInit, readHistoryPage } from './history-page.ts'
 import { Scroll } from './scroll.ts'
-
-/** If reading ahead would delay a page by more than this, the connection is too slow for it. In milliseconds. */
-const MAX_AHEAD_MS = 1_000
 
 /** A call of `page`, with checked arguments. */
 export interface PageCall extends Pick<HistoryPageInit, 'criteria' | 'size' | 'target'> {
@@ -48,10 +45,16 @@ export class Pager {
       protocols,
       scroll,
       keeps: isPlain,
-      aheadMs: Math.min(MAX_AHEAD_MS, timeoutMs / 4, requestTimeoutMs / 4),
+      // Even an abandoned answer takes time, which could make the call miss a hard limit.
+      readsAhead: timeoutMs === Infinity && requestTimeoutMs === Infinity,
       walk: (range, forward, pageLimit, trustsSpares) => {
         hasAsked = true
-        const own = { ...options, [ON_BYTES]: scroll.countBytes, [TRUSTS_SPARES]: trustsSpares }
+        const own = {
+          ...options,
+          [ON_BYTES]: scroll.countBytes,
+          [ON_PENDING]: scroll.checkPending,
+          [TRUSTS_SPARES]: trustsSpares
+        }
         return call.queryPages(range, {
           ...own,
           direction: forward ? 'forward' : 'backward',
@@ -68,7 +71,6 @@ export class Pager {
       this.#scroll = isPlain ? scroll : undefined
       return page
     } catch (error) {
-      // A `timeoutMs` aborts this signal too.
       if (signal?.aborted && !wasAborted) {
         scroll.abortPage()
       }

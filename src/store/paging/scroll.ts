@@ -3,6 +3,7 @@ import type { StoredMessage } from '../../base/message/message.ts'
 import type { SortKey } from '../../base/message/order.ts'
 import type { Criteria } from '../model/criteria.ts'
 import type { Place } from '../model/place.ts'
+import { IN_FLIGHT_BYTES } from '../session/page-size.ts'
 import { KeptMessages } from './kept-messages.ts'
 import { countSpare, MAX_SPARE_MESSAGES, ONE_REQUEST_SIZE } from './spare-messages.ts'
 
@@ -10,11 +11,17 @@ import { countSpare, MAX_SPARE_MESSAGES, ONE_REQUEST_SIZE } from './spare-messag
 const AHEAD_BYTES = 20_000
 const AHEAD_PAGES = 3
 
+/** If reading ahead would delay a page by more than this, the connection is too slow for it. In milliseconds. */
+const MAX_AHEAD_MS = 1_000
+
 /** After a message of this size, such as a picture among texts, one answer no longer predicts the size of the next. */
 const LARGE_MESSAGE_BYTES = 4_096
 
 /** A server's client reads ever new topics, so it forgets where it has stopped reading ahead once they are this many. */
 const MAX_STOPPED = 1_000
+
+/** Ends a request that has read ahead into large messages. It is not a library error, so it doesn't count against the node. */
+export class TooFarAhead extends Error {}
 
 /** The messages that a page needs on one side of a place. */
 interface Wanted {
@@ -23,7 +30,7 @@ interface Wanted {
   readonly forward: boolean
   /** Includes the kept messages. */
   readonly count: number
-  readonly aheadMs: number
+  readonly readsAhead: boolean
 }
 
 /** What was read for a page. */
@@ -81,9 +88,9 @@ export class Scroll {
   }
 
   /** Returns how many messages to ask a node for. */
-  chooseLimit({ from, forward, count, aheadMs }: Wanted): number {
+  chooseLimit({ from, forward, count, readsAhead }: Wanted): number {
     const missing = count - this.#page.keptCount
-    const ahead = this.#countAhead(count, missing, aheadMs)
+    const ahead = readsAhead ? this.#countAhead(count, missing) : 0
     const spare = countSpare(from, forward, this.#times)
     this.#page.readsAhead = ahead > 0
     // A long run of equal timestamps is read again in requests of this size, so it must not shrink.
@@ -91,17 +98,26 @@ export class Scroll {
   }
 
   /** Counts whole pages, since a part of one would save no request. It starts with one, because many readers stop early. */
-  #countAhead(size: number, missing: number, aheadMs: number): number {
+  #countAhead(size: number, missing: number): number {
     const { bytes, ms } = this.#cost
     const room = Math.min(AHEAD_BYTES / bytes, ONE_REQUEST_SIZE - missing)
     const pages = Math.min(Math.floor(room / size), AHEAD_PAGES)
-    const isWorthIt = pages > 0 && pages * size * ms < aheadMs && !this.#stopped.has(this.#topics)
+    const isWorthIt =
+      pages > 0 && pages * size * ms < MAX_AHEAD_MS && !this.#stopped.has(this.#topics)
     return isWorthIt ? Math.min(pages, this.#pagesInARow) * size : 0
   }
 
   /** Takes the size from the answers, since a query for several shards downloads more messages than it delivers. */
   readonly countBytes = (bytes: number): void => {
     this.#page.bytes += bytes
+  }
+
+  /** Abandons an oversized answer. With a smaller one that would save nothing, since the node has already sent it. */
+  readonly checkPending = (bytes: number): void => {
+    if (this.#page.readsAhead && bytes > IN_FLIGHT_BYTES) {
+      this.#stopReadingAhead()
+      throw new TooFarAhead()
+    }
   }
 
   endPage({ messages, beyond, isStrict, hasRejected, mayKeep }: Outcome): void {

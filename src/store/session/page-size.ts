@@ -67,7 +67,7 @@ export function isWorthResizing(current: number, fit: number, wanted: number): b
 }
 
 /** What a node may have sent before it learns that a page is no longer wanted: the window of a stream. */
-const IN_FLIGHT_BYTES = 256 * 1024
+export const IN_FLIGHT_BYTES = 256 * 1024
 
 /** True if a page is so large for the link that smaller ones are worth losing what has been sent of it. */
 export function isWorthSplitting(bytes: number, totalBytes: number, ms: number): boolean {

@@ -46,19 +46,20 @@ describe('the messages that StoreClient.page keeps', () => {
     return downloaded.filter((payload) => payload.deref()).length
   }
 
-  it('are freed after 30 seconds', async () => {
-    const timer = new AbortController()
+  it('are those of the last page only, and need no timer that would keep Deno alive', async () => {
     const delays: number[] = []
     AbortSignal.timeout = (ms) => {
       delays.push(ms)
-      return timer.signal
+      return timeout(ms)
     }
     const store = await readPage()
     expect(await countInMemory()).to.equal(5)
-    expect(delays).to.have.length(1)
-    expect(delays[0]).to.be.at.most(30_000)
-    timer.abort()
-    expect(await countInMemory()).to.equal(0)
+    for (let index = 0; index < 20; index++) {
+      const criteria = { contentTopics: [CONTENT_TOPIC], timeStart: BASE - BigInt(index) }
+      await store.page(criteria).then(() => {}) // An awaited page would stay in this function's frame.
+    }
+    expect(await countInMemory()).to.equal(5)
+    expect(delays).to.deep.equal([])
     expect(store).to.be.instanceOf(StoreClient) // The client itself is still in use.
   })
 

@@ -156,12 +156,13 @@ describe('StoreClient.page, scrolling back', () => {
     expect(events).to.deep.equal(['store:page', 'store:page'])
   })
 
-  it('does not read ahead if that would take a second, or a quarter of a time limit', async () => {
+  it('does not read ahead if that would take a second, or under a time limit', async () => {
     for (const [kilobits, options, init, limits] of [
       [400, {}, {}, [38, 81]],
       [100, {}, {}, [18, 21, 21]],
-      [400, { timeoutMs: 1_000 }, {}, [18, 21, 21]],
-      [400, {}, { requestTimeoutMs: 1_000 }, [18, 21, 21]]
+      [400, { timeoutMs: Infinity }, { requestTimeoutMs: Infinity }, [38, 81]],
+      [400, { timeoutMs: 600_000 }, {}, [18, 21, 21]],
+      [400, {}, { requestTimeoutMs: 600_000 }, [18, 21, 21]]
     ] as const) {
       const { scroll, link } = setUp({ init })
       link.bytesPerMs = kilobits / 8
