@@ -225,15 +225,17 @@ export class NoUsablePeerError extends WakuLightError {
   /** The reason for each node. */
   readonly failures: readonly PeerFailure[]
 
-  constructor(failures: readonly PeerFailure[]) {
+  /** @param message - replaces the default one, which lists the failures */
+  constructor(failures: readonly PeerFailure[], message?: string) {
     const texts = failures.map(({ peerId, error }) =>
       error.message.startsWith(peerId) ? error.message : `${peerId}: ${error.message}`
     )
     const reasons = [...new Set(texts)].join('; ') // A node may fail twice in the same way.
     super(
-      failures.length === 0
-        ? 'no service node is configured'
-        : `no service node could be used (${reasons})`
+      message ??
+        (failures.length === 0
+          ? 'no service node is configured; add a ws:// or wss:// URL to serviceNodes'
+          : `no service node could be used (${reasons})`)
     )
     this.failures = failures
   }

@@ -56,7 +56,11 @@ const ERRORS: readonly [WakuLightError, string, Record<string, unknown>][] = [
     'service node answered 429: slow',
     { statusCode: 429, statusDesc: 'slow', requestId: 'N/A', peerId: 'p' }
   ],
-  [new NoUsablePeerError([]), 'no service node is configured', {}],
+  [
+    new NoUsablePeerError([]),
+    'no service node is configured; add a ws:// or wss:// URL to serviceNodes',
+    {}
+  ],
   [new ConnectionError('broke'), 'broke', {}],
   [new AddressError('/ip4', 'is insecure'), '/ip4: is insecure', { address: '/ip4' }],
   [

@@ -3,6 +3,7 @@ import { withDeadline, withSignals } from '../base/lib/async/deadline.ts'
 import { isOffline, Listeners, onOnline } from '../base/lib/listeners.ts'
 import type { NetworkConfig } from '../base/message/topics.ts'
 import { assertService, type Service } from '../base/peers/model/peer.ts'
+import { createOutageError } from '../base/peers/outage.ts'
 import type { FilterHost, PushHost } from '../base/peers/push-host.ts'
 import type {
   KnownPeer,
@@ -179,7 +180,7 @@ export class StartedNode implements LightNode {
       const peers = this.servicePeers.candidates()
       const causeAt = (peerId: string): Error | undefined =>
         this.peers.find((peer) => peer.peerId === peerId && !peer.isConnected)?.error
-      throw new NoUsablePeerError(
+      throw createOutageError(
         peers.map(
           ({ peerId }) => failures.get(peerId) ?? { peerId, error: causeAt(peerId) ?? error }
         )

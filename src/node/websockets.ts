@@ -3,6 +3,7 @@ import type { webSockets } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { after, type Cancel } from '../base/lib/async/clock.ts'
 import { Deadline, withSignals } from '../base/lib/async/deadline.ts'
+import { UnopenedError } from '../base/peers/dialing/unreached.ts'
 import { toUrl } from '../base/peers/model/addresses.ts'
 import { watchTraffic } from '../base/peers/transport/connection-hooks.ts'
 import { ConnectionError } from '../errors.ts'
@@ -183,8 +184,7 @@ async function whenOpen(
   signal: AbortSignal | undefined
 ): Promise<WebSocket> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
-  const fail = (event: Event): void =>
-    reject(new ConnectionError(`${socket.url} did not open${toReason(event)}`))
+  const fail = (event: Event): void => reject(toOpenError(socket.url, event))
   socket.addEventListener('open', () => resolve())
   socket.addEventListener('error', fail)
   socket.addEventListener('close', fail)
@@ -198,7 +198,9 @@ async function whenOpen(
 }
 
 /** Node's error events have a message, those of browsers do not. */
-function toReason(event: Event): string {
+function toOpenError(url: string, event: Event): ConnectionError {
   const { message } = event as { message?: unknown }
-  return typeof message === 'string' && message !== '' ? ` (${message})` : ''
+  return typeof message === 'string' && message !== ''
+    ? new ConnectionError(`${url} did not open (${message})`)
+    : new UnopenedError(`${url} did not open`)
 }

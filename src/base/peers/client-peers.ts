@@ -1,7 +1,9 @@
 import type { ManagedServicePeers } from './service-peers.ts'
 
 /** What the helpers of a client need of its service peers. An app's own ones may lack all of it. */
-export type WatchedPeers = Partial<Pick<ManagedServicePeers, 'closing' | 'onChange' | 'peers'>>
+export type WatchedPeers = Partial<
+  Pick<ManagedServicePeers, 'closing' | 'isConnected' | 'onChange' | 'peers'>
+>
 
 /** The service peers of each client. A member would get in the way of apps' subclasses and mocks. */
 export const PEERS_OF_CLIENTS = /* @__PURE__ */ new WeakMap<object, WatchedPeers>()

@@ -199,7 +199,11 @@ export class Libp2pServicePeers implements ManagedServicePeers {
 
   add(address: string): readonly Peer[] {
     this.#closing.throwIfAborted()
-    return this.#parse(address).map((parsed) => this.#peers.addAddress(parsed, this.#settings))
+    return this.#parse(address).map((parsed) => {
+      const peer = this.#peers.addAddress(parsed, this.#settings)
+      peer.givenAddress ??= parsed.given
+      return peer
+    })
   }
 
   async dial(address: string, signal: AbortSignal): Promise<ServicePeer> {
@@ -217,12 +221,12 @@ export class Libp2pServicePeers implements ManagedServicePeers {
     return ids.filter((id) => this.#peers.remove(id)).length > 0
   }
 
-  #parse(text: string): ServiceAddress[] {
+  #parse(text: string): (ServiceAddress & { readonly given: string })[] {
     const addresses = splitAddresses(text)
     if (addresses.length === 0) {
       throw new AddressError(formatAddress(text), 'is only a comment')
     }
-    return addresses.map((address) => parseServiceAddress(address, this.#policy))
+    return addresses.map((given) => ({ ...parseServiceAddress(given, this.#policy), given }))
   }
 
   redial(): void {

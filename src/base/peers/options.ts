@@ -9,6 +9,7 @@ import { copyNetwork } from './cluster.ts'
 import { fromNetworkOptions } from './deprecated.ts'
 import type { NetworkOptions } from './deprecated-types.ts'
 import { splitAddresses } from './model/address-list.ts'
+import { suggestUrl } from './model/addresses.ts'
 import type { Network, NodeSource } from './model/network.ts'
 import type { NodeStorage } from './model/node-cache.ts'
 import type { NodeEvent } from './model/node-event.ts'
@@ -101,6 +102,7 @@ export function toPeerSettings(
   options: ServicePeersOptions,
   otherNames: readonly string[] = []
 ): PeerSettings {
+  assertNoAddress(options)
   const given = options ?? {}
   warnAboutUnknown(given, [
     ...OPTION_NAMES,
@@ -119,7 +121,7 @@ export function toPeerSettings(
     )
   }
   if (!Array.isArray(serviceNodes)) {
-    throw new InvalidArgumentError('serviceNodes', 'must be an array of multiaddrs')
+    throw toListError(serviceNodes)
   }
   if (given.onEvent && typeof given.onEvent !== 'function') {
     throw new InvalidArgumentError('onEvent', 'must be a function')
@@ -134,6 +136,18 @@ export function toPeerSettings(
   assertTimeoutMs(settings.metadataTimeoutMs, 'metadataTimeoutMs')
   assertInteger('maxRequestsPerPeer', settings.maxRequestsPerPeer, 1)
   return settings
+}
+
+/** @throws {@link InvalidArgumentError} if the app has passed addresses in place of the options */
+export function assertNoAddress(options: unknown): void {
+  if (typeof options === 'string' || options instanceof URL || Array.isArray(options)) {
+    throw toListError(Array.isArray(options) ? options[0] : options)
+  }
+}
+
+function toListError(address: unknown): InvalidArgumentError {
+  const example = `{ serviceNodes: ['${suggestUrl(address) ?? 'ws://127.0.0.1:8100'}'] }`
+  return new InvalidArgumentError('serviceNodes', `must be an array of addresses; pass ${example}`)
 }
 
 /** Checks the fields that a network has beside its cluster and shards. */

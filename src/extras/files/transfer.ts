@@ -1,6 +1,7 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { Deadline, delay } from '../../base/lib/async/deadline.ts'
 import { report } from '../../base/lib/listeners.ts'
+import { judge } from '../../base/lib/verdict.ts'
 import { PEERS_OF_CLIENTS } from '../../base/peers/client-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
 import type { CallOptions, ProgressEvent } from '../../options.ts'
@@ -151,7 +152,10 @@ export async function runTransfer<T>(
   } catch (error) {
     const cause = transfer?.error
     if (hasErrorCode(error, 'ERR_TIMEOUT') && !options.signal?.aborted && cause instanceof Error) {
-      Object.assign(error, { cause, message: `${error.message}: ${cause.message}` })
+      // During an outage, the timeout names the cause itself.
+      const isRepeated = error.cause !== undefined && judge(cause) === 'later'
+      const message = isRepeated ? error.message : `${error.message}: ${cause.message}`
+      Object.assign(error, { cause, message })
     }
     throw error
   } finally {

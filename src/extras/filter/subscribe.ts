@@ -2,6 +2,7 @@ import { monotonicNowWithSleep, wallNow } from '../../base/lib/async/clock.ts'
 import { Deadline, until } from '../../base/lib/async/deadline.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { toPubsubTopic } from '../../base/message/topics.ts'
+import { createOutageError } from '../../base/peers/outage.ts'
 import { FILTER_PUSH_PROTOCOL, FILTER_SUBSCRIBE_PROTOCOL } from '../../base/wire/filter.ts'
 import { hasErrorCode, NoUsablePeerError, UnsupportedError } from '../../errors.ts'
 import type { FilterPlatform } from './filter-node.ts'
@@ -92,6 +93,6 @@ export function createSubscribe(
       throw failure
     }
     const closed = failures.find(({ error }) => hasErrorCode(error, 'ERR_CLOSED'))
-    throw closed?.error ?? new NoUsablePeerError(failures)
+    throw closed?.error ?? createOutageError(failures)
   }
 }

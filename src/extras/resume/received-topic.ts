@@ -3,6 +3,7 @@ import { addRange, type TimeRange } from '../../base/lib/ranges.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import { judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
+import { createOutageError } from '../../base/peers/outage.ts'
 import { hasErrorCode, NoUsablePeerError, type PeerFailure } from '../../errors.ts'
 import type { FilterClient } from '../filter/filter-client.ts'
 import type { FilterProgress, FilterSubscription } from '../filter/options.ts'
@@ -167,7 +168,7 @@ function toFailures(error: Error & { readonly peerId?: string }): readonly PeerF
 function toReason(failures: readonly PeerFailure[]): Error | undefined {
   return failures.every(({ error }) => judge(error) === 'login')
     ? failures[0]?.error
-    : (failures.find(({ peerId }) => peerId === '')?.error ?? new NoUsablePeerError(failures))
+    : (failures.find(({ peerId }) => peerId === '')?.error ?? createOutageError(failures))
 }
 
 function toText({ status, error, gaps }: ReceiverState): string {

@@ -8,6 +8,7 @@ import {
   REFUSAL_RETRY_MS
 } from '../../base/lib/verdict.ts'
 import { inListedOrder } from '../../base/peers/listed.ts'
+import { createOutageError } from '../../base/peers/outage.ts'
 import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts'
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { countServed, rankByShards } from '../../base/peers/shards.ts'
@@ -302,7 +303,7 @@ export function reportAnswer(request: Pick<NodeRequest, 'peerId' | typeof ON_ANS
 /** Says why no node could be asked. If all forbid it, that is the error. */
 function toError(failures: readonly PeerFailure[]): Error {
   const refusal = failures.every(({ error }) => judge(error) === 'login') ? failures[0] : undefined
-  return refusal?.error ?? new NoUsablePeerError(failures)
+  return refusal?.error ?? createOutageError(failures)
 }
 
 /** One failure for each node, although the store client may have tried twice. */

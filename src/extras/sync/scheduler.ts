@@ -2,6 +2,7 @@ import { backoffMs, Pauses } from '../../base/lib/async/backoff.ts'
 import { delay, until } from '../../base/lib/async/deadline.ts'
 import { fromMilliseconds, type TimeInput, toNanoseconds } from '../../base/lib/time.ts'
 import { isNodeError } from '../../base/lib/verdict.ts'
+import { createOutageError } from '../../base/peers/outage.ts'
 import {
   hasErrorCode,
   InvalidArgumentError,
@@ -109,7 +110,7 @@ export class Scheduler {
     if (mismatch !== undefined) {
       return mismatch
     }
-    throw new NoUsablePeerError(failures)
+    throw createOutageError(failures)
   }
 
   /** Runs until the signal of the context is aborted, in one tab at a time. Never rejects. */

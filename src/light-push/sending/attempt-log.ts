@@ -1,4 +1,5 @@
 import { definedOnly } from '../../base/lib/checks.ts'
+import { explainFailure } from '../../base/peers/outage.ts'
 import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
 import type { PeerFailure } from '../../errors.ts'
 import type { PushOptions, PushSettings } from '../options.ts'
@@ -116,7 +117,11 @@ export class AttemptLog {
     // If every node that was reached has refused the message, its age is not the reason.
     const tooOld = stored === true || this.isRefused ? undefined : this.tooOld
     const notStored = stored === true ? undefined : message && findClockError(ended, message)
-    const error = ending ?? tooOld ?? (isPublished ? notStored : findCause())
+    const failures = ended.flatMap(({ peerId, error }) =>
+      error instanceof Error ? { peerId, error } : []
+    )
+    const error =
+      ending ?? tooOld ?? (isPublished ? notStored : explainFailure(findCause(), failures))
     return {
       status,
       ...message?.info,

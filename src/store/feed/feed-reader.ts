@@ -11,6 +11,7 @@ import { collectDropped } from '../walk/dropped.ts'
 import { FeedList, type ListPage, type Unconfirmed } from './feed-list.ts'
 import { type FeedSettings, followList } from './follow-list.ts'
 import type { FeedState } from './types.ts'
+import { watchOffline } from './watch-offline.ts'
 
 const NO_MESSAGES = /* @__PURE__ */ Object.freeze([])
 
@@ -31,6 +32,7 @@ export class FeedReader<T> {
   #confirming: Deadline | undefined
   #older: PromiseWithResolvers<void> | undefined
   #errors: Partial<Record<'final' | 'page' | 'follow', Error | undefined>> = {}
+  #offline: Error | undefined
 
   constructor(settings: FeedSettings<T>, list: FeedList<T> | undefined, onChange: () => void) {
     this.#settings = settings
@@ -44,13 +46,22 @@ export class FeedReader<T> {
     if (this.#running === undefined) {
       const running = (this.#running = new Deadline())
       this.#read(store, running).catch((error: unknown) => this.#fail(error, running))
+      watchOffline(PEERS_OF_CLIENTS.get(store), this.#setOffline, running.signal)
     }
     return this.#running
+  }
+
+  /** Earlier errors are out of date once the network has gone or come back. */
+  readonly #setOffline = (error: Error | undefined): void => {
+    this.#offline = error
+    this.#errors = { final: this.#errors.final }
+    this.#update()
   }
 
   stop(): void {
     this.#running?.abort()
     this.#running = undefined
+    this.#offline = undefined
     this.#errors = { final: this.#errors.final }
     this.#endOlder()
   }
@@ -199,7 +210,12 @@ export class FeedReader<T> {
       status: final ? 'failed' : this.#list ? 'ready' : 'loading',
       hasOlder,
       isLoadingOlder: this.#older !== undefined,
-      error: final ?? page ?? follow ?? (messages.length === 0 ? decodeError : undefined)
+      error:
+        final ??
+        page ??
+        follow ??
+        this.#offline ??
+        (messages.length === 0 ? decodeError : undefined)
     })
   }
 }

@@ -2,6 +2,7 @@ import { monotonicNow } from '../../base/lib/async/clock.ts'
 import type { HedgedAttempt } from '../../base/lib/async/hedge.ts'
 import { report } from '../../base/lib/listeners.ts'
 import { isNodeError, isRateLimit } from '../../base/lib/verdict.ts'
+import { createOutageError, explainFailure } from '../../base/peers/outage.ts'
 import { hasId, type ServicePeer } from '../../base/peers/service-peers.ts'
 import {
   ConnectionError,
@@ -91,7 +92,9 @@ export class Failures {
   /** The only failure, or an error that lists all of them. */
   toError(): Error {
     const [only, ...others] = this.all
-    return only !== undefined && others.length === 0 ? only.error : new NoUsablePeerError(this.all)
+    return only !== undefined && others.length === 0
+      ? explainFailure(only.error, this.all)
+      : createOutageError(this.all)
   }
 
   /**

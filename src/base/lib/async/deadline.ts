@@ -1,4 +1,5 @@
 import { InvalidArgumentError, TimeoutError } from '../../../errors.ts'
+import { explainOffline } from '../offline.ts'
 import { after, type Cancel, monotonicNow } from './clock.ts'
 
 /** Whoever can end a piece of work, and waits for it. */
@@ -242,7 +243,8 @@ export class Deadline implements Work {
       if (nextMs > 0) {
         this.#expireAt(nowMs + nextMs, nextMs, operation)
       } else {
-        this.abort(new TimeoutError(operation, this.#timeoutMs, this.#findObstacle()))
+        const cause = this.#findObstacle() ?? explainOffline()
+        this.abort(new TimeoutError(operation, this.#timeoutMs, cause))
       }
     })
   }

@@ -12,6 +12,7 @@ import type { NetworkConfig } from '../../message/topics.ts'
 import type { Cluster } from '../cluster.ts'
 import { type Peer, type Service, servicesOf } from '../model/peer.ts'
 import type { DialingLibp2p } from '../options.ts'
+import { createOutageError } from '../outage.ts'
 import type { ReadyConnection } from '../requests/request.ts'
 import type { ServicePeer } from '../service-peers.ts'
 import { hooksOf, optimisticStreamsOf } from '../transport/connection-hooks.ts'
@@ -190,7 +191,7 @@ export class Connector {
     } catch (reason) {
       signal.throwIfAborted()
       const errors = (reason as AggregateError).errors as NoUsablePeerError[]
-      throw new NoUsablePeerError(errors.flatMap(({ failures }) => failures).slice(-MAX_FAILURES))
+      throw createOutageError(errors.flatMap(({ failures }) => failures).slice(-MAX_FAILURES))
     }
   }
 

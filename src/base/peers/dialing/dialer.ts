@@ -13,7 +13,9 @@ import { delay, withDeadline } from '../../lib/async/deadline.ts'
 import { isOffline } from '../../lib/listeners.ts'
 import type { Monitor } from '../events/monitor.ts'
 import type { Peer } from '../model/peer.ts'
+import { createOutageError } from '../outage.ts'
 import type { Admissions } from './admissions.ts'
+import { noteUnreached } from './unreached.ts'
 
 /** How long a node, or one of its addresses, is tried alone before the next one is tried as well, in milliseconds. */
 const HEAD_START_MS = 250
@@ -97,7 +99,14 @@ export class Dialer {
     peer.isDialOnTime = () => monotonicNow() < startedAtMs + WITH_REQUEST * (this.#usualMs ?? 0)
     try {
       const dialOnce = (): Promise<Connection> =>
-        this.#dialAny(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal)
+        this.#dialAny(this.#libp2p, peer.multiaddrs, this.#dialTimeoutMs, signal).catch(
+          async (error: unknown) => {
+            if (!signal.aborted) {
+              await noteUnreached(peer, error)
+            }
+            throw error
+          }
+        )
       const dial = (): Promise<Connection> =>
         this.#admissions?.dial(peer, dialOnce, signal) ?? dialOnce()
       const connection = await (this.#monitor?.watchDial(peer, signal, dial) ?? dial())
@@ -158,7 +167,7 @@ export async function firstOf<T>(
     return await race(attempts, HEAD_START_MS, signal)
   } catch {
     signal.throwIfAborted()
-    throw new NoUsablePeerError(failures)
+    throw createOutageError(failures)
   }
 }
 

@@ -13,6 +13,7 @@ import type { FoundNode, Network, NodeSource } from '../model/network.ts'
 import { NodeCache } from '../model/node-cache.ts'
 import { Peer, servicesOf, toPeers } from '../model/peer.ts'
 import type { PeerSettings } from '../options.ts'
+import { createOutageError } from '../outage.ts'
 import type { PeerList } from './peer-list.ts'
 
 /** A search for further nodes runs while fewer nodes than this answer. */
@@ -91,7 +92,7 @@ export class Discovery {
     }
     const error = new ConnectionError('there are no further nodes that can be used')
     const ends = this.#sources.map(({ name }) => ({ peerId: name, error }))
-    throw new NoUsablePeerError(this.failures.length > 0 ? this.failures : ends)
+    throw createOutageError(this.failures.length > 0 ? this.failures : ends)
   }
 
   /** Adds the nodes that answered recently. */

@@ -5,6 +5,7 @@ import { Listeners } from '../../lib/listeners.ts'
 import type { ServiceAddress } from '../model/addresses.ts'
 import { Peer, type RequestLimits, type Service, servicesOf } from '../model/peer.ts'
 import type { DialingLibp2p } from '../options.ts'
+import { createOutageError } from '../outage.ts'
 import type { KnownPeer, RequestQueue } from '../service-peers.ts'
 import { hooksOf } from '../transport/connection-hooks.ts'
 import { type Link, linkOf } from '../transport/link.ts'
@@ -177,7 +178,7 @@ export class PeerList {
     const works = (peer: Peer): boolean => this.#isConnected(peer) && !peer.drops.refusal
     return failures.length === 0 || peers.some(works)
       ? undefined
-      : new NoUsablePeerError(failures.slice(0, MAX_FAILURES))
+      : createOutageError(failures.slice(0, MAX_FAILURES))
   }
 
   /** Finds a node by its peer id or address. */

@@ -1,7 +1,8 @@
 // Turns errors and answers into results that may be logged.
+
 import { hasErrorCode, isWakuLightError } from '../../../errors.ts'
 import { OVERTAKEN } from '../../lib/async/hedge.ts'
-import { isOffline } from '../../lib/listeners.ts'
+import { mentionOffline } from '../../lib/offline.ts'
 import { isNodeError } from '../../lib/verdict.ts'
 import type { NodeResult } from '../model/node-event.ts'
 
@@ -50,7 +51,7 @@ export function fromFailure(error: unknown): NodeResult {
   if (!isWakuLightError(error)) {
     return { outcome: 'failed' }
   }
-  const reason = hidePaths(error.message) + (isOffline() ? '; the browser is offline' : '')
+  const reason = mentionOffline(hidePaths(error.message))
   return { outcome: 'failed', errorCode: error.code, reason }
 }
 

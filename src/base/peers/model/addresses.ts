@@ -20,9 +20,16 @@ export interface ServiceAddress {
   readonly peerId: string | undefined
 }
 
+/** What follows this in a message may quote a part of the address, so logs leave it out. */
+export const NOT_A_MULTIADDR = 'is not a multiaddr'
+const NOT_A_URL = 'is not a WebSocket URL'
+
 const MAX_SHOWN_CHARACTERS = 256
 const WEBSOCKET_ADDRESS =
   /^(ip4|ip6|dns|dns4|dns6) tcp (ws|wss|tls ws|tls sni ws)( http-path)?( p2p)?$/
+
+/** An optional scheme, even a mistyped one, and then a host, port and path. Credentials don't match, since they could pass for a host. */
+const LIKE_URL = /^(?!.*@)(?:([a-z]+)(?::\/+|\/\/)|\/\/)?((?:localhost\b|[\w-]+[.:]|\[)[^?#]*)/is
 
 /** The beginning of a peer id of a secp256k1, Ed25519 or RSA key, and its length. */
 const PEER_ID_LENGTHS = [
@@ -34,13 +41,23 @@ const PEER_ID_LENGTHS = [
 /**
  * Parses an address and checks that it may be dialed from here.
  *
+ * @param option - where the app gave the address
  * @throws {@link AddressError} with the reason if it may not
  */
-export function parseServiceAddress(address: string, policy: AddressPolicy): ServiceAddress {
+export function parseServiceAddress(
+  address: string,
+  policy: AddressPolicy,
+  option?: string
+): ServiceAddress {
   const refuse = (reason: string): never => {
     throw new AddressError(formatAddress(address), reason)
   }
-  const parsed = parse(address, refuse)
+  const parsed = parse(address, refuse, (reason) => {
+    const where = option === undefined ? '' : ` in ${option}`
+    const url = suggestUrl(address, policy.secureContextOnly)
+    const form = url === undefined ? 'a URL such as ws://127.0.0.1:8100' : `'${url}'`
+    return refuse(`${reason}; use ${form}${where}`)
+  })
   if (namesOf(parsed).includes('p2p-circuit')) {
     refuse('relayed (circuit) connections are not supported')
   }
@@ -50,18 +67,41 @@ export function parseServiceAddress(address: string, policy: AddressPolicy): Ser
   if (!WEBSOCKET_ADDRESS.test(namesOf(checked).join(' '))) {
     refuse('is not of the form /{ip4|dns4|…}/{host}/tcp/{port}/{ws|wss|tls/ws}')
   }
-  const { protocol, hostname } =
-    toUrl(checked) ?? refuse('has a host that is neither a name nor an IP address')
-  const host = hostname.replace(/^\[|\]$|\.$/g, '')
-  const local = isLoopback(host)
-  if (policy.secureContextOnly && protocol === 'ws:' && !local) {
+  const url = toUrl(checked) ?? refuse('has a host that is neither a name nor an IP address')
+  const space = toAddressSpace(url)
+  if (policy.secureContextOnly && url.protocol === 'ws:' && space !== 'loopback') {
     refuse('an https page cannot open ws; use wss')
   }
-  if (!policy.allowPrivateAddresses && !local && isPrivate(host)) {
+  if (!policy.allowPrivateAddresses && space === 'local') {
     refuse('is in a private network; set allowPrivateAddresses to allow it')
   }
   const peerId = parsed.getComponents().find(({ name }) => name === 'p2p')?.value
   return { multiaddr: parsed, peerId }
+}
+
+/** Tells whether a URL leads to this machine, to a private network, or elsewhere. It doesn't resolve names. */
+export function toAddressSpace({ hostname }: URL): 'loopback' | 'local' | 'public' {
+  const host = hostname.replace(/^\[|\]$|\.$/g, '')
+  return isLoopback(host) ? 'loopback' : isPrivate(host) ? 'local' : 'public'
+}
+
+/**
+ * Returns the URL that a mistyped address probably stands for.
+ *
+ * @param isSecure - true in an https page
+ */
+export function suggestUrl(address: unknown, isSecure = false): string | undefined {
+  const text = typeof address === 'string' || address instanceof URL ? String(address) : ''
+  const [, scheme = '', rest = ''] = LIKE_URL.exec(text) ?? []
+  const url = parseUrl(`ws://${rest}`)
+  if (url === undefined) {
+    return undefined
+  }
+  const space = toAddressSpace(url)
+  const isPublicName = space === 'public' && !/^\[|^[\d.]+$/.test(url.hostname)
+  const wantsTls = /^(ws|http)s?$/i.test(scheme) ? /^(wss|https)$/i.test(scheme) : isPublicName
+  const protocol = wantsTls || (isSecure && space !== 'loopback') ? 'wss' : 'ws'
+  return formatAddress(new URL(`${protocol}://${rest}`).href.replace(/^([^/]*\/\/[^/]*)\/$/, '$1'))
 }
 
 /** True if an address has /ws or /wss. */
@@ -127,10 +167,14 @@ export function parseAddress(address: string): { multiaddr: string; url: URL | u
   return { multiaddr: parsed.toString(), url: toUrl(parsed) }
 }
 
-/** Parses an address. If it names a peer id anywhere after its host, the result has it in /p2p, where libp2p checks it. */
-function parse(address: string, refuse: (reason: string) => never): Multiaddr {
+/**
+ * Parses an address. If it names a peer id anywhere after its host, the result has it in /p2p, where libp2p checks it.
+ *
+ * @param refuseForm - for what is neither a WebSocket URL nor a multiaddr
+ */
+function parse(address: string, refuse: (reason: string) => never, refuseForm = refuse): Multiaddr {
   if (typeof address !== 'string' || address === '') {
-    return refuse('must be a non-empty string')
+    return refuseForm('must be a non-empty string')
   }
   if (/^enr(tree)?:/i.test(address)) {
     refuse('is a node record or a list; use a wss address, or dnsList(url) in network.discovery')
@@ -144,7 +188,10 @@ function parse(address: string, refuse: (reason: string) => never): Multiaddr {
     )
   }
   const [, urlPath] = /^[a-z]+:\/\/[^/\\]*(.*)/is.exec(address) ?? []
-  const parsed = normalise(urlPath === undefined ? address : fromUrl(address, refuse), refuse)
+  const parsed = normalise(
+    urlPath === undefined ? address : fromUrl(address, refuse, refuseForm),
+    refuseForm
+  )
   const names = namesOf(parsed)
   if (names.includes('p2p-circuit')) {
     return parsed // It names the relay too.
@@ -160,15 +207,19 @@ function normalise(text: string, refuse: (reason: string) => never): Multiaddr {
     return multiaddr(multiaddr(text).bytes)
   } catch (cause) {
     const reason = cause instanceof Error ? `: ${formatAddress(cause.message)}` : ''
-    return refuse(`is not a multiaddr${reason}`)
+    return refuse(text.startsWith('/') ? `${NOT_A_MULTIADDR}${reason}` : NOT_A_URL)
   }
 }
 
 /** Converts a websocket URL, which may end with `/p2p/{peer id}`, to a multiaddr. */
-function fromUrl(address: string, refuse: (reason: string) => never): string {
+function fromUrl(
+  address: string,
+  refuse: (reason: string) => never,
+  refuseForm: typeof refuse
+): string {
   const { protocol, hostname, port, pathname } =
     (/^wss?:[^@?#]*$/i.test(address) && parseUrl(address)) ||
-    refuse('is a URL, but not of the form wss://{host}:{port}/{path}')
+    refuseForm('is a URL, but not of the form ws(s)://{host}:{port}/{path}')
   const trimmed = pathname.replace(/(\/p2p\/\w+)\/+$/, (whole, end: string) =>
     findPathPeerId(end, refuse) === undefined ? whole : end
   )

@@ -193,6 +193,8 @@ export class Peer {
   dialError: Error | undefined
   /** Tells whether it is too early to expect an answer over the connection that was dialed last. */
   isDialOnTime: (() => boolean) | undefined
+  /** The first usable address, as the app wrote it. */
+  givenAddress: string | undefined
   /** The addresses that may be dialed, in the order given. */
   readonly multiaddrs: Multiaddr[] = []
   /** How reliably the node could be dialed. */
@@ -318,9 +320,10 @@ export function toPeers(
   }
   for (const address of serviceNodes) {
     try {
-      const { multiaddr, peerId } = parseServiceAddress(address, policy)
+      const { multiaddr, peerId } = parseServiceAddress(address, policy, 'serviceNodes')
       const peer = peerOf(peerId ?? multiaddr.toString())
       peer.refusal = undefined
+      peer.givenAddress ??= address
       if (!peer.multiaddrs.some((known) => known.equals(multiaddr))) {
         peer.multiaddrs.push(multiaddr)
       }

@@ -1,5 +1,6 @@
 import { monotonicNow } from '../../../base/lib/async/clock.ts'
 import { until, withDeadline } from '../../../base/lib/async/deadline.ts'
+import { mentionOffline } from '../../../base/lib/offline.ts'
 import { isFinished, type OutboxEntry } from '../../outbox/entry.ts'
 import type { ChannelContext } from '../context.ts'
 import { areStored, clearForgotten, readForgotten, toNotStoredError } from '../session/forgotten.ts'
@@ -71,7 +72,7 @@ export async function flush<T>(
     const reason = error?.message ?? first?.detail ?? first?.reason ?? 'the time is up'
     throw toNotStoredError(
       missing.map(({ id }) => id),
-      reason,
+      first && isFinished(first) ? reason : mentionOffline(reason),
       forgotten
     )
   }

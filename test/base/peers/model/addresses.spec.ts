@@ -49,6 +49,38 @@ describe('parseServiceAddress [RE-11]', () => {
     expect(peerId).to.match(/^12D3KooW/)
   })
 
+  it('shows the URL that a mistyped address stands for, and accepts that one', () => {
+    for (const [given, meant, policy = PRIVATE] of [
+      ['localhost:8100', 'ws://localhost:8100'],
+      ['localhost', 'ws://localhost'],
+      ['127.0.0.1:8100/', 'ws://127.0.0.1:8100'],
+      ['[::1]:8100', 'ws://[::1]:8100'],
+      ['192.168.1.2:8100', 'ws://192.168.1.2:8100'],
+      ['1.2.3.4:8100', 'ws://1.2.3.4:8100'],
+      ['node.example/waku', 'wss://node.example/waku'],
+      ['//node.example:8443', 'wss://node.example:8443'],
+      ['http://127.0.0.1:8100', 'ws://127.0.0.1:8100'],
+      ['HTTPS://node.example/waku/', 'wss://node.example/waku/'],
+      ['https://node.example:80', 'wss://node.example:80'],
+      ['tcp://127.0.0.1:8100', 'ws://127.0.0.1:8100'],
+      ['ws:/127.0.0.1:8100', 'ws://127.0.0.1:8100'],
+      ['wss//node.example', 'wss://node.example'],
+      ['wss://node.example/waku#top', 'wss://node.example/waku'],
+      [`127.0.0.1:8100/p2p/${PEER_ID}`, `ws://127.0.0.1:8100/p2p/${PEER_ID}`],
+      [new URL('ws://127.0.0.1:8100'), 'ws://127.0.0.1:8100'],
+      ['http://node.example:8100', 'wss://node.example:8100', SECURE],
+      ['localhost:8100', 'ws://localhost:8100', SECURE]
+    ] as const) {
+      expect(refusal(given, policy).message).to.include(`; use '${meant}'`)
+      expect(taken(meant, policy)).to.equal(true)
+    }
+    for (const given of ['undefined', 'user:secret@node.example', 'ip4/1.2.3.4/tcp/1/ws', 8100]) {
+      expect(refusal(given).message)
+        .to.include('; use a URL such as ws://')
+        .and.not.match(/secret/)
+    }
+  })
+
   it('rejects anything that is not a multiaddr', () => {
     expect(refusal('').message).to.include('non-empty string')
     expect(refusal(undefined).message).to.include('non-empty string')
@@ -60,7 +92,7 @@ describe('parseServiceAddress [RE-11]', () => {
         }
       }).message
     ).to.include('non-empty string')
-    expect(refusal('nonsense').message).to.include('is not a multiaddr')
+    expect(refusal('nonsense').message).to.include('is not a WebSocket URL')
     expect(refusal('/nonsense/1').message).to.include('is not a multiaddr')
     expect(refusal('/ip4/999.1.1.1/tcp/1/ws').message).to.include('is not a multiaddr')
     expect(refusal('/dns4/a.example/tcp/99999/ws').message).to.include('is not a multiaddr')

@@ -1,0 +1,74 @@
+// Browsers don't say why a WebSocket failed to open. This file sums up such failures in one sentence that names the likely causes.
+
+import {
+  ConnectionError,
+  hasErrorCode,
+  NoUsablePeerError,
+  type PeerFailure,
+  TimeoutError
+} from '../../errors.ts'
+import { isOffline } from '../lib/listeners.ts'
+import { mentionOffline, OFFLINE } from '../lib/offline.ts'
+import { judge } from '../lib/verdict.ts'
+
+/** A node that a browser could not reach, for no stated reason. */
+export interface Unreached {
+  /** As the app gave it. */
+  readonly address: string
+  /** The permission that the address needs, if the browser reports it as denied. */
+  readonly denied: string | undefined
+}
+
+/** By the error of the dial. The errors themselves stay as they are, since apps find them in `failures`. */
+export const UNREACHED = /* @__PURE__ */ new WeakMap<object, Unreached>()
+
+/** Creates the error for a call that has run out of nodes. */
+export function createOutageError(failures: readonly PeerFailure[]): NoUsablePeerError {
+  const unreached = failures.filter(({ error }) => UNREACHED.has(error))
+  if (isOffline() && failures.length > 0 && failures.every(({ error }) => isLinkError(error))) {
+    return new NoUsablePeerError(failures, describe(unreached))
+  }
+  // That a connection broke says nothing new once its node can't be dialed.
+  const others = failures.filter(
+    ({ peerId, error }) => !isLinkError(error) || !unreached.some((one) => one.peerId === peerId)
+  )
+  const parts = [
+    unreached.length > 0 && describe(unreached),
+    (others.length > 0 || failures.length === 0) && new NoUsablePeerError(others).message
+  ]
+  const message = parts.filter(Boolean).join('; ')
+  const isTemporary = failures.some(({ error }) => judge(error, 'later') === 'later')
+  return new NoUsablePeerError(failures, isTemporary ? mentionOffline(message) : message)
+}
+
+/**
+ * For calls that report the error of a single attempt. If that error doesn't state its cause, returns one with the same code that does.
+ *
+ * @param failures - those of all attempts
+ */
+export function explainFailure<T>(error: T, failures: readonly PeerFailure[]): T | Error {
+  if (!isLinkError(error) || !(UNREACHED.has(error) || isOffline())) {
+    return error
+  }
+  const outage = createOutageError(failures)
+  return hasErrorCode(error, 'ERR_TIMEOUT')
+    ? new TimeoutError(error.operation, error.timeoutMs, outage)
+    : new ConnectionError(outage.message, { cause: error })
+}
+
+function isLinkError(error: unknown): error is ConnectionError | TimeoutError {
+  return hasErrorCode(error, 'ERR_CONNECTION', 'ERR_TIMEOUT')
+}
+
+function describe(failures: readonly PeerFailure[]): string {
+  const nodes = failures.flatMap(({ error }) => UNREACHED.get(error) ?? [])
+  const addresses = [...new Set(nodes.map(({ address }) => address))]
+  const start = `cannot connect to ${addresses.join(' or ') || 'a service node'}`
+  if (isOffline()) {
+    return `${start}, because ${OFFLINE}`
+  }
+  // A page in the local network needs no permission, whatever its state, so the other causes remain possible.
+  const denied = nodes.find((node) => node.denied)?.denied
+  const denial = denied ? `the browser denies this page the "${denied}" permission, ` : ''
+  return `${start}, probably because ${denial}the service node is down, the address is wrong or the certificate is not trusted; run "waku-light check" with the address to find out`
+}

@@ -1,0 +1,28 @@
+import { onOnline } from '../../base/lib/listeners.ts'
+import { explainOffline } from '../../base/lib/offline.ts'
+import type { WatchedPeers } from '../../base/peers/client-peers.ts'
+
+/**
+ * Calls a listener with an error when the light node's status becomes `offline`, and without one when that ends. Calls wait for the
+ * network, so a feed would otherwise learn of it only after their timeout.
+ */
+export function watchOffline(
+  peers: WatchedPeers | undefined,
+  listener: (error: Error | undefined) => void,
+  signal: AbortSignal
+): void {
+  let wasOffline = false
+  const check = (): void => {
+    // A node on the same machine works without a network.
+    const error = peers?.isConnected === false ? explainOffline() : undefined
+    if (wasOffline !== (error !== undefined)) {
+      wasOffline = !wasOffline
+      listener(error)
+    }
+  }
+  const stop = peers?.onChange?.(check)
+  signal.addEventListener('abort', () => stop?.())
+  globalThis.addEventListener?.('offline', check, { signal })
+  onOnline(check, signal)
+  check()
+}
