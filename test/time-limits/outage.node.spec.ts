@@ -147,6 +147,21 @@ describe('an outage in a browser, in a simulation', () => {
     }
   }
 
+  it('makes the status offline within the time of a ping, even in the middle of an answer', async () => {
+    const { world, run, connect, fail } = create(1)
+    const node = await connect()
+    const store = new StoreClient(node)
+    await run(store.page(HISTORY))
+    world.network.delaysMs.set(0, Infinity)
+    store.page(HISTORY).catch(() => {})
+    await world.clock.pass(500)
+    fail('silent')
+    await world.clock.pass(2_000)
+    setOnline(false)
+    const ms = await setting.time(() => setting.until(() => node.state.status === 'offline'))
+    expect(ms).to.be.within(5_000, 5_100)
+  })
+
   it('keeps the codes and the failures', async () => {
     const { connect, fail, errorOf } = create(2)
     fail('down')
