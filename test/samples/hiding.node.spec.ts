@@ -166,11 +166,11 @@ describe('the guide to hiding who is asking [ST-14] [slow]', () => {
           await stopBridge()
           while (node.state.status === 'ready') await new Promise((resolve) => node.onStateChange(resolve))
           return read(node)`
-        expect(await visit(network, outage)).to.include('did not open')
-        expect(await visit(network, `${sample} return read(node)`)).to.include('did not open')
+        expect(await visit(network, outage)).to.include('cannot connect to')
+        expect(await visit(network, `${sample} return read(node)`)).to.include('cannot connect to')
         const withoutPreset = recipe('behind the bridge', `${bridge.url}/p2p/${network.peerId}`)
         expect(await visit(network, `${withoutPreset} return read(node)`)).to.include(
-          'did not open'
+          'cannot connect to'
         )
         expect(network.contacts()).to.deep.equal(earlier)
       })

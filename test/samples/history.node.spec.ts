@@ -95,6 +95,7 @@ describe('the recipes for reading history', () => {
     const list = { textContent: '' }
     const button = { hidden: true, onclick: async () => {} }
     const problem = { textContent: '' }
+    const logged: string[] = []
     const lightNode = closeLater(await createLightNode({ serviceNodes: [node.address] }))
     await run(readRecipe(FEED_GUIDE, 'newestFirst'), {
       createFeed,
@@ -102,6 +103,7 @@ describe('the recipes for reading history', () => {
       StoreClient,
       text: textCodec,
       createLightNode: () => lightNode,
+      console: { warn: (message: string) => logged.push(message) },
       document: {
         createElement: (tag: string) => ({ pre: list, button })[tag] ?? problem,
         body: { appendChild: (element: object) => element }
@@ -115,7 +117,8 @@ describe('the recipes for reading history', () => {
     await Promise.all([button.onclick(), button.onclick()])
     expect([shown(), button.hidden]).to.deep.equal([[...texts(0, 25), 'hello'], true])
     await lightNode.close()
-    await waitFor('the error', () => problem.textContent.includes('closed'))
+    await waitFor('the error', () => problem.textContent.includes('reload'))
+    expect(logged).to.deep.equal(['the light node is closed'])
   })
 
   it('turns a feed into an observable of RxJS, which unsubscribes', async () => {

@@ -107,6 +107,11 @@ describe('the live feed in React [slow]', () => {
       async () => (await read()).join() === expected.join()
     )
   const draft = () => tab.getByLabel('New post').inputValue()
+  /** Takes the messages that the sample has logged for the developer. */
+  function expectLogged(pattern: RegExp) {
+    expect(warnings).to.not.deep.equal([])
+    for (const text of warnings.splice(0)) expect(text).to.match(pattern)
+  }
   async function post(words: string) {
     await tab.getByLabel('New post').fill(words)
     await tab.getByLabel('New post').press('Enter')
@@ -116,9 +121,10 @@ describe('the live feed in React [slow]', () => {
     const service = await open(30)
     await service.stop()
     await call('connect', service.address)
-    await tab.getByText('Cannot read posts').waitFor()
+    await tab.getByText('Cannot read posts. Still trying…').waitFor()
     await service.start()
     await shows(texts(10, 30))
+    expectLogged(/^cannot connect to/)
     await tab.getByText('Older posts').click()
     await shows(texts(0, 30))
     await service.add(30, 32)
@@ -183,11 +189,13 @@ describe('the live feed in React [slow]', () => {
     await call('connect', service.address)
     await post('hello')
     await tab.getByText('Your post was not sent').waitFor()
+    expectLogged(/403/)
     isRefusing = false
     await tab.reload()
     await call('connect', service.address)
     await post('hello')
     await tab.getByText('Your post may be lost').waitFor()
+    expectLogged(/check the clock/)
     expect([await draft(), await tab.getByRole('alert').count()]).to.deep.equal(['hello', 1])
   })
 })
