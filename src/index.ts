@@ -143,5 +143,7 @@ export {
   type StoreGeneration,
   type StoreProgress,
   type StoreProtocol,
+  type TwoWayFeed,
+  type TwoWayFeedState,
   type WalkOptions
 } from './store/index.ts'

@@ -1,3 +1,4 @@
+import { MESSAGE_VERSION, toAnchor } from '../base/message/anchor.ts'
 import type { IfCodec, InputOf, MaybeCodec } from '../base/message/codec-types.ts'
 import { idOf } from '../base/message/identity.ts'
 import type { WakuMessage } from '../base/message/message.ts'
@@ -8,6 +9,7 @@ import {
   type OutgoingData,
   type OutgoingMessage,
   type PushOptions,
+  type PushProgress,
   type PushSettings,
   toSettings
 } from './options.ts'
@@ -121,9 +123,14 @@ export class LightPushClient {
         ? store && new Confirmation(store, settings, this[SPREAD])
         : undefined
     const start = async (ready: WakuMessage, copied: PushOptions): Promise<PushResult> => {
-      const result = await new Push(servicePeers, settings, copied, ready, confirmation).run()
-      const { messageHash } = result
-      return hasCodec && messageHash ? { ...result, id: idOf({ ...ready, messageHash }) } : result
+      const own = hasCodec ? withPreparedId(copied, ready) : copied
+      const result = await new Push(servicePeers, settings, own, ready, confirmation).run()
+      const { messageHash, timestamp } = result
+      if (!hasCodec || !messageHash) {
+        return result
+      }
+      const anchor = toAnchor({ messageHash, timestamp }, MESSAGE_VERSION)
+      return { ...result, id: idOf({ ...ready, messageHash }), anchor }
     }
     const { contentTopic } = message
     return await startInOrder(servicePeers, settings, {
@@ -133,6 +140,19 @@ export class LightPushClient {
       start
     })
   }
+}
+
+/** Adds the id that readers will see to the event `light-push:prepared`. */
+function withPreparedId(options: PushOptions, message: WakuMessage): PushOptions {
+  const { onProgress } = options
+  const addId = (event: PushProgress): PushProgress => {
+    if (event.type !== 'light-push:prepared') {
+      return event
+    }
+    const id = idOf({ ...message, messageHash: event.detail.messageHash })
+    return { ...event, detail: { ...event.detail, id } }
+  }
+  return onProgress ? { ...options, onProgress: (event) => onProgress(addId(event)) } : options
 }
 
 const PUSH: unknown = /* @__PURE__ */ (() => LightPushClient.prototype.push)()

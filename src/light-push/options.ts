@@ -83,10 +83,11 @@ export interface LightPushComponents extends ClientComponents {
  * Progress events of a push. Later versions may add new kinds.
  *
  * `light-push:prepared` comes before anything is sent, and again if the message gets a new timestamp, which changes its hash.
+ * With a codec, it has the `id` that readers see, which can change along with the hash.
  * `light-push:pause` comes before another attempt.
  */
 export type PushProgress =
-  | ProgressEvent<'light-push:prepared', PreparedMessage>
+  | ProgressEvent<'light-push:prepared', PreparedMessage & { readonly id?: string | undefined }>
   | ProgressEvent<'light-push:attempt', { readonly peerId: string }>
   | ProgressEvent<'light-push:attempted', PushAttempt>
   | ProgressEvent<'light-push:pause', { readonly pauseMs: number }>

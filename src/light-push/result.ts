@@ -68,6 +68,8 @@ export interface PushResult extends Partial<PreparedMessage> {
   readonly status: PushStatus
   /** With a codec: the `id` that readers see. It is missing if `messageHash` is. */
   readonly id?: string | undefined
+  /** With a codec: the message's `anchor`, for linking to it. It is missing if `messageHash` is. */
+  readonly anchor?: string | undefined
   /**
    * With `confirm: 'stored'`: whether a store node has the message. `false` if it was missing in every look-up, `'unknown'` if
    * one of them failed or there was no time for them.

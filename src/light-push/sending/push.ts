@@ -7,6 +7,7 @@ import { judge } from '../../base/lib/verdict.ts'
 import type { WakuMessage } from '../../base/message/message.ts'
 import { toPubsubTopic } from '../../base/message/topics.ts'
 import { type Turn, takePlace } from '../../base/peers/limits/pace.ts'
+import { reportOwnPush } from '../../base/peers/own-pushes.ts'
 import type {
   ManagedServicePeers,
   ServicePeer,
@@ -68,6 +69,7 @@ export class Push {
   readonly #options: PushOptions
   readonly #stamper: Stamper
   readonly #pending: PendingPush
+  readonly #ephemeral: boolean | undefined
   readonly #confirmation: Confirmation | undefined
   readonly #protocols: readonly string[]
   readonly #place = takePlace()
@@ -111,6 +113,7 @@ export class Push {
       wake,
       isFixed: () => this.#stamper.isFixed
     }
+    this.#ephemeral = draft.ephemeral
     this.#confirmation = confirmation
     this.#protocols = settings.protocols.map(({ protocol }) => protocol)
     this.#startedAtMs = settings.clock.now()
@@ -506,6 +509,8 @@ export class Push {
     this.#turns.forEach(({ pace }) => pace.renewBehind(this.#place))
     this.#settings.queue.order.renewHeld(this.#place)
     this.#settings.queue.settle(this.#pending)
+    const { contentTopic, info } = message
+    reportOwnPush(this.#peers, { ...info, contentTopic, ephemeral: this.#ephemeral })
     this.#published.abort(null) // Without a reason, it would create a costly error.
     return true
   }

@@ -1,5 +1,6 @@
 import { assertInteger } from '../../base/lib/checks.ts'
 import { Listeners, report } from '../../base/lib/listeners.ts'
+import { toAnchor } from '../../base/message/anchor.ts'
 import { assertCodec } from '../../base/message/content.ts'
 import type { DecodedMessage } from '../../base/message/decoded-message.ts'
 import { byHistoryOrder } from '../../base/message/history-order.ts'
@@ -7,14 +8,35 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
 import { assertCanFollow } from '../follow/follow.ts'
 import type { Criteria, StoreCriteria } from '../model/criteria.ts'
+import { toPlace } from '../model/place.ts'
 import { MAX_PAGE_LIMIT } from '../options.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
 import { checkCall } from '../slips.ts'
 import type { StoreClient } from '../store-client.ts'
+import { startsAfter } from './ask-page.ts'
 import { FeedList } from './feed-list.ts'
-import { FeedReader } from './feed-reader.ts'
-import type { Feed, FeedOptions } from './types.ts'
+import { type Direction, FeedReader } from './feed-reader.ts'
+import type { Feed, FeedOptions, TwoWayFeed } from './types.ts'
 
+/**
+ * Opens a feed anywhere in history, as for a permalink. It pages in both directions, and adds new
+ * messages once it has reached the end.
+ *
+ * @typeParam Mock - leave it out. It lets a mock of this function return a plain {@link Feed}
+ * @throws an {@link InvalidArgumentError} for invalid arguments, such as a damaged cursor
+ *
+ * @example
+ * ```ts
+ * const feed = createFeed(store, { contentTopics }, { codec: text(), around: new Date() })
+ * feed.subscribe(({ messages }) => render(messages))
+ * document.querySelector('button')?.addEventListener('click', feed.loadNewer)
+ * ```
+ */
+export function createFeed<T, Mock = never>(
+  store: StoreClient | null | undefined,
+  criteria: Omit<StoreCriteria, 'timeEnd'>,
+  options: FeedOptions<T> & Required<Pick<FeedOptions<T>, 'around'>>
+): [Mock] extends [never] ? TwoWayFeed<T> : Feed<T>
 /**
  * Lists the newest messages, adds new ones as they arrive, and loads older ones on request. It
  * reads only while it has a subscriber, so there is nothing to close.
@@ -33,11 +55,16 @@ export function createFeed<T>(
   store: StoreClient | null | undefined,
   criteria: Omit<StoreCriteria, 'timeEnd'>,
   options: FeedOptions<T>
-): Feed<T> {
+): Feed<T>
+export function createFeed<T>(
+  store: StoreClient | null | undefined,
+  criteria: Omit<StoreCriteria, 'timeEnd'>,
+  options: FeedOptions<T>
+): TwoWayFeed<T> {
   if (store && (typeof store.page !== 'function' || typeof store.follow !== 'function')) {
     throw new InvalidArgumentError('store', 'must be a store client; pass new StoreClient(node)')
   }
-  const known = ['codec', 'pageSize', 'filter', 'strategy', 'initialPage']
+  const known = ['codec', 'pageSize', 'filter', 'strategy', 'initialPage', 'around']
   const checked = checkCall(criteria, options ?? {}, known)
   const { codec, pageSize = STORE_DEFAULTS.size, filter, strategy, initialPage } = options ?? {}
   if (codec === undefined) {
@@ -49,14 +76,25 @@ export function createFeed<T>(
   if (strategy && typeof strategy.begin !== 'function') {
     throw new InvalidArgumentError('strategy', 'must be a strategy, such as sources(2)')
   }
+  const target = options.around ?? undefined
+  const around = target === undefined ? target : toAnchor(toPlace(target, 0, 'around'))
 
   const listeners = new Listeners<void>()
-  const list = initialPage ? toList(initialPage, checked) : undefined
-  const settings = { criteria: checked, codec, pageSize, filter, strategy }
-  const reader = new FeedReader(settings, list, () => listeners.emit())
+  const list = initialPage ? toList(initialPage, checked, around) : undefined
+  const settings = { criteria: checked, codec, pageSize, filter, strategy, around }
+  const reader = new FeedReader(settings, list)
+  reader.onChange(() => listeners.emit())
   // Frameworks subscribe and unsubscribe in one go: React in Strict Mode, and Svelte on a server.
   const startOrStop = (): void =>
     queueMicrotask(() => (store && listeners.size > 0 ? reader.start(store) : reader.stop()))
+  const load = async (direction: Direction): Promise<void> => {
+    if (listeners.size === 0) {
+      await Promise.resolve() // React runs a child's effect before its parent subscribes.
+    }
+    if (store && listeners.size > 0) {
+      await reader.load(store, direction)
+    }
+  }
 
   return {
     getState: () => reader.state,
@@ -72,16 +110,20 @@ export function createFeed<T>(
         startOrStop()
       }
     },
-    async loadOlder() {
-      if (store && listeners.size > 0) {
-        await reader.loadOlder(store)
-      }
-    }
+    loadOlder: () => load('older'),
+    loadNewer: () => load('newer')
   }
 }
 
-/** Returns undefined for a page of other topics, which a component may still have after a switch of rooms. */
-function toList<T>(page: DecodedPage<T>, criteria: Criteria): FeedList<T> | undefined {
+/**
+ * Returns undefined for a page of other topics, which a component may still have after a switch of rooms. The same goes for a page that
+ * misses `around`, if a spare node with a shorter history may have sent it.
+ */
+function toList<T>(
+  page: DecodedPage<T>,
+  criteria: Criteria,
+  around: string | undefined
+): FeedList<T> | undefined {
   const { contentTopics, pubsubTopic } = criteria
   const anchors = page.messages?.map?.((one) => one?.anchor)
   if (!anchors?.concat(page.start).every((anchor) => /^[\w-]{64}$/.test(anchor))) {
@@ -93,6 +135,9 @@ function toList<T>(page: DecodedPage<T>, criteria: Criteria): FeedList<T> | unde
     (pubsubTopic ?? one.pubsubTopic) === one.pubsubTopic
   const messages = page.messages.toSorted(byHistoryOrder)
   // The page does not say why it is unverifiable, so it is asked for again at least once.
-  const unconfirmed = page.completeness === 'unverifiable' ? { before: undefined } : undefined
-  return messages.every(fits) ? new FeedList({ ...page, messages, unconfirmed }) : undefined
+  const before = (around && page.newer) || undefined
+  const unconfirmed = page.completeness === 'unverifiable' ? { before } : undefined
+  const sorted = { ...page, messages, unconfirmed }
+  const isTooShort = unconfirmed !== undefined && startsAfter(sorted, around)
+  return messages.every(fits) && !isTooShort ? new FeedList(sorted) : undefined
 }

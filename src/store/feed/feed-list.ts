@@ -1,4 +1,4 @@
-import { monotonicNow } from '../../base/lib/async/clock.ts'
+import { monotonicNow, monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { partitionPoint } from '../../base/lib/partition-point.ts'
 import { fromMilliseconds } from '../../base/lib/time.ts'
 import { compareAnchors, readAnchor, toAnchor } from '../../base/message/anchor.ts'
@@ -38,6 +38,10 @@ export class FeedList<T> {
   /** The anchor before the oldest page. */
   start = ''
   hasOlder = false
+  /** The anchor after the newest page, if history goes on there. `follow` does not move it. */
+  newer: string | undefined
+  /** True once `follow` has reached the end of history. */
+  hasCaughtUp = false
   /** The newest page that may lack messages. */
   unconfirmed: Unconfirmed | undefined
   /** Why the first message that did not decode was skipped. */
@@ -49,8 +53,12 @@ export class FeedList<T> {
   /** The messages from there on, oldest first, with the junk that `follow` has delivered. */
   #recent: SortKey[] = []
   readonly #createdAtMs = monotonicNow()
+  readonly #askedAtMs: number
 
-  constructor(page: ListPage<T>) {
+  /** @param askedAtMs - when the page was requested, by {@link monotonicNowWithSleep}. An initial page may be of any age */
+  constructor(page: ListPage<T>, askedAtMs = -Infinity) {
+    this.#askedAtMs = askedAtMs
+    this.newer = page.newer || undefined
     this.#addPage(page)
     this.#addRecent(page)
   }
@@ -63,6 +71,20 @@ export class FeedList<T> {
       this.needsRestart = true
     }
     this.#addPage(page)
+  }
+
+  /** Adds the page after `newer`. */
+  addNewer(page: ListPage<T>): void {
+    this.#insert(page.messages)
+    this.#recent = this.#recent.concat(page.messages.map(({ anchor }) => readAnchor(anchor)))
+    this.unconfirmed = joinDoubts(page.unconfirmed, this.unconfirmed)
+    this.newer = page.newer
+    this.noteSkipped(page)
+    // Late messages may have reached the earlier pages since they were read.
+    const ageMs = monotonicNowWithSleep() - this.#askedAtMs
+    if (ageMs < Infinity) {
+      this.settle(undefined, LATE_MS + Math.ceil(ageMs))
+    }
   }
 
   /** Sorts in what `follow` has delivered. */
@@ -108,10 +130,11 @@ export class FeedList<T> {
    * Moves the place where `follow` continues, to the last message that no late one can precede.
    *
    * @param count - how many of the recent messages are known to have no hole between them
+   * @param lateMs - how far before the newest message one may be missing
    */
-  settle(count = this.#recent.length): void {
+  settle(count = this.#recent.length, lateMs = LATE_MS): void {
     const recent = this.#recent
-    const bound = (recent.at(-1)?.timestamp ?? 0n) - fromMilliseconds(LATE_MS)
+    const bound = (recent.at(-1)?.timestamp ?? 0n) - fromMilliseconds(lateMs)
     const index = partitionPoint(0, count, (at) => (recent[at]?.timestamp ?? 0n) < bound) - 1
     if (recent[index] !== undefined) {
       this.#from = toAnchor(recent[index])

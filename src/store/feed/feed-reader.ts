@@ -1,6 +1,8 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
-import { monotonicNow } from '../../base/lib/async/clock.ts'
-import { Deadline, delay } from '../../base/lib/async/deadline.ts'
+import { monotonicNow, monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
+import { Deadline, delay, until } from '../../base/lib/async/deadline.ts'
+import { warnOnce } from '../../base/lib/input.ts'
+import { Listeners } from '../../base/lib/listeners.ts'
 import { causeOf, isUnsupported } from '../../base/lib/verdict.ts'
 import { onConnect, PEERS_OF_CLIENTS } from '../../base/peers/client-peers.ts'
 import { STORE_DEFAULTS } from '../defaults.ts'
@@ -8,9 +10,10 @@ import { isFinal } from '../follow/follow.ts'
 import type { StoreProgress } from '../model/page.ts'
 import type { StoreClient } from '../store-client.ts'
 import { collectDropped } from '../walk/dropped.ts'
+import { askPage, type PagePlace } from './ask-page.ts'
 import { FeedList, type ListPage, type Unconfirmed } from './feed-list.ts'
 import { type FeedSettings, followList } from './follow-list.ts'
-import type { FeedState } from './types.ts'
+import type { TwoWayFeedState } from './types.ts'
 import { watchOffline } from './watch-offline.ts'
 
 const NO_MESSAGES = /* @__PURE__ */ Object.freeze([])
@@ -18,28 +21,37 @@ const NO_MESSAGES = /* @__PURE__ */ Object.freeze([])
 /** The pauses before a page is asked for again, if `sources` has only dropped a node. That one may be gone for good. */
 const PARTIAL_PAGE = { minBackoffMs: 60_000, maxBackoffMs: 3_600_000 }
 
+export type Direction = 'older' | 'newer'
+
 /** Reads the pages of a feed and follows them, between `start` and `stop`. */
 export class FeedReader<T> {
-  state: FeedState<T>
+  state: TwoWayFeedState<T>
   readonly #settings: FeedSettings<T>
-  readonly #onChange: () => void
+  readonly #listeners = new Listeners<void>()
+  /** Where the list opens, until it has been live and has to be replaced. */
+  #around: string | undefined
   #list: FeedList<T> | undefined
-  /** True while the list is too far behind, and waits to be replaced by the newest page. */
+  /** True while the list is too far behind, and waits to be replaced. */
   #isBehind: boolean
   /** Aborted by `stop` and by a final error. */
   #running: Deadline | undefined
   /** The value of `#running` for which unconfirmed pages are being asked for. */
   #confirming: Deadline | undefined
-  #older: PromiseWithResolvers<void> | undefined
+  readonly #loading = new Map<Direction, PromiseWithResolvers<void>>()
   #errors: Partial<Record<'final' | 'page' | 'follow', Error | undefined>> = {}
   #offline: Error | undefined
 
-  constructor(settings: FeedSettings<T>, list: FeedList<T> | undefined, onChange: () => void) {
+  constructor(settings: FeedSettings<T>, list: FeedList<T> | undefined) {
     this.#settings = settings
     this.#list = list
     this.#isBehind = list?.messages.length === 0 // An empty page does not show which topics it is of.
-    this.#onChange = onChange
+    this.#around = settings.around
     this.state = this.#toState()
+  }
+
+  /** Calls a listener after each change of `state`. Returns a function that removes it. */
+  onChange(listener: () => void): () => void {
+    return this.#listeners.add(listener)
   }
 
   start(store: StoreClient): Deadline {
@@ -63,18 +75,27 @@ export class FeedReader<T> {
     this.#running = undefined
     this.#offline = undefined
     this.#errors = { final: this.#errors.final }
-    this.#endOlder()
+    this.#endLoading()
   }
 
-  async loadOlder(store: StoreClient): Promise<void> {
-    if (this.#older === undefined && this.state.hasOlder && this.state.status === 'ready') {
+  async load(store: StoreClient, direction: Direction): Promise<void> {
+    const { status, hasOlder, hasNewer } = this.state
+    const hasMore = direction === 'older' ? hasOlder : hasNewer
+    if (!this.#loading.has(direction) && hasMore && status === 'ready') {
       const running = this.start(store)
-      this.#older = Promise.withResolvers()
-      this.#readOlder(store, running).catch((error: unknown) => this.#fail(error, running))
+      this.#loading.set(direction, Promise.withResolvers())
+      this.#readMore(store, direction, running).catch((error: unknown) =>
+        this.#fail(error, running)
+      )
     }
-    const loading = this.#older?.promise
+    const loading = this.#loading.get(direction)?.promise
     this.#update()
     await loading
+  }
+
+  /** True while the list waits for `loadNewer`. Without `around`, `follow` fetches what comes after an initial page. */
+  get #hasNewer(): boolean {
+    return this.#around !== undefined && this.#list?.newer !== undefined
   }
 
   async #read(store: StoreClient, running: Deadline): Promise<never> {
@@ -84,31 +105,60 @@ export class FeedReader<T> {
     }
     for (let isBack = true; ; isBack = false) {
       if (this.#list === undefined || this.#isBehind) {
-        const page = await this.#readPage(store, undefined, running)
-        running.throwIfAborted()
-        this.#list = new FeedList(page)
-        this.#list.settle()
+        this.#list = await this.#readList(store, running)
         this.#isBehind = isBack = false
         onChange()
       }
       this.#confirm(store, running).catch((error: unknown) => this.#fail(error, running))
+      if (this.#hasNewer) {
+        await new Deadline([running, PEERS_OF_CLIENTS.get(store)?.closing]).run((waiting) =>
+          until(this, () => !this.#hasNewer, waiting)
+        )
+        isBack = false
+      }
       const init = { ...this.#settings, store, list: this.#list, isBack, running, onChange }
       this.#isBehind = await followList(init)
     }
   }
 
-  async #readOlder(store: StoreClient, running: Deadline): Promise<void> {
-    for (let list = this.#list; list !== undefined; list = this.#list) {
+  /** Reads the first page, or the one that replaces a list which is too far behind. */
+  async #readList(store: StoreClient, running: Deadline): Promise<FeedList<T>> {
+    const { hasCaughtUp, newer } = this.#list ?? {}
+    if (hasCaughtUp) {
+      this.#around = undefined // The reader has left that place.
+    }
+    const askedAtMs = monotonicNowWithSleep()
+    const page = await this.#readPage(store, { around: this.#around }, running)
+    running.throwIfAborted()
+    if (newer !== undefined && !hasCaughtUp && this.#around === undefined) {
+      warnOnce(
+        'the newest page has replaced an initialPage from far back in history; to stay at that page, also pass the `around` option'
+      )
+    }
+    const list = new FeedList(page, askedAtMs)
+    list.settle()
+    return list
+  }
+
+  async #readMore(store: StoreClient, direction: Direction, running: Deadline): Promise<void> {
+    const isOlder = direction === 'older'
+    for (let list = this.#list; list && (isOlder || this.#hasNewer); list = this.#list) {
       const askedAtMs = monotonicNow()
-      const page = await this.#readPage(store, list.start, running)
+      const place = isOlder ? { before: list.start } : { after: list.newer }
+      const page = await this.#readPage(store, place, running)
       running.throwIfAborted()
-      // Otherwise the newest page has replaced the list in the meantime.
+      // Otherwise another page has replaced the list in the meantime.
       if (list === this.#list) {
-        list.addOlder(page, askedAtMs)
+        if (isOlder) {
+          list.addOlder(page, askedAtMs)
+        } else {
+          list.addNewer(page)
+        }
         this.#confirm(store, running).catch((error: unknown) => this.#fail(error, running))
-        return this.#endOlder()
+        break
       }
     }
+    this.#endLoading([direction])
   }
 
   /** Asks for the unconfirmed pages again until a missing node answers. Only `follow` reports an outage in the meantime. */
@@ -126,71 +176,59 @@ export class FeedReader<T> {
       } while (!isEarly && this.#list.unconfirmed?.isOnlyPartial && monotonicNow() < dueAtMs)
       for (let list = this.#list; list.unconfirmed; list = this.#list) {
         const { unconfirmed } = list
-        const page = await this.#askPage(store, unconfirmed.before, running).catch(
+        const { before } = unconfirmed
+        const page = await askPage(store, this.#settings, { before }, running.signal).catch(
           (error: unknown) => throwIfFinal(error, running)
         )
         running.throwIfAborted()
         if (page === undefined || !confirms(page, unconfirmed)) {
           break
         }
-        list.confirm(page)
-        this.#update()
+        // Otherwise `loadNewer` has added a page in doubt, which comes first.
+        if (list.unconfirmed?.before === before) {
+          list.confirm(page)
+          this.#update()
+        }
       }
     }
     this.#confirming = undefined
   }
 
-  /** Retries as `follow` does. */
-  async #readPage(
-    store: StoreClient,
-    before: string | undefined,
-    running: Deadline
-  ): Promise<ListPage<T>> {
+  /** Retries as `follow` does. Also waits for the first node if the page of a spare one would leave a hole. */
+  async #readPage(store: StoreClient, place: PagePlace, running: Deadline): Promise<ListPage<T>> {
     for (let failures = 0; ; failures++) {
+      let problem: Error | undefined
       try {
-        const page = await this.#askPage(store, before, running)
-        this.#errors = { follow: this.#errors.follow }
-        return page
+        const page = await askPage(store, this.#settings, place, running.signal)
+        problem = page.tooShort
+        if (problem === undefined) {
+          this.#errors = { follow: this.#errors.follow }
+          return page
+        }
       } catch (error) {
         throwIfFinal(error, running)
-        this.#errors = { follow: this.#errors.follow, page: error as Error }
-        this.#update()
+        problem = error as Error
       }
+      running.throwIfAborted()
+      this.#errors = { follow: this.#errors.follow, page: problem }
+      this.#update()
       await pause(store, failures, running)
     }
-  }
-
-  async #askPage(
-    store: StoreClient,
-    before: string | undefined,
-    { signal }: Deadline
-  ): Promise<ListPage<T>> {
-    const { criteria, codec, pageSize: size } = this.#settings
-    const dropped: string[] = []
-    const strategy = this.#settings.strategy && collectDropped(this.#settings.strategy, dropped)
-    // If no node has failed, an unverifiable page would stay so: the node is old, or lacks a shard.
-    let hasFailure = false
-    const onProgress = ({ type, detail }: StoreProgress): void => {
-      hasFailure ||= type === 'store:peer-failed' && !isUnsupported(detail.error)
-    }
-    const page = await store.page(criteria, { codec, size, strategy, before, signal, onProgress })
-    const isUnverifiable = hasFailure && page.completeness === 'unverifiable'
-    return isUnverifiable || dropped.length > 0
-      ? { ...page, unconfirmed: { before, dropped, isOnlyPartial: !isUnverifiable } }
-      : page
   }
 
   #fail(error: unknown, running: Deadline): void {
     if (!running.aborted) {
       running.abort()
       this.#errors = { final: causeOf(error) as Error }
-      this.#endOlder()
+      this.#endLoading()
     }
   }
 
-  #endOlder(): void {
-    this.#older?.resolve()
-    this.#older = undefined
+  #endLoading(directions: readonly Direction[] = ['older', 'newer']): void {
+    for (const direction of directions) {
+      this.#loading.get(direction)?.resolve()
+      this.#loading.delete(direction)
+    }
     this.#update()
   }
 
@@ -198,18 +236,20 @@ export class FeedReader<T> {
     const state = this.#toState()
     if (Object.entries(state).some(([key, value]) => value !== Reflect.get(this.state, key))) {
       this.state = state
-      this.#onChange()
+      this.#listeners.emit()
     }
   }
 
-  #toState(): FeedState<T> {
+  #toState(): TwoWayFeedState<T> {
     const { messages = NO_MESSAGES, hasOlder = false, decodeError } = this.#list ?? {}
     const { final, page, follow } = this.#errors
     return Object.freeze({
       messages,
       status: final ? 'failed' : this.#list ? 'ready' : 'loading',
       hasOlder,
-      isLoadingOlder: this.#older !== undefined,
+      isLoadingOlder: this.#loading.has('older'),
+      hasNewer: this.#hasNewer,
+      isLoadingNewer: this.#loading.has('newer'),
       error:
         final ??
         page ??

@@ -22,6 +22,7 @@ const SLEEP_MS = 120_000
 /** The checked arguments of a feed. */
 export interface FeedSettings<T> extends Omit<FeedOptions<T>, 'initialPage'> {
   readonly criteria: Criteria
+  readonly around: string | undefined
 }
 
 interface FollowListInit<T> extends FeedSettings<T> {
@@ -74,6 +75,7 @@ export async function followList<T>(init: FollowListInit<T>): Promise<boolean> {
     } else if (type === 'store:caught-up' && !call.aborted) {
       checkForSleep()
       allowance = Infinity
+      list.hasCaughtUp = true
       show()
       // Waiting for this moment lets the pages of a reader who scrolls fast share one restart.
       if (list.needsRestart) {

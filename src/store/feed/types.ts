@@ -1,5 +1,6 @@
 import type { Codec } from '../../base/message/codec.ts'
 import type { DecodedMessage } from '../../base/message/decoded-message.ts'
+import { type DecodedTarget } from '../model/place.ts'
 import type { FollowOptions } from '../options.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
 
@@ -9,6 +10,11 @@ export interface FeedOptions<T> extends Pick<FollowOptions, 'filter' | 'strategy
   readonly codec: Codec<T, never>
   /** The number of messages at first, and for each `loadOlder`. At most 1,000. @default 20 */
   readonly pageSize?: number | undefined
+  /**
+   * Opens the feed at a cursor, a date or a message instead of at the newest page. The feed goes
+   * live once `loadNewer` has reached the end.
+   */
+  readonly around?: DecodedTarget | null | undefined
   /** A page to show at once, such as one from your server. A page of other topics is ignored. */
   readonly initialPage?: DecodedPage<NoInfer<T>> | null | undefined
 }
@@ -23,6 +29,10 @@ export interface FeedState<T> {
   readonly hasOlder: boolean
   /** True while {@link Feed.loadOlder} is waiting for its page. */
   readonly isLoadingOlder: boolean
+  /** True while a feed that was opened with `around` has not reached the end. It isn't live then. */
+  readonly hasNewer?: boolean
+  /** True while {@link Feed.loadNewer} is waiting for its page. */
+  readonly isLoadingNewer?: boolean
   /** Why reading fails at the moment, or why an empty list has skipped messages. */
   readonly error: (Error & { readonly code?: string }) | undefined
 }
@@ -38,4 +48,21 @@ export interface Feed<T> {
    * through outages, and never rejects. Resolves without the page if the feed fails or has no subscriber.
    */
   readonly loadOlder: () => Promise<void>
+  /** Like {@link Feed.loadOlder}, but adds a page of newer messages if `hasNewer` is true. */
+  readonly loadNewer?: () => Promise<void>
+}
+
+// Every feed has the members for newer messages. They are optional above so that apps' mocks and wrappers need not have them.
+
+/** The state of a {@link TwoWayFeed}. */
+export interface TwoWayFeedState<T> extends FeedState<T> {
+  readonly hasNewer: boolean
+  readonly isLoadingNewer: boolean
+}
+
+/** A feed that was opened with `around`, and pages in both directions. */
+export interface TwoWayFeed<T> extends Feed<T> {
+  readonly subscribe: (listener: (state: TwoWayFeedState<T>) => void) => () => void
+  readonly getState: () => TwoWayFeedState<T>
+  readonly loadNewer: () => Promise<void>
 }

@@ -5,6 +5,7 @@ import { isSame, toHex } from '../../base/lib/bytes.ts'
 import { isBytes } from '../../base/lib/checks.ts'
 import { earlier } from '../../base/lib/ranges.ts'
 import { messageHash as hashOf, type StoredMessage } from '../../base/message/message.ts'
+import { type OwnPush } from '../../base/peers/own-pushes.ts'
 import type { FollowWindow } from './follow-window.ts'
 
 /** A query for news may always start this far before the newest message, in nanoseconds. */
@@ -55,7 +56,7 @@ interface Pushed {
   tries: number
 }
 
-/** The messages that a filter has pushed, and that no store has shown yet. They are not delivered before that, since it may never keep them. */
+/** The messages that a filter has pushed or that we have published, and that no store has shown yet. They are not delivered before that, since it may never keep them. */
 export class FollowNews {
   /** True while nodes push all topics. */
   isLive = false
@@ -165,8 +166,14 @@ export class FollowNews {
     }
   }
 
+  /** Adds a message of the right topic that our light node has published. Returns false if it needs no query. */
+  addOwn(push: OwnPush): boolean {
+    // A live filter brings it with its content.
+    return !this.isLive && !this.#pushed.has(toHex(push.messageHash)) && this.#add(push)
+  }
+
   /** Returns false if the message is of no interest. */
-  #add(message: StoredMessage): boolean {
+  #add(message: StoredMessage | OwnPush): boolean {
     const { messageHash, timestamp = 0n, ephemeral, payload } = message as Partial<StoredMessage>
     const key = toHex(messageHash as Uint8Array)
     if (ephemeral || !this.#window.lacks(key, timestamp)) {
@@ -178,7 +185,8 @@ export class FollowNews {
     const isKept = this.#bytes + size <= MAX_PUSHED_BYTES
     const bytes = isKept ? size : 0
     this.#bytes += bytes
-    this.#pushed.set(key, { timestamp, message: isKept ? message : undefined, bytes, tries: 0 })
+    const kept = isKept ? (message as StoredMessage) : undefined
+    this.#pushed.set(key, { timestamp, message: kept, bytes, tries: 0 })
     if (this.#pushed.size > MAX_PUSHED) {
       this.#forget(this.#pushed.keys().next().value as string)
     }

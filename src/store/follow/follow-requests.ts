@@ -191,7 +191,10 @@ export class FollowRequests {
       .filter((peerId) => peerId !== this.peerId && peerIds.includes(peerId))
   }
 
-  hasTopicsOf({ contentTopic, pubsubTopic }: StoredMessage): boolean {
+  hasTopicsOf({
+    contentTopic,
+    pubsubTopic
+  }: Pick<StoredMessage, 'contentTopic' | 'pubsubTopic'>): boolean {
     const { criteria } = this.#init
     return (
       (criteria.pubsubTopic ?? pubsubTopic) === pubsubTopic &&

@@ -3,7 +3,7 @@
 // - `whole`: after each interval, it reads the whole window. Only then does the window move on, so no late message is passed over.
 // - `recent`: if our clock is behind, the window grows long. Its settled part, which a right clock would have left already, then gets a
 //   rest in proportion to its size, and the regular query starts after it. A failure or a change of the subscription ends the rest.
-// - `news`: between the regular queries, it asks for what a filter has pushed, at most twice a second.
+// - `news`: between the regular queries, it asks for what a filter has pushed or our light node has published, at most twice a second.
 
 import { monotonicNow, monotonicNowWithSleep } from '../../base/lib/async/clock.ts'
 import { Deadline, delay } from '../../base/lib/async/deadline.ts'

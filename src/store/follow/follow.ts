@@ -9,6 +9,7 @@ import { fromMilliseconds } from '../../base/lib/time.ts'
 import { causeOf, judge } from '../../base/lib/verdict.ts'
 import type { StoredMessage } from '../../base/message/message.ts'
 import { compareMessages, type SortKey } from '../../base/message/order.ts'
+import { type OwnPush, onOwnPush } from '../../base/peers/own-pushes.ts'
 import type { ServicePeers } from '../../base/peers/service-peers.ts'
 import { hasErrorCode, InvalidArgumentError } from '../../errors.ts'
 import type { ProgressEvent } from '../../options.ts'
@@ -226,6 +227,13 @@ async function* poll(init: FollowInit, window: FollowWindow, start: Start): Deli
     wasSlow = monotonicNow() - beganAtMs > SLOW_MS
     return completeness
   }
+
+  const expectOwn = (push: OwnPush): void => {
+    if (requests.hasTopicsOf(push) && news.addOwn(push)) {
+      schedule.onPush()
+    }
+  }
+  onOwnPush(init.servicePeers, expectOwn, ended.signal)
 
   let settled = window.findSettled(-Infinity)
   let subscription: Promise<void> | undefined
