@@ -3,6 +3,7 @@ import { openChannel, text } from 'waku-light/channel'
 import {
   createFeed,
   type DecodedPage,
+  type FeedOptions,
   type PageOptions,
   parallel,
   readAhead,
@@ -65,6 +66,68 @@ describe('a spare node with a shorter history, in a simulation', () => {
       ).length
     return { world, node, store, run, scroll, read, countRequests }
   }
+
+  describe('and a feed that opens in the middle', () => {
+    const dateOf = (index: number) => new Date(Date.now() - ageOf(index) - 300_000)
+    function open(
+      store: StoreClient,
+      options: Pick<FeedOptions<string>, 'around' | 'initialPage'>
+    ) {
+      const feed = createFeed(store, HISTORY, { codec, around: undefined, ...options })
+      const leave = feed.subscribe(() => {})
+      setting.keep({ close: async () => leave() })
+      return { ...feed, shown: () => feed.getState().messages.map(({ data }) => data) }
+    }
+
+    for (const isFromServer of [false, true]) {
+      it(`waits for the first node if the spare lacks the place${isFromServer ? ', also with its page' : ''}`, async () => {
+        const { world, store, run } = await start(60_000)
+        const around = dateOf(99)
+        const initialPage = isFromServer ? await run(store.page(HISTORY, { codec, around })) : null
+        const feed = open(store, { around, initialPage })
+        await world.clock.pass(40_000)
+        expect(feed.getState().status).to.equal('loading')
+        expect(feed.getState().error).to.include({ code: 'ERR_CONNECTION' })
+        await world.clock.pass(60_000)
+        expect([feed.shown(), feed.getState().error]).to.deep.equal([
+          OLDEST_FIRST.slice(20, 40),
+          undefined
+        ])
+      })
+    }
+
+    it('asks the first node if the spare has become the preferred one', async () => {
+      const { world, store } = await startAfterFailover()
+      const feed = open(store, { around: dateOf(99) })
+      await world.clock.pass(2_000)
+      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(20, 40))
+    })
+
+    it('leaves no hole if the first node goes away before loadNewer', async () => {
+      const { world, store, run } = await start(0)
+      const feed = open(store, { around: dateOf(99) })
+      await world.clock.pass(2_000)
+      FAULTS.down(world, 0, 30_000)
+      const loading = feed.loadNewer()
+      await world.clock.pass(25_000)
+      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(20, 40))
+      expect(feed.getState().error).to.be.an('error')
+      await run(loading)
+      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(20, 60))
+    })
+
+    it('uses the spare if that has the place, and gets the older messages later', async () => {
+      const { world, store, run } = await start(60_000)
+      const feed = open(store, { around: dateOf(24) })
+      await world.clock.pass(10_000)
+      await run(feed.loadNewer())
+      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(100))
+      expect(feed.getState()).to.include({ hasOlder: false, hasNewer: false, error: undefined })
+      await world.clock.pass(90_000)
+      await run(feed.loadOlder())
+      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(80))
+    })
+  })
 
   /** The spare node is the preferred one, and the first is back. */
   async function startAfterFailover(counts?: number[]) {

@@ -219,21 +219,24 @@ export class UnequalSimulation {
     return { texts, isComplete }
   }
 
-  /** Scrolls to the end at once, and again after the recovery. */
+  /** Scrolls to both ends at once, and again after the recovery. Some feeds without a filter open in the middle. */
   async #readFeed(
-    { contentTopics, size: pageSize, strategy, isLive, pauseMs }: Reader,
+    { contentTopics, size: pageSize, strategy, isLive, pauseMs, ageMs }: Reader,
     node: LightNode,
     recovered: Promise<void>,
     closers: (() => unknown)[]
   ): Promise<Result> {
     const { clock } = this.#world
     const filter = isLive ? new FilterClient(node) : undefined
-    const options = { codec, pageSize, filter, strategy: STRATEGIES[strategy] }
+    const around = !isLive && ageMs < HISTORY_MS * 0.7 ? new Date(Date.now() - ageMs) : undefined
+    const options = { codec, pageSize, filter, around, strategy: STRATEGIES[strategy] }
     const feed = createFeed(new StoreClient(node), { contentTopics }, options)
     closers.push(feed.subscribe(() => {}))
     const scroll = async (): Promise<void> => {
-      while (feed.getState().hasOlder || feed.getState().status === 'loading') {
-        await feed.loadOlder()
+      const hasMore = ({ hasOlder, hasNewer, status } = feed.getState()) =>
+        hasOlder || hasNewer || status === 'loading'
+      while (hasMore()) {
+        await Promise.all([feed.loadOlder(), feed.loadNewer()])
         await clock.sleep(pauseMs + 100)
       }
     }

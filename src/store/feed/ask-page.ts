@@ -2,6 +2,7 @@ import { isUnsupported } from '../../base/lib/verdict.ts'
 import { compareAnchors } from '../../base/message/anchor.ts'
 import type { StoreProgress } from '../model/page.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
+import { SKIPS_SPARES } from '../session/session.ts'
 import type { StoreClient } from '../store-client.ts'
 import { collectDropped } from '../walk/dropped.ts'
 import type { ListPage } from './feed-list.ts'
@@ -33,12 +34,23 @@ export async function askPage<T>(
       failure ??= detail.error
     }
   }
-  const page = await store.page(criteria, { codec, size, strategy, ...place, signal, onProgress })
+  const options = { codec, size, ...place, signal }
+  const from = place.after ?? place.around
+  let page = await store.page(criteria, { ...options, strategy, onProgress })
+  // On the way forward, `page` stays at a spare node even if that skips messages which the first one has.
+  if (from !== undefined && page.completeness === 'unverifiable' && failure === undefined) {
+    try {
+      const firstOnly = { ...options, [SKIPS_SPARES]: true }
+      page = await store.page(criteria, firstOnly)
+    } catch (error) {
+      signal.throwIfAborted()
+      failure = error as Error
+    }
+  }
   const isUnverifiable = failure !== undefined && page.completeness === 'unverifiable'
   if (!isUnverifiable && dropped.length === 0) {
     return page
   }
-  const from = place.after ?? place.around
   const before = from === undefined ? place.before : page.newer
   return {
     ...page,

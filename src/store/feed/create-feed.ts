@@ -35,7 +35,7 @@ import type { Feed, FeedOptions, TwoWayFeed } from './types.ts'
 export function createFeed<T, Mock = never>(
   store: StoreClient | null | undefined,
   criteria: Omit<StoreCriteria, 'timeEnd'>,
-  options: FeedOptions<T> & Required<Pick<FeedOptions<T>, 'around'>>
+  options: FeedOptions<T> & { readonly around: FeedOptions<T>['around'] }
 ): [Mock] extends [never] ? TwoWayFeed<T> : Feed<T>
 /**
  * Lists the newest messages, adds new ones as they arrive, and loads older ones on request. It

@@ -12,7 +12,7 @@ const HOUR = 3_600_000
 
 const step = fc.record({
   action: fc.constantFrom(
-    ...(['post', 'post', 'post', 'junk', 'older', 'older'] as const),
+    ...(['post', 'post', 'post', 'junk', 'older', 'older', 'newer', 'newer'] as const),
     ...(['subscribe', 'subscribe', 'unsubscribe', 'offline', 'online', 'online'] as const)
   ),
   /** How far the clock of a post's sender is behind. */
@@ -32,6 +32,14 @@ const story = fc.record({
   skewMs: fc.constantFrom(0, 0, 0, -HOUR, 5_000),
   hasFilter: fc.boolean(),
   hasInitialPage: fc.boolean(),
+  /** A message by its index, or a time by its age. */
+  around: fc.option(
+    fc.oneof(
+      fc.record({ index: fc.nat() }),
+      fc.record({ ageMs: fc.constantFrom(-HOUR, 3_000, 20_000, 2 * HOUR) })
+    ),
+    { freq: 3 }
+  ),
   steps: fc.array(step, { maxLength: 40, size: 'max' })
 })
 
@@ -57,16 +65,20 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
         given.history.forEach((ageMs) => post(ageMs))
         const { pageSize } = given
         const filter = given.hasFilter ? new FakeFilter() : undefined
+        const { index, ageMs }: { index?: number; ageMs?: number } = given.around ?? {}
+        const target = index === undefined ? undefined : stored[index % stored.length]
+        const around =
+          ageMs === undefined ? target?.message : new Date(clock.nowMs - given.skewMs - ageMs)
         const initialPage = given.hasInitialPage
-          ? await room.store.page({ contentTopics }, { codec, size: pageSize })
+          ? await room.store.page({ contentTopics }, { codec, size: pageSize, around })
           : undefined
         room.link.roundTripMs = given.roundTripMs
-        const feed = room.open({ pageSize, filter, initialPage }, { contentTopics })
+        const feed = room.open({ pageSize, filter, initialPage, around }, { contentTopics })
         const leaves: (() => void)[] = []
         let loading = 0
-        const loadOlder = () => {
+        const load = (name: 'loadOlder' | 'loadNewer') => {
           loading++
-          feed.loadOlder().then(() => loading--, expect.fail)
+          feed[name]().then(() => loading--, expect.fail)
         }
 
         for (const { action, lateMs, isPushed, thenMs } of given.steps) {
@@ -74,14 +86,24 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
             const message = post(lateMs, action === 'junk')
             if (isPushed) filter?.push?.(message)
           }
-          if (action === 'older') loadOlder()
+          if (action === 'older') load('loadOlder')
+          if (action === 'newer') load('loadNewer')
           if (action === 'subscribe') leaves.push(feed.watch())
           if (action === 'unsubscribe') leaves.splice(-2).forEach((leave) => leave())
           if (action === 'offline' || action === 'online') room.setOnline(action === 'online')
           if (thenMs === undefined) continue
           await clock.pass(0)
           const { requests } = room.link
+          const isWaiting = feed.getState().hasNewer && loading === 0
           await clock.pass(thenMs)
+          // A feed reads its first page again if that was empty, or confirms it if it was unverifiable.
+          if (
+            isWaiting &&
+            initialPage?.messages.length !== 0 &&
+            initialPage?.completeness !== 'unverifiable'
+          ) {
+            expect([room.link.requests - requests, filter?.push]).to.deep.equal([0, undefined])
+          }
           if (leaves.length === 0) {
             const left = [room.leftovers, loading, room.link.requests - requests, filter?.push]
             expect(left).to.deep.equal([0, 0, 0, undefined])
@@ -91,18 +113,29 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
         room.setOnline(true)
         leaves.push(feed.watch())
         await clock.pass(60_000)
+        const isExplained = stored.length === 0 && count > 0
+        if (!feed.getState().hasNewer)
+          expect(feed.getState().error !== undefined).to.equal(isExplained)
+        if (target) expect(feed.shown()).to.include(target.value)
+        while (feed.getState().hasNewer) {
+          load('loadNewer')
+          await clock.pass(20_000)
+          expect(loading).to.equal(0)
+        }
+        post(0)
+        await clock.pass(30_000)
         const all = stored
           .toSorted((a, b) => compareMessages(a.message, b.message))
           .map(({ value }) => value)
         expect(feed.shown()).to.deep.equal(all.slice(all.length - feed.shown().length))
         while (feed.getState().hasOlder) {
-          loadOlder()
+          load('loadOlder')
           await clock.pass(20_000)
           expect(loading).to.equal(0)
         }
         expect(feed.shown()).to.deep.equal(all)
         expect(feed.getState().status).to.equal('ready')
-        expect(feed.getState().error === undefined).to.equal(all.length > 0 || count === 0)
+        expect(feed.getState().error).to.equal(undefined)
         for (const [index, { messages }] of feed.states.entries()) {
           expect(messages).to.include.members(feed.states[index - 1]?.messages ?? [])
           expect(

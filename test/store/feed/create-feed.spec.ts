@@ -383,6 +383,8 @@ describe('createFeed', () => {
       [[store, CRITERIA, { codec, pageSize: 1_001 }], 'pageSize'],
       [[store, CRITERIA, { codec, strategy: sources }], 'sources(2)'],
       [[store, CRITERIA, { codec, filter: node }], 'new FilterClient(node)'],
+      [[store, CRITERIA, { codec, around: 'damaged' }], 'around is not a valid'],
+      [[undefined, CRITERIA, { codec, around: new Date(Number.NaN) }], 'around'],
       [[store, CRITERIA, { codec, initialPage: Promise.resolve() }], 'await store.page'],
       [[store, CRITERIA, { codec, initialPage: { start: '', messages: [{}] } }], '{ codec }']
     ] as const) {
