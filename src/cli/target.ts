@@ -136,7 +136,7 @@ async function parseAddresses(source: string, serviceNodes: readonly string[]): 
   await parser.close()
   const unusable = peers.find(({ multiaddrs }) => multiaddrs.length === 0)
   if (unusable !== undefined) {
-    const problem = unusable.error?.message.replace(/; use [^;]* in serviceNodes$/, '')
+    const problem = unusable.error?.message.replace(/; use (a URL|').* in serviceNodes$/, '')
     throw new UsageError(
       `${source} ${problem}. Use wss://HOST:PORT, ws://HOST:PORT, or a multiaddr such as /dns4/HOST/tcp/PORT, with /wss or /ws for a websocket`
     )

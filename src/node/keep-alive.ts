@@ -1,6 +1,5 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { after, type Cancel, monotonicNow } from '../base/lib/async/clock.ts'
-import { isOffline } from '../base/lib/listeners.ts'
 import { linkOf } from '../base/peers/transport/link.ts'
 import { ConnectionError, TimeoutError } from '../errors.ts'
 
@@ -19,7 +18,6 @@ export interface KeepAliveOptions {
 export class KeepAlive {
   readonly #options: KeepAliveOptions
   readonly #connections = new Set<Connection>()
-  #offlineAtMs = -Infinity
 
   constructor(options: KeepAliveOptions) {
     this.#options = options
@@ -34,11 +32,8 @@ export class KeepAlive {
     /** Milliseconds until the next ping, or until the current one has failed, if nothing is received before. */
     const dueInMs = (): number => {
       const lastMs = Math.max(startedAtMs, link.heardAtMs, link.pingedAtMs)
-      // Silence since the network has gone is no sign of a slow transfer.
-      const isCutOff = Math.max(startedAtMs, link.heardAtMs) <= this.#offlineAtMs && isOffline()
-      const busyUntilMs = Math.min(link.busyUntilMs, isCutOff ? this.#offlineAtMs : Infinity)
       const dueAtMs = link.isPinging
-        ? Math.max(lastMs, busyUntilMs) + timeoutMs
+        ? Math.max(lastMs, link.busyUntilMs) + timeoutMs
         : lastMs + intervalMs
       return dueAtMs - monotonicNow()
     }
@@ -66,19 +61,11 @@ export class KeepAlive {
     schedule()
   }
 
-  /** Like {@link KeepAlive.check}, when the browser has gone offline. Connections on the same machine still work. */
-  checkOffline(): void {
-    this.#offlineAtMs = monotonicNow()
-    this.check()
-    for (const connection of this.#connections) {
-      linkOf(connection).onPing?.() // A ping that is under way may be due sooner now.
-    }
-  }
-
   /** Pings all connections now. */
   check(): void {
     for (const connection of this.#connections) {
       linkOf(connection).ping(true)
+      linkOf(connection).onPing?.() // An earlier ping may be due sooner now.
     }
   }
 }

@@ -89,7 +89,7 @@ export class StartedNode implements LightNode {
     globalThis.addEventListener?.(
       'offline',
       () => {
-        this.#keepAlive.checkOffline()
+        this.#keepAlive.check() // connections on the same machine still work
         this.#reportState()
       },
       { signal }

@@ -37,6 +37,14 @@ describe('a first attempt at naming a service node', () => {
     }
   })
 
+  it('counts at once if it is added to an empty list', async () => {
+    const node = await createLightNode({ serviceNodes: [] })
+    node.addServiceNode(ADDRESS)
+    const error = await caught(new StoreClient(node).page({ contentTopics: ['/a/1/b/c'] }))
+    await node.close()
+    expect(error.message).to.include(ADDRESS)
+  })
+
   it('is logged without its path', async () => {
     const serviceNodes = [
       'localhost:8100/secret',

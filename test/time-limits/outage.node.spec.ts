@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { expect } from 'chai'
 import { createMemoryArchive } from 'waku-light/archive'
-import { text } from 'waku-light/channel'
+import { openChannel, text } from 'waku-light/channel'
 import type { NoUsablePeerError, WakuLightError } from 'waku-light/errors'
 import { downloadFile, uploadFile } from 'waku-light/files'
 import { FilterClient } from 'waku-light/filter'
@@ -147,7 +147,7 @@ describe('an outage in a browser, in a simulation', () => {
     }
   }
 
-  it('makes the status offline within the time of a ping, even in the middle of an answer', async () => {
+  it('makes the status offline within 20 seconds, even in the middle of an answer', async () => {
     const { world, run, connect, fail } = create(1)
     const node = await connect()
     const store = new StoreClient(node)
@@ -159,7 +159,46 @@ describe('an outage in a browser, in a simulation', () => {
     await world.clock.pass(2_000)
     setOnline(false)
     const ms = await setting.time(() => setting.until(() => node.state.status === 'offline'))
-    expect(ms).to.be.within(5_000, 5_100)
+    expect(ms).to.be.within(15_000, 20_000)
+  })
+
+  it('lets an upload go on through a short time offline', async () => {
+    const { world, run, connect } = create(1)
+    const node = await connect()
+    await run(node.ready('light-push'))
+    world.link.kbit = 64
+    const message = { contentTopic: ROOM, payload: new Uint8Array(140_000) }
+    const pushing = new LightPushClient(node).push(message)
+    await world.clock.pass(1_000)
+    setOnline(false)
+    await world.clock.pass(12_000)
+    setOnline(true)
+    const { status, error, attempts } = await run(pushing)
+    expect([status, error, attempts.length]).to.deep.equal(['published', undefined, 1])
+  })
+
+  it("keeps the error of a channel's own connect", async () => {
+    const { run, errorOf } = create(1)
+    setOnline(false)
+    const connect = () => Promise.reject(new Error('my connect is broken'))
+    const channel = setting.keep(await run(openChannel(ROOM, { codec: text(), connect })))
+    const { message } = await errorOf(() => channel.synced({ timeoutMs: 3_000 }))
+    expect(message).to.include('my connect is broken').and.include(OFFLINE)
+  })
+
+  it('does not call a node down that has answered since', async () => {
+    const { world, connect, fail, errorOf } = create(1)
+    fail('down', 100)
+    world.apply({
+      kind: 'refusal',
+      nodes: [0],
+      service: 'store',
+      by: 'forbidden',
+      perTenSeconds: 0,
+      forMs: FOREVER_MS
+    })
+    const { message } = await errorOf(await CALLS.page!(setting, await connect()))
+    expect(message).to.include('did not open').and.include('403').and.not.include('is down')
   })
 
   it('keeps the codes and the failures', async () => {
@@ -259,9 +298,10 @@ describe('an outage in a browser, in a simulation', () => {
       expect(said()).to.equal(OFFLINE)
       await pass(70_000)
       setOnline(true)
-      expect(said()).to.equal(undefined)
-      await pass(40_000)
-      expect(said()).to.include('waku-light check').and.not.include(OFFLINE)
+      for (let second = 0; second < 40; second++) {
+        expect(said()).to.include('waku-light check').and.not.include(OFFLINE)
+        await pass(1_000)
+      }
     })
 
     it('has no error while a node on the same machine works', async () => {

@@ -24,7 +24,14 @@ export const UNREACHED = /* @__PURE__ */ new WeakMap<object, Unreached>()
 
 /** Creates the error for a call that has run out of nodes. */
 export function createOutageError(failures: readonly PeerFailure[]): NoUsablePeerError {
-  const unreached = failures.filter(({ error }) => UNREACHED.has(error))
+  const hasAnswered = (id: string): boolean =>
+    failures.some(
+      ({ peerId, error }) =>
+        peerId === id && !isLinkError(error) && !hasErrorCode(error, 'ERR_ADDRESS')
+    )
+  const unreached = failures.filter(
+    ({ peerId, error }) => UNREACHED.has(error) && !hasAnswered(peerId)
+  )
   if (isOffline() && failures.length > 0 && failures.every(({ error }) => isLinkError(error))) {
     return new NoUsablePeerError(failures, describe(unreached))
   }

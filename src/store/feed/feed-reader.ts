@@ -63,11 +63,18 @@ export class FeedReader<T> {
     return this.#running
   }
 
-  /** Earlier errors are out of date once the network has gone or come back. */
   readonly #setOffline = (error: Error | undefined): void => {
     this.#offline = error
-    this.#errors = { final: this.#errors.final }
     this.#update()
+  }
+
+  /** An error that comes while the light node is offline is out of date once that ends. */
+  #setError(kind: 'page' | 'follow', error: Error | undefined): void {
+    if (this.#offline !== undefined && error !== undefined) {
+      this.#offline = error
+    } else {
+      this.#errors = { page: this.#errors.page, follow: this.#errors.follow, [kind]: error }
+    }
   }
 
   stop(): void {
@@ -100,7 +107,7 @@ export class FeedReader<T> {
 
   async #read(store: StoreClient, running: Deadline): Promise<never> {
     const onChange = (error?: Error): void => {
-      this.#errors = { page: this.#errors.page, follow: error }
+      this.#setError('follow', error)
       this.#update()
     }
     for (let isBack = true; ; isBack = false) {
@@ -202,7 +209,7 @@ export class FeedReader<T> {
         const page = await askPage(store, this.#settings, place, running.signal)
         problem = page.tooShort
         if (problem === undefined) {
-          this.#errors = { follow: this.#errors.follow }
+          this.#setError('page', undefined)
           return page
         }
       } catch (error) {
@@ -210,7 +217,7 @@ export class FeedReader<T> {
         problem = error as Error
       }
       running.throwIfAborted()
-      this.#errors = { follow: this.#errors.follow, page: problem }
+      this.#setError('page', problem)
       this.#update()
       await pause(store, failures, running)
     }
@@ -252,9 +259,9 @@ export class FeedReader<T> {
       isLoadingNewer: this.#loading.has('newer'),
       error:
         final ??
+        this.#offline ??
         page ??
         follow ??
-        this.#offline ??
         (messages.length === 0 ? decodeError : undefined)
     })
   }

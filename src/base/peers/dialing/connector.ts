@@ -57,6 +57,10 @@ export class Connector {
     if (this.#peers.promising.length === 0) {
       await this.#discovery?.withMore([], async () => undefined, deadline.signal)
     }
+    // A call that comes just after the app has added its first node must not join an attempt without any.
+    if (this.#cluster.network === undefined && this.#peers.all.length === 0) {
+      throw createOutageError([])
+    }
     return this.#cluster.network ?? (await this.#learning.join(deadline.signal))
   }
 

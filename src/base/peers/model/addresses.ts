@@ -28,8 +28,9 @@ const MAX_SHOWN_CHARACTERS = 256
 const WEBSOCKET_ADDRESS =
   /^(ip4|ip6|dns|dns4|dns6) tcp (ws|wss|tls ws|tls sni ws)( http-path)?( p2p)?$/
 
-/** An optional scheme, even a mistyped one, and then a host, port and path. Credentials don't match, since they could pass for a host. */
-const LIKE_URL = /^(?!.*@)(?:([a-z]+)(?::\/+|\/\/)|\/\/)?((?:localhost\b|[\w-]+[.:]|\[)[^?#]*)/is
+/** An optional scheme, even a mistyped one, and then a host, port and path. A URL that needs credentials or a query has no working form. */
+const LIKE_URL =
+  /^(?!.*[@?])(?:([a-z]+)(?::\/+|\/\/)|\/\/)?((?:localhost\b|[\w-]+(?:\.|:\d)|\[)[^#]*)/is
 
 /** The beginning of a peer id of a secp256k1, Ed25519 or RSA key, and its length. */
 const PEER_ID_LENGTHS = [
@@ -98,7 +99,7 @@ export function suggestUrl(address: unknown, isSecure = false): string | undefin
     return undefined
   }
   const space = toAddressSpace(url)
-  const isPublicName = space === 'public' && !/^\[|^[\d.]+$/.test(url.hostname)
+  const isPublicName = space === 'public' && /\.[a-z]/.test(url.hostname)
   const wantsTls = /^(ws|http)s?$/i.test(scheme) ? /^(wss|https)$/i.test(scheme) : isPublicName
   const protocol = wantsTls || (isSecure && space !== 'loopback') ? 'wss' : 'ws'
   return formatAddress(new URL(`${protocol}://${rest}`).href.replace(/^([^/]*\/\/[^/]*)\/$/, '$1'))

@@ -6,7 +6,8 @@ import {
   assertText
 } from '../../../base/lib/checks.ts'
 import { warnOnce } from '../../../base/lib/input.ts'
-import { isOffline, Listeners } from '../../../base/lib/listeners.ts'
+import { Listeners } from '../../../base/lib/listeners.ts'
+import { mentionOffline } from '../../../base/lib/offline.ts'
 import { assertPlatform } from '../../../base/lib/platform.ts'
 import { toNanoseconds } from '../../../base/lib/time.ts'
 import {
@@ -275,10 +276,11 @@ class OpenChannel<T> implements Channel<T> {
         )
       )
     } catch (error) {
-      const cause = isOffline() ? undefined : this.#status.error // The timeout names that cause itself.
+      const cause = this.#status.error
       const isOverdue = hasErrorCode(error, 'ERR_TIMEOUT') && error.operation === 'synced'
       if (isOverdue && cause !== undefined && error !== options.signal?.reason) {
-        throw new TimeoutError(error.operation, error.timeoutMs, cause)
+        const overdue = new TimeoutError(error.operation, error.timeoutMs, cause)
+        throw Object.assign(overdue, { message: mentionOffline(overdue.message) })
       }
       throw error
     }

@@ -52,6 +52,7 @@ describe('parseServiceAddress [RE-11]', () => {
   it('shows the URL that a mistyped address stands for, and accepts that one', () => {
     for (const [given, meant, policy = PRIVATE] of [
       ['localhost:8100', 'ws://localhost:8100'],
+      ['waku:8100', 'ws://waku:8100'],
       ['localhost', 'ws://localhost'],
       ['127.0.0.1:8100/', 'ws://127.0.0.1:8100'],
       ['[::1]:8100', 'ws://[::1]:8100'],
@@ -74,7 +75,15 @@ describe('parseServiceAddress [RE-11]', () => {
       expect(refusal(given, policy).message).to.include(`; use '${meant}'`)
       expect(taken(meant, policy)).to.equal(true)
     }
-    for (const given of ['undefined', 'user:secret@node.example', 'ip4/1.2.3.4/tcp/1/ws', 8100]) {
+    for (const given of [
+      'undefined',
+      'user:secret@node.example',
+      'ip4/1.2.3.4/tcp/1/ws',
+      'C:/Program Files/Git/ip4/1.2.3.4/tcp/1/ws',
+      'ws:\\\\node.example',
+      'wss://node.example?secret',
+      8100
+    ]) {
       expect(refusal(given).message)
         .to.include('; use a URL such as ws://')
         .and.not.match(/secret/)
