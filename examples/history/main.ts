@@ -1,111 +1,96 @@
-// The address says what to show: ?node=MULTIADDR&topic=CONTENT_TOPIC, and `before` or `after` with an anchor.
-import { hasErrorCode, LightPushClient, StoreClient, text } from 'waku-light'
+// The address says what to show: ?node=URL&topic=CONTENT_TOPIC, and `around` with a cursor or `date` with a time.
+import { createFeed, type DecodedMessage, LightPushClient, StoreClient, text } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
-import { createLightNode } from 'waku-light/node'
-import type { DecodedMessage, PageOptions } from 'waku-light/store'
+import { createLightNode, type LightNode } from 'waku-light/node'
 
 const PROBLEMS = {
   published: 'Your message may not be in the history.',
   failed: 'Your message was not sent. Try again.',
   unknown: 'Your message may have been sent. Look at the newest page before you send it again.'
 }
-
-type Outcome = { status: keyof typeof PROBLEMS; error?: Error }
-
-const link = new URLSearchParams(location.search)
-const serviceNodes = link.getAll('node').filter((list) => /\w/.test(list))
-const contentTopic = link.get('topic') || '/team-chat/1/lobby/plain'
-const criteria = { contentTopics: [contentTopic] }
+const query = new URLSearchParams(location.search)
+const serviceNodes = query.getAll('node').filter((list) => /\w/.test(list))
+const contentTopic = query.get('topic') || '/team-chat/1/lobby/plain'
+const date = query.get('date')
+const cursor = query.get('around') || query.get('before') || query.get('after') || undefined
+const around = date ? new Date(date) : cursor
 const codec = text()
-const list = find('ol', HTMLElement)
-const older = find('#older', HTMLButtonElement)
-const newer = find('#newer', HTMLButtonElement)
-let showing = new AbortController()
+const find = <T extends HTMLElement>(selector: string): T => document.querySelector(selector) as T
+const [older, newer] = [find<HTMLButtonElement>('#older'), find<HTMLButtonElement>('#newer')]
 
 setText('#topic', contentTopic)
-find(serviceNodes.length > 0 ? 'main' : '#connect', HTMLElement).hidden = false
+find(serviceNodes.length > 0 ? 'main' : '#connect').hidden = false
+find('#newest').onclick = () => location.assign(linkTo({}))
+onSubmit('#jump', ({ value }) => location.assign(linkTo({ date: new Date(value).toISOString() })))
 if (serviceNodes.length > 0) {
   const node = await createLightNode({ serviceNodes })
-  const show = showPage.bind(null, new StoreClient(node), new FilterClient(node))
-  older.onclick = () => show({ before: older.value })
-  newer.onclick = () => show({ after: newer.value })
-  find('#newest', HTMLElement).onclick = () => show({})
-  onSubmit('#jump', ({ value }) => show({ around: new Date(value) }))
-  onSubmit('#send', async (input) => {
-    if (input.readOnly) return
-    input.readOnly = true
-    if (!newer.disabled) find('#newest', HTMLElement).click()
-    const outcome: Outcome = await new LightPushClient(node)
-      .push({ contentTopic, data: input.value }, { codec })
-      .catch((thrown: Error) => ({ status: 'failed' as const, error: thrown }))
-    const { status, error } = outcome
-    input.readOnly = false
-    const isSent = status === 'published' && !error
-    setText('#problem', isSent ? '' : `${PROBLEMS[status]} (${error?.message})`)
-    if (isSent) input.value = ''
-  })
-  show({ before: link.get('before'), after: link.get('after') }).catch(reportError)
-}
-
-/** Shows a page, and new messages if it is the newest. A failure leaves the list as it is, so the same click can be tried again. */
-async function showPage(store: StoreClient, filter: FilterClient, at: PageOptions): Promise<void> {
-  showing.abort() // the last click wins
-  showing = new AbortController()
-  const { signal } = showing
-  setText('#state', 'Loading…')
+  onSubmit('#send', (input) => input.readOnly || send(node, input))
   try {
-    const page = await store.page(criteria, { ...at, codec, size: 10, signal })
-    list.replaceChildren(...page.messages.map(toItem))
-    list.scrollTop = at.after || at.around ? 0 : list.scrollHeight
-    const skipped = page.error && `Skipped ${page.undecodable}: ${page.error.message}`
-    setText('#state', skipped ?? (list.firstChild ? '' : 'There are no messages here.'))
-    Object.assign(older, { value: page.start, disabled: !page.older })
-    Object.assign(newer, { value: page.end, disabled: !page.newer })
-    for (const name of ['before', 'after']) link.delete(name)
-    // The oldest page may be short, so only its end describes it.
-    if (at.before ?? at.after ?? at.around)
-      link.set(page.older ? 'after' : 'before', page.older ?? page.end)
-    history.replaceState(null, '', `?${link}`)
-    if (page.newer) return
-    const onProgress = ({ type }: { type: string }): void => {
-      if (type === 'store:follow-failed') setText('#state', 'The node is away. Trying again…')
-      if (type === 'store:caught-up') setText('#state', skipped ?? 'New messages appear here.')
-    }
-    const options = { codec, filter, after: page, signal, onProgress }
-    for await (const message of store.follow(criteria, options)) {
-      const isAtEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 10
-      list.append(toItem(message))
-      if (isAtEnd) list.scrollTop = list.scrollHeight
-    }
-  } catch (error) {
-    const isDamaged = hasErrorCode(error, 'ERR_INVALID_ARGUMENT')
-    const advice = isDamaged ? 'This link is damaged.' : 'Cannot read from the node. Try again.'
-    if (!signal.aborted) setText('#state', `${advice} (${(error as Error).message})`)
+    showFeed(node)
+  } catch {
+    setText('#state', 'This link is damaged.')
   }
 }
 
-function toItem({ data, time }: DecodedMessage<string>): HTMLElement {
-  const [item, label] = [document.createElement('li'), document.createElement('time')]
-  label.textContent = time ? new Date(time).toLocaleString() : 'No time'
-  item.append(label, data) // as text, never as HTML
-  return item
+function showFeed(node: LightNode): void {
+  const list = find('ol')
+  const options = { codec, around, pageSize: 10, filter: new FilterClient(node) }
+  const feed = createFeed(new StoreClient(node), { contentTopics: [contentTopic] }, options)
+  older.onclick = () => feed.loadOlder().then(() => list.scrollTo(0, 0))
+  newer.onclick = () => feed.loadNewer().then(() => list.scrollTo(0, list.scrollHeight))
+  feed.subscribe(({ messages, status, error, hasOlder, hasNewer }) => {
+    const opensAround = around && list.childElementCount === 0
+    const isAtEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 10
+    for (const [index, message] of messages.entries()) {
+      const item = list.children.item(index)
+      if (item?.id !== message.anchor) list.insertBefore(toItem(message), item)
+    }
+    while (list.childElementCount > messages.length) list.lastElementChild?.remove()
+    const target = list.querySelector('[aria-current]') ?? list.children[messages.length >> 1]
+    if (opensAround) target?.scrollIntoView({ block: 'center' })
+    else if (isAtEnd && !hasNewer) list.scrollTop = list.scrollHeight
+    older.disabled = !hasOlder
+    newer.disabled = !hasNewer
+    const state = status === 'loading' ? 'Loading…' : hasNewer ? '' : 'New messages appear here.'
+    setText('#state', error ? 'Cannot read messages right now.' : state)
+    if (error) console.warn(error)
+  })
 }
 
-function onSubmit(form: string, run: (input: HTMLInputElement) => Promise<void>): void {
-  find(form, HTMLFormElement).onsubmit = (event) => {
+async function send(node: LightNode, input: HTMLInputElement): Promise<void> {
+  input.readOnly = true
+  const { status, error, anchor } = await new LightPushClient(node)
+    .push({ contentTopic, data: input.value }, { codec })
+    .catch((thrown: Error) => ({ status: 'failed' as const, error: thrown, anchor: undefined }))
+  input.readOnly = false
+  const isSent = status === 'published' && !error
+  setText('#problem', isSent ? '' : PROBLEMS[status])
+  if (!isSent) return console.warn(error)
+  input.value = ''
+  if (anchor && !newer.disabled) location.assign(linkTo({ around: anchor }))
+}
+
+function toItem({ anchor, data, time }: DecodedMessage<string>): HTMLElement {
+  const [item, link] = [document.createElement('li'), document.createElement('a')]
+  link.href = linkTo({ around: anchor })
+  link.textContent = time ? new Date(time).toLocaleString() : 'No time'
+  item.append(link, data) // as text, never as HTML
+  return Object.assign(item, { id: anchor, ariaCurrent: anchor === around ? 'true' : null })
+}
+
+function linkTo(place: Record<string, string>): string {
+  const kept = [...query].filter(([name]) => name === 'node' || name === 'topic')
+  return `?${new URLSearchParams([...kept, ...Object.entries(place)])}`
+}
+
+function onSubmit(form: string, run: (input: HTMLInputElement) => unknown): void {
+  find(form).onsubmit = (event) => {
     event.preventDefault()
-    return run(find(`${form} input`, HTMLInputElement))
+    run(find(`${form} input`))
   }
-}
-
-function find<T extends Element>(selector: string, type: new () => T): T {
-  const element = document.querySelector(selector)
-  if (!(element instanceof type)) throw new Error(`the page has no ${selector}`)
-  return element
 }
 
 /** Changes nothing if the text is the same, so that screen readers do not repeat it. */
 function setText(selector: string, text: string): void {
-  const element = find(selector, HTMLElement)
-  if (element.textContent !== text) element.textContent = text
+  if (find(selector).textContent !== text) find(selector).textContent = text
 }

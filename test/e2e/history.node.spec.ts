@@ -46,7 +46,8 @@ describe('the history viewer [slow]', () => {
   const read = () =>
     page.locator('li').evaluateAll((items) => items.map((item) => item.lastChild?.textContent))
   const shows = (wanted: string[]) =>
-    waitFor(wanted.join(), async () => (await read()).join() === wanted.join())
+    // Reading fails while the page navigates.
+    waitFor(wanted.join(), async () => (await read().catch(() => [])).join() === wanted.join())
 
   async function open(count: number, options?: ServiceNodeOptions) {
     const node = await startHistoryNode(count, options)
@@ -55,8 +56,8 @@ describe('the history viewer [slow]', () => {
     return node
   }
 
-  /** Opens a node that has one store protocol, and waits for `beforeAnswer`. */
-  async function openScripted(protocol: string, count: number, beforeAnswer?: () => unknown) {
+  /** Opens a node that has one store protocol. */
+  async function openScripted(protocol: string, count: number) {
     const archive = new Archive()
     for (const [index, text] of texts(0, count).entries()) {
       const timestamp = BigInt(Date.UTC(2026, 0, 1, 0, index)) * 1_000_000n
@@ -68,7 +69,6 @@ describe('the history viewer [slow]', () => {
     await node.libp2p.handle(protocol, async (stream) => {
       const frames = lpStream(stream)
       const request = await frames.read()
-      await beforeAnswer?.()
       await frames.write(archive.answer(protocol, request.subarray()))
       await stream.close()
     })
@@ -81,21 +81,14 @@ describe('the history viewer [slow]', () => {
     await button('Send').dblclick()
   }
 
-  it('turns pages, jumps to a date, and shows the same page after a reload', async () => {
+  it('loads in both directions, jumps to a date, and goes to a message that it has sent', async () => {
     const node = await open(25)
     await shows(texts(15, 25))
     await says(TOPIC)
     expect(await button('Newer').isDisabled()).to.equal(true)
-    for (const [name, from, to] of [
-      ['Older', 5, 15],
-      ['Older', 0, 5],
-      ['Newer', 5, 15],
-      ['Newest', 15, 25]
-    ] as const) {
-      await button(name).click()
-      await shows(texts(from, to))
-      await page.reload()
-      await shows(texts(from, to))
+    for (const from of [5, 0]) {
+      await button('Older').click()
+      await shows(texts(from, 25))
       expect(await button('Older').isDisabled()).to.equal(from === 0)
     }
     await page.getByLabel('Date').fill(new Date(node.timeOf(8)).toISOString().slice(0, 16))
@@ -104,8 +97,34 @@ describe('the history viewer [slow]', () => {
     await node.add(25, 26)
     await page.reload()
     await shows(texts(3, 13))
+    await button('Newer').click()
+    await shows(texts(3, 23))
     await send('hello')
-    await waitFor('the newest page', async () => (await read()).slice(-2).join() === 'm25,hello')
+    await shows([...texts(17, 26), 'hello'])
+  })
+
+  it('has a link on each message, which marks it and goes live at the end', async () => {
+    const node = await open(25)
+    await button('Older').click()
+    await shows(texts(5, 25))
+    await page.locator('li', { hasText: 'm12' }).getByRole('link').click()
+    await shows(texts(7, 17))
+    expect(await page.locator('[aria-current]').textContent()).to.match(/m12$/)
+    await button('Newer').click()
+    await says('New messages appear here.')
+    await node.add(25, 26)
+    await shows(texts(7, 26))
+    await button('Newest').click()
+    await shows(texts(16, 26))
+  })
+
+  it('opens around the cursor of a link with `before` or `after`', async () => {
+    const { address } = await open(25)
+    const anchor = await page.locator('li', { hasText: 'm15' }).getAttribute('id')
+    for (const name of ['before', 'after']) {
+      await visit(`node=${address}&${name}=${anchor}`)
+      await shows(texts(10, 20))
+    }
   })
 
   it('starts an empty history with a message, which is sent once and stays text', async () => {
@@ -153,17 +172,16 @@ describe('the history viewer [slow]', () => {
     expect(await page.locator('#send input').inputValue()).to.equal('hello')
   })
 
-  it('says that the node is away, and takes the same click later', async () => {
-    const node = await open(15)
-    await shows(texts(5, 15))
+  it('says that the node is away, and loads the page once it is back', async () => {
+    const node = await open(25)
+    await shows(texts(15, 25))
     await node.stop()
     await button('Older').click()
-    await says('Cannot read from the node.')
-    expect(await read()).to.deep.equal(texts(5, 15))
+    await says('Cannot read messages right now.')
+    expect(await read()).to.deep.equal(texts(15, 25))
     await node.start()
-    await button('Older').click()
-    await shows(texts(0, 5))
-    expect(await page.getByRole('status').textContent()).to.equal('')
+    await shows(texts(5, 25))
+    await says('New messages appear here.')
   })
 
   it('offers a way on from a damaged link, and from one without a node', async () => {
@@ -180,37 +198,13 @@ describe('the history viewer [slow]', () => {
     await shows(texts(0, 3))
   })
 
-  it('shows the page of the last click, even if an earlier one is answered later', async () => {
-    const late = Promise.withResolvers<void>()
-    let holdsNext = false
-    await openScripted(STORE_QUERY_3_PROTOCOL, 40, async () => {
-      if (!holdsNext) return
-      holdsNext = false
-      await late.promise
-    })
-    await shows(texts(30, 40))
-    await button('Older').click()
-    await shows(texts(20, 30))
-    await page.reload() // Otherwise the next older page has been read ahead, and needs no request.
-    await shows(texts(20, 30))
-    holdsNext = true
-    await button('Older').click()
-    await waitFor('the request for older messages', () => !holdsNext)
-    await button('Newer').click()
-    await shows(texts(30, 40))
-    late.resolve()
-    await page.waitForTimeout(500) // nothing must happen, so there is nothing to wait for
-    expect(await read()).to.deep.equal(texts(30, 40))
-    await says('New messages appear here.')
-  })
-
   it('adds new messages to the newest page, also after an outage', async () => {
     const node = await open(3)
     await shows(texts(0, 3))
     await node.add(3, 4)
     await shows(texts(0, 4))
     await node.stop()
-    await says('The node is away.')
+    await says('Cannot read messages right now.')
     await node.start()
     await node.add(4, 6)
     await shows(texts(0, 6))
@@ -221,6 +215,6 @@ describe('the history viewer [slow]', () => {
     await openScripted(STORE_BETA4_PROTOCOL, 15)
     await shows(texts(5, 15))
     await button('Older').click()
-    await shows(texts(0, 5))
+    await shows(texts(0, 15))
   })
 })
