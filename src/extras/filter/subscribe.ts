@@ -4,7 +4,7 @@ import type { StoredMessage } from '../../base/message/message.ts'
 import { toPubsubTopic } from '../../base/message/topics.ts'
 import { createOutageError } from '../../base/peers/outage.ts'
 import { FILTER_PUSH_PROTOCOL, FILTER_SUBSCRIBE_PROTOCOL } from '../../base/wire/filter.ts'
-import { hasErrorCode, NoUsablePeerError, UnsupportedError } from '../../errors.ts'
+import { hasErrorCode, UnsupportedError } from '../../errors.ts'
 import type { FilterPlatform } from './filter-node.ts'
 import { FilterNodes } from './filter-nodes.ts'
 import {

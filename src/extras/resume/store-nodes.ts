@@ -13,7 +13,7 @@ import { giveUpWhenOverdue, worthWaitingFor } from '../../base/peers/patience.ts
 import type { ServicePeer } from '../../base/peers/service-peers.ts'
 import { countServed, rankByShards } from '../../base/peers/shards.ts'
 import { STORE_QUERY_3_PROTOCOL } from '../../base/wire/store-query-3.ts'
-import { hasErrorCode, NoUsablePeerError, type PeerFailure, TimeoutError } from '../../errors.ts'
+import { hasErrorCode, type PeerFailure, TimeoutError } from '../../errors.ts'
 import { type Criteria, toSubQueries } from '../../store/model/criteria.ts'
 import { RESUME_DEFAULTS, type ResumeNode, type ResumeSettings } from './options.ts'
 

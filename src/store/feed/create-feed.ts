@@ -22,7 +22,7 @@ import type { Feed, FeedOptions, TwoWayFeed } from './types.ts'
  * Opens a feed anywhere in history, as for a permalink. It pages in both directions, and adds new
  * messages once it has reached the end.
  *
- * @typeParam Mock - leave it out. It lets a mock of this function return a plain {@link Feed}
+ * @template Mock - leave it out. It lets a mock of this function return a plain {@link Feed}
  * @throws an {@link InvalidArgumentError} for invalid arguments, such as a damaged cursor
  *
  * @example

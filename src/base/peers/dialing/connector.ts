@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import {
   hasErrorCode,
-  NoUsablePeerError,
+  type NoUsablePeerError,
   type PeerFailure,
   UnsupportedError
 } from '../../../errors.ts'

@@ -1,11 +1,6 @@
 import type { AbortOptions, Connection, Libp2p } from '@libp2p/interface'
 import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr'
-import {
-  ConnectionError,
-  isWakuLightError,
-  NoUsablePeerError,
-  type PeerFailure
-} from '../../../errors.ts'
+import { ConnectionError, isWakuLightError, type PeerFailure } from '../../../errors.ts'
 import { backoffMs } from '../../lib/async/backoff.ts'
 import { monotonicNow } from '../../lib/async/clock.ts'
 import { race, SharedTask } from '../../lib/async/concurrency.ts'

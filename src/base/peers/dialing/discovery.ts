@@ -1,7 +1,6 @@
 import {
   ClusterMismatchError,
   ConnectionError,
-  NoUsablePeerError,
   type PeerFailure,
   UnsupportedError
 } from '../../../errors.ts'

@@ -1,5 +1,5 @@
 import type { Connection } from '@libp2p/interface'
-import { ConnectionError, NoUsablePeerError, type PeerFailure } from '../../../errors.ts'
+import { ConnectionError, type PeerFailure } from '../../../errors.ts'
 import { until, withDeadline } from '../../lib/async/deadline.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import type { ServiceAddress } from '../model/addresses.ts'
