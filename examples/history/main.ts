@@ -16,15 +16,18 @@ const cursor = query.get('around') || query.get('before') || query.get('after') 
 const around = date ? new Date(date) : cursor
 const codec = text()
 const find = <T extends HTMLElement>(selector: string): T => document.querySelector(selector) as T
+const [list, input] = [find('ol'), find<HTMLInputElement>('#send input')]
 const [older, newer] = [find<HTMLButtonElement>('#older'), find<HTMLButtonElement>('#newer')]
 
 setText('#topic', contentTopic)
 find(serviceNodes.length > 0 ? 'main' : '#connect').hidden = false
+input.value = sessionStorage.getItem('draft') ?? ''
+addEventListener('pagehide', () => sessionStorage.setItem('draft', input.value))
 find('#newest').onclick = () => location.assign(linkTo({}))
 onSubmit('#jump', ({ value }) => location.assign(linkTo({ date: new Date(value).toISOString() })))
 if (serviceNodes.length > 0) {
   const node = await createLightNode({ serviceNodes })
-  onSubmit('#send', (input) => input.readOnly || send(node, input))
+  onSubmit('#send', () => input.readOnly || send(node))
   try {
     showFeed(node)
   } catch {
@@ -33,11 +36,12 @@ if (serviceNodes.length > 0) {
 }
 
 function showFeed(node: LightNode): void {
-  const list = find('ol')
   const options = { codec, around, pageSize: 10, filter: new FilterClient(node) }
   const feed = createFeed(new StoreClient(node), { contentTopics: [contentTopic] }, options)
-  older.onclick = () => feed.loadOlder().then(() => list.scrollTo(0, 0))
-  newer.onclick = () => feed.loadNewer().then(() => list.scrollTo(0, list.scrollHeight))
+  const turn = (load: () => Promise<void>, edge: Element | null, block: 'start' | 'end') =>
+    load().then(() => edge?.scrollIntoView({ block }))
+  older.onclick = () => turn(feed.loadOlder, list.firstElementChild, 'end')
+  newer.onclick = () => turn(feed.loadNewer, list.lastElementChild, 'start')
   feed.subscribe(({ messages, status, error, hasOlder, hasNewer }) => {
     const opensAround = around && list.childElementCount === 0
     const isAtEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 10
@@ -52,12 +56,14 @@ function showFeed(node: LightNode): void {
     older.disabled = !hasOlder
     newer.disabled = !hasNewer
     const state = status === 'loading' ? 'Loading…' : hasNewer ? '' : 'New messages appear here.'
-    setText('#state', error ? 'Cannot read messages right now.' : state)
+    const isJunk = error?.code === 'ERR_INVALID_MESSAGE'
+    const problem = isJunk ? 'The messages here are not text.' : 'Cannot read messages right now.'
+    setText('#state', error ? problem : state)
     if (error) console.warn(error)
   })
 }
 
-async function send(node: LightNode, input: HTMLInputElement): Promise<void> {
+async function send(node: LightNode): Promise<void> {
   input.readOnly = true
   const { status, error, anchor } = await new LightPushClient(node)
     .push({ contentTopic, data: input.value }, { codec })
@@ -67,6 +73,7 @@ async function send(node: LightNode, input: HTMLInputElement): Promise<void> {
   setText('#problem', isSent ? '' : PROBLEMS[status])
   if (!isSent) return console.warn(error)
   input.value = ''
+  list.scrollTop = list.scrollHeight
   if (anchor && !newer.disabled) location.assign(linkTo({ around: anchor }))
 }
 
@@ -83,7 +90,7 @@ function linkTo(place: Record<string, string>): string {
   return `?${new URLSearchParams([...kept, ...Object.entries(place)])}`
 }
 
-function onSubmit(form: string, run: (input: HTMLInputElement) => unknown): void {
+function onSubmit(form: string, run: (field: HTMLInputElement) => unknown): void {
   find(form).onsubmit = (event) => {
     event.preventDefault()
     run(find(`${form} input`))

@@ -114,8 +114,10 @@ describe('the history viewer [slow]', () => {
     await says('New messages appear here.')
     await node.add(25, 26)
     await shows(texts(7, 26))
+    await page.getByLabel('Message', { exact: true }).fill('draft')
     await button('Newest').click()
     await shows(texts(16, 26))
+    expect(await page.locator('#send input').inputValue()).to.equal('draft')
   })
 
   it('opens around the cursor of a link with `before` or `after`', async () => {

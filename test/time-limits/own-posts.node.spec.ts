@@ -18,10 +18,10 @@ describe("a light node's own posts, in a simulation", () => {
     const pass = (ms: number) => world.clock.pass(ms)
     const post = (data: string, more = {}) =>
       lightPush.push({ contentTopic: ROOM, data, ...more }, { codec })
-    /** Counts the store requests from the start of a task until two seconds later. */
-    const countQueries = async (task: () => Promise<unknown>): Promise<number> => {
+    /** Counts the store requests from the start of a task until some time later. */
+    const countQueries = async (task: () => Promise<unknown>, ms = 2_000): Promise<number> => {
       const { length } = world.network.exchanges
-      await Promise.all([task(), pass(2_000)])
+      await Promise.all([task(), pass(ms)])
       return world.network.exchanges.slice(length).filter(({ service }) => service === 'store')
         .length
     }
@@ -66,6 +66,16 @@ describe("a light node's own posts, in a simulation", () => {
     const queries = await countQueries(() => Promise.all(burst.map((data) => post(data))))
     expect(texts).to.deep.equal(burst)
     expect(queries).to.be.within(1, 4)
+  })
+
+  it('cause about as many queries as polling would if they keep coming', async () => {
+    const { post, countQueries, follow } = await start()
+    const { texts } = await follow()
+    const queries = await countQueries(async () => {
+      for (let index = 0; index < 300; index++) setTimeout(() => post(`${index}`), 200 * index)
+    }, 65_000)
+    expect(texts).to.have.length(300)
+    expect(queries).to.be.at.most(2 * (60 / 3 + 3))
   })
 
   it('cause no query for another topic, an ephemeral message or a reader that has ended', async () => {

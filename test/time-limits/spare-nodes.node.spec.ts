@@ -4,6 +4,7 @@ import {
   createFeed,
   type DecodedPage,
   type FeedOptions,
+  type FeedState,
   type PageOptions,
   parallel,
   readAhead,
@@ -74,9 +75,10 @@ describe('a spare node with a shorter history, in a simulation', () => {
       options: Pick<FeedOptions<string>, 'around' | 'initialPage'>
     ) {
       const feed = createFeed(store, HISTORY, { codec, around: undefined, ...options })
-      const leave = feed.subscribe(() => {})
+      const states: FeedState<string>[] = []
+      const leave = feed.subscribe((state) => states.push(state))
       setting.keep({ close: async () => leave() })
-      return { ...feed, shown: () => feed.getState().messages.map(({ data }) => data) }
+      return { ...feed, states, shown: () => feed.getState().messages.map(({ data }) => data) }
     }
 
     for (const isFromServer of [false, true]) {
@@ -101,6 +103,16 @@ describe('a spare node with a shorter history, in a simulation', () => {
       const feed = open(store, { around: dateOf(99) })
       await world.clock.pass(2_000)
       expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(20, 40))
+    })
+
+    it('waits for a first node that is only slow', async () => {
+      const { world, store, run } = await start(0)
+      world.network.delaysMs.set(0, 3_000)
+      const feed = open(store, { around: dateOf(99) })
+      await world.clock.pass(30_000)
+      await run(feed.loadNewer())
+      expect(feed.shown()).to.deep.equal(OLDEST_FIRST.slice(20, 60))
+      expect(feed.states.filter(({ error }) => error)).to.deep.equal([])
     })
 
     it('leaves no hole if the first node goes away before loadNewer', async () => {

@@ -37,11 +37,14 @@ export async function askPage<T>(
   const options = { codec, size, ...place, signal }
   const from = place.after ?? place.around
   let page = await store.page(criteria, { ...options, strategy, onProgress })
-  // On the way forward, `page` stays at a spare node even if that skips messages which the first one has.
-  if (from !== undefined && page.completeness === 'unverifiable' && failure === undefined) {
+  // On the way forward, `page` stays at a spare node even if that skips messages which the first one has. A first node that has failed
+  // may only be slower, so it's worth a longer wait if the spare's page is of no use.
+  const mayHaveSkipped = from !== undefined && page.completeness === 'unverifiable'
+  if (mayHaveSkipped && (failure === undefined || startsAfter(page, from))) {
     try {
       const firstOnly = { ...options, [SKIPS_SPARES]: true }
       page = await store.page(criteria, firstOnly)
+      failure = undefined
     } catch (error) {
       signal.throwIfAborted()
       failure = error as Error

@@ -22,7 +22,7 @@ import type { Feed, FeedOptions, TwoWayFeed } from './types.ts'
  * Opens a feed anywhere in history, as for a permalink. It pages in both directions, and adds new
  * messages once it has reached the end.
  *
- * @template Mock - leave it out. It lets a mock of this function return a plain {@link Feed}
+ * @template _Mock - leave it out. It lets a mock of this function return a plain {@link Feed}
  * @throws an {@link InvalidArgumentError} for invalid arguments, such as a damaged cursor
  *
  * @example
@@ -32,11 +32,11 @@ import type { Feed, FeedOptions, TwoWayFeed } from './types.ts'
  * document.querySelector('button')?.addEventListener('click', feed.loadNewer)
  * ```
  */
-export function createFeed<T, Mock = never>(
+export function createFeed<T, _Mock = never>(
   store: StoreClient | null | undefined,
   criteria: Omit<StoreCriteria, 'timeEnd'>,
   options: FeedOptions<T> & { readonly around: FeedOptions<T>['around'] }
-): [Mock] extends [never] ? TwoWayFeed<T> : Feed<T>
+): [_Mock] extends [never] ? TwoWayFeed<T> : Feed<T>
 /**
  * Lists the newest messages, adds new ones as they arrive, and loads older ones on request. It
  * reads only while it has a subscriber, so there is nothing to close.
@@ -51,7 +51,7 @@ export function createFeed<T, Mock = never>(
  * document.querySelector('button')?.addEventListener('click', feed.loadOlder)
  * ```
  */
-export function createFeed<T>(
+export function createFeed<T, _Mock = never>(
   store: StoreClient | null | undefined,
   criteria: Omit<StoreCriteria, 'timeEnd'>,
   options: FeedOptions<T>

@@ -53,6 +53,7 @@ interface Pushed {
   readonly message: StoredMessage | undefined
   /** The size of the payload that is kept. */
   readonly bytes: number
+  readonly isOwn: boolean
   tries: number
 }
 
@@ -88,6 +89,11 @@ export class FollowNews {
       }
     }
     return this.#pushed.size > 0
+  }
+
+  /** True if there are messages, and we have published all of them. */
+  get areAllOwn(): boolean {
+    return this.#pushed.size > 0 && [...this.#pushed.values()].every(({ isOwn }) => isOwn)
   }
 
   /** Returns the hashes of the messages that were given up, and are still missing. */
@@ -169,11 +175,11 @@ export class FollowNews {
   /** Adds a message of the right topic that our light node has published. Returns false if it needs no query. */
   addOwn(push: OwnPush): boolean {
     // A live filter brings it with its content.
-    return !this.isLive && !this.#pushed.has(toHex(push.messageHash)) && this.#add(push)
+    return !this.isLive && !this.#pushed.has(toHex(push.messageHash)) && this.#add(push, true)
   }
 
   /** Returns false if the message is of no interest. */
-  #add(message: StoredMessage | OwnPush): boolean {
+  #add(message: StoredMessage | OwnPush, isOwn = false): boolean {
     const { messageHash, timestamp = 0n, ephemeral, payload } = message as Partial<StoredMessage>
     const key = toHex(messageHash as Uint8Array)
     if (ephemeral || !this.#window.lacks(key, timestamp)) {
@@ -186,7 +192,7 @@ export class FollowNews {
     const bytes = isKept ? size : 0
     this.#bytes += bytes
     const kept = isKept ? (message as StoredMessage) : undefined
-    this.#pushed.set(key, { timestamp, message: kept, bytes, tries: 0 })
+    this.#pushed.set(key, { timestamp, message: kept, bytes, isOwn, tries: 0 })
     if (this.#pushed.size > MAX_PUSHED) {
       this.#forget(this.#pushed.keys().next().value as string)
     }

@@ -16,6 +16,8 @@ import type { Settled } from './follow-window.ts'
 const LIVE_INTERVAL_MS = 10_000
 /** The filter starts a query at most this often, so that the messages of a busy topic share their requests. */
 const MIN_GAP_MS = 500
+/** While our own pushes keep coming, the gap doubles up to the polling interval. It is short again after this much time to spare. */
+const QUIET_MS = 1_000
 /** After "too many requests", the filter starts queries only as often as polling would, for this long. */
 const BUSY_MS = 60_000
 /** Each settled message lengthens the rest by this much, so that their hashes take half a megabyte an hour. */
@@ -44,6 +46,7 @@ export class FollowSchedule implements NewsListener {
     news: -Infinity
   }
   #busyUntilMs = -Infinity
+  #gapMs = MIN_GAP_MS
   #pause: Deadline | undefined
   #hasChanged = false
 
@@ -124,7 +127,9 @@ export class FollowSchedule implements NewsListener {
 
   #keepGap(): void {
     const isBusy = monotonicNow() < this.#busyUntilMs
-    this.#dueAtMs.news = monotonicNow() + (isBusy ? STORE_DEFAULTS.intervalMs : MIN_GAP_MS)
+    const keepsPushing = this.#news.areAllOwn && monotonicNow() < this.#dueAtMs.news + QUIET_MS
+    this.#gapMs = keepsPushing ? Math.min(2 * this.#gapMs, STORE_DEFAULTS.intervalMs) : MIN_GAP_MS
+    this.#dueAtMs.news = monotonicNow() + (isBusy ? STORE_DEFAULTS.intervalMs : this.#gapMs)
   }
 
   /** Returns true if news or a change has ended the pause early. */

@@ -164,6 +164,9 @@ describe('createFeed with around', () => {
       loadOlder: async () => {}
     }
     const createMock: typeof createFeed = () => mock
+    const wrapper: typeof createFeed = (store, criteria, options) =>
+      createFeed(store, criteria, { pageSize: 5, ...options })
+    expect(wrapper(undefined, CRITERIA, { codec }).getState().status).to.equal('loading')
     const returned: ReturnType<typeof createFeed<number>> = mock
     let feed = createFeed(undefined, CRITERIA, { codec })
     expect(feed.getState()).to.include({ hasNewer: false, isLoadingNewer: false })

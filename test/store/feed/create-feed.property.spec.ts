@@ -96,12 +96,8 @@ describe(`createFeed in random stories (seed ${seed}) [long]`, () => {
           const { requests } = room.link
           const isWaiting = feed.getState().hasNewer && loading === 0
           await clock.pass(thenMs)
-          // A feed reads its first page again if that was empty, or confirms it if it was unverifiable.
-          if (
-            isWaiting &&
-            initialPage?.messages.length !== 0 &&
-            initialPage?.completeness !== 'unverifiable'
-          ) {
+          // A feed reads an empty initial page again. It also confirms an older node's unverifiable page after a failure.
+          if (isWaiting && initialPage?.messages.length !== 0 && given.protocol === undefined) {
             expect([room.link.requests - requests, filter?.push]).to.deep.equal([0, undefined])
           }
           if (leaves.length === 0) {
