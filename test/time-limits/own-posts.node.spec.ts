@@ -1,6 +1,8 @@
 import { expect } from 'chai'
 import { createFeed, LightPushClient, type PushProgress, StoreClient, text } from 'waku-light'
 import { FilterClient } from 'waku-light/filter'
+import type { FollowFilter } from 'waku-light/store'
+import { FakeFilter } from '../store/follow/feed.ts'
 import { collectTexts, ROOM, Setting } from './bad-nodes.ts'
 
 const codec = text()
@@ -26,7 +28,7 @@ describe("a light node's own posts, in a simulation", () => {
         .length
     }
     /** Follows with an interval so long that only a push can cause a query. */
-    const follow = async (filter?: FilterClient) => {
+    const follow = async (filter?: FollowFilter) => {
       const [texts, stop] = [[] as string[], new AbortController()]
       const options = { codec, filter, intervalMs: 600_000, signal: stop.signal }
       collectTexts(store.follow(CRITERIA, options), texts)
@@ -85,6 +87,12 @@ describe("a light node's own posts, in a simulation", () => {
     expect(await countQueries(() => post('b', { ephemeral: true }))).to.equal(0)
     stop.abort()
     expect(await countQueries(() => post('c'))).to.equal(0)
+  })
+
+  it('are left to a live filter, however late that is', async () => {
+    const { post, countQueries, follow } = await start()
+    await follow(new FakeFilter())
+    expect(await countQueries(() => post('own'))).to.equal(0)
   })
 
   it("cost a reader with a filter no more than other people's", async () => {

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { createFeed, type Feed, type FeedState } from 'waku-light'
-import { ClosedError } from 'waku-light/errors'
+import { ClosedError, ConnectionError } from 'waku-light/errors'
+import type { PageOptions } from 'waku-light/store'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
 import { warningsOf } from '../../helpers/warnings.ts'
 import { CRITERIA, codec, FakeFilter, put } from '../follow/feed.ts'
@@ -93,6 +94,27 @@ describe('createFeed with around', () => {
     room.closing.abort(new ClosedError())
     await clock.pass(0)
     expect([getState().status, room.leftovers]).to.deep.equal(['failed', 0])
+  })
+
+  it('asks again for newer pages that a spare has answered, even while it confirms an earlier one', async () => {
+    const { date } = await fill(200, 100)
+    const page = room.store.page.bind(room.store)
+    const held = Promise.withResolvers<void>()
+    // A spare with every other message answers on the way forward, and the first node confirms on the way back.
+    room.store.page = (async (criteria, options: PageOptions & { codec: typeof codec }) => {
+      const read = await page(criteria, options)
+      if (options.before) return await held.promise.then(() => read)
+      const detail = { peerId: 'first', error: new ConnectionError('away') }
+      options.onProgress?.({ type: 'store:peer-failed', detail })
+      const messages = read.messages.filter(({ data }) => data % 2 === 0)
+      return { ...read, messages, completeness: 'unverifiable' }
+    }) as typeof page
+    const { shown, loadNewer } = await open({ around: date })
+    await loadNewer()
+    expect(shown()).to.have.length(20)
+    held.resolve()
+    await clock.pass(5_000)
+    expect(shown()).to.deep.equal(range(90, 130))
   })
 
   it('stays at its place if an initial page was the last one, and is far behind by now', async () => {
