@@ -116,9 +116,10 @@ export class FeedReader<T> {
       }
       this.#confirm(store, running).catch((error: unknown) => this.#fail(error, running))
       if (this.#hasNewer) {
-        await new Deadline([running, PEERS_OF_CLIENTS.get(store)?.closing]).run((waiting) =>
-          until(this, () => !this.#hasNewer, waiting)
-        )
+        await new Deadline([running, PEERS_OF_CLIENTS.get(store)?.closing]).run((waiting) => {
+          onChange() // Clears the failure of an earlier run, since there is no page to do so.
+          return until(this, () => !this.#hasNewer, waiting)
+        })
         isBack = false
       }
       const init = { ...this.#settings, store, list: this.#list, isBack, running, onChange }

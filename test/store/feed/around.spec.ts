@@ -96,6 +96,21 @@ describe('createFeed with around', () => {
     expect([getState().status, room.leftovers]).to.deep.equal(['failed', 0])
   })
 
+  it('can load again for the next subscriber after it has failed', async () => {
+    const { date } = await fill(200, 100)
+    const { shown, getState, loadNewer, leave, watch } = await open({ around: date })
+    room.error = new TypeError('a bug')
+    await loadNewer()
+    expect(getState().status).to.equal('failed')
+    room.error = undefined
+    leave()
+    await clock.pass(0)
+    watch()
+    await clock.pass(0)
+    await loadNewer()
+    expect([getState().status, shown()]).to.deep.equal(['ready', range(90, 130)])
+  })
+
   it('asks again for newer pages that a spare has answered, even while it confirms an earlier one', async () => {
     const { date } = await fill(200, 100)
     const page = room.store.page.bind(room.store)
