@@ -328,10 +328,12 @@ export class TimeoutError extends WakuLightError {
   /** The timeout in milliseconds. */
   readonly timeoutMs: number
 
-  /** @param cause - what has held the operation up, such as a node that cannot be reached */
-  constructor(operation: string, timeoutMs: number, cause?: Error) {
-    const reason = cause === undefined ? '' : `: ${cause.message}`
-    super(`${operation} did not finish within ${timeoutMs} ms${reason}`, cause && { cause })
+  /** @param cause - what has held the operation up, such as a node that cannot be reached. A text only adds to the message */
+  constructor(operation: string, timeoutMs: number, cause?: Error | string) {
+    const isText = typeof cause === 'string'
+    const reason = cause === undefined ? '' : `: ${isText ? cause : cause.message}`
+    const options = cause === undefined || isText ? undefined : { cause }
+    super(`${operation} did not finish within ${timeoutMs} ms${reason}`, options)
     this.operation = operation
     this.timeoutMs = timeoutMs
   }

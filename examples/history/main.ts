@@ -8,6 +8,8 @@ const PROBLEMS = {
   failed: 'Your message was not sent. Try again.',
   unknown: 'Your message may have been sent. Look at the newest page before you send it again.'
 }
+type Outcome = { status: keyof typeof PROBLEMS; error?: Error; anchor?: string | undefined }
+
 const query = new URLSearchParams(location.search)
 const serviceNodes = query.getAll('node').filter((list) => /\w/.test(list))
 const contentTopic = query.get('topic') || '/team-chat/1/lobby/plain'
@@ -65,9 +67,10 @@ function showFeed(node: LightNode): void {
 
 async function send(node: LightNode): Promise<void> {
   input.readOnly = true
-  const { status, error, anchor } = await new LightPushClient(node)
+  const outcome: Outcome = await new LightPushClient(node)
     .push({ contentTopic, data: input.value }, { codec })
-    .catch((thrown: Error) => ({ status: 'failed' as const, error: thrown, anchor: undefined }))
+    .catch((thrown: Error) => ({ status: 'failed' as const, error: thrown }))
+  const { status, error, anchor } = outcome
   input.readOnly = false
   const isSent = status === 'published' && !error
   setText('#problem', isSent ? '' : PROBLEMS[status])

@@ -220,6 +220,19 @@ describe('an outage in a browser, in a simulation', () => {
     }
   })
 
+  it('adds no cause to a timeout, since apps read the code of that first', async () => {
+    const { connect, fail, errorOf } = create(1)
+    fail('silent')
+    const node = await connect()
+    const unanswered = await errorOf(await CALLS.has!(setting, node))
+    expect(unanswered.message).to.include('waku-light check')
+    const other = await connect()
+    setOnline(false)
+    for (const error of [unanswered, await errorOf(await CALLS.page!(setting, other))]) {
+      expect([error.code, error.cause]).to.deep.equal(['ERR_TIMEOUT', undefined])
+    }
+  })
+
   it('says so if the browser is offline before the network is known', async () => {
     const { connect, fail, errorOf } = create(1)
     fail('down')
@@ -277,7 +290,7 @@ describe('an outage in a browser, in a simulation', () => {
       fail('silent', 100_000)
       setOnline(false)
       await setting.time(() => setting.until(() => node.state.status === 'offline'))
-      void feed.loadOlder()
+      const loading = feed.loadOlder()
       for (let second = 0; second < 100; second++) {
         expect(said()).to.include(OFFLINE)
         await pass(1_000)
@@ -285,6 +298,7 @@ describe('an outage in a browser, in a simulation', () => {
       setOnline(true)
       expect(said()).to.equal(undefined)
       await pass(3_000)
+      await loading
       expect(feed.getState()).to.include({ status: 'ready', error: undefined })
       expect(feed.getState().messages).to.have.length(40)
     })

@@ -71,11 +71,15 @@ describe("a light node's own posts, in a simulation", () => {
   })
 
   it('cause about as many queries as polling would if they keep coming', async () => {
-    const { post, countQueries, follow } = await start()
+    const { world, post, countQueries, follow } = await start()
     const { texts } = await follow()
-    const queries = await countQueries(async () => {
-      for (let index = 0; index < 300; index++) setTimeout(() => post(`${index}`), 200 * index)
-    }, 65_000)
+    const keepPosting = () =>
+      Promise.all(
+        Array.from({ length: 300 }, (_, index) =>
+          world.clock.sleep(200 * index).then(() => post(`${index}`))
+        )
+      )
+    const queries = await countQueries(keepPosting, 65_000)
     expect(texts).to.have.length(300)
     expect(queries).to.be.at.most(2 * (60 / 3 + 3))
   })

@@ -1,13 +1,7 @@
-import { ConnectionError } from '../../errors.ts'
 import { isOffline } from './listeners.ts'
 
 /** How errors and events say that there is no network. */
 export const OFFLINE = 'the browser is offline'
-
-/** Returns an error that says so if the browser is offline. */
-export function explainOffline(): ConnectionError | undefined {
-  return isOffline() ? new ConnectionError(OFFLINE) : undefined
-}
 
 /** Adds to a message that the browser is offline, if it is and the message doesn't say so yet. */
 export function mentionOffline(message: string): string {

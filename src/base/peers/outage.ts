@@ -57,10 +57,10 @@ export function explainFailure<T>(error: T, failures: readonly PeerFailure[]): T
   if (!isLinkError(error) || !(UNREACHED.has(error) || isOffline())) {
     return error
   }
-  const outage = createOutageError(failures)
+  const { message } = createOutageError(failures)
   return hasErrorCode(error, 'ERR_TIMEOUT')
-    ? new TimeoutError(error.operation, error.timeoutMs, outage)
-    : new ConnectionError(outage.message, { cause: error })
+    ? new TimeoutError(error.operation, error.timeoutMs, message)
+    : new ConnectionError(message, { cause: error })
 }
 
 function isLinkError(error: unknown): error is ConnectionError | TimeoutError {

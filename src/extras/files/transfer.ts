@@ -1,6 +1,6 @@
 import { backoffMs } from '../../base/lib/async/backoff.ts'
 import { Deadline, delay } from '../../base/lib/async/deadline.ts'
-import { report } from '../../base/lib/listeners.ts'
+import { isOffline, report } from '../../base/lib/listeners.ts'
 import { judge } from '../../base/lib/verdict.ts'
 import { PEERS_OF_CLIENTS } from '../../base/peers/client-peers.ts'
 import { hasErrorCode } from '../../errors.ts'
@@ -153,7 +153,7 @@ export async function runTransfer<T>(
     const cause = transfer?.error
     if (hasErrorCode(error, 'ERR_TIMEOUT') && !options.signal?.aborted && cause instanceof Error) {
       // During an outage, the timeout names the cause itself.
-      const isRepeated = error.cause !== undefined && judge(cause) === 'later'
+      const isRepeated = (error.cause !== undefined || isOffline()) && judge(cause) === 'later'
       const message = isRepeated ? error.message : `${error.message}: ${cause.message}`
       Object.assign(error, { cause, message })
     }

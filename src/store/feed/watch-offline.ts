@@ -1,6 +1,7 @@
-import { onOnline } from '../../base/lib/listeners.ts'
-import { explainOffline } from '../../base/lib/offline.ts'
+import { isOffline, onOnline } from '../../base/lib/listeners.ts'
+import { OFFLINE } from '../../base/lib/offline.ts'
 import type { WatchedPeers } from '../../base/peers/client-peers.ts'
+import { ConnectionError } from '../../errors.ts'
 
 /**
  * Calls a listener with an error when the light node's status becomes `offline`, and without one when that ends. Calls wait for the
@@ -14,10 +15,9 @@ export function watchOffline(
   let wasOffline = false
   const check = (): void => {
     // A node on the same machine works without a network.
-    const error = peers?.isConnected === false ? explainOffline() : undefined
-    if (wasOffline !== (error !== undefined)) {
+    if (wasOffline !== (peers?.isConnected === false && isOffline())) {
       wasOffline = !wasOffline
-      listener(error)
+      listener(wasOffline ? new ConnectionError(OFFLINE) : undefined)
     }
   }
   const stop = peers?.onChange?.(check)

@@ -1,5 +1,6 @@
 import { InvalidArgumentError, TimeoutError } from '../../../errors.ts'
-import { explainOffline } from '../offline.ts'
+import { isOffline } from '../listeners.ts'
+import { OFFLINE } from '../offline.ts'
 import { after, type Cancel, monotonicNow } from './clock.ts'
 
 /** Whoever can end a piece of work, and waits for it. */
@@ -243,7 +244,7 @@ export class Deadline implements Work {
       if (nextMs > 0) {
         this.#expireAt(nowMs + nextMs, nextMs, operation)
       } else {
-        const cause = this.#findObstacle() ?? explainOffline()
+        const cause = this.#findObstacle() ?? (isOffline() ? OFFLINE : undefined)
         this.abort(new TimeoutError(operation, this.#timeoutMs, cause))
       }
     })

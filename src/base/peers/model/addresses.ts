@@ -220,7 +220,7 @@ function fromUrl(
 ): string {
   const { protocol, hostname, port, pathname } =
     (/^wss?:[^@?#]*$/i.test(address) && parseUrl(address)) ||
-    refuseForm('is a URL, but not of the form ws(s)://{host}:{port}/{path}')
+    refuseForm('is a URL, but not of the form wss://{host}:{port}/{path} or ws://…')
   const trimmed = pathname.replace(/(\/p2p\/\w+)\/+$/, (whole, end: string) =>
     findPathPeerId(end, refuse) === undefined ? whole : end
   )
