@@ -9,6 +9,7 @@ import {
   normalizeCriteria,
   type StoreCriteria
 } from './model/criteria.ts'
+import type { WalkOptions } from './options.ts'
 
 const CRITERIA = ['contentTopics', 'pubsubTopic', 'timeStart', 'timeEnd']
 
@@ -54,6 +55,13 @@ export function checkCall(
     )
   }
   return checked
+}
+
+/** Warns if `strategy` is set to anything other than a strategy. Calls ignore such a value, and released programs may rely on that. */
+export function warnAboutStrategy({ strategy }: Pick<WalkOptions, 'strategy'>): void {
+  if (strategy && typeof strategy.begin !== 'function') {
+    warnOnce('the option strategy was ignored; pass the result of a call such as sources(2)')
+  }
 }
 
 function findCure(

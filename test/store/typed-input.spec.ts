@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { assertNetworkConfig, fromHex } from 'waku-light/message'
-import { StoreClient, type StoreCriteria } from 'waku-light/store'
+import { StoreClient, type StoreCriteria, sources } from 'waku-light/store'
 import { Archive } from '../helpers/archive.ts'
 import { collect, failureOf, messageAt } from '../helpers/collect.ts'
 import { FakePeers } from '../helpers/fake-peers.ts'
@@ -40,6 +40,36 @@ describe('StoreClient, with input as people type it', () => {
       timeEnd: 1_800_000_000_000_000_000n
     }
     expect(await warningsOf(() => store.query(criteria))).to.deep.equal([])
+  })
+
+  it('warns once about a strategy that it ignores, and reads without it', async () => {
+    const criteria = { contentTopics: [CONTENT_TOPIC] }
+    const calls = {
+      page: async (options: object) => (await store.page(criteria, options)).messages,
+      query: (options: object) => collect(store.query(criteria, options)),
+      last: (options: object) => store.last(criteria, 2, options),
+      follow: async (options: object) => {
+        const messages = store.follow({ ...criteria, timeStart: 0n }, options)
+        const firstTwo = [await messages.next(), await messages.next()]
+        await messages.return(undefined)
+        return firstTwo.filter(({ done }) => !done)
+      }
+    }
+    for (const [name, call] of Object.entries(calls)) {
+      for (const [count, strategies] of [
+        [1, [sources, 'sources', 2, [sources(2)], { sources: 2 }]],
+        [0, [undefined, null, false, sources(1)]]
+      ] as const) {
+        for (const strategy of strategies) {
+          const warnings = await warningsOf(async () => {
+            expect(await call({ strategy })).to.have.length(2)
+            await call({ strategy })
+          })
+          expect(warnings, name).to.have.length(count)
+          warnings.forEach((text) => expect(text).to.include('strategy').and.include('sources(2)'))
+        }
+      }
+    }
   })
 
   it('names the cure', () => {
