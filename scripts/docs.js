@@ -7,7 +7,7 @@ import { readBenchTables, readComparison } from './lib/bench-tables.js'
 import { readInlineCalls } from './lib/inline-calls.js'
 import { listGuides } from './lib/manual.ts'
 import { TSC, TSC_6 } from './lib/package.js'
-import { generateSampleTypes } from './lib/sample-types.ts'
+import { generateReleasedTypes, generateSampleTypes } from './lib/sample-types.ts'
 
 /** For one sample of an earlier release, which tests our API but does not fit React's types. */
 const LOOSE_JSX = '/** @jsxRuntime classic */ /** @jsx looseJsx */'
@@ -134,6 +134,7 @@ function checkSamples() {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
   generateSampleTypes(folder)
+  generateReleasedTypes(folder)
   for (const file of globSync('test/releases/*/names.json')) {
     for (const [from, names] of Object.entries(JSON.parse(readFileSync(file, 'utf8')))) {
       const code = `export type { ${names.replaceAll(' ', ', ')} } from '${from}'`

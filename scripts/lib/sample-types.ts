@@ -1,16 +1,31 @@
-// Generates the protobuf type that a sample of the manual imports, as that guide tells its readers to.
+// Generates the protobuf types that samples of the manual import, as the guide tells its readers to.
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { delimiter, join, resolve } from 'node:path'
 
-/** Writes `post.proto` of the guide into a folder, and runs the guide's command there. */
+/** The message of the guide up to 0.7.0. */
+const RELEASED_PROTO = 'syntax = "proto3"; message Post { string nick = 1; string text = 2; }'
+
+/** Writes the guide's files into a folder, and runs the guide's command there. The result is `generated/post.ts`. */
 export function generateSampleTypes(folder: string): void {
   const guide = readFileSync('docs/your-data.md', 'utf8')
   const [, proto = ''] = /^```proto\n([^]*?)^```/m.exec(guide) ?? []
-  const [, args = ''] = /^npx protons (.*)/m.exec(guide) ?? []
-  writeFileSync(join(folder, 'post.proto'), proto)
+  const [, settings = ''] = /^```yaml\n([^]*?)^```/m.exec(guide) ?? []
+  const [, args = ''] = /^npx buf (.*)/m.exec(guide) ?? []
+  mkdirSync(join(folder, 'proto'))
+  writeFileSync(join(folder, 'proto/post.proto'), proto)
+  writeFileSync(join(folder, 'buf.gen.yaml'), settings)
+  const buf = resolve('node_modules/@bufbuild/buf/bin/buf')
+  const PATH = [resolve('node_modules/.bin'), process.env.PATH].join(delimiter) // as with npx
+  const env = { ...process.env, PATH }
+  execFileSync(process.execPath, [buf, ...args.split(' ')], { cwd: folder, env })
+}
+
+/** Generates `post.ts` with protons, for the samples of earlier releases. */
+export function generateReleasedTypes(folder: string): void {
+  writeFileSync(join(folder, 'post.proto'), RELEASED_PROTO)
   const protons = resolve('node_modules/protons/dist/bin/protons.js')
-  execFileSync(process.execPath, [protons, ...args.split(' ')], { cwd: folder })
+  execFileSync(process.execPath, [protons, 'post.proto'], { cwd: folder })
   const file = join(folder, 'post.ts')
   writeFileSync(
     file,

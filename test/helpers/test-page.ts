@@ -26,9 +26,15 @@ export function serveBuiltPage(...modules: readonly (string | URL)[]): Promise<T
   return servePage(modules, { tsconfigRaw: {} })
 }
 
+/** Like {@link serveBuiltPage}, but with a Content Security Policy that forbids `eval`. */
+export function serveStrictPage(...modules: readonly (string | URL)[]): Promise<TestPage> {
+  return servePage(modules, { tsconfigRaw: {} }, "script-src 'self'")
+}
+
 async function servePage(
   modules: readonly (string | URL)[],
-  options: BuildOptions
+  options: BuildOptions,
+  policy?: string
 ): Promise<TestPage> {
   const names = modules.map((module) => (module instanceof URL ? fileURLToPath(module) : module))
   const { outputFiles } = await build({
@@ -49,6 +55,7 @@ async function servePage(
   const server = createServer(({ url }, response) => {
     const isScript = url === '/page.js'
     response.setHeader('content-type', isScript ? 'text/javascript' : 'text/html')
+    if (policy !== undefined) response.setHeader('content-security-policy', policy)
     response.end(
       isScript
         ? outputFiles[0]?.text

@@ -10,7 +10,7 @@ import { build, transformSync } from 'esbuild'
 import { type Browser, chromium } from 'playwright-core'
 import type { PreviewServer } from 'vite'
 import { findPort } from '../../scripts/lib/ports.ts'
-import { generateSampleTypes } from '../../scripts/lib/sample-types.ts'
+import { generateReleasedTypes, generateSampleTypes } from '../../scripts/lib/sample-types.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
 import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
 import { type SeededNode, startSeededNode } from './seeded-node.ts'
@@ -71,8 +71,11 @@ export function itRuns(samples: readonly Sample[]): void {
     for (const [index, sample] of samples.entries()) {
       writeFileSync(join(folder, `${index}.ts`), toProgram(sample))
     }
-    if (samples.some(({ code }) => code.includes("'./post.js'"))) {
+    if (samples.some(({ code }) => code.includes("'./generated/post.js'"))) {
       generateSampleTypes(folder)
+    }
+    if (samples.some(({ code }) => code.includes("'./post.js'"))) {
+      generateReleasedTypes(folder)
     }
     server = await servePages(folder, samples)
   })

@@ -1,0 +1,78 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect } from 'chai'
+import { chromium } from 'playwright-core'
+import protobufjs from 'protobufjs'
+import { LightPushClient, protobuf, StoreClient } from 'waku-light'
+import { createLightNode } from 'waku-light/node'
+import { generateSampleTypes } from '../../scripts/lib/sample-types.ts'
+import { Resources } from '../../service-node/test/helpers/resources.ts'
+import { chromiumOptions } from '../helpers/browsers.ts'
+import { CHROMIUM, skipWithout } from '../helpers/needs.ts'
+import { serveStrictPage } from '../helpers/test-page.ts'
+import { readSample } from './recipes.ts'
+
+const LISTS = [[3], [0, 7], [24, 5], [], [40, 9, 32, 1], [2 ** 32 - 1, 300]]
+
+/** Wraps the sample in a page's script. `canEval` is set while that loads, because the policy does not bind what a test evaluates. */
+function toModule(sample: string): string {
+  return `
+    import { LightPushClient, StoreClient } from 'waku-light'
+    import { createLightNode } from 'waku-light/node'
+    ${sample.match(/^import .*/gm)!.join('\n')}
+    export let canEval = false
+    try { canEval = new Function('return true')() } catch {}
+    const { promise, resolve } = Promise.withResolvers()
+    export const start = resolve
+    export const posts = promise.then(async (serviceNodes) => {
+      const node = await createLightNode({ serviceNodes })
+      const [lightPush, store] = [new LightPushClient(node), new StoreClient(node)]
+      ${sample.replace(/^import .*/gm, '')}
+      return page.messages.map(({ data }) => data)
+    })`
+}
+
+describe('the protobuf sample of docs/your-data.md', () => {
+  const resources = new Resources()
+  after(() => resources.release())
+
+  it("exchanges lists of numbers with protobufjs, on a page without 'unsafe-eval'", async function () {
+    skipWithout(CHROMIUM, this)
+    mkdirSync('.cache', { recursive: true })
+    const folder = resolve(mkdtempSync('.cache/protobuf-'))
+    resources.add(() => rmSync(folder, { recursive: true }))
+    generateSampleTypes(folder)
+    const sample = readSample('docs/your-data.md', 'protobuf(Post)')
+    writeFileSync(join(folder, 'main.ts'), toModule(sample))
+
+    const { multiaddrs } = await resources.node({ standalone: true })
+    const node = await createLightNode({ serviceNodes: multiaddrs })
+    resources.add(() => node.close())
+    const { root } = protobufjs.parse(readFileSync(join(folder, 'proto/post.proto'), 'utf8'))
+    const codec = protobuf<{ ratings: number[] }>(root.resolveAll().lookupType('Post'))
+    expect([...(await codec.encode({ ratings: [0, 7] })).payload], 'packed').to.eql([26, 2, 0, 7])
+    const contentTopic = /contentTopic = '(.*)'/.exec(sample)![1]!
+    for (const ratings of LISTS) {
+      await new LightPushClient(node).push({ contentTopic, data: { ratings } }, { codec })
+    }
+
+    const site = await serveStrictPage(pathToFileURL(join(folder, 'main.ts')))
+    resources.add(() => site.close())
+    const browser = await chromium.launch(chromiumOptions())
+    resources.add(() => browser.close())
+    const tab = await browser.newPage()
+    await tab.goto(site.url)
+    expect(await tab.evaluate('page.canEval')).to.equal(false)
+    const posts: { ratings: number[] }[] = await tab.evaluate(
+      `page.start(${JSON.stringify(multiaddrs)}), page.posts`
+    )
+    const { messages } = await new StoreClient(node).page(
+      { contentTopics: [contentTopic] },
+      { codec }
+    )
+    for (const read of [posts, messages.map(({ data }) => data)]) {
+      expect(read.map(({ ratings }) => ratings)).to.have.deep.members([...LISTS, [4, 5]])
+    }
+  })
+})
