@@ -7,6 +7,7 @@ interface Destroyable {
 
 interface DispatchOptions {
   readonly headers?: Record<string, unknown>
+  readonly allowH2?: boolean
 }
 
 interface Dispatcher {
@@ -23,12 +24,9 @@ const MAX_MESSAGE_BYTES = 16 * 1024 * 1024
  * browsers replace this file by `open-socket.browser.ts` (see `browser` in package.json).
  */
 export const openSocket: typeof openInBrowser = (url): OpenSocket => {
-  const global = globalThis as unknown as Record<symbol, Dispatcher | undefined>
   // Reading `WebSocket` loads undici, which then sets its global dispatcher.
-  const [dispatcher] =
-    typeof WebSocket === 'function'
-      ? [1, 2].flatMap((version) => global[Symbol.for(`undici.globalDispatcher.${version}`)] ?? [])
-      : []
+  const [legacy, current] = typeof WebSocket === 'function' ? [1, 2].map(findDispatcher) : []
+  let dispatcher = legacy ?? current
   const sockets: Destroyable[] = []
   let cause: string | undefined
   let isDispatched = false
@@ -48,12 +46,22 @@ export const openSocket: typeof openInBrowser = (url): OpenSocket => {
     isDispatched = true
     cause = undefined
     delete options.headers?.['sec-websocket-extensions'] // Encrypted traffic does not compress.
-    return dispatcher?.dispatch(options, new Proxy(handler, { get }))
+    // The `WebSocket` of undici 8 (Node.js 26) passes a new kind of handler, which older dispatchers reject.
+    if ('onRequestStart' in handler) {
+      dispatcher = current ?? legacy
+    }
+    // Over HTTP/2, we could only destroy the websocket's stream, not its connection.
+    return dispatcher?.dispatch({ ...options, allowH2: false }, new Proxy(handler, { get }))
   }
-  const limits = dispatcher?.webSocketOptions
-  const maxPayloadSize = Math.min(limits?.maxPayloadSize || Infinity, MAX_MESSAGE_BYTES)
-  const webSocketOptions = { ...limits, maxPayloadSize }
-  const socket = open(url, dispatcher && { dispatcher: { dispatch, webSocketOptions } })
+  const wrapper = {
+    dispatch,
+    get webSocketOptions(): Dispatcher['webSocketOptions'] {
+      const limits = dispatcher?.webSocketOptions
+      const maxPayloadSize = Math.min(limits?.maxPayloadSize || Infinity, MAX_MESSAGE_BYTES)
+      return { ...limits, maxPayloadSize }
+    }
+  }
+  const socket = open(url, dispatcher && { dispatcher: wrapper })
   // Node's event says nothing about the cause. Later listeners read it from `message`.
   socket.addEventListener('error', (event) => {
     const { message } = event as { message?: unknown }
@@ -71,6 +79,12 @@ export const openSocket: typeof openInBrowser = (url): OpenSocket => {
       }
     }
   }
+}
+
+/** Returns the global dispatcher for one version of undici's dispatcher API. */
+function findDispatcher(version: number): Dispatcher | undefined {
+  const global = globalThis as unknown as Record<symbol, Dispatcher | undefined>
+  return global[Symbol.for(`undici.globalDispatcher.${version}`)]
 }
 
 function isDestroyable(value: unknown): value is Destroyable {

@@ -73,7 +73,8 @@ describe('a websocket in Node.js', () => {
   })
 
   it("uses the app's global dispatcher, and keeps a lower limit of that", async () => {
-    const key = Symbol.for('undici.globalDispatcher.1')
+    const version = Number.parseInt(process.versions.undici!, 10) >= 8 ? 2 : 1
+    const key = Symbol.for(`undici.globalDispatcher.${version}`)
     const global = globalThis as Record<symbol, { dispatch(...args: unknown[]): unknown }>
     expect(WebSocket).to.be.a('function') // This loads undici.
     const original = global[key]!

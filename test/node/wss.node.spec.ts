@@ -1,8 +1,11 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { type AddressInfo, connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
+import { createServer } from 'node:tls'
 import { expect } from 'chai'
 import { selfSignedCertificate } from './helpers/certificate.ts'
 import { BODY } from './helpers/light-node.ts'
@@ -20,8 +23,12 @@ describe('createLightNode over wss', () => {
     await stopScriptedNodes()
   })
 
-  async function ask(addresses: readonly string[], env: NodeJS.ProcessEnv): Promise<unknown> {
-    const child = fork(new URL('./helpers/asking-process.ts', import.meta.url), addresses, {
+  async function ask(
+    addresses: readonly string[],
+    env: NodeJS.ProcessEnv,
+    program = 'asking-process'
+  ): Promise<unknown> {
+    const child = fork(new URL(`./helpers/${program}.ts`, import.meta.url), addresses, {
       env: { ...process.env, ...env }
     })
     const [[answers], ended] = await Promise.all([once(child, 'message'), once(child, 'exit')])
@@ -40,5 +47,34 @@ describe('createLightNode over wss', () => {
     const trusting = ask(addresses, { NODE_EXTRA_CA_CERTS: file })
     expect(await ask(addresses, {})).to.deep.equal(['ERR_CONNECTION', 'ERR_CONNECTION'])
     expect(await trusting).to.deep.equal([Array.from(BODY), Array.from(BODY)])
+  })
+
+  it('uses the same global dispatcher as a plain WebSocket, if two versions of undici have set one', async () => {
+    const { cert, key } = selfSignedCertificate()
+    const file = join(folder, 'front.pem')
+    await writeFile(file, cert)
+    const { port } = await startScriptedNode()
+    // It prefers HTTP/2, as many reverse proxies do, but the node behind it only speaks HTTP/1.1.
+    const front = createServer({ cert, key, ALPNProtocols: ['h2', 'http/1.1'] }, (client) => {
+      pipeline(client, connect(port, '127.0.0.1'), client, () => {})
+    })
+    await once(front.listen(0, '127.0.0.1'), 'listening')
+    const urls = [
+      `ws://127.0.0.1:${port}`,
+      `wss://127.0.0.1:${(front.address() as AddressInfo).port}`
+    ]
+    const routes = await ask(urls, { NODE_EXTRA_CA_CERTS: file }, 'dispatcher-process').finally(
+      () => front.close()
+    )
+    const builtIn = Number.parseInt(process.versions.undici!, 10) >= 8 ? 'undici8' : 'undici6'
+    const thrice = (route: string) => [route, route, route]
+    expect(routes).to.deep.equal({
+      'Agent builtIn': thrice('direct'),
+      'Agent undici8': thrice('direct'),
+      'Agent undici6': thrice('direct'),
+      'ProxyAgent builtIn': thrice(builtIn),
+      'ProxyAgent undici8': thrice('undici8'),
+      'ProxyAgent undici6': thrice('undici6')
+    })
   })
 })
