@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { noise } from '@chainsafe/libp2p-noise'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import { generateKeyPair } from '@libp2p/crypto/keys'
@@ -10,6 +11,7 @@ import { FilterClient } from 'waku-light/filter'
 import { dnsList, type FoundNode, type NodeSource } from 'waku-light/networks'
 import type { LightNode, LightNodeOptions } from 'waku-light/node'
 import { createServiceNode } from 'waku-light-service-node'
+import { SimulatedTime } from '../../service-node/test/helpers/simulated-time.ts'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 import { createRecord, createTree, resolverOf } from '../helpers/node-tree.ts'
 import { waitFor } from '../helpers/wait-for.ts'
@@ -67,6 +69,32 @@ describe('TCP', () => {
       }
       await waitFor('the messages', () => received === 3)
       expect(await new StoreClient(node).last(criteria, 5)).to.have.length(3)
+    })
+
+    it(`keeps a slow connection on which a live message holds up pings, on the host ${host}`, async () => {
+      const time = add(new SimulatedTime())
+      const { plain } = await startService()
+      const downlink = Promise.withResolvers<Socket>()
+      const proxy = await startProxy(portOf(plain), {
+        onConnection: (_, server) => downlink.resolve(server)
+      })
+      const serviceNodes = [withPort(plain, proxy.port)]
+      const node = add(
+        await HOSTS[host]({ serviceNodes, pingIntervalMs: 2_000, pingTimeoutMs: 1_000 })
+      )
+      let received = 0
+      await new FilterClient(node).subscribe(criteria, () => received++)
+      const [connection] = node.streamHost.getConnections()
+      const socket = (await downlink.promise).pause()
+      const sender = new LightPushClient(await start({ serviceNodes: [plain] }))
+      await sender.push({ contentTopic, payload: new Uint8Array(40_000) })
+      await time.holdUntil(() => socket.readableLength > 0)
+      // At 4 kB a second, the message takes ten seconds to arrive.
+      while (received === 0 && connection?.status === 'open') {
+        socket.read(Math.min(2_000, socket.readableLength))
+        await time.pass(500)
+      }
+      expect([connection?.status, received]).to.deep.equal(['open', 1])
     })
 
     it(`closes its sockets during a handshake and on a dead link, on the host ${host}`, async () => {

@@ -145,6 +145,22 @@ describe(`the order of pushes (seed ${seed})`, () => {
     expect(durations[1]).to.be.below(0.4 * durations[0]!)
   })
 
+  it('does not keep a burst from using the limit of a node that has recovered from a failed dial', async () => {
+    const timeBurst = async (failures: number) => {
+      const limits = [perPeriod(5, 1_000), perPeriod(5, 1_000)]
+      const { push, expectOrder, nodes } = setUp(limits, BY_COUNT)
+      Object.assign(nodes[0]!, {
+        dial: () => failures-- > 0 && Promise.reject(new Error('the node is down'))
+      })
+      const startMs = clock.nowMs
+      await Promise.all(Array.from({ length: 100 }, () => push(10)))
+      expectOrder(100)
+      return clock.nowMs - startMs
+    }
+    const usualMs = await timeBurst(0)
+    expect(await timeBurst(1)).to.be.below(1.3 * usualMs)
+  })
+
   it('is kept at two nodes if the first refusal is for a large message of another topic', async () => {
     const { push, expectOrder } = setUp([perPeriod(3, 10_000, 3), perPeriod(3, 10_000)])
     const large = push(70_000, 1)

@@ -18,19 +18,20 @@ const message = (bytes: number, room = 0) => ({
 describe('pushes that share a node', () => {
   const clock = useFakeClock({ mode: 'auto' })
 
-  /** A node whose budget has room for small messages only. */
+  /** A node whose budget has room for small messages only, until a test changes it. */
   function setUp() {
+    const budget = { bytes: 1_000 }
     const accepted: ReturnType<typeof decodeWakuMessage>[] = []
     const answer = async (request: FakeRequest) => {
       await clock.sleep(50)
       const sent = decodeWakuMessage(decodeLightPushRequest(request.bytes).message)
-      const fits = sent.payload.length < 1_000 && accepted.push(sent)
+      const fits = sent.payload.length < budget.bytes && accepted.push(sent)
       return await push3Peer({ statusCode: fits ? 200 : 429 }).answer(request)
     }
     const peers = new FakePeers([{ ...push3Peer(), answer }])
     const pace = new Pace(32, Infinity)
     peers.candidates = () => [{ peerId: 'peer', pace }]
-    return { peers, accepted }
+    return { peers, accepted, budget }
   }
 
   it('keep their order and get different timestamps, with a client for each', async () => {
@@ -83,6 +84,19 @@ describe('pushes that share a node', () => {
     const large = client.push(message(100_000))
     await clock.sleep(100)
     expect(await client.push(message(10), { timeoutMs: 200 })).to.include({ status: 'published' })
+    await large
+  })
+
+  it('let a size that the node takes again after a refusal pass a large one', async () => {
+    const { peers, budget } = setUp()
+    const client = new LightPushClient(peers)
+    clock.after(500, () => Object.assign(budget, { bytes: 10_000 }))
+    const { attempts } = await client.push(message(2_000))
+    expect(attempts.map(({ statusCode }) => statusCode)).to.deep.equal([429, 200])
+    const large = client.push(message(100_000))
+    await clock.sleep(100)
+    const { status } = await client.push(message(2_000), { timeoutMs: 200 })
+    expect(status).to.equal('published')
     await large
   })
 
