@@ -11,6 +11,9 @@ import { selfSignedCertificate } from './helpers/certificate.ts'
 import { BODY } from './helpers/light-node.ts'
 import { startScriptedNode, stopScriptedNodes } from './helpers/scripted-node.ts'
 
+const ASKING = new URL('./helpers/asking-process.ts', import.meta.url)
+const DISPATCHING = new URL('./helpers/dispatcher-process.ts', import.meta.url)
+
 describe('createLightNode over wss', () => {
   let folder: string
 
@@ -26,9 +29,9 @@ describe('createLightNode over wss', () => {
   async function ask(
     addresses: readonly string[],
     env: NodeJS.ProcessEnv,
-    program = 'asking-process'
+    program = ASKING
   ): Promise<unknown> {
-    const child = fork(new URL(`./helpers/${program}.ts`, import.meta.url), addresses, {
+    const child = fork(program, addresses, {
       env: { ...process.env, ...env }
     })
     const [[answers], ended] = await Promise.all([once(child, 'message'), once(child, 'exit')])
@@ -63,8 +66,8 @@ describe('createLightNode over wss', () => {
       `ws://127.0.0.1:${port}`,
       `wss://127.0.0.1:${(front.address() as AddressInfo).port}`
     ]
-    const routes = await ask(urls, { NODE_EXTRA_CA_CERTS: file }, 'dispatcher-process').finally(
-      () => front.close()
+    const routes = await ask(urls, { NODE_EXTRA_CA_CERTS: file }, DISPATCHING).finally(() =>
+      front.close()
     )
     const builtIn = Number.parseInt(process.versions.undici!, 10) >= 8 ? 'undici8' : 'undici6'
     const thrice = (route: string) => [route, route, route]
