@@ -59,7 +59,7 @@ export function checkCall(
 
 /** Warns if `strategy` is set to anything other than a strategy. Calls ignore such a value, and released programs may rely on that. */
 export function warnAboutStrategy({ strategy }: Pick<WalkOptions, 'strategy'>): void {
-  if (strategy && typeof strategy.begin !== 'function') {
+  if (strategy && !strategy.begin) {
     warnOnce('the option strategy was ignored; pass the result of a call such as sources(2)')
   }
 }

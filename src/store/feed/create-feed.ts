@@ -13,6 +13,7 @@ import { MAX_PAGE_LIMIT } from '../options.ts'
 import type { DecodedPage } from '../paging/decoded-page.ts'
 import { checkCall } from '../slips.ts'
 import type { StoreClient } from '../store-client.ts'
+import { assertStrategy } from '../walk/strategy.ts'
 import { startsAfter } from './ask-page.ts'
 import { FeedList } from './feed-list.ts'
 import { type Direction, FeedReader } from './feed-reader.ts'
@@ -73,8 +74,8 @@ export function createFeed<T>(
   assertCodec(codec, 'decode')
   assertInteger('pageSize', pageSize, 1, MAX_PAGE_LIMIT)
   assertCanFollow(checked, filter)
-  if (strategy && typeof strategy.begin !== 'function') {
-    throw new InvalidArgumentError('strategy', 'must be a strategy, such as sources(2)')
+  if (strategy) {
+    assertStrategy(strategy)
   }
   const target = options.around ?? undefined
   const around = target === undefined ? target : toAnchor(toPlace(target, 0, 'around'))

@@ -1,6 +1,6 @@
 import { assertInteger } from '../../base/lib/checks.ts'
 import type { MessagePage } from '../model/page.ts'
-import { RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
+import { assertStrategy, RunningWalk, type WalkInit, type WalkStrategy } from '../walk/strategy.ts'
 import { walk } from '../walk/walk.ts'
 
 /** Largest number of pages that may be held. */
@@ -11,7 +11,7 @@ const MAX_PAGES = 100
  *
  * @param pages - how many pages to hold or request in addition to the current one, 0 to 100
  * @param strategy - fetches the pages. Default: page by page
- * @throws {@link InvalidArgumentError} for any other number of pages
+ * @throws {@link InvalidArgumentError} for any other number of pages, or a `strategy` that is not one
  *
  * @example
  * ```ts
@@ -24,6 +24,7 @@ export function readAhead<Page extends MessagePage = MessagePage>(
 ): WalkStrategy<Page> {
   assertInteger('pages', pages, 0, MAX_PAGES)
   const inner = strategy ?? ({ begin: walk } as WalkStrategy as WalkStrategy<Page>)
+  assertStrategy(inner)
   return { begin: (init) => prefetchPages(init, pages, inner) }
 }
 

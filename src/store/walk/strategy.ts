@@ -1,5 +1,5 @@
 import { Deadline } from '../../base/lib/async/deadline.ts'
-import { ClosedError } from '../../errors.ts'
+import { ClosedError, InvalidArgumentError } from '../../errors.ts'
 import type { Criteria } from '../model/criteria.ts'
 import type { MessagePage } from '../model/page.ts'
 import type { WalkPosition } from '../model/position.ts'
@@ -37,6 +37,13 @@ export interface WalkStrategy<Page extends MessagePage = MessagePage> {
    * @internal
    */
   readonly begin: (init: WalkInit) => AsyncGenerator<Page>
+}
+
+/** @throws {@link InvalidArgumentError} if the value is not a strategy */
+export function assertStrategy(strategy: WalkStrategy | null): void {
+  if (typeof strategy?.begin !== 'function') {
+    throw new InvalidArgumentError('strategy', 'must be a strategy, such as sources(2)')
+  }
 }
 
 /** A walk whose pages can be prefetched, and which can be stopped at any time. */
