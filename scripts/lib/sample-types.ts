@@ -6,14 +6,18 @@ import { delimiter, join, resolve } from 'node:path'
 /** The message of the guide up to 0.7.0. */
 const RELEASED_PROTO = 'syntax = "proto3"; message Post { string nick = 1; string text = 2; }'
 
-/** Writes the guide's files into a folder, and runs the guide's command there. The result is `generated/post.ts`. */
-export function generateSampleTypes(folder: string): void {
+/**
+ * Writes the guide's files into a folder, and runs the guide's command there. The result is `generated/post.ts`.
+ *
+ * @param otherProto - replaces the guide's `.proto` file
+ */
+export function generateSampleTypes(folder: string, otherProto?: string): void {
   const guide = readFileSync('docs/your-data.md', 'utf8')
   const [, proto = ''] = /^```proto\n([^]*?)^```/m.exec(guide) ?? []
   const [, settings = ''] = /^```yaml\n([^]*?)^```/m.exec(guide) ?? []
   const [, args = ''] = /^npx buf (.*)/m.exec(guide) ?? []
   mkdirSync(join(folder, 'proto'))
-  writeFileSync(join(folder, 'proto/post.proto'), proto)
+  writeFileSync(join(folder, 'proto/post.proto'), otherProto ?? proto)
   writeFileSync(join(folder, 'buf.gen.yaml'), settings)
   const buf = resolve('node_modules/@bufbuild/buf/bin/buf')
   const PATH = [resolve('node_modules/.bin'), process.env.PATH].join(delimiter) // as with npx

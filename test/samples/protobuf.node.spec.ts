@@ -37,12 +37,31 @@ describe('the protobuf sample of docs/your-data.md', () => {
   const resources = new Resources()
   after(() => resources.release())
 
-  it("exchanges lists of numbers with protobufjs, on a page without 'unsafe-eval'", async function () {
-    skipWithout(CHROMIUM, this)
+  function generate(proto?: string): string {
     mkdirSync('.cache', { recursive: true })
     const folder = resolve(mkdtempSync('.cache/protobuf-'))
     resources.add(() => rmSync(folder, { recursive: true }))
-    generateSampleTypes(folder)
+    generateSampleTypes(folder, proto)
+    return folder
+  }
+
+  it('keeps all 64 bits of a number, and needs no TypeScript enum', async () => {
+    const folder = generate(`syntax = "proto3";
+      enum Mood { CALM = 0; GLAD = 1; }
+      message Post { uint64 id = 1; Mood mood = 2; string text = 3; }`)
+    const file = join(folder, 'generated/post.ts')
+    expect(readFileSync(file, 'utf8')).to.not.match(/^export enum /m)
+    const { Post, Mood } = await import(pathToFileURL(file).href)
+    const codec = protobuf(Post)
+    const post = { id: 2n ** 60n + 1n, mood: Mood.GLAD }
+    const { payload } = await codec.encode(Post.create(post))
+    const { data } = await codec.decode({ contentTopic: '/a/1/b/c', payload: payload.slice() })
+    expect(data).to.deep.equal({ ...post, text: '' })
+  })
+
+  it("exchanges lists of numbers with protobufjs, on a page without 'unsafe-eval'", async function () {
+    skipWithout(CHROMIUM, this)
+    const folder = generate()
     const sample = readSample('docs/your-data.md', 'protobuf(Post)')
     writeFileSync(join(folder, 'main.ts'), toModule(sample))
 
