@@ -42,6 +42,8 @@ export default {
     'DeprecatedPushProgress',
     'DeprecatedSyncComponents',
     'ErrorByCode',
+    'FeedFor',
+    'Infer',
     'Locks',
     'TabChannel'
   ],

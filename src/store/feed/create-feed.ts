@@ -17,31 +17,15 @@ import { assertStrategy } from '../walk/strategy.ts'
 import { startsAfter } from './ask-page.ts'
 import { FeedList } from './feed-list.ts'
 import { type Direction, FeedReader } from './feed-reader.ts'
-import type { Feed, FeedOptions, TwoWayFeed } from './types.ts'
+import type { FeedFor, FeedOptions, Infer, TwoWayFeed } from './types.ts'
 
-/**
- * Opens a feed anywhere in history, as for a permalink. It pages in both directions, and adds new
- * messages once it has reached the end.
- *
- * @template _Mock - leave it out. It lets a mock of this function return a plain {@link Feed}
- * @throws an {@link InvalidArgumentError} for invalid arguments, such as a damaged cursor
- *
- * @example
- * ```ts
- * const feed = createFeed(store, { contentTopics }, { codec: text(), around: new Date() })
- * feed.subscribe(({ messages }) => render(messages))
- * document.querySelector('button')?.addEventListener('click', feed.loadNewer)
- * ```
- */
-export function createFeed<T, _Mock = never>(
-  store: StoreClient | null | undefined,
-  criteria: Omit<StoreCriteria, 'timeEnd'>,
-  options: FeedOptions<T> & { readonly around: FeedOptions<T>['around'] }
-): [_Mock] extends [never] ? TwoWayFeed<T> : Feed<T>
 /**
  * Lists the newest messages, adds new ones as they arrive, and loads older ones on request. It
  * reads only while it has a subscriber, so there is nothing to close.
  *
+ * With `around`, it opens anywhere in history, as for a permalink, and returns a {@link TwoWayFeed}.
+ *
+ * @template Given - inferred from `options`. If you specify `T`, the result is a plain {@link Feed}
  * @param store - without one, the feed only shows `initialPage`, as when rendering on a server
  * @throws {@link InvalidArgumentError}
  *
@@ -52,11 +36,11 @@ export function createFeed<T, _Mock = never>(
  * document.querySelector('button')?.addEventListener('click', feed.loadOlder)
  * ```
  */
-export function createFeed<T, _Mock = never>(
+export function createFeed<T, Given = unknown>(
   store: StoreClient | null | undefined,
   criteria: Omit<StoreCriteria, 'timeEnd'>,
-  options: FeedOptions<T>
-): Feed<T>
+  options: FeedOptions<T> & Infer<Given>
+): FeedFor<T, Given>
 export function createFeed<T>(
   store: StoreClient | null | undefined,
   criteria: Omit<StoreCriteria, 'timeEnd'>,

@@ -66,3 +66,17 @@ export interface TwoWayFeed<T> extends Feed<T> {
   readonly getState: () => TwoWayFeedState<T>
   readonly loadNewer: () => Promise<void>
 }
+
+// `createFeed` has one signature, because a generic wrapper around an overloaded function loses the type of the data.
+
+/** Infers the type of an argument without constraining it, so that a misspelt option is still an error. */
+export type Infer<Given> = [Given] extends [unknown] ? unknown : Given
+
+/**
+ * A {@link TwoWayFeed} if the options are known to have `around`. Options of a generic type meet the condition, so a mock of
+ * `createFeed` may return a plain {@link Feed}. Without `object`, options that lack `around` would not meet it.
+ */
+export type FeedFor<T, Given> =
+  IsOptional<Given> extends object & { around?: true | undefined } ? Feed<T> : TwoWayFeed<T>
+
+type IsOptional<Given> = { [Key in keyof Given]: object extends Pick<Given, Key> ? true : false }

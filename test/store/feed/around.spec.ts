@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { createFeed, type Feed, type FeedState } from 'waku-light'
+import { createFeed, type Feed, type FeedOptions, type FeedState } from 'waku-light'
 import { ClosedError, ConnectionError } from 'waku-light/errors'
 import type { PageOptions } from 'waku-light/store'
 import { useFakeClock } from '../../helpers/fake-clock.ts'
@@ -209,11 +209,22 @@ describe('createFeed with around', () => {
     expect(feed.getState()).to.include({ hasNewer: false, isLoadingNewer: false })
     feed = returned
     expect(createMock(undefined, CRITERIA, { codec })).to.equal(feed)
+
+    const createTypedMock: typeof createFeed<number> = () => mock
+    expect(createTypedMock(undefined, CRITERIA, { codec })).to.equal(mock)
+    const typed: FeedOptions<number> = { codec }
+    const untyped = { codec } as ReturnType<typeof JSON.parse>
+    const fromTyped = [createFeed(undefined, CRITERIA, typed)].with(0, mock)
+    const fromUntyped = [createFeed(undefined, CRITERIA, untyped)].with(0, mock)
+    expect([...fromTyped, ...fromUntyped]).to.deep.equal([mock, mock])
+    const wrap = <Args extends unknown[], Result>(create: (...args: Args) => Result) => create
+    const wrapped: Feed<number> = wrap(createFeed)(undefined, CRITERIA, { codec })
+    expect(wrapped.getState().messages).to.deep.equal([])
+  })
+
+  it('has a type with `loadNewer` if the options have `around`', () => {
     const around = new URLSearchParams().get('around')
-    const loadNewer: () => Promise<void> = createFeed<number>(null, CRITERIA, {
-      codec,
-      around
-    }).loadNewer
+    const loadNewer: () => Promise<void> = createFeed(null, CRITERIA, { codec, around }).loadNewer
     expect(loadNewer).to.be.a('function')
   })
 })
