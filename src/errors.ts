@@ -328,7 +328,7 @@ export class TimeoutError extends WakuLightError {
   /** The timeout in milliseconds. */
   readonly timeoutMs: number
 
-  /** @param cause - what has held the operation up, such as a node that cannot be reached. A text only adds to the message */
+  /** @param cause - what has held the operation up, such as a node that cannot be reached. A string is added to the message, and does not become `cause` */
   constructor(operation: string, timeoutMs: number, cause?: Error | string) {
     const isText = typeof cause === 'string'
     const reason = cause === undefined ? '' : `: ${isText ? cause : cause.message}`
