@@ -241,7 +241,8 @@ describe('the gateway of service-node/docs/gateway.md, in simulated time [slow]'
         () => gateway.relayPeerCount(pubsubTopic) === 2 || links[0]!.connections() > 1
       )
     }
-    await time.pass(5_000)
+    // Closing the dead connection interrupts the relay at 23 s. The repair takes up to 12 s, at random, and the resend one more.
+    await time.pass(7_000)
     expect(fleet.map((node) => ofMyApp(node).length)).to.deep.equal([30, 30])
   })
 
