@@ -16,7 +16,7 @@ export const MAIN_NAMES = {
   node: ['createLightNode', 'LightNode'],
   'node/mini': ['createLightNode'],
   outbox: ['createOutbox', 'Outbox'],
-  react: ['useChannel'],
+  react: ['useFeed', 'useChannel'],
   'react/lazy': ['useChannel'],
   resume: ['createResume', 'Resume', 'createReceiver', 'Receiver'],
   sqlite: ['sqliteStorage'],

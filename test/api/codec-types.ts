@@ -21,7 +21,7 @@ import { type Channel, type ChannelOptions, openChannel } from 'waku-light/chann
 import { encrypted } from 'waku-light/encryption'
 import type { FilterClient } from 'waku-light/filter'
 import type { LightNode } from 'waku-light/node'
-import { useChannel } from 'waku-light/react'
+import { useChannel, useFeed } from 'waku-light/react'
 import type { Receiver } from 'waku-light/resume'
 import type { FollowOptions, FollowProgress, StoreProgress } from 'waku-light/store'
 import { z } from 'zod'
@@ -229,4 +229,7 @@ export async function initialPages(
   useChannel('', { ...shared, codec: text(), initialPage }).messages[0]!.data satisfies string
   // @ts-expect-error -- the page was read with another codec
   useChannel('', { ...shared, codec: json<number>(), initialPage })
+  useFeed(undefined, {}, { codec: text(), initialPage }).messages[0]!.data satisfies string
+  // @ts-expect-error -- the same
+  useFeed(undefined, {}, { codec: json<number>(), initialPage })
 }

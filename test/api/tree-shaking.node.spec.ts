@@ -26,6 +26,18 @@ describe('the built package [slow]', () => {
     })
   }
 
+  it('gives each hook of `waku-light/react` only its own code', async () => {
+    const partsOf = async (name: string) => {
+      const contents = `export { ${name} } from './dist/extras/react/index.js'`
+      const stdin = { contents, resolveDir: fileURLToPath(root) }
+      const { outputFiles } = await build({ stdin, bundle: true, format: 'esm', write: false })
+      const parts = ['store/feed', 'extras/channel', 'extras/archive', 'node']
+      return parts.filter((part) => outputFiles[0]!.text.includes(`\n// dist/${part}/`))
+    }
+    expect(await partsOf('useFeed')).to.deep.equal(['store/feed'])
+    expect(await partsOf('useChannel')).to.deep.equal(['extras/channel', 'extras/archive'])
+  })
+
   for (const [subpath, target] of Object.entries(manifest.exports)) {
     if (typeof target === 'string' || subpath === './bundle') continue // for pages without a bundler
     it(`adds no code to a bundle that imports nothing from ${subpath}`, async () => {

@@ -27,6 +27,7 @@ const GUIDES: Record<string, readonly Expectation[]> = {
   ],
   'docs/feed.md': [], // history.node.spec.ts and the two specs of feeds run these.
   'docs/more/public-networks.md': [], // No test may contact them.
+  'docs/more/tanstack-query.md': [], // history.node.spec.ts runs it.
   'docs/more/testing.md': [{}, {}],
   'docs/more/encryption.md': [{ shows: /[\w-]{6}: hello/ }],
   'docs/more/hiding.md': [], // It needs proxies, so it has a spec of its own.

@@ -1,4 +1,4 @@
-// Runs the recipes of docs/history.md and docs/feed.md as they stand there.
+// Runs the recipes of docs/history.md, docs/feed.md and docs/more/tanstack-query.md as they stand there.
 import { expect } from 'chai'
 import { chromium } from 'playwright-core'
 import { filter, firstValueFrom, from, Observable } from 'rxjs'
@@ -14,6 +14,7 @@ import type * as historyPage from './history-page.ts'
 import { readRecipe, readSample, run } from './recipes.ts'
 
 const GUIDE = 'docs/history.md'
+const TANSTACK_GUIDE = 'docs/more/tanstack-query.md'
 
 declare const page: typeof historyPage
 
@@ -176,7 +177,7 @@ describe('the recipes for reading history', () => {
   })
 
   it('has no line in the feed that is too long to read', () => {
-    const lines = readSample(FEED_GUIDE, 'useInfiniteQuery').split('\n')
+    const lines = readSample(TANSTACK_GUIDE, 'useInfiniteQuery').split('\n')
     expect(lines.filter((line) => line.length > 100)).to.deep.equal([])
   })
 
@@ -213,7 +214,7 @@ describe('the recipes for reading history', () => {
   }
 
   it('pages and jumps with TanStack Query, through junk, an outage and a saved cache [slow]', async () => {
-    const { node, tab, errors, open, shows } = await serveTanStackRecipe(FEED_GUIDE)
+    const { node, tab, errors, open, shows } = await serveTanStackRecipe(TANSTACK_GUIDE)
     await open()
     await shows(69, 90)
     await node.stop()

@@ -1,13 +1,15 @@
-// Runs the React component of docs/feed.md that is built on `createFeed`, on a server and in Chromium.
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+// Runs `useFeed` and the React components of docs/feed.md, on a server and in Chromium.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'chai'
 import { build } from 'esbuild'
 import { type Browser, chromium, type Page } from 'playwright-core'
-import { createElement } from 'react'
+import * as React from 'react'
 import { renderToString } from 'react-dom/server'
-import { createFeed, StoreClient, text } from 'waku-light'
+import { LightPushClient, StoreClient, text } from 'waku-light'
+import { encrypted } from 'waku-light/encryption'
 import { createLightNode } from 'waku-light/node'
+import { useFeed } from 'waku-light/react'
 import type { ServiceNodeOptions } from 'waku-light-service-node'
 import { Resources } from '../../service-node/test/helpers/resources.ts'
 import { chromiumOptions } from '../helpers/browsers.ts'
@@ -20,38 +22,74 @@ import { readRecipe, readSample, run } from './recipes.ts'
 const APP = `
   import { Activity, StrictMode } from 'react'
   import { createRoot, hydrateRoot } from 'react-dom/client'
+  import { sources, StoreClient } from 'waku-light/store'
+  import { encrypted } from 'waku-light/encryption'
+  import { FilterClient } from 'waku-light/filter'
   import { createLightNode } from 'waku-light/node'
+  import { More } from './more'
 
   const container = document.createElement('div')
   let root
   let props = { room: 'lobby', mode: 'visible' }
-  export let pages = 0
-  const { page } = StoreClient.prototype
-  StoreClient.prototype.page = function (...args) {
-    pages++
-    return page.apply(this, args)
+  export const calls = { page: 0, subscribe: 0 }
+  for (const [{ prototype }, name] of [[StoreClient, 'page'], [FilterClient, 'subscribe']]) {
+    const method = prototype[name]
+    prototype[name] = function (...args) {
+      calls[name]++
+      return method.apply(this, args)
+    }
+  }
+
+  function render(element) {
+    root ??= createRoot(document.body.appendChild(container))
+    root.render(<StrictMode>{element}</StrictMode>)
   }
 
   export function show(changes) {
     const { mode, ...others } = (props = { ...props, ...changes })
-    root ??= createRoot(document.body.appendChild(container))
-    root.render(<StrictMode><Activity mode={mode}><LiveFeed {...others} /></Activity></StrictMode>)
+    render(mode !== 'gone' && <Activity mode={mode}><LiveFeed {...others} /></Activity>)
   }
 
-  export async function connect(address) {
-    show({ node: await createLightNode({ serviceNodes: [address] }) })
+  export function connect(address) {
+    show({ node: createLightNode({ serviceNodes: [address] }) })
   }
 
-  export async function hydrate(html, initialPage, address) {
+  export async function hydrate(html, initialPage, address, isPromise) {
     document.body.appendChild(container).innerHTML = html
-    const node = await createLightNode({ serviceNodes: [address] })
-    function App() {
-      const isInBrowser = useSyncExternalStore(() => () => {}, () => true, () => false)
-      return <LiveFeed room="lobby" initialPage={initialPage} node={isInBrowser ? node : undefined} />
-    }
+    const node = createLightNode({ serviceNodes: [address] })
+    const { mode, ...others } = (props = { ...props, initialPage, node: isPromise ? node : await node })
     window.first = container.querySelector('li')
-    hydrateRoot(container, <StrictMode><App /></StrictMode>)
-  }`
+    root = hydrateRoot(container, <StrictMode><Activity mode={mode}><LiveFeed {...others} /></Activity></StrictMode>)
+  }
+
+  /** What the arguments of a probe can use. */
+  export const scope = { codec, createLightNode, encrypted, sources, text, topic: '${TOPIC}' }
+  /** The results of all renders of each probe. */
+  export const results = {}
+
+  function Probe({ id, args }) {
+    const read = new Function(...Object.keys(scope), 'return [' + args + ']')
+    const feed = useFeed(...read(...Object.values(scope)))
+    ;(results[id] ??= []).push(feed)
+    const { status, connection, messages, error } = feed
+    return <p id={id}>{[status, connection, messages[0]?.data, messages.length, error?.code].filter(Boolean).join(' ')}</p>
+  }
+
+  /** Renders a component for each list of arguments, which is evaluated anew in every render. */
+  export function probe(lists) {
+    render(Object.entries(lists).map(([id, args]) => <Probe key={id} id={id} args={args} />))
+  }
+
+  function Scroller({ style }) {
+    const feed = useFeed(scope.node, { contentTopics: [scope.topic] }, { codec, pageSize: 10 })
+    return (
+      <ul style={{ height: 500, overflow: 'auto', margin: 0, ...style }}>
+        {feed.messages.toReversed().map(({ anchor, data }) => <li key={anchor} style={{ height: 20, flex: 'none' }}>{data}</li>)}
+        {feed.hasOlder && !feed.isLoadingOlder && <More load={feed.loadOlder} />}
+      </ul>
+    )
+  }
+  export const scroll = (style) => render(<Scroller style={style} />)`
 
 describe('the live feed in React [slow]', () => {
   const [shared, resources] = [new Resources(), new Resources()]
@@ -64,9 +102,11 @@ describe('the live feed in React [slow]', () => {
     mkdirSync('.cache', { recursive: true })
     const folder = mkdtempSync('.cache/live-feed-')
     shared.add(() => rmSync(folder, { recursive: true }))
+    writeFileSync(`${folder}/more.tsx`, readSample(FEED_GUIDE, 'IntersectionObserver'))
+    const contents = readSample(FEED_GUIDE, 'LiveFeed') + APP
     // Strict Mode needs the development build of React, which the minified test page would not choose.
     await build({
-      stdin: { contents: readSample(FEED_GUIDE, 'LiveFeed') + APP, loader: 'tsx', resolveDir: '.' },
+      stdin: { contents, loader: 'tsx', resolveDir: folder },
       jsx: 'automatic',
       bundle: true,
       format: 'esm',
@@ -117,6 +157,26 @@ describe('the live feed in React [slow]', () => {
     await tab.getByLabel('New post').press('Enter')
   }
 
+  async function connect(address: string) {
+    const node = await createLightNode({ serviceNodes: [address] })
+    resources.add(() => node.close())
+    return node
+  }
+  const readPage = async (address: string) =>
+    new StoreClient(await connect(address)).page({ contentTopics: [TOPIC] }, { codec: text() })
+  /** Gives the probes a promise of a light node. */
+  const provideNode = (address: string) =>
+    tab.evaluate(
+      `void (page.scope.node = page.scope.createLightNode({ serviceNodes: ['${address}'] }))`
+    )
+  const says = (id: string, words: string) =>
+    waitFor(
+      `${id} says ${words}`,
+      async () => (await tab.locator(`#${id}`).textContent()) === words
+    )
+  const loadOlder = (id: string) => tab.evaluate(`page.results.${id}.at(-1).loadOlder()`)
+  const CRITERIA = '{ contentTopics: [topic] }'
+
   it('starts during an outage, and then pages, posts and follows in Strict Mode', async () => {
     const service = await open(30)
     await service.stop()
@@ -134,7 +194,7 @@ describe('the live feed in React [slow]', () => {
     expect(await tab.getByRole('alert').or(tab.getByText('Older posts')).count()).to.equal(0)
   })
 
-  it('keeps its older pages in a hidden Activity, and starts anew in another room', async () => {
+  it('keeps its older pages in a hidden Activity, in another room, and while it is gone', async () => {
     const service = await open(30)
     await call('connect', service.address)
     await shows(texts(10, 30))
@@ -145,7 +205,7 @@ describe('the live feed in React [slow]', () => {
     await service.add(30, 32)
     await call('show', { mode: 'visible' })
     await shows(texts(0, 32))
-    expect(await tab.evaluate('page.pages'), 'pages').to.equal(2)
+    expect(await tab.evaluate('page.calls.page'), 'pages').to.equal(2)
 
     await tab.getByLabel('New post').fill('for the lobby')
     await call('show', { room: 'other' })
@@ -155,30 +215,198 @@ describe('the live feed in React [slow]', () => {
     await post('elsewhere')
     await shows(['elsewhere'])
     await call('show', { room: 'lobby' })
-    await shows(texts(13, 33))
+    await shows(texts(0, 33))
+    await call('show', { mode: 'gone' })
+    await shows([])
+    await service.add(33, 34)
+    await call('show', { mode: 'visible' })
+    await shows(texts(0, 34))
+    expect(await tab.evaluate('page.calls.page'), 'pages').to.equal(3)
   })
 
-  it('is rendered on a server, and goes on from that page after hydration', async () => {
+  for (const isPromise of [true, false]) {
+    it(`is hydrated with ${isPromise ? 'a promise' : 'a light node'}, and ignores a refreshed page`, async () => {
+      const service = await open(30)
+      const initialPage = await readPage(service.address)
+      const recipe = readRecipe(FEED_GUIDE, 'LiveFeed', 'tsx').replace('export ', '')
+      const { Activity, createElement, useEffect, useState } = React
+      const imports = { React, useEffect, useState, useFeed, text }
+      const LiveFeed = await run(`${recipe}; return LiveFeed`, imports)
+      const feed = createElement(LiveFeed, { room: 'lobby', initialPage })
+      const html = renderToString(createElement(Activity, null, feed))
+      expect(html.match(/(?<=<li>)\w+/g)).to.deep.equal(texts(10, 30).reverse())
+
+      await service.add(30, 31)
+      await call('hydrate', html, initialPage, service.address, isPromise)
+      await shows(texts(10, 31))
+      expect(await tab.evaluate('[first.isConnected, page.calls.page]')).to.deep.equal([true, 0])
+      await tab.getByText('Older posts').click()
+      await shows(texts(0, 31))
+      await call('show', { initialPage: await readPage(service.address) })
+      await service.add(31, 32)
+      await shows(texts(0, 32))
+    })
+  }
+
+  it('shows each post as pending until the feed lists it', async () => {
+    let canRead = true
+    const service = await open(1, { authorize: ({ action }) => action === 'push' || canRead })
+    canRead = false
+    await call('connect', service.address)
+    for (const words of ['one', 'two']) {
+      await post(words)
+      await waitFor('an empty draft', async () => !(await draft()))
+    }
+    const pending = () => tab.getByText('(sending…)').allTextContents()
+    expect(await pending()).to.deep.equal(['two (sending…)', 'one (sending…)'])
+    canRead = true
+    await call('show', { mode: 'hidden' }) // A feed that has failed tries again when it is back.
+    await tab.locator('main').waitFor({ state: 'hidden' })
+    await call('show', { mode: 'visible' })
+    await shows(['m0', 'one', 'two'])
+    expect(await pending()).to.deep.equal([])
+    expectLogged(/403/)
+  })
+
+  it('compares inline arguments by value, and keeps an inline codec and strategy', async () => {
+    const service = await open(60)
+    await provideNode(service.address)
+    const inline = (topics: string, at: number) =>
+      `node, { contentTopics: [${topics}], timeStart: new Date(0) },
+      { codec: text(), strategy: sources(1), around: new Date(${service.timeOf(at)}), pageSize: 10 }`
+    await call('probe', { a: inline(`topic, '/team-chat/1/b/plain'`, 30) })
+    await says('a', 'ready ready m25 10')
+    await loadOlder('a')
+    await call('probe', { a: inline(`'/team-chat/1/b/plain', topic`, 30) })
+    await says('a', 'ready ready m15 20')
+    await call('probe', { a: inline(`'/team-chat/1/b/plain', topic`, 50) })
+    await says('a', 'ready ready m45 10')
+    await call('probe', { a: inline(`'/team-chat/1/b/plain', topic`, 30) })
+    await says('a', 'ready ready m15 20')
+    expect(await tab.evaluate('page.calls')).to.deep.equal({ page: 3, subscribe: 0 })
+    await tab.evaluate('page.results.a.at(-1).loadNewer()')
+    await says('a', 'ready ready m15 30')
+  })
+
+  it('shares a feed between components, and has it in the first render after going back', async () => {
+    const service = await open(50)
+    await provideNode(service.address)
+    const args = `node, ${CRITERIA}, { codec }`
+    await call('probe', {
+      a: args,
+      b: `node, ${CRITERIA}, { pageSize: 20, filter: true, codec }`,
+      otherCodec: `node, ${CRITERIA}, { codec: text() }`,
+      polls: `node, ${CRITERIA}, { codec, filter: false }`
+    })
+    for (const id of ['a', 'otherCodec', 'polls']) await says(id, 'ready ready m30 20')
+    await loadOlder('a')
+    await says('b', 'ready ready m10 40')
+    for (const id of ['otherCodec', 'polls']) await says(id, 'ready ready m30 20')
+    expect(await tab.evaluate('page.calls')).to.deep.equal({ page: 4, subscribe: 2 })
+
+    await call('probe', {})
+    await tab.locator('#a').waitFor({ state: 'detached' })
+    await call('probe', { back: args })
+    await says('back', 'ready ready m10 40')
+    expect(await tab.evaluate('page.results.back[0].messages.length')).to.equal(40)
+    await tab.evaluate('page.scope.node.then((node) => node.close())')
+    await says('back', 'failed closed m10 40 ERR_CLOSED')
+    await call('probe', {})
+    await tab.locator('#back').waitFor({ state: 'detached' })
+    await call('probe', { late: args })
+    await says('late', 'failed closed ERR_CLOSED')
+  })
+
+  it('opens another feed for another key or date, without the page of the last one', async () => {
     const service = await open(30)
-    const node = await createLightNode({ serviceNodes: [service.address] })
-    resources.add(() => node.close())
-    const store = new StoreClient(node)
-    const initialPage = await store.page({ contentTopics: [TOPIC] }, { codec: text() })
-    const recipe = readRecipe(FEED_GUIDE, 'LiveFeed', 'tsx').replace('export ', '')
-    const React = await import('react')
-    const { useEffect, useMemo, useSyncExternalStore } = React
-    const imports = { React, useEffect, useMemo, useSyncExternalStore, createFeed, text }
-    const LiveFeed = await run(`${recipe}; return LiveFeed`, imports)
-    const html = renderToString(createElement(LiveFeed, { room: 'lobby', initialPage }))
-    expect(html.match(/(?<=<li>)\w+/g)).to.deep.equal(texts(10, 30).reverse())
-
-    await service.add(30, 31)
-    await call('hydrate', html, initialPage, service.address)
-    await shows(texts(10, 31))
-    expect(await tab.evaluate('[first.isConnected, page.pages]')).to.deep.equal([true, 0])
-    await tab.getByText('Older posts').click()
-    await shows(texts(0, 31))
+    const lightPush = new LightPushClient(await connect(service.address))
+    for (const byte of [1, 2]) {
+      const codec = encrypted(text(), { key: new Uint8Array(32).fill(byte) })
+      await lightPush.push({ contentTopic: TOPIC, data: `secret${byte}` }, { codec })
+    }
+    await provideNode(service.address)
+    const page = await readPage(service.address)
+    await tab.evaluate(`page.scope.initialPage = ${JSON.stringify(page)}`)
+    const withPage = (options: string) => ({ a: `node, ${CRITERIA}, { initialPage, ${options} }` })
+    await call('probe', withPage('codec'))
+    await says('a', 'ready ready m10 20')
+    await call('probe', withPage(`codec, around: new Date(${service.timeOf(12)})`))
+    await says('a', 'ready ready m2 20')
+    for (const byte of [1, 2]) {
+      await call(
+        'probe',
+        withPage(`codec: encrypted(text(), { key: new Uint8Array(32).fill(${byte}) })`)
+      )
+      await says('a', `ready ready secret${byte} 1`)
+    }
   })
+
+  it('keeps the initial page until the light node arrives, even if another component has none', async () => {
+    const service = await open(30)
+    await tab.evaluate(
+      `page.scope.initialPage = ${JSON.stringify(await readPage(service.address))}`
+    )
+    await service.stop()
+    const both = (node: string) => ({
+      badge: `${node}, ${CRITERIA}, { codec }`,
+      list: `${node}, ${CRITERIA}, { codec, initialPage }`
+    })
+    await call('probe', both('undefined'))
+    await says('list', 'ready connecting m10 20')
+    await provideNode(service.address)
+    await call('probe', both('node'))
+    await says('list', 'ready connecting m10 20 ERR_NO_USABLE_PEER')
+    await service.start()
+    await says('badge', 'ready ready m10 20')
+    await loadOlder('list')
+    await says('badge', 'ready ready m0 30')
+    expect(
+      await tab.evaluate('page.results.list.every((one) => one.messages.length >= 20)')
+    ).to.equal(true)
+  })
+
+  it('takes a new promise in each render, and reports what cannot work as an error', async () => {
+    const service = await open(1)
+    await provideNode(service.address)
+    await tab.evaluate('(page.scope.rejected = page.scope.createLightNode({})).catch(() => {})')
+    await call('probe', {
+      wrapped: `(async () => node)(), ${CRITERIA}, { codec }`,
+      allTopics: 'node, {}, { codec }',
+      rejected: `rejected, ${CRITERIA}, { codec }`,
+      inline: `createLightNode({ serviceNodes: [] }), ${CRITERIA}, { codec }`,
+      noNode: `{}, ${CRITERIA}, { codec }`,
+      damagedLink: `node, ${CRITERIA}, { codec, around: 'damaged' }`,
+      noPage: `node, ${CRITERIA}, { codec, initialPage: {} }`,
+      noOptions: `node, ${CRITERIA}`
+    })
+    for (const id of ['wrapped', 'allTopics']) await says(id, 'ready ready m0 1')
+    for (const id of ['rejected', 'inline', 'noNode'])
+      await says(id, 'failed closed ERR_INVALID_ARGUMENT')
+    for (const id of ['damagedLink', 'noPage', 'noOptions'])
+      await says(id, 'failed ready ERR_INVALID_ARGUMENT')
+    expect(await tab.evaluate('page.results.inline.at(-1).error.message')).to.include(
+      'on every render'
+    )
+    expect(await tab.evaluate('Object.values(page.results).flat().length')).to.be.below(200)
+  })
+
+  for (const [name, style, end] of [
+    ['a feed', {}, 1e6],
+    ['a chat', { display: 'flex', flexDirection: 'column-reverse' }, -1e6]
+  ] as const) {
+    it(`fills ${name} by infinite scroll, and holds its position`, async () => {
+      const service = await open(100)
+      await provideNode(service.address)
+      await call('scroll', style)
+      await shows(texts(70, 100))
+      const top = `[...document.querySelectorAll('li')].find((row) => row.textContent === 'm70').getBoundingClientRect().top`
+      const before = await tab.evaluate(`document.querySelector('ul').scrollTop = ${end}; ${top}`)
+      await shows(texts(60, 100))
+      await service.add(100, 103)
+      await shows(texts(60, 103))
+      expect(await tab.evaluate(top)).to.equal(before)
+    })
+  }
 
   it('keeps the draft, and tells a post that was not sent from one that may be lost', async () => {
     let isRefusing = true

@@ -1,9 +1,11 @@
 /**
- * `waku-light/react`: a channel as the state of a component.
+ * `waku-light/react`: a feed or a channel as the state of a component.
  *
  * @module react
  */
 'use client'
 
 export type { ChannelState } from './channel-source.ts'
+export type { UseFeedOptions, UseFeedResult } from './feed-source.ts'
 export { useChannel } from './use-channel.ts'
+export { useFeed } from './use-feed.ts'

@@ -17,6 +17,7 @@ import { assertStrategy } from '../walk/strategy.ts'
 import { startsAfter } from './ask-page.ts'
 import { FeedList } from './feed-list.ts'
 import { type Direction, FeedReader } from './feed-reader.ts'
+import type { FeedSettings } from './follow-list.ts'
 import type { FeedFor, FeedOptions, Infer, TwoWayFeed } from './types.ts'
 
 /**
@@ -49,24 +50,10 @@ export function createFeed<T>(
   if (store && (typeof store.page !== 'function' || typeof store.follow !== 'function')) {
     throw new InvalidArgumentError('store', 'must be a store client; pass new StoreClient(node)')
   }
-  const known = ['codec', 'pageSize', 'filter', 'strategy', 'initialPage', 'around']
-  const checked = checkCall(criteria, options ?? {}, known)
-  const { codec, pageSize = STORE_DEFAULTS.size, filter, strategy, initialPage } = options ?? {}
-  if (codec === undefined) {
-    throw new InvalidArgumentError('codec', 'is missing; pass one such as { codec: text() }')
-  }
-  assertCodec(codec, 'decode')
-  assertInteger('pageSize', pageSize, 1, MAX_PAGE_LIMIT)
-  assertCanFollow(checked, filter)
-  if (strategy) {
-    assertStrategy(strategy)
-  }
-  const target = options.around ?? undefined
-  const around = target === undefined ? target : toAnchor(toPlace(target, 0, 'around'))
-
+  const settings = toFeedSettings(criteria, options)
+  const { initialPage } = options
   const listeners = new Listeners<void>()
-  const list = initialPage ? toList(initialPage, checked, around) : undefined
-  const settings = { criteria: checked, codec, pageSize, filter, strategy, around }
+  const list = initialPage ? toList(initialPage, settings.criteria, settings.around) : undefined
   const reader = new FeedReader(settings, list)
   reader.onChange(() => listeners.emit())
   // Frameworks subscribe and unsubscribe in one go: React in Strict Mode, and Svelte on a server.
@@ -98,6 +85,32 @@ export function createFeed<T>(
     loadOlder: () => load('older'),
     loadNewer: () => load('newer')
   }
+}
+
+/**
+ * Checks the arguments of a feed, except for its initial page.
+ *
+ * @throws {@link InvalidArgumentError}
+ */
+export function toFeedSettings<T>(
+  criteria: Omit<StoreCriteria, 'timeEnd'>,
+  options: FeedOptions<T>
+): FeedSettings<T> {
+  const known = ['codec', 'pageSize', 'filter', 'strategy', 'initialPage', 'around']
+  const checked = checkCall(criteria, options ?? {}, known)
+  const { codec, pageSize = STORE_DEFAULTS.size, filter, strategy } = options ?? {}
+  if (codec === undefined) {
+    throw new InvalidArgumentError('codec', 'is missing; pass one such as { codec: text() }')
+  }
+  assertCodec(codec, 'decode')
+  assertInteger('pageSize', pageSize, 1, MAX_PAGE_LIMIT)
+  assertCanFollow(checked, filter)
+  if (strategy) {
+    assertStrategy(strategy)
+  }
+  const target = options.around ?? undefined
+  const around = target === undefined ? target : toAnchor(toPlace(target, 0, 'around'))
+  return { criteria: checked, codec, pageSize, filter, strategy, around }
 }
 
 /**

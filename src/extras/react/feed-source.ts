@@ -1,0 +1,99 @@
+import { text } from '../../base/message/codec.ts'
+import type { LightNode, NodeStatus } from '../../node/light-node.ts'
+import { createFeed } from '../../store/feed/create-feed.ts'
+import type { FeedOptions, TwoWayFeed, TwoWayFeedState } from '../../store/feed/types.ts'
+import type { StoreCriteria } from '../../store/model/criteria.ts'
+import { StoreClient } from '../../store/store-client.ts'
+import { FilterClient } from '../filter/filter-client.ts'
+import { feedsOf, type SharedFeed } from './shared-feeds.ts'
+import type { NodeOutcome } from './use-node.ts'
+
+/** Options of {@link useFeed}. */
+export interface UseFeedOptions<T> extends Omit<FeedOptions<T>, 'filter'> {
+  /** Subscribe at filter nodes, so that new messages appear at once. With `false`, the feed only polls. @default true */
+  readonly filter?: boolean | undefined
+}
+
+/** What {@link useFeed} returns. Its functions do nothing until there is a light node, and are replaced then. */
+export interface UseFeedResult<T>
+  extends TwoWayFeedState<T>,
+    Pick<TwoWayFeed<T>, 'loadOlder' | 'loadNewer'> {
+  /** The status of the light node. It is `connecting` until there is one, and `closed` if there will be none. */
+  readonly connection: NodeStatus
+}
+
+/** The feed that a component asks for. */
+interface FeedRequest<T> extends Pick<SharedFeed, 'key' | 'component'> {
+  readonly criteria: StoreCriteria
+  readonly options: UseFeedOptions<T>
+}
+
+/** A feed in the form that `useSyncExternalStore` takes. */
+interface FeedSource<T> {
+  readonly subscribe: (listener: () => void) => () => void
+  readonly getState: () => UseFeedResult<T>
+  /** For a server and for hydration. It doesn't depend on the light node, or on other components. */
+  readonly getFirstState: () => UseFeedResult<T>
+}
+
+/** Shares nothing before the first subscriber, because React may discard a render, and a server never subscribes. */
+export function createFeedSource<T>(
+  { node, error }: NodeOutcome,
+  request: FeedRequest<T>
+): FeedSource<T> {
+  const { key, component, options } = request
+  const { feed, failure } = createOwnFeed(node, request)
+  const own = { feed, key, component, codec: options?.codec, strategy: options?.strategy }
+  const feeds = node && !failure ? feedsOf(node) : undefined
+  const first = Object.freeze({ ...toResult(feed, 'connecting'), ...failure })
+  let shared: SharedFeed<T> | undefined
+  let state: UseFeedResult<T> = first
+
+  return {
+    subscribe(listener) {
+      const stops = [node?.onStateChange(listener)]
+      if (feeds !== undefined) {
+        shared ??= feeds.find(own) ?? own
+        stops.push(feeds.use(shared), shared.feed.subscribe(listener))
+      }
+      return () => stops.forEach((stop) => stop?.())
+    },
+    getState() {
+      shared ??= feeds?.find(own)
+      const live = shared?.feed ?? feed
+      // Another component may have started the feed without an initial page.
+      const shown = live.getState().status === 'loading' ? feed : live
+      const next: UseFeedResult<T> = {
+        ...toResult(shown, node?.state.status ?? 'connecting'),
+        error: live.getState().error,
+        ...failure,
+        ...(error && { status: 'failed', error, connection: 'closed' })
+      }
+      if (Object.entries(next).some(([name, value]) => value !== Reflect.get(state, name))) {
+        state = Object.freeze(next)
+      }
+      return state
+    },
+    getFirstState: () => first
+  }
+}
+
+/** Returns an empty feed and a failure for invalid arguments, since a damaged link in `around` must not take down the page. */
+function createOwnFeed<T>(
+  node: LightNode | undefined,
+  { criteria, options }: FeedRequest<T>
+): { feed: TwoWayFeed<T>; failure?: Pick<UseFeedResult<T>, 'status' | 'error'> } {
+  try {
+    const hasFilter = node && options?.filter !== false && criteria?.contentTopics?.length
+    const filter = hasFilter ? new FilterClient(node) : undefined
+    const store = node && new StoreClient(node)
+    return { feed: createFeed(store, criteria, { ...options, filter }) as TwoWayFeed<T> }
+  } catch (error) {
+    const feed = createFeed(undefined, {}, { codec: text() }) as TwoWayFeed<never>
+    return { feed, failure: { status: 'failed', error: error as Error } }
+  }
+}
+
+function toResult<T>(feed: TwoWayFeed<T>, connection: NodeStatus): UseFeedResult<T> {
+  return { ...feed.getState(), loadOlder: feed.loadOlder, loadNewer: feed.loadNewer, connection }
+}

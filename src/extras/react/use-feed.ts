@@ -1,0 +1,59 @@
+import { useMemo, useState, useSyncExternalStore } from 'react'
+import type { LightNode } from '../../node/light-node.ts'
+import { toFeedSettings } from '../../store/feed/create-feed.ts'
+import type { StoreCriteria } from '../../store/model/criteria.ts'
+import { createFeedSource, type UseFeedOptions, type UseFeedResult } from './feed-source.ts'
+import { useNode } from './use-node.ts'
+
+/**
+ * Lists the newest messages, adds new ones as they arrive, and loads older ones on request, as {@link createFeed} does. It never throws:
+ * an invalid argument or a rejected promise becomes `error`, with the status `failed`.
+ *
+ * You can write the criteria and the options inline. The hook opens another feed when one of their values or the codec's `keyId` changes.
+ *
+ * Components share a feed if they have the same light node and values, and started with the same codec and strategy objects. A feed
+ * that no component uses is kept for five minutes, so its pages are still there when the user comes back.
+ *
+ * @param node - a light node or a promise of one. Without one, as on a server, the hook shows `initialPage`
+ *
+ * @example
+ * ```ts
+ * const { messages, hasOlder, loadOlder } = useFeed(node, { contentTopics }, { codec: json<Chat>() })
+ * ```
+ */
+export function useFeed<T>(
+  node: LightNode | PromiseLike<LightNode | undefined> | null | undefined,
+  criteria: Omit<StoreCriteria, 'timeEnd'>,
+  options: UseFeedOptions<T>
+): UseFeedResult<T> {
+  const outcome = useNode(node)
+  const [component] = useState({})
+  const key = describe(criteria, options)
+  // A page that is left over from another date or key would be the wrong start for this feed.
+  const keyOfPage = useMemo(() => key, [options?.initialPage])
+  const firstOptions = useMemo(
+    () => (keyOfPage === key ? options : { ...options, initialPage: undefined }),
+    [key]
+  )
+  const source = useMemo(
+    () => createFeedSource(outcome, { key, component, criteria, options: firstOptions }),
+    [outcome.node, outcome.error, key]
+  )
+  return useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
+}
+
+/** Returns the same text for arguments that are written again with the same values, or with another initial page. */
+function describe(criteria: StoreCriteria, options: UseFeedOptions<unknown>): string {
+  try {
+    const { codec, strategy, ...values } = toFeedSettings(criteria, {
+      ...options,
+      filter: undefined
+    })
+    const all = [values, codec.keyId, Boolean(strategy), options.filter === false]
+    return JSON.stringify(all, (_, value: unknown) =>
+      typeof value === 'bigint' ? String(value) : value
+    )
+  } catch (error) {
+    return String(error) // The source gets the same error, and shows it.
+  }
+}
