@@ -28,6 +28,5 @@ const createHost: CreateHost = (init, addressDialTimeout) =>
  * ```
  */
 export async function createLightNode(options: LightNodeOptions): Promise<LightNode> {
-  assertCustomEvent()
-  return await startNode(createHost, options)
+  return await startNode(createHost, options, assertCustomEvent)
 }

@@ -109,7 +109,8 @@ export function isDate(value: unknown): value is Date {
   return tagOf(value) === '[object Date]'
 }
 
-function tagOf(value: unknown): string {
+/** Returns a text such as `[object Date]`, which is the same in every realm. */
+export function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value)
 }
 

@@ -9,6 +9,7 @@ import { isOffline } from '../../lib/listeners.ts'
 import type { Monitor } from '../events/monitor.ts'
 import type { Peer } from '../model/peer.ts'
 import { createOutageError } from '../outage.ts'
+import { hooksOf } from '../transport/connection-hooks.ts'
 import type { Admissions } from './admissions.ts'
 import { noteUnreached } from './unreached.ts'
 
@@ -115,7 +116,9 @@ export class Dialer {
       for (const service of peer.services.values()) {
         service.silence.note(false)
       }
-      this.noteRoundTrip((monotonicNow() - startedAtMs) / DIAL_ROUND_TRIPS)
+      const dialMs = monotonicNow() - startedAtMs
+      const { headStartMs = 0 } = hooksOf(connection)
+      this.noteRoundTrip(Math.min(dialMs, (dialMs + headStartMs) / DIAL_ROUND_TRIPS))
       this.#pauses.delete(peer)
       return connection
     } catch (error) {

@@ -1,0 +1,57 @@
+// Chooses the socket that opens before the host exists, and takes the one that the page has opened.
+import { tagOf } from '../base/lib/checks.ts'
+import { warnOnce } from '../base/lib/input.ts'
+import { splitAddresses } from '../base/peers/model/address-list.ts'
+import { parseServiceAddress, toPolicy, toUrl } from '../base/peers/model/addresses.ts'
+import { InvalidArgumentError } from '../errors.ts'
+import type { LightNodeOptions } from './light-node.ts'
+
+/** Marks a socket that a light node has taken, even one from another copy of this package. React's Strict Mode passes a socket twice. */
+const TAKEN = /* @__PURE__ */ Symbol.for('waku-light.socket')
+
+/** Where the first dial will go. */
+export interface FirstSocket {
+  readonly url: string
+  /** The app's socket to that URL. The light node has to close it. */
+  readonly given: WebSocket | undefined
+}
+
+/**
+ * Returns undefined unless the first address is a websocket address that may be dialed. The options need not be valid, because the app's
+ * socket has to be closed then too.
+ *
+ * @throws {@link InvalidArgumentError} if `socket` is something else
+ */
+export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSocket | undefined {
+  const socket = options?.socket ?? undefined
+  if (socket !== undefined && !isSocket(socket)) {
+    throw new InvalidArgumentError('socket', 'must be a WebSocket, as from new WebSocket(url)')
+  }
+  const url = options && findFirstUrl(options)
+  if (socket !== undefined && socket.url !== url) {
+    warnOnce(
+      'the option socket was ignored; open it with the URL of the first service node, without any /p2p/ part'
+    )
+  } else if (socket !== undefined && url !== undefined && !(TAKEN in socket)) {
+    Object.defineProperty(socket, TAKEN, { value: true })
+    return { url, given: socket.readyState < socket.CLOSING ? socket : undefined }
+  }
+  return url === undefined ? undefined : { url, given: undefined }
+}
+
+function findFirstUrl(options: LightNodeOptions): string | undefined {
+  try {
+    const [first = ''] = options.serviceNodes?.flatMap(splitAddresses) ?? []
+    return toUrl(parseServiceAddress(first, toPolicy(options)).multiaddr)?.href
+  } catch {
+    return undefined // It is a TCP address, or the usual checks will say what is wrong.
+  }
+}
+
+/** A socket of another realm has only the tag, and one of the `ws` package has only the class. */
+function isSocket(value: unknown): boolean {
+  return (
+    tagOf(value) === '[object WebSocket]' ||
+    (typeof WebSocket === 'function' && value instanceof WebSocket)
+  )
+}
