@@ -89,6 +89,21 @@ describe('a slow link', () => {
     expect(link.bytes).to.deep.equal({ up: 50_000, down: 100_000 })
   })
 
+  it('takes one more round trip for a new connection if it has a handshake', async () => {
+    const link = open({ kbitPerSecond: Infinity, roundTripMs: 10_000, hasHandshake: true })
+    const server = createServer((socket) => watch(socket).socket.pipe(socket))
+    cleanUps.push(() => server.close())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const address = await link.relay(`/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`)
+    expect(link.countConnections(address)).to.equal(0)
+    const startMs = performance.now()
+    const client = watch(createConnection(Number(address.split('/')[4]), '127.0.0.1'))
+    client.socket.end('hello')
+    await once(client.socket, 'close')
+    expect(performance.now() - startMs).to.be.at.least(20_000)
+    expect([String(client.received()), link.countConnections(address)]).to.deep.equal(['hello', 1])
+  })
+
   it('loses no bandwidth while the process is busy', async () => {
     const link = open({ kbitPerSecond: 80 })
     const { client } = await connect(link)

@@ -18,13 +18,15 @@ export interface SlowLinkOptions {
   readonly kbitPerSecond: number
   /** @default 0 */
   readonly roundTripMs?: number | undefined
+  /** Holds back a new connection for one round trip, as TCP's handshake does. @default false */
+  readonly hasHandshake?: boolean | undefined
 }
 
 /**
  * A TCP relay on loopback that limits the bandwidth of each direction and adds a delay. All its connections share the bandwidth.
  *
  * It buffers whatever a sender writes, so a sender cannot see how far its bytes have come. It loses nothing, and does not charge for
- * TCP's headers, handshake or slow start.
+ * TCP's headers or slow start.
  */
 export class SlowLink {
   readonly #up: Direction
@@ -34,9 +36,12 @@ export class SlowLink {
   readonly #connections = new Set<{ client: Socket; node: Socket; flows: readonly Flow[] }>()
   /** The nodes' halves of the connections that were abandoned. */
   readonly #abandoned: Socket[] = []
+  readonly #accepted = new Map<string, number>()
+  readonly #handshakeMs: number
   #kbitPerSecond = 0
 
-  constructor({ kbitPerSecond, roundTripMs = 0 }: SlowLinkOptions) {
+  constructor({ kbitPerSecond, roundTripMs = 0, hasHandshake = false }: SlowLinkOptions) {
+    this.#handshakeMs = hasHandshake ? roundTripMs : 0
     this.#up = new Direction(roundTripMs / 2)
     this.#down = new Direction(roundTripMs / 2)
     this.kbitPerSecond = kbitPerSecond
@@ -61,6 +66,11 @@ export class SlowLink {
     return { up: this.#up.deliveredBytes, down: this.#down.deliveredBytes }
   }
 
+  /** Returns how many connections have been opened to an address that {@link relay} returned. */
+  countConnections(relayed: string): number {
+    return this.#accepted.get(relayed) ?? 0
+  }
+
   /** Takes the multiaddr of a node on loopback, and returns the one that reaches it over this link. */
   async relay(multiaddr: string): Promise<string> {
     const [, host, port, rest] = LOOPBACK_ADDRESS.exec(multiaddr) ?? []
@@ -68,12 +78,17 @@ export class SlowLink {
       throw new Error(`expected an address that starts with /ip4/127.x.x.x/tcp/, not ${multiaddr}`)
     }
     const options = { allowHalfOpen: true, noDelay: true }
-    const server = createServer(options, (client) =>
-      this.#join(client, createConnection({ ...options, host, port: Number(port) }))
-    )
+    const server = createServer(options)
     this.#servers.push(server)
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    return `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}${rest}`
+    const relayed = `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}${rest}`
+    server.on('connection', (client) => {
+      this.#accepted.set(relayed, this.countConnections(relayed) + 1)
+      this.#afterHandshake(client, () =>
+        this.#join(client, createConnection({ ...options, host, port: Number(port) }))
+      )
+    })
+    return relayed
   }
 
   /** Lets nothing more pass. Resolves when the receivers in this process have read what was still on its way. */
@@ -123,6 +138,21 @@ export class SlowLink {
       socket.destroy()
     }
     await Promise.all(this.#servers.splice(0).map((server) => once(server.close(), 'close')))
+  }
+
+  /** The client's first bytes wait in its socket, because nothing reads them yet. */
+  #afterHandshake(client: Socket, join: () => void): void {
+    if (this.#handshakeMs === 0) {
+      join()
+      return
+    }
+    const timer = setTimeout(join, this.#handshakeMs)
+    this.#sockets.add(client)
+    client.on('error', () => undefined)
+    client.on('close', () => {
+      clearTimeout(timer)
+      this.#sockets.delete(client)
+    })
   }
 
   #join(client: Socket, node: Socket): void {
