@@ -1,5 +1,6 @@
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type ServerResponse } from 'node:http'
+import { createSecureServer, type Http2ServerResponse, type SecureServerOptions } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -27,28 +28,38 @@ export interface ChatSite {
   close(): void
 }
 
+/** @param isSplit - loads the node with `import()` when the chat connects */
+export function serveChat(client: Client, isSplit = false): Promise<ChatSite> {
+  return serveSite(toPage(client, isSplit))
+}
+
 /**
- * Builds a chat from the built packages with Vite, and serves it on loopback as a web host would: compressed with brotli, and with
+ * Builds a page from the built packages with Vite, and serves it on loopback as a web host would: compressed with brotli, and with
  * scripts that browsers may keep.
  *
- * @param isSplit - loads the node with `import()` when the chat connects
+ * @param tls - a certificate and its key, to serve the page over HTTP/2
  */
-export async function serveChat(client: Client, isSplit = false): Promise<ChatSite> {
-  const files = await bundle(toPage(client, isSplit))
-  const server = createServer(({ url = '' }, response) => {
+export async function serveSite(html: string, tls?: SecureServerOptions): Promise<ChatSite> {
+  const files = await bundle(html)
+  const respond = (
+    { url = '' }: { url?: string | undefined },
+    response: ServerResponse | Http2ServerResponse
+  ): void => {
     const script = files.get(url.slice(1))
-    response.writeHead(200, {
-      'content-type': script ? 'text/javascript' : 'text/html',
-      'content-encoding': 'br',
-      'cache-control': script ? 'max-age=31536000, immutable' : 'no-cache'
-    })
-    response.end(script ?? files.get('index.html'))
-  })
+    response.setHeader('content-type', script ? 'text/javascript' : 'text/html')
+    response.setHeader('content-encoding', 'br')
+    response.setHeader('cache-control', script ? 'max-age=31536000, immutable' : 'no-cache')
+    response.end(script ?? files.get('index.html') ?? '')
+  }
+  const server = tls ? createSecureServer(tls, respond) : createServer(respond)
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return {
     port: (server.address() as AddressInfo).port,
     kB: [...files.values()].reduce((sum, { length }) => sum + length, 0) / 1e3,
-    close: () => server.close().closeAllConnections()
+    close() {
+      server.close()
+      if ('closeAllConnections' in server) server.closeAllConnections()
+    }
   }
 }
 

@@ -1,4 +1,4 @@
-// What the chats of `weight` and `visits` have in common. Runs in pages and in Node.
+// What the chats of `weight`, `visits` and `first-page` have in common. Runs in pages and in Node.
 
 export const TOPIC = '/bench/1/room/plain'
 export const NETWORK = { clusterId: 66, shards: [0] }

@@ -8,7 +8,11 @@ import { createLightNode } from 'waku-light/node'
 import { encodeWakuMessage } from 'waku-light/wire'
 import { toArchivedMessage } from '../../service-node/src/archive/archived-message.ts'
 import { SqliteArchive } from '../../service-node/src/archive/sqlite-archive.ts'
-import { createServiceNode, type ServiceNode } from '../../service-node/src/index.ts'
+import {
+  createServiceNode,
+  type ServiceNode,
+  type ServiceNodeOptions
+} from '../../service-node/src/index.ts'
 import { SlowLink, type SlowLinkOptions } from '../../test/helpers/slow-link.ts'
 import { waitFor } from '../../test/helpers/wait-for.ts'
 import { NETWORK, TOPIC, toText } from './chat.ts'
@@ -30,6 +34,11 @@ export interface History {
   readonly toMsAgo?: number
 }
 
+export interface RoomOptions extends SlowLinkOptions {
+  /** With a certificate, the link leads to the nodes' wss addresses. */
+  readonly tls?: ServiceNodeOptions['tls']
+}
+
 /** One content topic on two service nodes that relay to each other, behind one link. */
 export interface Room {
   /** The nodes' addresses at the far end of the link. */
@@ -46,7 +55,7 @@ export interface Room {
 export async function withRoom<T>(
   history: History,
   use: (room: Room) => Promise<T>,
-  linkOptions: SlowLinkOptions = { kbitPerSecond: Infinity }
+  { tls, ...linkOptions }: RoomOptions = { kbitPerSecond: Infinity }
 ): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), 'waku-light-bench-'))
   const link = new SlowLink(linkOptions)
@@ -56,14 +65,15 @@ export async function withRoom<T>(
     await fill(databases[0], history)
     copyFileSync(...databases)
     for (const database of databases) {
-      nodes.push(await startNode(database, nodes.map(toAddress)))
+      nodes.push(await startNode(database, nodes.map(toAddress), tls))
     }
     await waitFor('the nodes relay to each other', () =>
       nodes.every((node) => node.relayPeerCount(PUBSUB_TOPIC) > 0)
     )
+    const addresses = nodes.map(tls ? toSecureAddress : toAddress)
     let last = history.count
     return await use({
-      serviceNodes: await Promise.all(nodes.map((node) => link.relay(toAddress(node)))),
+      serviceNodes: await Promise.all(addresses.map((address) => link.relay(address))),
       link,
       async publish(count, pauseMs = 0) {
         await publish(nodes.map(toAddress), last + 1, count, pauseMs)
@@ -91,7 +101,11 @@ export async function withRoom<T>(
 }
 
 function toAddress({ multiaddrs }: ServiceNode): string {
-  return multiaddrs[0] ?? ''
+  return multiaddrs.find((address) => !address.includes('/tls/')) ?? ''
+}
+
+function toSecureAddress({ multiaddrs }: ServiceNode): string {
+  return multiaddrs.find((address) => address.includes('/tls/')) ?? ''
 }
 
 function toMessage(number: number): { contentTopic: string; payload: Uint8Array<ArrayBuffer> } {
@@ -116,7 +130,11 @@ async function fill(database: string, history: History): Promise<void> {
   archive.close()
 }
 
-function startNode(database: string, peers: readonly string[]): Promise<ServiceNode> {
+function startNode(
+  database: string,
+  peers: readonly string[],
+  tls: RoomOptions['tls']
+): Promise<ServiceNode> {
   return createServiceNode({
     clusterId: NETWORK.clusterId,
     shardCount: NETWORK.shards.length,
@@ -124,6 +142,7 @@ function startNode(database: string, peers: readonly string[]): Promise<ServiceN
     peers,
     resume: false, // so that every request is a client's
     listen: ['/ip4/127.0.0.1/tcp/0/ws'],
+    ...(tls && { tls, listen: ['/ip4/127.0.0.1/tcp/0/ws', '/ip4/127.0.0.1/tcp/0/tls/ws'] }),
     admin: { host: '127.0.0.1', port: 0 },
     rateLimits: { lightPush: UNLIMITED, store: UNLIMITED }
   })

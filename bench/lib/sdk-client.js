@@ -1,6 +1,16 @@
 // A chat on `@waku/sdk` or `waku-light-sdk`, which stores nothing. Runs in a page of chat-site.ts, and implements `Chat` of chat.ts.
 import { NETWORK, PAGE_SIZE, show, TOPIC } from './chat.ts'
 
+const OPTIONS = {
+  networkConfig: { clusterId: NETWORK.clusterId, numShardsInCluster: NETWORK.shards.length },
+  defaultBootstrap: false,
+  discovery: { dns: false, peerExchange: false, peerCache: false },
+  libp2p: {
+    filterMultiaddrs: false,
+    hideWebSocketInfo: true,
+    connectionGater: { denyDialMultiaddr: () => false }
+  }
+}
 const QUERIES = {
   page: { paginationForward: false, paginationLimit: PAGE_SIZE },
   all: { paginationForward: true, paginationLimit: 100 }
@@ -35,20 +45,31 @@ export function createChat(createNode) {
 
   return {
     async open({ serviceNodes, history }) {
-      node = await createNode({
-        networkConfig: { clusterId: NETWORK.clusterId, numShardsInCluster: NETWORK.shards.length },
-        defaultBootstrap: false,
-        discovery: { dns: false, peerExchange: false, peerCache: false },
-        libp2p: {
-          filterMultiaddrs: false,
-          hideWebSocketInfo: true,
-          connectionGater: { denyDialMultiaddr: () => false }
-        }
-      })
+      node = await createNode(OPTIONS)
       // bootstrapPeers would be dialed only after a second.
       await Promise.all(serviceNodes.map((address) => node.dial(address)))
       const decoder = node.createDecoder({ contentTopic: TOPIC })
       await Promise.all([history === 'none' || read(decoder, history), subscribe(decoder)])
     }
   }
+}
+
+/**
+ * The app of first-page.bench.ts: connects, and returns the texts of the newest messages.
+ *
+ * @param hasStorePeers - lets the query dial the node, which is faster than `dial` and `waitForPeers`
+ */
+export async function readFirstPage(createNode, address, hasStorePeers) {
+  const node = await createNode({
+    ...OPTIONS,
+    ...(hasStorePeers && { store: { peers: [address] } })
+  })
+  if (!hasStorePeers) {
+    await node.dial(address)
+    await node.waitForPeers(['store'], 60_000)
+  }
+  const decoder = node.createDecoder({ contentTopic: TOPIC })
+  const { value: page } = await node.store.queryGenerator([decoder], QUERIES.page).next()
+  const utf8 = new TextDecoder()
+  return (await Promise.all(page)).map(({ payload }) => utf8.decode(payload))
 }

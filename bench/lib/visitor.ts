@@ -1,3 +1,4 @@
+import { createHash, X509Certificate } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -36,10 +37,15 @@ export interface Visitor {
   usage(): Promise<Usage>
 }
 
-export async function withVisitor<T>(use: (visitor: Visitor) => Promise<T>): Promise<T> {
+/** @param trusted - a certificate that the browser accepts, as PEM text */
+export async function withVisitor<T>(
+  use: (visitor: Visitor) => Promise<T>,
+  trusted?: string
+): Promise<T> {
   const profile = mkdtempSync(join(tmpdir(), 'waku-light-bench-'))
   const context = await chromium.launchPersistentContext(profile, {
     ...chromiumOptions(),
+    args: trusted === undefined ? [] : [toTrustFlag(trusted)],
     handleSIGTERM: false // Playwright would close the browser, and leave this process waiting.
   })
   try {
@@ -85,6 +91,12 @@ export async function withVisitor<T>(use: (visitor: Visitor) => Promise<T>): Pro
     await context.close()
     rmSync(profile, { recursive: true, maxRetries: 10 })
   }
+}
+
+/** Makes the certificate pass verification, so that a connection takes the same steps as with a public one. */
+function toTrustFlag(certificate: string): string {
+  const key = new X509Certificate(certificate).publicKey.export({ type: 'spki', format: 'der' })
+  return `--ignore-certificate-errors-spki-list=${createHash('sha256').update(key).digest('base64')}`
 }
 
 /** Chromium goes on working for a while after it has started. */

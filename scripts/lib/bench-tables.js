@@ -11,6 +11,16 @@ const TABLES = {
   download: {
     columns: { bundler: 'bundler', client: 'client', brotliKB: 'brotli (kB)', gzipKB: 'gzip (kB)' }
   },
+  'first-page': {
+    columns: {
+      client: '`createLightNode` of',
+      options: 'options',
+      kB: 'download (kB)',
+      firstPageMs: 'first page (ms)',
+      timesSdk: 'ratio',
+      range: 'range of the ratio'
+    }
+  },
   visits: {
     columns: {
       client: '`createLightNode` of',
