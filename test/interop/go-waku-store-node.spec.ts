@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { expect } from 'chai'
 import { UnsupportedError } from 'waku-light/errors'
 import { LightPushClient, type OutgoingMessage } from 'waku-light/light-push'
@@ -11,6 +12,7 @@ import {
   type HistoryResponse,
   STORE_BETA4_PROTOCOL
 } from 'waku-light/wire'
+import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
 import { GoWaku } from './lib/go-waku.ts'
 import { CLUSTER_ID, freshTopic, LARGE_PAYLOAD_BYTES, now, SHARDS } from './lib/network.ts'
 import { delimited } from './lib/protobuf.ts'
@@ -91,6 +93,17 @@ describe('go-waku: service node', () => {
   async function answerTo(body: Uint8Array): Promise<Uint8Array> {
     const answer = await raw.request(STORE_BETA4_PROTOCOL, body)
     return answer === 'reset' ? expect.fail('the stream was reset') : answer
+  }
+
+  for (const host of HOST_NAMES) {
+    it(`speaks first, and still serves a socket that the app has opened, on the host ${host}`, async () => {
+      const socket = new WebSocket(`ws://127.0.0.1:${/tcp\/(\d+)/.exec(go.wsAddress)![1]}`)
+      await once(socket, 'message')
+      const early = resources.add(await HOSTS[host]({ serviceNodes: [go.wsAddress], socket }))
+      const { messages } = await new StoreClient(early).page({ contentTopics: [topic] })
+      expect([messages.length, socket.readyState]).to.deep.equal([20, WebSocket.OPEN])
+      await early.close()
+    })
   }
 
   describe(STORE_BETA4_PROTOCOL, () => {

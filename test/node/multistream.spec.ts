@@ -17,7 +17,10 @@ const REFUSAL = bytes(HEADER, text('na'))
 
 describe('Negotiation', () => {
   /** Negotiates on one end of a stream in memory. */
-  function negotiate(protocol = PROTOCOL): {
+  function negotiate(
+    protocol = PROTOCOL,
+    mayLackHeader = false
+  ): {
     readonly negotiation: Negotiation
     readonly received: () => number[]
     readonly outcomes: (Error | undefined)[]
@@ -35,9 +38,12 @@ describe('Negotiation', () => {
       return send(data)
     }
     theirs.addEventListener('message', () => undefined)
-    const negotiation = new Negotiation(ours, protocol, (error) => {
-      outcomes.push(error)
-    })
+    const negotiation = new Negotiation(
+      ours,
+      protocol,
+      (error) => void outcomes.push(error),
+      mayLackHeader
+    )
     ours.addEventListener('message', ({ data }) => received.append(data))
     return {
       negotiation,
@@ -62,6 +68,20 @@ describe('Negotiation', () => {
       receive(whole.subarray(cut))
       expect(received(), String(cut)).to.deep.equal([...ANSWER])
       expect(outcomes).to.deep.equal([undefined])
+    }
+  })
+
+  it('accepts a reply on a socket whose header has come before anything listened', () => {
+    for (const mayLackHeader of [true, false]) {
+      for (const header of [HEADER, new Uint8Array()]) {
+        const { negotiation, receive, received } = negotiate(PROTOCOL, mayLackHeader)
+        negotiation.send()
+        receive(header)
+        receive(bytes(text(PROTOCOL), ANSWER))
+        const isValid = mayLackHeader || header === HEADER
+        expect(negotiation.state).to.equal(isValid ? 'agreed' : 'invalid')
+        expect(received()).to.deep.equal(isValid ? [...ANSWER] : [])
+      }
     }
   })
 

@@ -1,8 +1,10 @@
+import { once } from 'node:events'
 import type { Stream } from '@libp2p/interface'
 import { expect } from 'chai'
 import { TimeoutError } from 'waku-light/errors'
 import type { PeerRequest } from '../../src/base/peers/service-peers.ts'
 import { encodeNegotiation } from '../../src/node/multistream.ts'
+import { SlowLink } from '../helpers/slow-link.ts'
 import { caught } from './helpers/caught.ts'
 import { askEcho, BODY, closeLightNodes, startLightNode } from './helpers/light-node.ts'
 import { startOddNode, stopOddNodes } from './helpers/odd-node.ts'
@@ -65,6 +67,37 @@ describe('optimistic protocol negotiation', () => {
         await askEcho(node)
         expect(proxy.takeTurns()).to.equal(1)
       }
+    }
+  })
+
+  async function openSocket(address: string): Promise<WebSocket> {
+    const socket = new WebSocket(`ws://127.0.0.1:${/tcp\/(\d+)/.exec(address)![1]}`)
+    await once(socket, 'open')
+    return socket
+  }
+
+  it('takes two round trips with a socket that the app has opened', async () => {
+    const { proxy, address } = await behindTurns(await startOddNode({ echoes: [ECHO_PROTOCOL] }))
+    const socket = await openSocket(address)
+    proxy.takeTurns()
+    await askEcho(await startLightNode([address], { socket }))
+    expect(proxy.takeTurns()).to.equal(2)
+  })
+
+  it('stays optimistic if that socket has died unnoticed [slow]', async () => {
+    const { proxy, address } = await behindTurns(await startOddNode({ echoes: [ECHO_PROTOCOL] }))
+    const link = new SlowLink({ kbitPerSecond: 100_000 })
+    try {
+      const relayed = await link.relay(address)
+      const socket = await openSocket(relayed)
+      link.switchNetwork('silence')
+      const node = await startLightNode([relayed], { socket })
+      await askEcho(node)
+      proxy.takeTurns()
+      await askEcho(node)
+      expect([proxy.takeTurns(), link.countConnections(relayed)]).to.deep.equal([1, 2])
+    } finally {
+      await link.close()
     }
   })
 

@@ -23,7 +23,8 @@ const GUIDES: Record<string, readonly Expectation[]> = {
     CONNECTS,
     { append: 'retryButton.onclick(); await node.close()', shows: /closed/ },
     {},
-    {}
+    {},
+    CONNECTS
   ],
   'docs/feed.md': [], // history.node.spec.ts and the two specs of feeds run these.
   'docs/more/public-networks.md': [], // No test may contact them.

@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import { Dialer, dialFirst, serializeDials } from '../../../../src/base/peers/dialing/dialer.ts'
 import { Peer } from '../../../../src/base/peers/model/peer.ts'
 import { PEER_DEFAULTS } from '../../../../src/base/peers/options.ts'
+import { hooksOf } from '../../../../src/base/peers/transport/connection-hooks.ts'
 import { useFakeClock } from '../../../helpers/fake-clock.ts'
 import { caught, countedSignal } from '../../../node/helpers/caught.ts'
 
@@ -234,4 +235,31 @@ describe('serializeDials', () => {
     expect(await second).to.equal(reason)
     expect(dials).to.equal(1)
   })
+})
+
+describe('Dialer, after a dial whose socket was opened early', () => {
+  const clock = useFakeClock()
+
+  for (const [headStartMs, onTimeMs] of [
+    [0, 130],
+    [200, 390],
+    [Infinity, 650]
+  ] as const) {
+    it(`expects the next one to take longer, with a head start of ${headStartMs} ms`, async () => {
+      const made = {
+        ...connection,
+        remoteAddr: ONE,
+        remotePeer: { toString: () => PEER_ID }
+      } as Connection
+      hooksOf(made).headStartMs = headStartMs
+      const dialer = new Dialer({ dial: () => clock.sleep(100).then(() => made) }, 10_000)
+      const peer = new Peer(PEER_ID, PEER_DEFAULTS)
+      peer.multiaddrs.push(ONE)
+      await Promise.all([dialer.dial(peer, open), clock.pass(100)])
+      await clock.pass(onTimeMs - 101)
+      expect(peer.isDialOnTime?.()).to.equal(true)
+      await clock.pass(2)
+      expect(peer.isDialOnTime?.()).to.equal(false)
+    })
+  }
 })

@@ -1,0 +1,152 @@
+import { expect } from 'chai'
+import { StoreClient } from 'waku-light'
+import type { LightNode, LightNodeOptions } from 'waku-light/node'
+import { parseAddress } from '../../src/base/peers/model/addresses.ts'
+import { serviceNodes } from '../browser/service-nodes.ts'
+import type { ServiceNodes } from '../browser/start-service-nodes.ts'
+import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
+import { waitFor } from '../helpers/wait-for.ts'
+import { warningsOf } from '../helpers/warnings.ts'
+import { caught } from './helpers/caught.ts'
+
+const { WebSocket: Platform } = globalThis
+/** Browsers and Node.js refuse this port without any traffic. */
+const DOWN = 'ws://127.0.0.1:1/'
+
+for (const host of HOST_NAMES) {
+  describe(`the first socket, on the host ${host}`, () => {
+    let services: ServiceNodes
+    let address: string
+    let spare: string
+    const nodes: LightNode[] = []
+    /** The sockets that the light nodes have opened, and those that the test has. */
+    const own: WebSocket[] = []
+    const given: WebSocket[] = []
+
+    before(async () => {
+      services = await serviceNodes()
+      ;[address, spare] = services.addresses.map(([first]) => first!) as [string, string]
+    })
+    after(() => services.close())
+    beforeEach(() => {
+      globalThis.WebSocket = new Proxy(Platform, {
+        construct: (_, args) => own[own.push(Reflect.construct(Platform, args)) - 1]!
+      })
+    })
+    afterEach(async () => {
+      globalThis.WebSocket = Platform
+      await Promise.all(nodes.splice(0).map((node) => node.close()))
+      for (const socket of [...own.splice(0), ...given.splice(0)]) socket.close()
+    })
+
+    const urlOf = (one: string) => parseAddress(one).url!.href
+    const idOf = (one: string) => one.split('/p2p/')[1]
+    const reaches = (socket: WebSocket, state: number) =>
+      waitFor(`the socket is in state ${state}`, () => socket.readyState === state)
+    const startSocket = (one = address) => given[given.push(new Platform(urlOf(one))) - 1]!
+    async function openSocket(one = address) {
+      const socket = startSocket(one)
+      await reaches(socket, Platform.OPEN)
+      return socket
+    }
+    async function create(options: LightNodeOptions) {
+      const network = { clusterId: services.clusterId, shards: services.shards }
+      const node = await HOSTS[host]({ serviceNodes: [address], network, ...options })
+      nodes.push(node)
+      return node
+    }
+    /** Reads a page, and returns the nodes that are connected then. */
+    async function read(node: LightNode) {
+      const page = await new StoreClient(node).page({ contentTopics: ['/first-socket/1/a/plain'] })
+      expect(page.messages).to.deep.equal([])
+      return node.connectedPeers
+    }
+
+    it('is opened before anything is awaited, and is the only one', async () => {
+      const creating = create({ socket: null })
+      expect(own.map(({ url }) => url)).to.deep.equal([urlOf(address)])
+      await read(await creating)
+      expect(own).to.have.length(1)
+    })
+
+    for (const [state, make] of Object.entries({ open: openSocket, connecting: startSocket })) {
+      it(`is the app's, if that is ${state}, and closes with the light node`, async () => {
+        const socket = await make()
+        const node = await create({ socket })
+        expect(await read(node)).to.deep.equal([idOf(address)])
+        expect(own).to.deep.equal([])
+        await node.close()
+        await reaches(socket, Platform.CLOSED)
+      })
+    }
+
+    it('is replaced if the node has closed it, or closes it during the handshake', async () => {
+      for (const hasClosed of [true, false]) {
+        const socket = await openSocket()
+        socket.send(Uint8Array.of(4, 1, 2, 3, 10)) // The node hangs up, as it does on an idle socket.
+        if (hasClosed) await reaches(socket, Platform.CLOSED)
+        expect(await read(await create({ socket }))).to.deep.equal([idOf(address)])
+        expect(own.splice(0)).to.have.length(1)
+      }
+    })
+
+    it('serves only the first of two light nodes, which Strict Mode closes at once', async () => {
+      for (const closesFirst of [false, true]) {
+        const socket = await openSocket()
+        const [first, second] = await Promise.all([create({ socket }), create({ socket })])
+        await (closesFirst ? first.close() : read(first))
+        await read(second)
+        expect(own.splice(0)).to.have.length(1)
+      }
+    })
+
+    it('fails over if the first node is down', async () => {
+      const node = await create({ serviceNodes: [DOWN, spare], socket: startSocket(DOWN) })
+      expect(await read(node)).to.deep.equal([idOf(spare)])
+    })
+
+    it('is left alone if it leads to a spare node, or to an address that is refused', async () => {
+      const socket = await openSocket(spare)
+      const warnings = await warningsOf(async () => {
+        const creating = create({ serviceNodes: [address, spare], socket })
+        expect(own.map(({ url }) => url)).to.deep.equal([urlOf(address)])
+        await (await creating).close()
+        const refused = await create({ serviceNodes: [`${urlOf(spare)}p2p/16Uiu2`], socket })
+        expect(await caught(read(refused))).to.have.property('code', 'ERR_ADDRESS')
+        await caught(create({ socket, pingIntervalMs: -1 }))
+      })
+      expect(warnings).to.have.length(1)
+      expect(warnings[0]).to.include('the option socket was ignored')
+      expect(socket.readyState).to.equal(Platform.OPEN)
+    })
+
+    it('has to prove the peer id of its address', async () => {
+      const impostor = address.replace(idOf(address)!, idOf(spare)!)
+      const node = await create({ serviceNodes: [impostor], socket: await openSocket() })
+      expect(await caught(read(node))).to.have.property('code', 'ERR_NO_USABLE_PEER')
+      expect(node.connectedPeers).to.deep.equal([])
+    })
+
+    it('is closed if the light node cannot be created, or `optimisticNegotiation` is off', async () => {
+      for (const options of [{ dialTimeoutMs: -1 }, { privateKey: { publicKey: {} } as never }]) {
+        const socket = await openSocket()
+        expect(await caught(create({ ...options, socket }))).to.be.instanceOf(Error)
+        await reaches(socket, Platform.CLOSED)
+      }
+      const socket = await openSocket()
+      const creating = create({ socket, optimisticNegotiation: false })
+      expect(own).to.deep.equal([])
+      await read(await creating)
+      await reaches(socket, Platform.CLOSED)
+    })
+
+    it('must be a WebSocket', async () => {
+      const url = urlOf(address)
+      for (const socket of [url, { url, readyState: 1 }, false, 0, Promise.resolve()]) {
+        const error = await caught(create({ socket: socket as never }))
+        expect(error).to.include({ code: 'ERR_INVALID_ARGUMENT', parameter: 'socket' })
+      }
+      expect(own).to.deep.equal([])
+    })
+  })
+}
