@@ -84,7 +84,7 @@ const APP = `
     const feed = useFeed(scope.node, { contentTopics: [scope.topic] }, { codec, pageSize: 10 })
     return (
       <ul style={{ height: 500, overflow: 'auto', margin: 0, ...style }}>
-        {feed.messages.toReversed().map(({ anchor, data }) => <li key={anchor} style={{ height: 20, flex: 'none' }}>{data}</li>)}
+        {feed.messages.toReversed().map(({ anchor, data }) => <li key={anchor} style={{ height: 20.43, flex: 'none' }}>{data}</li>)}
         {feed.hasOlder && !feed.isLoadingOlder && <More load={feed.loadOlder} />}
       </ul>
     )
@@ -234,6 +234,9 @@ describe('the live feed in React [slow]', () => {
       const LiveFeed = await run(`${recipe}; return LiveFeed`, imports)
       const feed = createElement(LiveFeed, { room: 'lobby', initialPage })
       const html = renderToString(createElement(Activity, null, feed))
+      expect(html, 'a draft would be lost before hydration').to.match(
+        /<input[^>]* readOnly.*<button disabled/
+      )
       expect(html.match(/(?<=<li>)\w+/g)).to.deep.equal(texts(10, 30).reverse())
 
       await service.add(30, 31)
@@ -257,8 +260,8 @@ describe('the live feed in React [slow]', () => {
       await post(words)
       await waitFor('an empty draft', async () => !(await draft()))
     }
-    const pending = () => tab.getByText('(sending…)').allTextContents()
-    expect(await pending()).to.deep.equal(['two (sending…)', 'one (sending…)'])
+    const pending = () => tab.locator('form p').allTextContents()
+    expect(await pending()).to.deep.equal(['two (sent)', 'one (sent)'])
     canRead = true
     await call('show', { mode: 'hidden' }) // A feed that has failed tries again when it is back.
     await tab.locator('main').waitFor({ state: 'hidden' })
@@ -368,11 +371,10 @@ describe('the live feed in React [slow]', () => {
   it('takes a new promise in each render, and reports what cannot work as an error', async () => {
     const service = await open(1)
     await provideNode(service.address)
-    await tab.evaluate('(page.scope.rejected = page.scope.createLightNode({})).catch(() => {})')
     await call('probe', {
       wrapped: `(async () => node)(), ${CRITERIA}, { codec }`,
       allTopics: 'node, {}, { codec }',
-      rejected: `rejected, ${CRITERIA}, { codec }`,
+      rejected: `globalThis.rejected ??= createLightNode({}), ${CRITERIA}, { codec }`,
       inline: `createLightNode({ serviceNodes: [] }), ${CRITERIA}, { codec }`,
       noNode: `{}, ${CRITERIA}, { codec }`,
       damagedLink: `node, ${CRITERIA}, { codec, around: 'damaged' }`,
@@ -390,6 +392,29 @@ describe('the live feed in React [slow]', () => {
     expect(await tab.evaluate('Object.values(page.results).flat().length')).to.be.below(200)
   })
 
+  it('follows an async function through errors and many logins', async () => {
+    const service = await open(1)
+    const getNode = `(async () => globalThis.current ?? Promise.reject(Object.assign(new Error(), { code: 'LOG_IN' })))()`
+    for (let logins = 0; logins < 5; logins++) {
+      await call('probe', { a: `${getNode}, ${CRITERIA}, { codec }` })
+      await says('a', 'failed closed LOG_IN')
+      await provideNode(service.address)
+      await tab.evaluate('void (globalThis.current = page.scope.node)')
+      await call('probe', { a: `${getNode}, ${CRITERIA}, { codec }` })
+      await says('a', 'ready ready m0 1')
+      await tab.evaluate('globalThis.current = undefined')
+    }
+  })
+
+  it('warns about a date that changes on every render', async () => {
+    const service = await open(1)
+    await provideNode(service.address)
+    const criteria = '{ contentTopics: [topic], timeStart: new Date(Date.now() - 86_400_000) }'
+    await call('probe', { a: `node, ${criteria}, { codec }` })
+    await waitFor('a warning', () => warnings.length)
+    expectLogged(/on every render/)
+  })
+
   for (const [name, style, end] of [
     ['a feed', {}, 1e6],
     ['a chat', { display: 'flex', flexDirection: 'column-reverse' }, -1e6]
@@ -404,7 +429,7 @@ describe('the live feed in React [slow]', () => {
       await shows(texts(60, 100))
       await service.add(100, 103)
       await shows(texts(60, 103))
-      expect(await tab.evaluate(top)).to.equal(before)
+      expect(await tab.evaluate(top)).to.be.closeTo(before as number, 1)
     })
   }
 

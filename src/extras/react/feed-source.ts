@@ -18,7 +18,7 @@ export interface UseFeedOptions<T> extends Omit<FeedOptions<T>, 'filter'> {
 export interface UseFeedResult<T>
   extends TwoWayFeedState<T>,
     Pick<TwoWayFeed<T>, 'loadOlder' | 'loadNewer'> {
-  /** The status of the light node. It is `connecting` until there is one, and `closed` if there will be none. */
+  /** The status of the light node. It is `connecting` until there is one, and `closed` if its promise was rejected. */
   readonly connection: NodeStatus
 }
 

@@ -13,7 +13,7 @@ export interface SharedFeed<T = unknown> {
   readonly key: string
   readonly codec: unknown
   readonly strategy: unknown
-  /** The component that created it. That one finds it again even if it writes its codec inline. */
+  /** The component that created it. That component can find it again, even if it writes its codec inline. */
   readonly component: object
 }
 
@@ -31,7 +31,7 @@ class SharedFeeds {
   readonly #node: LightNode
   /** The number of subscribers of each feed that has any. */
   readonly #used = new Map<SharedFeed, number>()
-  /** The timer of each other feed, oldest first. */
+  /** The expiry timer of each unused feed, oldest first. */
   readonly #unused = new Map<SharedFeed, Cancel>()
 
   constructor(node: LightNode) {

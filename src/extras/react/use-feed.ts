@@ -1,15 +1,20 @@
-import { useMemo, useState, useSyncExternalStore } from 'react'
+import { useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
+import { warnOnce } from '../../base/lib/input.ts'
 import type { LightNode } from '../../node/light-node.ts'
 import { toFeedSettings } from '../../store/feed/create-feed.ts'
 import type { StoreCriteria } from '../../store/model/criteria.ts'
 import { createFeedSource, type UseFeedOptions, type UseFeedResult } from './feed-source.ts'
 import { useNode } from './use-node.ts'
 
+/** A user who switches feeds just as their pages arrive won't do so more often than this in a row. */
+const MAX_MISSES = 3
+
 /**
  * Lists the newest messages, adds new ones as they arrive, and loads older ones on request, as {@link createFeed} does. It never throws:
  * an invalid argument or a rejected promise becomes `error`, with the status `failed`.
  *
- * You can write the criteria and the options inline. The hook opens another feed when one of their values or the codec's `keyId` changes.
+ * You can write the criteria and the options inline. The hook opens another feed when one of their values or the codec's `keyId` changes,
+ * so keep a time such as `new Date()` in state.
  *
  * Components share a feed if they have the same light node and values, and started with the same codec and strategy objects. A feed
  * that no component uses is kept for five minutes, so its pages are still there when the user comes back.
@@ -39,7 +44,27 @@ export function useFeed<T>(
     () => createFeedSource(outcome, { key, component, criteria, options: firstOptions }),
     [outcome.node, outcome.error, key]
   )
-  return useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
+  const state = useSyncExternalStore(source.subscribe, source.getState, source.getFirstState)
+  useLoopWarning(source.getState, state)
+  return state
+}
+
+/** With a time such as `new Date()`, the render that would show a feed's first page opens another feed instead, over and over. */
+function useLoopWarning<T>(getState: () => UseFeedResult<T>, { status }: UseFeedResult<T>): void {
+  const last = useRef({ getState, status, misses: 0 })
+  useEffect(() => {
+    const before = last.current
+    const isMiss =
+      before.getState !== getState &&
+      before.status === 'loading' &&
+      before.getState().status === 'ready'
+    last.current = { getState, status, misses: isMiss ? before.misses + 1 : 0 }
+    if (last.current.misses > MAX_MISSES) {
+      warnOnce(
+        'useFeed opens another feed on every render; keep a time such as new Date() in state'
+      )
+    }
+  })
 }
 
 /** Returns the same text for arguments that are written again with the same values, or with another initial page. */

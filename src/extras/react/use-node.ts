@@ -3,7 +3,7 @@ import { isPromise } from '../../base/lib/async/when-ready.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { LightNode } from '../../node/light-node.ts'
 
-/** A light node, the reason why there is none, or neither while it is awaited. */
+/** A light node, the reason why there is none, or neither while the promise is pending. */
 export interface NodeOutcome {
   readonly node?: LightNode | undefined
   readonly error?: Error | undefined
@@ -15,30 +15,37 @@ type MaybeNode = LightNode | null | undefined
 const OUTCOMES = /* @__PURE__ */ new WeakMap<object, NodeOutcome>()
 const NO_OUTCOME: NodeOutcome = {}
 
-/** If this many renders in a row bring a new promise with a new outcome, the component calls `createLightNode` while it renders. */
+/** If more renders than this in a row bring a new promise with a new outcome, the component calls `createLightNode` while it renders. */
 const MAX_CHANGES = 3
 const LOOP = 'is a new light node on every render; create it once, outside the component'
 
 /** Unwraps a promise. Keeps the last outcome while a new promise is pending, because an async function returns a new one for each render. */
 export function useNode(given: MaybeNode | PromiseLike<MaybeNode>): NodeOutcome {
   const [last, setLast] = useState(NO_OUTCOME)
-  const changes = useRef(0)
+  const streak = useRef({ outcome: NO_OUTCOME, changes: 0 })
   const plain = useMemo(() => (isPromise(given) ? undefined : toOutcome(given)), [given])
   const known = isPromise(given) ? OUTCOMES.get(given) : plain
+  if (isPromise(given) && known === undefined) {
+    given.then(undefined, () => {}) // The effect comes too late to handle a rejection, and on a server it never runs.
+  }
 
   useEffect(() => {
     if (!isPromise(given) || known !== undefined) {
-      changes.current = 0
+      streak.current.changes = 0
       setLast(isPromise(given) && known ? known : NO_OUTCOME)
       return undefined
     }
     let isCurrent = true
     const settle = (outcome: NodeOutcome): void => {
       OUTCOMES.set(given, outcome)
-      const isNew = outcome.node !== last.node || outcome.error !== last.error
-      if (isCurrent && isNew && changes.current++ <= MAX_CHANGES) {
-        const isLoop = changes.current > MAX_CHANGES
-        setLast(isLoop ? { error: new InvalidArgumentError('node', LOOP) } : outcome)
+      if (isCurrent) {
+        const changes = isSame(outcome, streak.current.outcome) ? 0 : streak.current.changes + 1
+        const next =
+          changes > MAX_CHANGES ? { error: new InvalidArgumentError('node', LOOP) } : outcome
+        streak.current = { outcome, changes }
+        if (!isSame(next, last)) {
+          setLast(next)
+        }
       }
     }
     given.then(
@@ -50,6 +57,11 @@ export function useNode(given: MaybeNode | PromiseLike<MaybeNode>): NodeOutcome 
     }
   }, [given, last])
   return known ?? last
+}
+
+/** An async function throws a new error each time. */
+function isSame(a: NodeOutcome, b: NodeOutcome): boolean {
+  return a.node === b.node && a.error?.message === b.error?.message
 }
 
 function toOutcome(node: MaybeNode): NodeOutcome {
