@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { StoreClient } from 'waku-light'
 import type { LightNode, LightNodeOptions } from 'waku-light/node'
 import { parseAddress } from '../../src/base/peers/model/addresses.ts'
+import { hooksOf } from '../../src/base/peers/transport/connection-hooks.ts'
 import { serviceNodes } from '../browser/service-nodes.ts'
 import type { ServiceNodes } from '../browser/start-service-nodes.ts'
 import { HOST_NAMES, HOSTS } from '../helpers/hosts.ts'
@@ -55,6 +56,8 @@ for (const host of HOST_NAMES) {
       nodes.push(node)
       return node
     }
+    const headStartOf = ({ streamHost }: LightNode) =>
+      hooksOf(streamHost.getConnections()[0]!).headStartMs
     /** Reads a page, and returns the nodes that are connected then. */
     async function read(node: LightNode) {
       const page = await new StoreClient(node).page({ contentTopics: ['/first-socket/1/a/plain'] })
@@ -65,8 +68,10 @@ for (const host of HOST_NAMES) {
     it('is opened before anything is awaited, and is the only one', async () => {
       const creating = create({ socket: null })
       expect(own.map(({ url }) => url)).to.deep.equal([urlOf(address)])
-      await read(await creating)
+      const node = await creating
+      await read(node)
       expect(own).to.have.length(1)
+      expect(headStartOf(node)).to.be.above(0).and.below(Infinity)
     })
 
     for (const [state, make] of Object.entries({ open: openSocket, connecting: startSocket })) {
@@ -74,7 +79,7 @@ for (const host of HOST_NAMES) {
         const socket = await make()
         const node = await create({ socket })
         expect(await read(node)).to.deep.equal([idOf(address)])
-        expect(own).to.deep.equal([])
+        expect([own, headStartOf(node)]).to.deep.equal([[], Infinity])
         await node.close()
         await reaches(socket, Platform.CLOSED)
       })
@@ -133,6 +138,8 @@ for (const host of HOST_NAMES) {
         expect(await caught(create({ ...options, socket }))).to.be.instanceOf(Error)
         await reaches(socket, Platform.CLOSED)
       }
+      await caught(create({ privateKey: { publicKey: {} } as never }))
+      await reaches(own.pop()!, Platform.CLOSED)
       const socket = await openSocket()
       const creating = create({ socket, optimisticNegotiation: false })
       expect(own).to.deep.equal([])

@@ -299,13 +299,17 @@ describe('the live feed in React [slow]', () => {
       a: args,
       b: `node, ${CRITERIA}, { pageSize: 20, filter: true, codec }`,
       otherCodec: `node, ${CRITERIA}, { codec: text() }`,
+      oneStrategy: `node, ${CRITERIA}, { codec, strategy: sources(1) }`,
+      otherStrategy: `node, ${CRITERIA}, { codec, strategy: sources(1) }`,
       polls: `node, ${CRITERIA}, { codec, filter: false }`
     })
-    for (const id of ['a', 'otherCodec', 'polls']) await says(id, 'ready ready m30 20')
+    const others = ['otherCodec', 'oneStrategy', 'otherStrategy', 'polls']
+    for (const id of ['a', ...others]) await says(id, 'ready ready m30 20')
     await loadOlder('a')
     await says('b', 'ready ready m10 40')
-    for (const id of ['otherCodec', 'polls']) await says(id, 'ready ready m30 20')
-    expect(await tab.evaluate('page.calls')).to.deep.equal({ page: 4, subscribe: 2 })
+    for (const id of others) await says(id, 'ready ready m30 20')
+    await waitFor('the subscriptions', () => tab.evaluate('page.calls.subscribe >= 4'))
+    expect(await tab.evaluate('page.calls')).to.deep.equal({ page: 6, subscribe: 4 })
 
     await call('probe', {})
     await tab.locator('#a').waitFor({ state: 'detached' })

@@ -62,8 +62,9 @@ describe('the feeds of useFeed', () => {
     expect(countTimers()).to.equal(before)
     const unmount = mount('used')
     await node.close()
+    expect(isKept('unused')).to.equal(false)
     unmount()
-    expect([isKept('unused'), isKept('used')]).to.deep.equal([false, false])
+    expect(isKept('used')).to.equal(false)
   })
 
   it('are not shared between the requests of a server, and read nothing there', async () => {
