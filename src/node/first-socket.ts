@@ -2,7 +2,12 @@
 import { tagOf } from '../base/lib/checks.ts'
 import { warnOnce } from '../base/lib/input.ts'
 import { splitAddresses } from '../base/peers/model/address-list.ts'
-import { parseServiceAddress, toPolicy, toUrl } from '../base/peers/model/addresses.ts'
+import {
+  formatAddress,
+  parseServiceAddress,
+  toPolicy,
+  toUrl
+} from '../base/peers/model/addresses.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import type { LightNodeOptions } from './light-node.ts'
 
@@ -28,27 +33,30 @@ export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSo
     throw new InvalidArgumentError('socket', 'must be a WebSocket, as from new WebSocket(url)')
   }
   const url = options && findFirstUrl(options)
+  if (url === undefined) {
+    return undefined
+  }
   if (socket !== undefined && socket.url !== url) {
-    warnOnce(
-      'the option socket was ignored; open it with the URL of the first service node, without any /p2p/ part'
-    )
-  } else if (socket !== undefined && url !== undefined && !(TAKEN in socket)) {
+    const cure = `open it with the URL of the first service node, ${formatAddress(url)}`
+    warnOnce(`the option socket was ignored; ${cure}`)
+  } else if (socket !== undefined && !(TAKEN in socket)) {
     Object.defineProperty(socket, TAKEN, { value: true })
+    socket.addEventListener('error', () => {}) // The `ws` package would throw if we close it while it connects.
     return { url, given: socket.readyState < socket.CLOSING ? socket : undefined }
   }
-  return url === undefined ? undefined : { url, given: undefined }
+  return { url, given: undefined }
 }
 
 function findFirstUrl(options: LightNodeOptions): string | undefined {
   try {
-    const [first = ''] = options.serviceNodes?.flatMap(splitAddresses) ?? []
+    const [first = ''] = [options.serviceNodes ?? []].flat().flatMap(splitAddresses)
     return toUrl(parseServiceAddress(first, toPolicy(options)).multiaddr)?.href
   } catch {
     return undefined // It is a TCP address, or the usual checks will say what is wrong.
   }
 }
 
-/** A socket of another realm has only the tag, and one of the `ws` package has only the class. */
+/** Accepts undici's sockets by their tag. Those of the `ws` package have none, and pass if that is the global `WebSocket`. */
 function isSocket(value: unknown): boolean {
   return (
     tagOf(value) === '[object WebSocket]' ||

@@ -7,7 +7,7 @@ export interface OpenSocket {
   readonly isQueued?: boolean | undefined
 }
 
-/** Opens a websocket in a browser. */
-export function openSocket(url: string): OpenSocket {
+/** Opens a websocket in a browser. It need not wait for the dial, as a socket in Node does. */
+export function openSocket(url: string, _dialed?: Promise<void>): OpenSocket {
   return { socket: new WebSocket(url), destroy: () => undefined, isQueued: true }
 }

@@ -22,11 +22,14 @@ const MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 /**
  * Opens a websocket in Node and gives access to its underlying socket, by means of a custom dispatcher of undici. Bundlers for
  * browsers replace this file by `open-socket.browser.ts` (see `browser` in package.json).
+ *
+ * @param dialed - holds back an early socket until its dial. An app may set a proxy just after `createLightNode`, as when an imported
+ * module makes that call, and a direct connection would reveal its IP address
  */
-export const openSocket: typeof openInBrowser = (url): OpenSocket => {
+export const openSocket: typeof openInBrowser = (url, dialed): OpenSocket => {
   // Reading `WebSocket` loads undici, which then sets its global dispatcher.
-  const [legacy, current] = typeof WebSocket === 'function' ? [1, 2].map(findDispatcher) : []
-  let dispatcher = legacy ?? current
+  let dispatcher =
+    typeof WebSocket === 'function' ? (findDispatcher(1) ?? findDispatcher(2)) : undefined
   const sockets: Destroyable[] = []
   let cause: string | undefined
   let isDispatched = false
@@ -42,16 +45,19 @@ export const openSocket: typeof openInBrowser = (url): OpenSocket => {
           return method.apply(handler, args) as unknown
         }
   }
-  const dispatch = (options: DispatchOptions, handler: Record<string, unknown>): unknown => {
+  const send = (options: DispatchOptions, handler: Record<string, unknown>): unknown => {
     isDispatched = true
     cause = undefined
     delete options.headers?.['sec-websocket-extensions'] // Encrypted traffic does not compress.
     // The `WebSocket` of undici 8 (Node.js 26) passes a new kind of handler, which older dispatchers reject.
-    if ('onRequestStart' in handler) {
-      dispatcher = current ?? legacy
-    }
+    const [legacy, current] = [1, 2].map(findDispatcher)
+    dispatcher = 'onRequestStart' in handler ? (current ?? legacy) : (legacy ?? current)
     // Over HTTP/2, we could only destroy the websocket's stream, not its connection.
     return dispatcher?.dispatch({ ...options, allowH2: false }, new Proxy(handler, { get }))
+  }
+  const dispatch: typeof send = (options, handler) => {
+    dialed?.then(() => send(options, handler)).catch(() => socket.close())
+    return dialed === undefined ? send(options, handler) : true
   }
   const wrapper = {
     dispatch,

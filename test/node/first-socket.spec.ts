@@ -121,7 +121,7 @@ for (const host of HOST_NAMES) {
         await caught(create({ socket, pingIntervalMs: -1 }))
       })
       expect(warnings).to.have.length(1)
-      expect(warnings[0]).to.include('the option socket was ignored')
+      expect(warnings[0]).to.include('the option socket was ignored').and.include(urlOf(address))
       expect(socket.readyState).to.equal(Platform.OPEN)
     })
 
@@ -133,13 +133,17 @@ for (const host of HOST_NAMES) {
     })
 
     it('is closed if the light node cannot be created, or `optimisticNegotiation` is off', async () => {
-      for (const options of [{ dialTimeoutMs: -1 }, { privateKey: { publicKey: {} } as never }]) {
+      for (const options of [
+        { dialTimeoutMs: -1 },
+        { serviceNodes: address as never },
+        { privateKey: { publicKey: {} } as never }
+      ]) {
         const socket = await openSocket()
         expect(await caught(create({ ...options, socket }))).to.be.instanceOf(Error)
         await reaches(socket, Platform.CLOSED)
       }
       await caught(create({ privateKey: { publicKey: {} } as never }))
-      await reaches(own.pop()!, Platform.CLOSED)
+      expect(own.pop()!.readyState).to.be.at.least(Platform.CLOSING)
       const socket = await openSocket()
       const creating = create({ socket, optimisticNegotiation: false })
       expect(own).to.deep.equal([])

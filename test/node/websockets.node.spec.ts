@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'chai'
-import { WebSocketServer } from 'ws'
+import { WebSocket as PackageSocket, WebSocketServer } from 'ws'
 import { createSocket } from '../../src/node/websockets.ts'
 import { caught, withCountedTimers } from './helpers/caught.ts'
 import { askEcho, BODY, closeLightNodes, nextChange, startLightNode } from './helpers/light-node.ts'
@@ -9,6 +9,11 @@ import { startBlackHole, startProxy, stopRawServers } from './helpers/raw-server
 import { startScriptedNode, stopScriptedNodes } from './helpers/scripted-node.ts'
 
 const PEER_ID = '12D3KooWGyCFqLm5mGxnDhCMnUxtgWTHfzLpoUq7FbqmSWXfKdmA'
+
+/** Where undici keeps its global dispatcher. */
+const version = Number.parseInt(process.versions.undici!, 10) >= 8 ? 2 : 1
+const key = Symbol.for(`undici.globalDispatcher.${version}`)
+const global = globalThis as Record<symbol, { dispatch(...args: unknown[]): unknown }>
 
 describe('createSocket', () => {
   afterEach(stopRawServers)
@@ -73,9 +78,6 @@ describe('a websocket in Node.js', () => {
   })
 
   it("uses the app's global dispatcher, and keeps a lower limit of that", async () => {
-    const version = Number.parseInt(process.versions.undici!, 10) >= 8 ? 2 : 1
-    const key = Symbol.for(`undici.globalDispatcher.${version}`)
-    const global = globalThis as Record<symbol, { dispatch(...args: unknown[]): unknown }>
     expect(WebSocket).to.be.a('function') // This loads undici.
     const original = global[key]!
     let calls = 0
@@ -125,6 +127,33 @@ describe('closingWebSockets', () => {
       await hole.until(0)
     })
   }
+
+  it('uses a global dispatcher that the app sets right after it has called createLightNode', async () => {
+    const service = await startScriptedNode()
+    const starting = startLightNode([service.address])
+    const original = global[key]!
+    let calls = 0
+    global[key] = { dispatch: (...args) => ++calls && original.dispatch(...args) }
+    try {
+      await askEcho(await starting)
+      expect([calls, service.accepted()]).to.deep.equal([1, 1])
+    } finally {
+      global[key] = original
+    }
+  })
+
+  it("closes the app's socket of the package ws while that connects", async () => {
+    const { port, address } = await startScriptedNode()
+    const original = WebSocket
+    Object.assign(globalThis, { WebSocket: PackageSocket })
+    try {
+      const socket = new WebSocket(`ws://127.0.0.1:${port}`)
+      await askEcho(await startLightNode([address], { socket, optimisticNegotiation: false }))
+      expect(socket.readyState).to.equal(WebSocket.CLOSED)
+    } finally {
+      globalThis.WebSocket = original
+    }
+  })
 
   it('closes the socket if the peer has another id than expected', async () => {
     const service = await startScriptedNode()

@@ -85,7 +85,7 @@ const APP = `
     return (
       <ul style={{ height: 500, overflow: 'auto', margin: 0, ...style }}>
         {feed.messages.toReversed().map(({ anchor, data }) => <li key={anchor} style={{ height: 20.43, flex: 'none' }}>{data}</li>)}
-        {feed.hasOlder && !feed.isLoadingOlder && <More load={feed.loadOlder} />}
+        {feed.hasOlder && <More {...feed} />}
       </ul>
     )
   }
