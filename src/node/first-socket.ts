@@ -22,10 +22,10 @@ export interface FirstSocket {
 }
 
 /**
- * Returns undefined unless the first address is a websocket address that may be dialed. The options need not be valid, because the app's
- * socket has to be closed then too.
+ * Returns undefined unless the first address is a websocket address that may be dialed. Runs before the other options are checked, so
+ * that the app's socket is closed even if one of them is invalid.
  *
- * @throws {@link InvalidArgumentError} if `socket` is something else
+ * @throws {@link InvalidArgumentError} if `socket` is not a WebSocket
  */
 export function claimFirstSocket(options: LightNodeOptions | undefined): FirstSocket | undefined {
   const socket = options?.socket ?? undefined

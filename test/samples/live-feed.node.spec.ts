@@ -348,7 +348,7 @@ describe('the live feed in React [slow]', () => {
     }
   })
 
-  it('keeps the initial page until the light node arrives, even if another component has none', async () => {
+  it('keeps the first initial page until the light node arrives, even if another component has none', async () => {
     const service = await open(30)
     await tab.evaluate(
       `page.scope.initialPage = ${JSON.stringify(await readPage(service.address))}`
@@ -360,6 +360,8 @@ describe('the live feed in React [slow]', () => {
     })
     await call('probe', both('undefined'))
     await says('list', 'ready connecting m10 20')
+    await tab.evaluate('page.scope.initialPage = { ...page.scope.initialPage, messages: [] }')
+    await call('probe', both('undefined'))
     await provideNode(service.address)
     await call('probe', both('node'))
     await says('list', 'ready connecting m10 20 ERR_NO_USABLE_PEER')

@@ -6,7 +6,7 @@ import type { StoreCriteria } from '../../store/model/criteria.ts'
 import { createFeedSource, type UseFeedOptions, type UseFeedResult } from './feed-source.ts'
 import { useNode } from './use-node.ts'
 
-/** A user who switches feeds just as their pages arrive won't do so more often than this in a row. */
+/** How many feeds in a row may be replaced just as their first page arrives, before we take it for a loop. */
 const MAX_MISSES = 3
 
 /**

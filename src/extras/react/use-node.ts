@@ -15,7 +15,7 @@ type MaybeNode = LightNode | null | undefined
 const OUTCOMES = /* @__PURE__ */ new WeakMap<object, NodeOutcome>()
 const NO_OUTCOME: NodeOutcome = {}
 
-/** If more renders than this in a row bring a new promise with a new outcome, the component calls `createLightNode` while it renders. */
+/** More new light nodes in a row than this mean that the component calls `createLightNode` on every render. */
 const MAX_CHANGES = 3
 const LOOP = 'is a new light node on every render; create it once, outside the component'
 
@@ -59,7 +59,7 @@ export function useNode(given: MaybeNode | PromiseLike<MaybeNode>): NodeOutcome 
   return known ?? last
 }
 
-/** An async function throws a new error each time. */
+/** Compares errors by their message, because an async function throws a new one on each call. */
 function isSame(a: NodeOutcome, b: NodeOutcome): boolean {
   return a.node === b.node && a.error?.message === b.error?.message
 }
