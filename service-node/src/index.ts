@@ -6,10 +6,13 @@
  */
 export type { AccessRequest, Authorize } from './access/authorize.ts'
 export type { Budget } from './access/budget.ts'
+export type { Validate } from './access/validate.ts'
 export type { Retention } from './archive/archive.ts'
+export type { RemoveResult } from './archive/remove-messages.ts'
 export type { Clock } from './clock.ts'
 export { ServiceNodeError, type ServiceNodeErrorCode } from './errors.ts'
 export type { FilterOptions } from './filter/subscriptions.ts'
+export type { RemoveOptions, RemoveTarget, TopicRange } from './input/removal.ts'
 export type { RateLimit, RateLimits } from './limits/rate-limiter.ts'
 export type { Logger } from './logger.ts'
 export {

@@ -2,6 +2,7 @@ import type { PrivateKey } from '@libp2p/interface'
 import { FILTER_LIMITS } from 'waku-light/wire'
 import type { Authorize } from './access/authorize.ts'
 import type { Budget, BudgetLimits } from './access/budget.ts'
+import type { Validate } from './access/validate.ts'
 import type { Retention } from './archive/archive.ts'
 import type { Clock } from './clock.ts'
 import {
@@ -74,6 +75,18 @@ export interface ServiceNodeOptions extends DeprecatedOptions {
    * @default everybody may
    */
   readonly authorize?: Authorize
+  /**
+   * Decides by a message's content whether the node accepts it, for example to refuse spam. The node
+   * calls it for each push that `authorize` admits, but not for messages from other nodes.
+   *
+   * Return `false` to refuse the message with status 400. The client reports it as `failed`. A
+   * message that the node has already stored is acknowledged, whatever the function returns.
+   *
+   * Up to 2048 calls can wait at a time, and 256 for one address. Further pushes get status 429.
+   *
+   * @default accepts all messages
+   */
+  readonly validate?: Validate
   /**
    * How much each address may push. Only new messages count, so a client can always repeat a push.
    *
@@ -287,11 +300,19 @@ export interface ResolvedOptions
       | 'applications'
       | 'origins'
       | 'authorize'
+      | 'validate'
       | 'budget'
     >,
     Pick<
       ServiceNodeOptions,
-      'shardCount' | 'privateKey' | 'keyFile' | 'tls' | 'admin' | 'applications' | 'authorize'
+      | 'shardCount'
+      | 'privateKey'
+      | 'keyFile'
+      | 'tls'
+      | 'admin'
+      | 'applications'
+      | 'authorize'
+      | 'validate'
     > {
   /** As browsers send them: in lower case, without a default port or a slash at the end. Undefined allows all. */
   readonly origins: readonly string[] | undefined

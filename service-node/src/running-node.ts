@@ -1,10 +1,12 @@
 import type { Connection, Listener } from '@libp2p/interface'
-import { ClusterMismatchError } from 'waku-light/errors'
+import { ClosedError, ClusterMismatchError } from 'waku-light/errors'
 import type { Sync } from 'waku-light/sync'
 import { AdminServer } from './admin/admin-server.ts'
+import { type RemoveResult, removeMessages } from './archive/remove-messages.ts'
 import { errorMessage } from './errors.ts'
 import { describeHealth } from './health.ts'
 import { toCertificate } from './input/certificate.ts'
+import { isDryRun, type RemoveOptions, type RemoveTarget, toSelection } from './input/removal.ts'
 import { setCertificate } from './limits/transports.ts'
 import type { Parts } from './parts.ts'
 import { PeerLeftError } from './protocols/metadata.ts'
@@ -18,6 +20,9 @@ const WATCH_INTERVAL_MS = 1_000
 /** Starts the parts of a node, maintains them, and closes them in the right order. */
 export class RunningNode {
   readonly #parts: Parts
+  readonly #closed = new AbortController()
+  /** Settles when all removals have ended. */
+  #removing: Promise<unknown> = Promise.resolve()
   #admin: AdminServer | undefined
   #sync: Sync | undefined
   #maintenanceTimer: NodeJS.Timeout | undefined
@@ -56,6 +61,19 @@ export class RunningNode {
 
   messageCount(): number {
     return this.#parts.archive.count
+  }
+
+  async remove(target: RemoveTarget, options: RemoveOptions = {}): Promise<RemoveResult> {
+    const { signal } = this.#closed
+    signal.throwIfAborted()
+    const dryRun = isDryRun(options)
+    const removal = removeMessages(this.#parts.archive, toSelection(target), { dryRun, signal })
+    this.#removing = Promise.allSettled([this.#removing, removal]).then(() => {})
+    const result = await removal
+    if (!dryRun) {
+      this.#parts.options.logger.info({ count: result.count }, 'messages removed')
+    }
+    return result
   }
 
   get resumed(): Promise<Resumed> {
@@ -210,6 +228,7 @@ export class RunningNode {
   async #close(): Promise<void> {
     const { faults, dialer, resume, access, subscriptions, node, fleet, archive, options } =
       this.#parts
+    this.#closed.abort(new ClosedError('the service node'))
     clearInterval(this.#maintenanceTimer)
     clearInterval(this.#watchTimer)
     faults.close()
@@ -222,6 +241,7 @@ export class RunningNode {
     subscriptions.close()
     await node.stop()
     await fleet.close()
+    await this.#removing
     // Last, because running requests may still store messages.
     await archive.close()
     options.logger.info({ peerId: this.peerId }, 'node closed')

@@ -1,7 +1,9 @@
 import { FaultLog } from './admin/fault-log.ts'
 import { openArchive } from './archive/open-archive.ts'
+import type { RemoveResult } from './archive/remove-messages.ts'
 import { describeListenError, ServiceNodeError } from './errors.ts'
 import { generateKey, loadKey } from './input/key-file.ts'
+import type { RemoveOptions, RemoveTarget } from './input/removal.ts'
 import { resolveOptions } from './input/resolve-options.ts'
 import { ConnectionLimits } from './limits/connection-limits.ts'
 import type { ServiceNodeOptions } from './options.ts'
@@ -22,6 +24,22 @@ export interface ServiceNode {
   relayPeerCount(pubsubTopic: string): number
   /** The number of messages in the archive. */
   messageCount(): number
+  /**
+   * Removes messages from the node's database for good. The node won't store them again, whoever
+   * sends them. Other databases and clients keep their copies.
+   *
+   * Unlike the `remove` command, this method removes a topic's messages without confirmation. Pass
+   * `dryRun` to count them first. If it fails halfway, call it again to remove the rest.
+   *
+   * @throws An {@link InvalidArgumentError} if an argument is invalid. Nothing is removed then.
+   * @throws A {@link ServiceNodeError} if the database fails.
+   * @throws A {@link ClosedError} if the node is closed before the removal ends.
+   * @example
+   * ```ts
+   * await serviceNode.remove({ contentTopic: '/my-app/1/lobby/json', since: new Date('2027-01-03') })
+   * ```
+   */
+  remove(target: RemoveTarget, options?: RemoveOptions): Promise<RemoveResult>
   /**
    * The result of the first resume, which fetches the messages that were relayed while the node was down. Never rejects. Later results
    * are in the log and the metrics.

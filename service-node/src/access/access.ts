@@ -6,6 +6,7 @@ import { type AccessRequest, Authorizer } from './authorize.ts'
 import { Budgets, toPresenceLimits } from './budget.ts'
 import type { Caller } from './caller.ts'
 import { Refusal, type RefusalReason } from './refusal.ts'
+import { Validator } from './validate.ts'
 import { type Searches, VisiblePages } from './visible-pages.ts'
 
 /** Protocols that give a peer every message, so that a restricted node speaks them only with named peers. */
@@ -17,6 +18,7 @@ export interface AccessInit {
     | 'applications'
     | 'requireContentTopics'
     | 'authorize'
+    | 'validate'
     | 'budget'
     | 'maxConnectionsPerAddress'
     | 'peers'
@@ -34,13 +36,15 @@ const WARNINGS: Partial<Record<RefusalReason, string>> = {
   application: 'refused a topic of another application. If it is yours, add it with --application',
   budget:
     'an address has used up its budget. If these are your users, raise --budget-messages and --budget-bytes',
-  busy: 'refused a request, because too many are being checked. Make authorize answer sooner'
+  busy: 'refused a request, because too many are being checked. Make authorize and validate answer sooner'
 }
 
 /** Decides who may do what, by `applications`, `requireContentTopics`, `authorize` and `budget`. */
 export class Access {
   /** Whether any of these options is set. */
   readonly isRestricted: boolean
+  /** Undefined without the option `validate`, which does not make the node restricted. */
+  readonly validator: Validator | undefined
   readonly #init: AccessInit
   readonly #named: Set<string>
   readonly #authorizer: Authorizer | undefined
@@ -58,6 +62,7 @@ export class Access {
       stored: [new Budgets(budget, init.nowMs)],
       ephemeral: [new Budgets(presence, init.nowMs), new Budgets(budget, init.nowMs)]
     }
+    this.validator = init.options.validate && new Validator(init.options.validate, logger)
     this.#authorizer =
       authorize &&
       new Authorizer(
@@ -195,10 +200,11 @@ export class Access {
     }
   }
 
-  /** Ends the requests that wait for `authorize` or search the archive. */
+  /** Ends the requests that wait for `authorize` or `validate`, or search the archive. */
   close(): void {
     this.#searches.isClosed = true
     this.#authorizer?.close()
+    this.validator?.close()
   }
 
   readonly #serves = (contentTopic: string): boolean =>

@@ -1,4 +1,4 @@
-import { errorMessage } from '../errors.ts'
+import { type CallResult, Calls } from './calls.ts'
 import { Outages } from './outages.ts'
 
 /** What a client wants to do. */
@@ -22,26 +22,13 @@ export type Authorize = (request: AccessRequest) => boolean | Promise<boolean>
 /** Undefined admits the request. */
 export type Verdict = undefined | 'authorize' | 'authorize-down' | 'authorize-failed' | 'busy'
 
-/** A filter client waits five seconds. Unless an answer reaches it by then, it asks again and again. */
-const TIMEOUT_MS = 3000
-
-/** Limits of the calls that have not answered yet. One network cannot use up the total. */
-const MAX_PENDING = 2048
-const MAX_PENDING_PER_NETWORK = 256
-
-interface Call {
-  readonly verdict: Promise<Verdict>
-  end(verdict: Verdict): void
-}
-
-/** Calls the operator's `authorize`, with limits on time and number. Equal requests that overlap share one call. */
+/** Calls the operator's `authorize`. Equal requests that overlap share one call. */
 export class Authorizer {
   readonly #authorize: Authorize
   readonly #onFailure: (reason: string) => void
   readonly #outages: Outages
-  readonly #pending = new Map<string, Call>()
-  readonly #pendingByNetwork = new Map<string, number>()
-  #isClosed = false
+  readonly #calls = new Calls()
+  readonly #pending = new Map<string, Promise<Verdict>>()
 
   constructor(authorize: Authorize, onFailure: (reason: string) => void, nowMs = Date.now) {
     this.#authorize = authorize
@@ -52,76 +39,38 @@ export class Authorizer {
   /** Never rejects. */
   async ask(request: AccessRequest, network: string): Promise<Verdict> {
     const key = JSON.stringify(request)
-    const running = this.#pending.get(key)
-    if (running !== undefined) {
-      return await running.verdict
+    let verdict = this.#pending.get(key)
+    if (verdict === undefined) {
+      const authorize = this.#authorize
+      verdict = this.#calls
+        .run(() => authorize(request), network)
+        .then((result) => {
+          this.#pending.delete(key)
+          return this.#judge(request, result)
+        })
+      this.#pending.set(key, verdict)
     }
-    const isFull =
-      this.#pending.size >= MAX_PENDING ||
-      (this.#pendingByNetwork.get(network) ?? 0) >= MAX_PENDING_PER_NETWORK
-    return isFull || this.#isClosed ? 'busy' : await this.#call(key, request, network)
+    return await verdict
   }
 
   /** Stops waiting for answers. */
   close(): void {
-    this.#isClosed = true
-    for (const call of this.#pending.values()) {
-      call.end('busy')
-    }
+    this.#calls.close()
   }
 
-  #call(key: string, request: AccessRequest, network: string): Promise<Verdict> {
-    const { promise, resolve } = Promise.withResolvers<Verdict>()
-    const end = (verdict: Verdict, failure?: string): void => {
-      if (this.#pending.get(key)?.verdict === promise) {
-        clearTimeout(timer)
-        this.#pending.delete(key)
-        this.#count(network, -1)
-        resolve(this.#weigh(request, verdict))
-        if (failure !== undefined) {
-          this.#onFailure(failure)
-        }
-      }
+  #judge(request: AccessRequest, result: CallResult): Verdict {
+    if (result === 'busy') {
+      return result
     }
-    const timer = setTimeout(end, TIMEOUT_MS, 'authorize-failed', `no answer in ${TIMEOUT_MS} ms`)
-    this.#pending.set(key, { verdict: promise, end })
-    this.#count(network, 1)
-    const authorize = this.#authorize
-    new Promise<unknown>((answer) => answer(authorize(request))).then(
-      (answer) =>
-        answer === true
-          ? end(undefined)
-          : end(
-              'authorize',
-              answer ? `it returned a ${typeof answer} in place of true` : undefined
-            ),
-      (error: unknown) => end('authorize-failed', describe(error))
-    )
-    return promise
-  }
-
-  #weigh(request: AccessRequest, verdict: Verdict): Verdict {
-    if (verdict === 'authorize-failed') {
-      return this.#outages.add(request) ? 'authorize-down' : verdict
+    if ('failure' in result) {
+      this.#onFailure(result.failure)
+      return this.#outages.add(request) ? 'authorize-down' : 'authorize-failed'
     }
     this.#outages.end(request)
-    return verdict
-  }
-
-  #count(network: string, change: number): void {
-    const count = (this.#pendingByNetwork.get(network) ?? 0) + change
-    if (count > 0) {
-      this.#pendingByNetwork.set(network, count)
-    } else {
-      this.#pendingByNetwork.delete(network)
+    const { answer } = result
+    if (answer && answer !== true) {
+      this.#onFailure(`it returned a ${typeof answer} in place of true`)
     }
-  }
-}
-
-function describe(error: unknown): string {
-  try {
-    return errorMessage(error)
-  } catch {
-    return 'it threw a value that has no text'
+    return answer === true ? undefined : 'authorize'
   }
 }

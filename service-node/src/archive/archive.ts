@@ -3,6 +3,7 @@ import type { ArchivedMessage } from './archived-message.ts'
 import type { MessageKey } from './key-reader.ts'
 import type { ArchiveKey } from './order.ts'
 import type { Page, PageQuery } from './page-reader.ts'
+import type { Removals } from './tombstones.ts'
 
 /** How long messages are kept. */
 export interface Retention {
@@ -74,7 +75,7 @@ export interface NodeRecords {
 }
 
 /** The node's message archive: {@link SqliteArchive} or {@link PostgresArchive}. */
-export interface Archive {
+export interface Archive extends Removals {
   readonly pages: Pages
   readonly keys: {
     /** Yields keys from `timeStart` (inclusive) to `timeEnd` (exclusive). Messages added or deleted meanwhile may or may not be included. */
@@ -91,7 +92,7 @@ export interface Archive {
   /** Returns the timestamp of the oldest message, or 0 without messages. */
   findOldestTimestamp(): Awaitable<bigint>
   /**
-   * Inserts a message, unless it exists.
+   * Inserts a message, unless it exists or has been removed.
    *
    * @returns resolves once the message is committed, with true if it is new
    * @throws {@link ServiceNodeError} `ERR_DATABASE` if the commit fails. Nothing of the transaction is stored then
@@ -104,13 +105,15 @@ export interface Archive {
    * @throws as {@link Archive.insert}
    */
   insertAll(messages: readonly ArchivedMessage[], marks?: Marks): Promise<readonly boolean[]>
+  /** False if it is known without waiting that no message with this timestamp has been removed. On PostgreSQL, that may be a second old. */
+  mayBeRemoved(timestamp: bigint): boolean
   /** The value of a mark; undefined if it is not set. */
   getMark(key: string): Awaitable<Mark>
   /** Calls a listener for new messages after their commit, and ignores its errors. Returns a function that removes it. */
   subscribe(listener: (added: readonly ArchivedMessage[]) => void): () => void
   /** Returns the size of the database on disk, with its indexes. */
   measureBytes(): Awaitable<number>
-  /** Deletes messages that are too old. */
+  /** Deletes messages that are too old, and the tombstones of those that would be gone by now. */
   prune(): Awaitable<void>
   /** Limits the size of the database, in pages. Beyond it, commits fail as on a full disk. For tests. */
   limitPages?(maxPages: number): void

@@ -19,10 +19,12 @@ import { openInPlace, SqliteSource } from './sqlite-source.ts'
 export interface CopyProgress {
   /** What the source had at the start. Undefined if counting took too long. */
   readonly total: number | undefined
-  /** The messages of the source that are in the target now. */
+  /** The messages of the source that are in the target now, or were removed from it. */
   readonly done: number
   /** Those of them that the target lacked. */
   readonly added: number
+  /** Those of them that were removed from the target, and so are not copied. */
+  readonly removed: number
 }
 
 /** A transaction has at most this many messages, and about this many bytes. That bounds the memory. */
@@ -71,12 +73,15 @@ async function copy(
   target: Archive,
   onProgress: (progress: CopyProgress) => void
 ): Promise<CopyProgress> {
-  const progress = { total: await reading(() => source.count()), done: 0, added: 0 }
+  const progress = { total: await reading(() => source.count()), done: 0, added: 0, removed: 0 }
   onProgress({ ...progress })
   for (let after: Key | undefined = BEFORE_ALL; after !== undefined; ) {
     const start: Key = after
     const keys = await reading(() => source.readKeys(start, BATCH_KEYS))
-    const missing = await writing(() => findMissing(target, keys))
+    const absent = await writing(() => findMissing(target, keys))
+    const tombstones = await writing(() => target.findRemoved(absent.map(({ hash }) => hash)))
+    const missing = absent.filter((_, index) => tombstones[index] === undefined)
+    progress.removed += absent.length - missing.length
     progress.done += keys.length - missing.length
     do {
       const messages =

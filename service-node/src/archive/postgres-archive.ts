@@ -4,25 +4,32 @@ import { type Archive, type ArchiveInit, type Mark, PROBE } from './archive.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isBadValue, isDown, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
+import type { Key } from './message-source.ts'
 import { PostgresDatabase, type Queryable, query } from './postgres-database.ts'
 import { PostgresNodes } from './postgres-nodes.ts'
 import { PostgresPages } from './postgres-pages.ts'
 import { prepareSchema, readMark, setMarks } from './postgres-schema.ts'
 import { MAX_DELETED, PostgresSpace } from './postgres-space.ts'
+import { addTombstones, findTombstones, forgetTombstones } from './postgres-tombstones.ts'
 import { DIGEST_PREFIX, toColumn } from './postgres-topics.ts'
 import { createProbe } from './probe.ts'
-import { assertKeepsMessages, findRetentionStart, isNearLimit } from './retention.ts'
+import { assertKeepsMessages, findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
+import { decodeSummary, SUMMARY_KEY, TOMBSTONE_PREFIX } from './tombstones.ts'
 
 const SMALL_PROBE_BYTES = 1_000
 
 const KEYS_SQL = toKeysSql(`starts_with(content_topic, '${DIGEST_PREFIX}')`)
+/** The planner could turn NOT EXISTS into a join, which may change the order of the rows. */
 const INSERT = `
   INSERT INTO messages (timestamp, hash, received_time, digest, pubsub_topic, content_topic, message)
-  SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::float8[], $4::bytea[], $5::text[], $6::text[], $7::bytea[])
+  SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::float8[], $4::bytea[], $5::text[], $6::text[], $7::bytea[]) AS new (timestamp, hash)
+  WHERE (SELECT true FROM marks WHERE key = '${TOMBSTONE_PREFIX}' || encode(new.hash, 'hex')) IS NULL
   ON CONFLICT DO NOTHING RETURNING hash`
 
 /** Time between two attempts to reach a database that is down. */
 const RETRY_MS = 1_000
+/** Time between two checks whether another process has removed messages. */
+const WATCH_REMOVALS_MS = 1_000
 /** Largest number of insertions in a transaction. */
 const MAX_BATCH = 500
 /** Largest number of pending insertions. More are refused, because the database is too slow or down. */
@@ -63,6 +70,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   #count = 0
   /** What is left of the limit on bytes. */
   #room = Infinity
+  #removals = decodeSummary(undefined)
   #lastError: Error | undefined
 
   constructor(init: ArchiveInit) {
@@ -73,6 +81,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     this.#space = maxBytes === Infinity ? undefined : new PostgresSpace(this.#database, maxBytes)
     this.pages = new PostgresPages(this.#database)
     this.keys = new KeyReader((...values) => query<KeyRow>(this.#database, KEYS_SQL, values))
+    void this.#watchRemovals()
   }
 
   /** Creates the tables if they do not exist. If the database is down, tries again until it is back. */
@@ -135,6 +144,23 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     return await readMark(this.#database, key)
   }
 
+  mayBeRemoved(timestamp: bigint): boolean {
+    return timestamp <= this.#removals.newest && this.#lastError === undefined
+  }
+
+  findRemoved(hashes: readonly Uint8Array[]): Promise<(bigint | undefined)[]> {
+    return findTombstones(this.#database, hashes)
+  }
+
+  remove(keys: readonly Key[]): Promise<number> {
+    return addTombstones(this.#database, keys)
+  }
+
+  async finishRemoval(): Promise<void> {
+    this.#removals = decodeSummary(await this.getMark(SUMMARY_KEY))
+    await this.#recount()
+  }
+
   async measureBytes(): Promise<number> {
     const sql = "SELECT pg_total_relation_size(to_regclass('messages')) AS bytes"
     const [row] = await query<{ bytes: bigint | null }>(this.#database, sql)
@@ -148,20 +174,12 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     await this.#deleteUntil(findRetentionStart(this.#init), new Uint8Array())
     // Otherwise only the next push would show that nothing can be stored. It is small, because it leaves a dead row each time.
     await this.#probe(SMALL_PROBE_BYTES).catch(() => {}) // `lastError` has the reason.
-    if (this.#space !== undefined) {
-      await this.#trim()
-      return
+    if (this.#space === undefined) {
+      await this.#deleteBeyondCount()
     }
-    const [excess] = await query<{ timestamp: bigint; hash: Uint8Array }>(
-      this.#database,
-      'SELECT timestamp, hash FROM messages ORDER BY timestamp DESC, hash DESC OFFSET ? LIMIT 1',
-      [Math.min(this.#init.retention.maxCount, Number.MAX_SAFE_INTEGER)]
-    )
-    if (excess !== undefined) {
-      await this.#deleteUntil(excess.timestamp, excess.hash)
-    }
-    const [row] = await query<{ count: bigint }>(this.#database, 'SELECT count(*) FROM messages')
-    this.#count = Number(row?.count ?? 0)
+    await this.#recount()
+    const oldest = this.isFull ? await this.findOldestTimestamp() : undefined
+    await forgetTombstones(this.#database, findKeptSince(this.#init, oldest), this.#closed.signal)
   }
 
   async close(): Promise<void> {
@@ -179,6 +197,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
         assertKeepsMessages(this.#init.retention)
       }
       await setMarks(client, PROBE)
+      this.#removals = decodeSummary(await readMark(client, SUMMARY_KEY))
     })
     if (!this.#isPrepared) {
       await this.#space?.measure()
@@ -197,6 +216,47 @@ export class PostgresArchive extends BatchingArchive implements Archive {
       )
       await client.query('ROLLBACK TO probe')
     })
+  }
+
+  async #deleteBeyondCount(): Promise<void> {
+    const [excess] = await query<{ timestamp: bigint; hash: Uint8Array }>(
+      this.#database,
+      'SELECT timestamp, hash FROM messages ORDER BY timestamp DESC, hash DESC OFFSET ? LIMIT 1',
+      [Math.min(this.#init.retention.maxCount, Number.MAX_SAFE_INTEGER)]
+    )
+    if (excess !== undefined) {
+      await this.#deleteUntil(excess.timestamp, excess.hash)
+    }
+  }
+
+  async #recount(): Promise<void> {
+    if (this.#space !== undefined) {
+      await this.#trim()
+      return
+    }
+    const [row] = await query<{ count: bigint }>(this.#database, 'SELECT count(*) FROM messages')
+    this.#count = Number(row?.count ?? 0)
+  }
+
+  /** Follows the removals of other processes, and counts the messages when one has ended. Never rejects. */
+  async #watchRemovals(): Promise<void> {
+    const { signal } = this.#closed
+    for (let wasRunning = false; !signal.aborted; ) {
+      try {
+        await delay(WATCH_REMOVALS_MS, undefined, { signal, ref: false })
+        if (this.#isPrepared && this.#lastError === undefined) {
+          const { total } = this.#removals
+          this.#removals = decodeSummary(await this.getMark(SUMMARY_KEY))
+          const isRunning = this.#removals.total !== total
+          if (wasRunning && !isRunning) {
+            await this.#recount()
+          }
+          wasRunning = isRunning
+        }
+      } catch {
+        // `lastError` has the reason.
+      }
+    }
   }
 
   async #trim(): Promise<void> {

@@ -11,7 +11,9 @@ const WRITE = `
   INSERT INTO marks (key, value) VALUES (?, convert_to((?::jsonb || jsonb_build_object('seenAtMs', ${NOW_MS}))::text, 'UTF8'))
   ON CONFLICT (key) DO UPDATE SET value = excluded.value`
 
-const READ = `SELECT key, value, ${NOW_MS} AS now FROM marks WHERE starts_with(key, '${PREFIX}')`
+/** The range lets the index skip the tombstones. Its bounds are letters, because many collations ignore a slash. */
+const READ = `SELECT key, value, ${NOW_MS} AS now FROM marks
+  WHERE key > 'node' AND key < 'nodf' AND starts_with(key, '${PREFIX}')`
 
 /** See {@link NodeRecords}. */
 export class PostgresNodes implements NodeRecords {

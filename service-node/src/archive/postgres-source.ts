@@ -8,6 +8,13 @@ import { DIGEST_PREFIX } from './postgres-topics.ts'
 
 const TIMED_OUT = '57014'
 
+/** @throws if it is not the database of a node, or has another version */
+export async function assertIsOfNode(database: PostgresDatabase): Promise<void> {
+  if ((await inspectSchema(database)).tables.length < 2) {
+    throw new Error(NOT_OF_A_NODE)
+  }
+}
+
 /** Reads the PostgreSQL database of some nodes. It needs only the right to `SELECT`, and keeps no transaction open. */
 export class PostgresSource implements MessageSource {
   readonly #database: PostgresDatabase
@@ -24,9 +31,7 @@ export class PostgresSource implements MessageSource {
 
   /** @throws if it is not the database of a node, or has another version */
   async check(): Promise<void> {
-    if ((await inspectSchema(this.#database)).tables.length < 2) {
-      throw new Error(NOT_OF_A_NODE)
-    }
+    await assertIsOfNode(this.#database)
   }
 
   async count(): Promise<number | undefined> {

@@ -13,6 +13,12 @@ export function findRetentionStart({ now, retention }: ArchiveInit): bigint {
   return start > MIN_TIME ? start : MIN_TIME
 }
 
+/** Returns the timestamp before which no message would be left, even if none had been removed. */
+export function findKeptSince(init: ArchiveInit, oldestIfFull: bigint | undefined): bigint {
+  const start = findRetentionStart(init)
+  return oldestIfFull !== undefined && oldestIfFull > start ? oldestIfFull : start
+}
+
 /** Whether so little of `maxBytes` is left that it may be the gap of deleted messages. */
 export function isNearLimit(
   { retention, maxMessageBytes = 0 }: ArchiveInit,

@@ -6,12 +6,14 @@ import type { ArchivedMessage } from './archived-message.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
+import type { Key } from './message-source.ts'
 import { PageReader } from './page-reader.ts'
 import { createProbe } from './probe.ts'
-import { assertKeepsMessages, findRetentionStart, isNearLimit } from './retention.ts'
+import { assertKeepsMessages, findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
 import { SqliteFile } from './sqlite-file.ts'
 import { toOpenError } from './sqlite-schema.ts'
 import { SqliteSpace } from './sqlite-space.ts'
+import { eraseDeleted, SqliteTombstones } from './sqlite-tombstones.ts'
 
 /** Some versions of Node.js read a text only up to its first NUL. */
 const KEYS_SQL = toKeysSql("instr(CAST(content_topic AS BLOB), x'00') > 0")
@@ -33,6 +35,7 @@ const PROBE_INTERVAL_MS = 5_000
 interface Prepared {
   readonly pages: PageReader
   readonly space: SqliteSpace
+  readonly tombstones: SqliteTombstones
   readonly keys: StatementSync
   readonly insert: StatementSync
   readonly deleteOldest: StatementSync
@@ -53,6 +56,10 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   #count = 0
   /** Changes when another program writes to the database. */
   #version: unknown
+  /** The number of removals that `#count` reflects. */
+  #removedTotal = 0
+  /** Whether `#count` assumes that another program has done nothing but remove messages. */
+  #isCountAssumed = false
   #isClosed = false
   #lastError: Error | undefined
   /** Runs while there is an error, because load balancers send no pushes to a node that is not ready. */
@@ -66,7 +73,9 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     this.#file = new SqliteFile(init.database)
     try {
       this.#prepared = this.#prepare()
+      this.#database.exec('BEGIN')
       this.#recount()
+      this.#database.exec('COMMIT')
     } catch (cause) {
       this.#file.close()
       throw toOpenError(init.database, cause)
@@ -81,12 +90,16 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   }
 
   get count(): number {
-    return this.#count
+    try {
+      return this.#count - (this.#prepared.tombstones.total - this.#removedTotal)
+    } catch {
+      return this.#count // The database is closed, or fails.
+    }
   }
 
   get isFull(): boolean {
     return (
-      this.#count >= this.#init.retention.maxCount ||
+      this.count >= this.#init.retention.maxCount ||
       isNearLimit(this.#init, this.#prepared.space.room)
     )
   }
@@ -139,6 +152,25 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     return row?.value as Uint8Array | undefined
   }
 
+  mayBeRemoved(): boolean {
+    return true // A look-up does not have to wait.
+  }
+
+  findRemoved(hashes: readonly Uint8Array[]): (bigint | undefined)[] {
+    return hashes.map((hash) => this.#prepared.tombstones.find(hash))
+  }
+
+  remove(keys: readonly Key[]): number {
+    const deleted = this.#transact(() => this.#prepared.tombstones.add(keys))
+    this.#count -= deleted
+    this.#removedTotal += deleted
+    return deleted
+  }
+
+  async finishRemoval(): Promise<void> {
+    await eraseDeleted(() => this.#file.emptyLog())
+  }
+
   measureBytes(): number {
     return this.#file.bytes
   }
@@ -146,6 +178,9 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   prune(): void {
     if (this.#file.isOnFullDisk) {
       this.#probe() // Otherwise only the next push would show it.
+    }
+    if (this.#isCountAssumed) {
+      this.#version = undefined
     }
     const start = findRetentionStart(this.#init)
     try {
@@ -155,6 +190,10 @@ export class SqliteArchive extends BatchingArchive implements Archive {
           this.#count -= Number(changes)
           return Number(changes)
         })
+      }
+      const before = findKeptSince(this.#init, this.isFull ? this.findOldestTimestamp() : undefined)
+      for (let forgotten = MAX_DELETED; forgotten === MAX_DELETED; ) {
+        forgotten = this.#transact(() => this.#prepared.tombstones.forget(before, MAX_DELETED))
       }
     } catch (cause) {
       this.#onFailure(cause)
@@ -191,6 +230,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     return {
       pages: new PageReader(database),
       space: new SqliteSpace(database, this.#init.retention.maxBytes),
+      tombstones: new SqliteTombstones(database),
       keys,
       insert: database.prepare(INSERT),
       deleteOldest: database.prepare(DELETE_OLDEST),
@@ -198,11 +238,19 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     }
   }
 
-  /** Counts the messages if another program has changed them. */
+  /**
+   * Counts the messages if another program has changed them. Counting after each batch of the command `remove` would stall a large
+   * archive, so that waits for the next {@link SqliteArchive.prune}.
+   */
   #recount(): void {
     const version = this.#prepared.version.get()?.data_version
     if (version !== this.#version) {
-      this.#count = Number(this.#database.prepare('SELECT count(*) AS n FROM messages').get()?.n)
+      const { total } = this.#prepared.tombstones
+      this.#isCountAssumed = this.#version !== undefined && total > this.#removedTotal
+      this.#count = this.#isCountAssumed
+        ? this.count
+        : Number(this.#database.prepare('SELECT count(*) AS n FROM messages').get()?.n)
+      this.#removedTotal = total
       this.#version = version
     }
   }
@@ -270,7 +318,10 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   #write(batch: readonly Insertion[]): readonly (readonly boolean[])[] {
     const areNew = batch.map(({ messages, marks }) => {
       this.#setMarks(marks)
-      return messages.map((message) => this.#insertOne(message) > 0)
+      return messages.map(
+        (message) =>
+          this.#prepared.tombstones.find(message.hash) === undefined && this.#insertOne(message) > 0
+      )
     })
     this.#count += areNew.flat().filter(Boolean).length
     this.#deleteOldest(this.#count - this.#init.retention.maxCount)

@@ -67,14 +67,21 @@ export class SqliteFile {
     this.#isOpen = true
   }
 
-  /** Empties the log if it is larger than this. Does not wait for a backup that still reads it. */
+  /** Empties the log if it is larger than this. If that fails, the next commit tries again. */
   limitLog(maxBytes: number): void {
     if (this.#log !== undefined && fstatSync(this.#log).size > maxBytes) {
-      try {
-        this.#database.exec('PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(TRUNCATE)')
-      } catch {
-        // The log still has everything, and the next commit tries again.
-      }
+      this.emptyLog()
+    }
+  }
+
+  /** Moves the log into the database, and returns whether that has worked. Does not wait for a backup that still reads it. */
+  emptyLog(): boolean {
+    this.#database.exec('PRAGMA busy_timeout = 0')
+    try {
+      return this.#database.prepare('PRAGMA wal_checkpoint(TRUNCATE)').get()?.busy === 0
+    } catch {
+      return false // The log still has everything.
+    } finally {
       this.#database.exec(`PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}`)
     }
   }
@@ -140,7 +147,7 @@ function createFile(name: string): string {
 }
 
 /** A backup has no log, so a log beside it belongs to the database that it has replaced. SQLite would mix the two. */
-function removeStaleLog(path: string): void {
+export function removeStaleLog(path: string): void {
   if (existsSync(`${path}-wal`) && readHeader(path)?.usesLog === false) {
     rmSync(`${path}-shm`, { force: true })
     rmSync(`${path}-wal`)

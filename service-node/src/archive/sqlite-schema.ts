@@ -28,11 +28,17 @@ const SCHEMA = `
 `
 
 // Created separately because files of older releases lack this table. The schema version stays the same, since older releases ignore it.
-const MARKS = `
+export const MARKS = `
   CREATE TABLE IF NOT EXISTS marks (key TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT, WITHOUT ROWID
 `
 
-/** A reader holds up a writer only for a moment: when it repairs the index of the log, or closes as the last connection. */
+/**
+ * With FULL, a commit returns only when it is on disk, so acknowledged messages survive a crash or a power failure. `secure_delete`
+ * is on for all writes, because any of them can move a message and leave its text behind, where a later removal would miss it.
+ */
+export const WRITE_SETTINGS = 'PRAGMA synchronous = FULL; PRAGMA secure_delete = ON'
+
+/** A reader holds up a writer only for a moment: when it repairs the index of the log, or closes as the last connection. So does the command `remove`, for each batch. */
 export const BUSY_TIMEOUT_MS = 1_000
 
 const SQLITE_BUSY = 5
@@ -46,9 +52,8 @@ const SQLITE_LOCKED = 6
 export function openDatabase(file: string): DatabaseSync {
   const database = new DatabaseSync(file)
   try {
-    // With FULL, a commit returns only when it is on disk, so acknowledged messages survive a crash or a power failure.
     database.exec(
-      `PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL`
+      `PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}; PRAGMA journal_mode = WAL; ${WRITE_SETTINGS}`
     )
     database.exec('BEGIN IMMEDIATE; COMMIT')
     const version = Number(database.prepare('PRAGMA user_version').get()?.user_version)

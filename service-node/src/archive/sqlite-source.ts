@@ -35,13 +35,7 @@ export class SqliteSource implements MessageSource {
       if (process.platform !== 'win32') {
         this.#removeDrafts() // The open file stays readable, and an interruption leaves nothing behind.
       }
-      if (!isOfNode(this.#database)) {
-        throw new Error(NOT_OF_A_NODE)
-      }
-      const version = Number(this.#database.prepare('PRAGMA user_version').get()?.user_version)
-      if (version !== SCHEMA_VERSION) {
-        throw new Error(`it has schema version ${version}. Install a newer release`)
-      }
+      assertReadable(this.#database)
     } catch (error) {
       this.close()
       throw error
@@ -133,6 +127,17 @@ export function openInPlace(
   const database = new DatabaseSync(path, { readOnly: true })
   database.exec(`PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}`)
   return { database, isLocked: true }
+}
+
+/** @throws if it is not the database of a node, or has another version */
+export function assertReadable(database: DatabaseSync): void {
+  if (!isOfNode(database)) {
+    throw new Error(NOT_OF_A_NODE)
+  }
+  const version = Number(database.prepare('PRAGMA user_version').get()?.user_version)
+  if (version !== SCHEMA_VERSION) {
+    throw new Error(`it has schema version ${version}. Install a newer release`)
+  }
 }
 
 function openBackup(path: string, backup: string): DatabaseSync {

@@ -36,13 +36,14 @@ export async function runCopy(
   const [source, target] = [toDatabase(database), toDatabase(to, '--to')]
   const { copyMessages } = await import('../archive/copy-messages.ts')
   let reportedAtMs = -Infinity
-  const { done, added } = await copyMessages(source, target, (progress) => {
+  const { done, added, removed } = await copyMessages(source, target, (progress) => {
     if (performance.now() - reportedAtMs >= PROGRESS_INTERVAL_MS) {
       reportedAtMs = performance.now()
       report(formatProgress(progress))
     }
   })
-  return `copied ${added} ${added === 1 ? 'message' : 'messages'}; the target already had ${done - added}`
+  const skipped = removed === 0 ? '' : `; skipped ${removed} that had been removed from it`
+  return `copied ${added} ${added === 1 ? 'message' : 'messages'}; the target already had ${done - added - removed}${skipped}`
 }
 
 function formatProgress({ done, total }: CopyProgress): string {

@@ -1,4 +1,4 @@
-import { parseArgs } from 'node:util'
+import { type ParseArgsOptionsConfig, parseArgs } from 'node:util'
 import type { InvalidArgumentError } from 'waku-light/errors'
 import { errorMessage } from '../errors.ts'
 import { findSimilar } from '../input/text.ts'
@@ -108,9 +108,19 @@ export function parseDatabaseFlags(
   help?: boolean
 } {
   const text = { type: 'string' } as const
+  const options = { database: text, to: text, help: { type: 'boolean', short: 'h' } } as const
+  return parseCommandFlags(given, options, usage).values
+}
+
+/** Parses the arguments of a command, such as `remove`. */
+export function parseCommandFlags<Options extends ParseArgsOptionsConfig>(
+  given: readonly string[],
+  options: Options,
+  usage: string,
+  allowPositionals = false
+): ReturnType<typeof parseArgs<{ options: Options; allowPositionals: boolean }>> {
   try {
-    const options = { database: text, to: text, help: { type: 'boolean', short: 'h' } } as const
-    return parseArgs({ args: cleanFlags(given), options }).values
+    return parseArgs({ args: cleanFlags(given), options, allowPositionals })
   } catch (error) {
     // A stray argument may be a part of a password.
     const [problem] = errorMessage(error).split(/\. |\n|(?<=^Unexpected argument)/)

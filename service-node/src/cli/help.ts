@@ -16,6 +16,7 @@ const {
 export const HELP = `Usage: waku-light-service-node [options]
        waku-light-service-node backup --database <file> --to <file>
        waku-light-service-node copy --database <file|url> --to <file|url>
+       waku-light-service-node remove --database <file|url> <anchor|hash>...
 
 A Waku service node (relay, light push, store, filter) for development, tests and your own app's users.
 Before you put it on the internet, read waku-light-service-node/docs/deploying.md in node_modules.

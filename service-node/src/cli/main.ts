@@ -10,6 +10,7 @@ import { parseCommand, type RunCommand, readTls } from './cli-options.ts'
 import { runCopy } from './copy.ts'
 import { toFlagMessage, UsageError } from './flags.ts'
 import { HELP } from './help.ts'
+import { runRemove } from './remove.ts'
 
 const EXIT_FAILURE = 1
 const EXIT_USAGE = 2
@@ -30,6 +31,11 @@ export async function main(args: string[], options: ServiceNodeOptions = {}): Pr
     if (args[0]?.trim() === 'copy') {
       const result = await runCopy(args.slice(1), (line) => process.stderr.write(`${line}\n`))
       process.stdout.write(`${result}\n`)
+      return
+    }
+    if (args[0]?.trim() === 'remove') {
+      process.stdout.on('error', () => {}) // A pipe that closes early must not stop a removal halfway.
+      await runRemove(args.slice(1), (line) => process.stdout.write(`${line}\n`))
       return
     }
     const command = parseCommand(args)

@@ -12,23 +12,35 @@ const HOUR_MS = 3_600_000
  * @throws {@link InvalidArgumentError} naming the invalid option
  */
 export function toRestrictions(
-  { applications, origins, requireContentTopics = false, authorize, budget }: ServiceNodeOptions,
+  options: ServiceNodeOptions,
   maxMessageBytes: number
 ): Pick<
   ResolvedOptions,
-  'applications' | 'origins' | 'requireContentTopics' | 'authorize' | 'budget'
+  'applications' | 'origins' | 'requireContentTopics' | 'authorize' | 'validate' | 'budget'
 > {
+  const {
+    applications,
+    origins,
+    requireContentTopics = false,
+    authorize,
+    validate,
+    budget
+  } = options
   if (typeof requireContentTopics !== 'boolean') {
     throw new InvalidArgumentError('requireContentTopics', 'must be true or false')
   }
   if (authorize !== undefined && typeof authorize !== 'function') {
     throw new InvalidArgumentError('authorize', 'must be a function that returns true to admit')
   }
+  if (validate !== undefined && typeof validate !== 'function') {
+    throw new InvalidArgumentError('validate', 'must be a function that returns true to accept')
+  }
   return {
     applications: toItems('applications', applications)?.map(toApplication),
     origins: toItems('origins', origins)?.map(toOrigin),
     requireContentTopics,
     authorize,
+    validate,
     budget: budget === undefined ? undefined : toBudget(budget, maxMessageBytes)
   }
 }

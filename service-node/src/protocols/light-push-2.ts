@@ -20,6 +20,14 @@ import {
 import type { Service } from './service.ts'
 import { TOO_LARGE } from './warnings.ts'
 
+/** This version has no status codes, so clients match these words. */
+const REFUSAL_KINDS = {
+  400: 'validation failed',
+  403: 'forbidden',
+  429: 'TOO_MANY_REQUESTS',
+  503: 'TOO_MANY_REQUESTS'
+} as const
+
 /** Serves light push 2.0.0-beta1, with the same error texts as the reference node. */
 export function lightPush2(config: LightPushConfig): Service {
   return {
@@ -63,8 +71,7 @@ async function answer(
       : refuse(requestId, 'not_published_to_any_peer')
   } catch (error) {
     if (error instanceof Refusal) {
-      const kind = error.statusCode === 403 ? 'forbidden' : 'TOO_MANY_REQUESTS'
-      return refuse(requestId, `${kind}: ${error.message}`)
+      return refuse(requestId, `${REFUSAL_KINDS[error.statusCode]}: ${error.message}`)
     }
     log.debug({ reason: errorMessage(error) }, 'light push failed')
     return refuse(requestId, errorMessage(error))

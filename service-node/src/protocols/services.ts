@@ -2,6 +2,7 @@ import type { Access } from '../access/access.ts'
 import { Refusal } from '../access/refusal.ts'
 import type { Archive } from '../archive/archive.ts'
 import { describeForClient } from '../archive/database-errors.ts'
+import { SUMMARY_KEY } from '../archive/tombstones.ts'
 import { errorMessage } from '../errors.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { Logger } from '../logger.ts'
@@ -45,6 +46,8 @@ export function createServices(options: ResolvedOptions, init: ServicesInit): re
   const storeConfig: StoreConfig = {
     ...options,
     rateLimits: rateLimits.store,
+    findRemoved: async (hash) => (await archive.findRemoved([hash]))[0],
+    hasRemoved: async () => (await archive.getMark(SUMMARY_KEY)) !== undefined,
     open: (caller, contentTopics, isLookup) =>
       access.openPages(caller, archive.pages, contentTopics, isLookup)
   }

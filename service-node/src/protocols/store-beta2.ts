@@ -42,7 +42,8 @@ export function storeBeta2(config: StoreConfig): Service {
       }
       try {
         const pages = await config.open(caller, query.topics)
-        const after = query.cursor === undefined ? undefined : await findCursor(query.cursor, pages)
+        const after =
+          query.cursor === undefined ? undefined : await findCursor(query.cursor, pages, config)
         if (after === 'unknown') {
           return undefined
         }
@@ -118,7 +119,11 @@ async function readRows(
   }
 }
 
-async function findCursor(bytes: Uint8Array, pages: Pages): Promise<ArchiveKey | 'unknown'> {
+async function findCursor(
+  bytes: Uint8Array,
+  pages: Pages,
+  config: StoreConfig
+): Promise<ArchiveKey | 'unknown'> {
   let index: ReturnType<typeof decodeHistoryIndexBeta2>
   try {
     index = decodeHistoryIndexBeta2(bytes)
@@ -127,7 +132,8 @@ async function findCursor(bytes: Uint8Array, pages: Pages): Promise<ArchiveKey |
   }
   const { digest, receivedTime: time } = index
   const key = readCursorDigest(digest)
-  return key !== undefined && (await pages.hasReceivedDigest(time, key.digest))
+  return key !== undefined &&
+    ((await pages.hasReceivedDigest(time, key.digest)) || (await config.hasRemoved()))
     ? { time, ...key }
     : 'unknown'
 }

@@ -68,7 +68,7 @@ async function readPage(
   }
   try {
     const pages = await config.open(caller, contentTopics)
-    const after = cursor === undefined ? undefined : await findCursor(cursor, pages)
+    const after = cursor === undefined ? undefined : await findCursor(cursor, pages, config)
     if (after === 'unknown') {
       return refuse(requestId, HISTORY_ERROR.INVALID_CURSOR)
     }
@@ -109,7 +109,11 @@ function toCursor({ last, next }: Page): Uint8Array<ArrayBuffer> | undefined {
   })
 }
 
-async function findCursor(bytes: Uint8Array, pages: Pages): Promise<ArchiveKey | 'unknown'> {
+async function findCursor(
+  bytes: Uint8Array,
+  pages: Pages,
+  config: StoreConfig
+): Promise<ArchiveKey | 'unknown'> {
   let index: ReturnType<typeof decodeHistoryIndex>
   try {
     index = decodeHistoryIndex(bytes)
@@ -118,7 +122,8 @@ async function findCursor(bytes: Uint8Array, pages: Pages): Promise<ArchiveKey |
   }
   const { digest, receiverTime: time } = index
   const key = readCursorDigest(digest)
-  return key !== undefined && (await pages.hasTimestampDigest(time, key.digest))
+  return key !== undefined &&
+    ((await pages.hasTimestampDigest(time, key.digest)) || (await config.hasRemoved()))
     ? { time, ...key }
     : 'unknown'
 }

@@ -10,6 +10,13 @@ export interface StoreConfig {
    * @throws {@link Refusal}, as do the methods of the result
    */
   open(caller: Caller, contentTopics: readonly string[], isLookup?: boolean): Promise<Pages>
+  /** Returns the timestamp of a removed message. */
+  findRemoved(hash: Uint8Array): Promise<bigint | undefined>
+  /**
+   * Whether any message has been removed. A cursor of the older protocols has no hash that would tell whether it was that message's,
+   * so the node then continues from the position of any such cursor, as the reference node does.
+   */
+  hasRemoved(): Promise<boolean>
   /** Number of messages in a page if the query does not specify it. */
   readonly defaultPageLimit: number
   /** Largest number of messages in a page. */

@@ -104,7 +104,8 @@ async function readPage(
   const pages = await config.open(caller, request.contentTopics, request.messageHashes.length > 0)
   let after: ArchiveKey | undefined
   if (paginationCursor !== undefined) {
-    after = await pages.findHash(paginationCursor)
+    after =
+      (await pages.findHash(paginationCursor)) ?? (await findRemoved(paginationCursor, config))
     if (after === undefined) {
       return refuse(requestId, 300, 'BAD_RESPONSE: archive error: DRIVER_ERROR: cursor not found')
     }
@@ -131,6 +132,12 @@ async function readPage(
     messages,
     paginationCursor: cursor && Uint8Array.from(cursor)
   }
+}
+
+/** The cursor of a removed message stays valid. */
+async function findRemoved(hash: Uint8Array, config: StoreConfig): Promise<ArchiveKey | undefined> {
+  const time = await config.findRemoved(hash)
+  return time === undefined ? undefined : { time, hash }
 }
 
 function encodeRow({ hash, message, pubsubTopic }: PageRow): Uint8Array<ArrayBuffer> {

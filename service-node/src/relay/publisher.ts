@@ -1,5 +1,7 @@
 import type { PeerId } from '@libp2p/interface'
 import { toHex, type WakuMessage } from 'waku-light/message'
+import type { StoredMessage } from 'waku-light/store'
+import { decodeWakuMessage } from 'waku-light/wire'
 import type { Access } from '../access/access.ts'
 import { isOfApplications } from '../access/applications.ts'
 import type { Caller } from '../access/caller.ts'
@@ -33,10 +35,10 @@ export type PublishOutcome =
   | { readonly status: 'not-relayed' }
 
 export interface PublisherComponents {
-  readonly access: Pick<Access, 'check' | 'budgetOf'>
+  readonly access: Pick<Access, 'check' | 'budgetOf' | 'refuse' | 'validator'>
   /** Messages of other applications are relayed between named peers, but not archived. */
   readonly applications: readonly string[] | undefined
-  readonly archive: Pick<Archive, 'insert' | 'pages'>
+  readonly archive: Pick<Archive, 'insert' | 'pages' | 'findRemoved' | 'mayBeRemoved'>
   readonly backlog: Backlog
   readonly dropped: Pick<Dropped, 'add'>
   readonly fleet: Pick<Fleet, 'stateOf'>
@@ -82,6 +84,7 @@ export class Publisher {
     const isKept = this.#isKept(message, now)
     await this.#components.access.check(caller, 'push', [message.contentTopic])
     const row = this.#toRow(pubsubTopic, message, encoded)
+    await this.#validate(row, caller)
     await this.#accept(row, isKept, caller, message.ephemeral)
     const { backlog, resender } = this.#components
     const outgoing = toOutgoing(row)
@@ -129,6 +132,10 @@ export class Publisher {
     source: PeerId
   ): Promise<void> {
     const row = this.#toRow(pubsubTopic, message, encoded)
+    // Only these wait for the database, so that live messages flow while it is slow.
+    if (this.#components.archive.mayBeRemoved(row.timestamp) && (await this.#isRemoved(row))) {
+      return
+    }
     const outgoing = { ...toOutgoing(row), source }
     // Those of other applications would hold up this node's own messages.
     if (isOfApplications(message.contentTopic, this.#components.applications)) {
@@ -156,6 +163,27 @@ export class Publisher {
     return (await this.#components.archive.pages.findHash(hash)) !== undefined
   }
 
+  /** While the database fails, the answer is no. The archive itself never stores a removed message again. */
+  async #isRemoved({ hash, timestamp }: ArchivedMessage): Promise<boolean> {
+    try {
+      return (
+        timestamp !== 0n && (await this.#components.archive.findRemoved([hash]))[0] !== undefined
+      )
+    } catch {
+      return false
+    }
+  }
+
+  /** @throws {@link Refusal} unless the operator's `validate` accepts the message */
+  async #validate(row: ArchivedMessage, { network }: Caller): Promise<void> {
+    const { access } = this.#components
+    const reason = await access.validator?.ask(toCopy(row), network)
+    // A client repeats a push whose answer it has missed, and must not hear that a stored message has failed.
+    if (reason !== undefined && !(reason === 'validate' && (await this.#isArchived(row)))) {
+      throw access.refuse(reason)
+    }
+  }
+
   /** Archives a message and pushes it to subscribers. Only a new one counts against the budget, so a client can always repeat a push. */
   async #accept(
     row: ArchivedMessage,
@@ -173,7 +201,12 @@ export class Publisher {
     let isNew = false
     try {
       // Archive the message even if it was relayed before: it may have been ephemeral then, or too far from the node's clock.
-      isNew = !isKept || (await archive.insert(row))
+      const isInserted = isKept && (await archive.insert(row))
+      const isSuspect = isKept ? !isInserted : archive.mayBeRemoved(row.timestamp)
+      if (isSuspect && (await this.#isRemoved(row))) {
+        throw access.refuse('removed')
+      }
+      isNew = isInserted || !isKept
     } finally {
       if (!isNew) {
         refund?.()
@@ -240,6 +273,12 @@ export class Publisher {
       this.#relayed.delete(oldest)
     }
   }
+}
+
+/** Decodes a copy, so that the operator's code cannot change what is stored. */
+function toCopy({ hash, pubsubTopic, encoded }: ArchivedMessage): StoredMessage {
+  const message = decodeWakuMessage(Uint8Array.from(encoded))
+  return { ...message, messageHash: Uint8Array.from(hash), pubsubTopic }
 }
 
 function toOutgoing({ hash, pubsubTopic, encoded, timestamp }: ArchivedMessage): Outgoing {

@@ -73,12 +73,23 @@ export function toResumeArchive(
       }
     },
 
-    has: async (hashes) =>
-      await Promise.all(
+    async has(hashes) {
+      const areKnown = await Promise.all(
         hashes.map(
           async (hash) => dropped.has(hash) || (await archive.pages.findHash(hash)) !== undefined
         )
-      ),
+      )
+      // Removed messages count as dropped, so that `walkKeys` has their timestamps.
+      const absent = hashes.filter((_, index) => !areKnown[index])
+      const timestamps = await archive.findRemoved(absent)
+      for (const [index, hash] of absent.entries()) {
+        const timestamp = timestamps[index]
+        if (timestamp !== undefined) {
+          dropped.add({ hash, timestamp, pubsubTopic: '', contentTopic: '' })
+        }
+      }
+      return hashes.map((hash, index) => areKnown[index] === true || dropped.has(hash))
+    },
 
     async getCoverage(name) {
       inherited = fromFirstReleaseMark(

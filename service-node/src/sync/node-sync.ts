@@ -43,8 +43,14 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
   if (given === false) {
     return undefined
   }
+  const maxEntries =
+    Math.min(retention.maxCount, MAX_ENTRIES) + (options.applications ? MAX_DROPPED : 0)
   const sync = await createSync(
-    { node: toSyncNode(init), archive: toSyncArchive(archive, dropped, options), store },
+    {
+      node: toSyncNode(init),
+      archive: toSyncArchive(archive, dropped, options, maxEntries),
+      store
+    },
     {
       ...(given === true ? undefined : given),
       pubsubTopics: options.pubsubTopics,
@@ -54,8 +60,7 @@ export async function startSync(init: NodeSyncInit): Promise<Sync | undefined> {
           : undefined,
       serve: true,
       serveLookups: false,
-      maxEntries:
-        Math.min(retention.maxCount, MAX_ENTRIES) + (options.applications ? MAX_DROPPED : 0),
+      maxEntries,
       platform: { locks: undefined, now: () => Number(now() / 1_000_000n) }
     }
   )

@@ -1,0 +1,48 @@
+import type { StoredMessage } from 'waku-light/store'
+import type { Logger } from '../logger.ts'
+import { Calls } from './calls.ts'
+
+/**
+ * Decides whether the node accepts a pushed message. Only `true` accepts it. If the function throws
+ * or takes more than three seconds, the client is told to try again.
+ */
+export type Validate = (message: StoredMessage) => boolean | Promise<boolean>
+
+/** Calls the operator's `validate`. */
+export class Validator {
+  readonly #validate: Validate
+  readonly #logger: Logger
+  readonly #calls = new Calls()
+
+  constructor(validate: Validate, logger: Logger) {
+    this.#validate = validate
+    this.#logger = logger
+  }
+
+  /** Returns why the message is refused, or undefined to accept it. Never rejects. */
+  async ask(
+    message: StoredMessage,
+    network: string
+  ): Promise<undefined | 'validate' | 'validate-down' | 'busy'> {
+    const validate = this.#validate
+    const result = await this.#calls.run(() => validate(message), network)
+    if (result === 'busy') {
+      return result
+    }
+    if ('failure' in result) {
+      const text = 'validate failed, so the client was told to try again'
+      this.#logger.error({ reason: result.failure }, text)
+      return 'validate-down'
+    }
+    if (typeof result.answer !== 'boolean') {
+      const text = 'validate did not return true or false, so the message was refused'
+      this.#logger.error({ type: typeof result.answer }, text)
+    }
+    return result.answer === true ? undefined : 'validate'
+  }
+
+  /** Stops waiting for answers. */
+  close(): void {
+    this.#calls.close()
+  }
+}

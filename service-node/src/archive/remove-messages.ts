@@ -1,0 +1,80 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { fromHex, toHex } from 'waku-light/message'
+import type { Selection } from '../input/removal.ts'
+import { toDatabaseError } from './database-errors.ts'
+import type { Page, PageQuery, PageRow } from './page-reader.ts'
+import type { Removals } from './tombstones.ts'
+
+/** The result of {@link ServiceNode.remove}. */
+export interface RemoveResult {
+  /** The number of messages that were removed, or that would be without `dryRun`. */
+  readonly count: number
+  /** The hashes, in hex, of the named messages that the archive does not have. Empty when removing by topic. */
+  readonly notFound: readonly string[]
+}
+
+export interface RemoveCall {
+  readonly dryRun: boolean
+  /** Stops the removal between two batches. */
+  readonly signal?: AbortSignal
+  /** Called with each batch, newest first, once it has been removed. */
+  onRows?(rows: readonly PageRow[]): void
+}
+
+/** A node cannot write to SQLite while a batch is deleted, so a batch is small. */
+const BATCH = { limit: 250, maxBytes: 2 ** 21 }
+
+/** Newest first, so that readers stop seeing the messages soon, and a flood that goes on cannot keep the removal running. */
+const QUERY = { ...BATCH, order: 'timestamp-hash', forward: false, includeData: true } as const
+
+/**
+ * Removes messages in batches, and leaves the database to its nodes for half of the time.
+ *
+ * @throws {@link ServiceNodeError} `ERR_DATABASE` if the database fails, or the signal's reason. Earlier batches stay removed
+ */
+export async function removeMessages(
+  removals: Removals,
+  selection: Selection,
+  { dryRun, signal, onRows }: RemoveCall
+): Promise<RemoveResult> {
+  const notFound = new Set('hashes' in selection ? selection.hashes : [])
+  let count = 0
+  try {
+    for (const query of toQueries(selection)) {
+      let page: Page | undefined
+      do {
+        signal?.throwIfAborted()
+        const startedAtMs = performance.now()
+        page = await removals.pages.readPage({ ...query, after: page?.last })
+        const keys = page.rows.flatMap(({ hash, time }) =>
+          hash ? { hash, timestamp: BigInt(time) } : []
+        )
+        count += dryRun || keys.length === 0 ? keys.length : await removals.remove(keys)
+        keys.forEach(({ hash }) => notFound.delete(toHex(hash)))
+        onRows?.(page.rows.toReversed())
+        await delay(performance.now() - startedAtMs)
+      } while (page.next !== undefined)
+    }
+    if (!dryRun) {
+      await removals.finishRemoval()
+    }
+  } catch (cause) {
+    signal?.throwIfAborted()
+    const progress = count > 0 && !dryRun ? ` after removing ${count}` : ''
+    throw toDatabaseError(`cannot remove messages${progress}`, cause)
+  }
+  return { count, notFound: [...notFound] }
+}
+
+function* toQueries(selection: Selection): Generator<PageQuery> {
+  if ('hashes' in selection) {
+    for (let start = 0; start < selection.hashes.length; start += BATCH.limit) {
+      const hashes = selection.hashes.slice(start, start + BATCH.limit).map((hex) => fromHex(hex))
+      yield { ...QUERY, contentTopics: [], hashes }
+    }
+  } else {
+    const { contentTopic, since: timeFrom, until } = selection
+    const timeTo = until === undefined ? undefined : until - 1n
+    yield { ...QUERY, contentTopics: [contentTopic], timeFrom, timeTo }
+  }
+}

@@ -1,0 +1,60 @@
+// A removed message leaves a tombstone: a mark whose key has its hash, and whose value is its timestamp. Marks need no further
+// rights in PostgreSQL, and earlier releases ignore those that they do not know.
+import { toHex } from 'waku-light/message'
+import type { Awaitable, Mark, Pages } from './archive.ts'
+import type { Key } from './message-source.ts'
+
+/** The part of a database that removes messages. A node may be using the database meanwhile. */
+export interface Removals {
+  readonly pages: Pick<Pages, 'readPage'>
+  /** For each hash, returns the timestamp of its tombstone, or undefined if it has none. */
+  findRemoved(hashes: readonly Uint8Array[]): Awaitable<(bigint | undefined)[]>
+  /** Replaces messages with tombstones, and returns how many it has deleted. */
+  remove(keys: readonly Key[]): Awaitable<number>
+  /** Call this once after the last {@link Removals.remove}. */
+  finishRemoval(): Awaitable<void>
+}
+
+export const TOMBSTONE_PREFIX = 'removed/'
+
+/** Selects tombstones older than a parameter. The bounds are letters, because many collations of PostgreSQL ignore a slash. */
+export const IS_OLDER_TOMBSTONE = `key > 'removed' AND key < 'removee' AND value < ?`
+
+/** The mark from which a running node learns that another process has removed messages. */
+export const SUMMARY_KEY = 'removals'
+
+export interface Summary {
+  /** The latest timestamp of a removed message. */
+  readonly newest: bigint
+  /** The number of messages that have ever been removed. */
+  readonly total: number
+}
+
+/** With this added, the bytes of timestamps sort as the timestamps do. */
+const TIME_OFFSET = 2n ** 63n
+
+export function toTombstoneKey(hash: Uint8Array): string {
+  return TOMBSTONE_PREFIX + toHex(hash)
+}
+
+export function encodeTime(timestamp: bigint): Buffer {
+  const bytes = Buffer.alloc(8)
+  bytes.writeBigUInt64BE(timestamp + TIME_OFFSET)
+  return bytes
+}
+
+export function decodeTime(mark: Mark): bigint | undefined {
+  return mark && Buffer.from(mark).readBigUInt64BE() - TIME_OFFSET
+}
+
+/** The mark is the timestamp, followed by the total in decimal digits. */
+export function decodeSummary(mark: Mark): Summary {
+  const total = Number(Buffer.from(mark?.subarray(8) ?? []).toString())
+  return { newest: decodeTime(mark) ?? -TIME_OFFSET, total }
+}
+
+export function addToSummary(mark: Mark, keys: readonly Key[], deleted: number): Buffer {
+  const { newest, total } = decodeSummary(mark)
+  const latest = keys.reduce((max, { timestamp }) => (timestamp > max ? timestamp : max), newest)
+  return Buffer.concat([encodeTime(latest), Buffer.from(String(total + deleted))])
+}

@@ -1,0 +1,164 @@
+import { isUtf8 } from 'node:buffer'
+import { InvalidArgumentError } from 'waku-light/errors'
+import { fromHex, toDate, toHex } from 'waku-light/message'
+import type { StoredMessage } from 'waku-light/store'
+import { toStoredMessage } from '../archive/archived-message.ts'
+import { removeMessages } from '../archive/remove-messages.ts'
+import { toDatabase } from '../input/locations.ts'
+import { type Selection, toSelection } from '../input/removal.ts'
+import { unwrap } from '../input/text.ts'
+import { parseCommandFlags, UsageError } from './flags.ts'
+import { parseTime } from './units.ts'
+
+const USAGE = 'waku-light-service-node remove --database messages.sqlite ANCHOR_OR_HASH...'
+
+const HELP = `Usage: ${USAGE}
+       waku-light-service-node remove --database messages.sqlite --content-topic <topic> [--yes]
+
+Removes messages from an SQLite file or a PostgreSQL database, and keeps them from coming back.
+Its nodes can keep running. Name a message by its anchor, a link that contains the anchor, or its hash.
+
+  --content-topic <topic>   select all messages of this topic
+  --since <time>            only those from this time on, such as 2027-01-03T10:00Z
+  --until <time>            only those before this time
+  --yes                     remove the topic's messages; without this flag, they are only listed
+
+A removal cannot be undone, and applies only to this database.`
+
+/** Values are lists, so that a repeated flag is an error instead of being ignored. */
+const TEXT = { type: 'string', multiple: true } as const
+const FLAGS = {
+  database: TEXT,
+  'content-topic': TEXT,
+  since: TEXT,
+  until: TEXT,
+  yes: { type: 'boolean' },
+  help: { type: 'boolean', short: 'h' }
+} as const
+
+/** The number of messages that are listed for a topic, and of characters that are shown of a text. */
+const MAX_LISTED = 20
+const MAX_CHARACTERS = 100
+
+/**
+ * Runs the command `remove`.
+ *
+ * @param args - the arguments after its name
+ * @param print - called with each line of the output
+ */
+export async function runRemove(
+  args: readonly string[],
+  print: (line: string) => void
+): Promise<void> {
+  const { values, positionals } = parseCommandFlags(args, FLAGS, USAGE, true)
+  if (values.help === true) {
+    print(HELP)
+    return
+  }
+  const [database, ...range] = (['database', 'content-topic', 'since', 'until'] as const).map(
+    (flag) => toSingle(flag, values[flag])
+  )
+  if (database === undefined) {
+    throw new UsageError(`remove needs --database: ${USAGE}`)
+  }
+  const selection = select(positionals, range)
+  const isByTopic = 'contentTopic' in selection
+  const dryRun = isByTopic && values.yes !== true
+  const { openRemovals } = await import('../archive/open-removals.ts')
+  const removals = await openRemovals(toDatabase(database))
+  try {
+    let room = isByTopic ? MAX_LISTED : Infinity
+    const { count, notFound } = await removeMessages(removals, selection, {
+      dryRun,
+      onRows(rows) {
+        const listed = rows.slice(0, room).flatMap((row) => toStoredMessage(row) ?? [])
+        listed.forEach((message) => print(formatMessage(message)))
+        room -= listed.length
+      }
+    })
+    if (isByTopic && count > MAX_LISTED) {
+      print(`and ${count - MAX_LISTED} more`)
+    }
+    const timestamps = await removals.findRemoved(notFound.map((hex) => fromHex(hex)))
+    for (const [index, hex] of notFound.entries()) {
+      print(`${timestamps[index] === undefined ? 'not found' : 'already removed'}: ${hex}`)
+    }
+    print(formatResult(count, selection, dryRun))
+  } finally {
+    await removals.close()
+  }
+}
+
+function toSingle(flag: string, values: readonly string[] = []): string | undefined {
+  if (values.length > 1) {
+    throw new UsageError(`--${flag} can be given only once`)
+  }
+  return values[0]
+}
+
+function select(
+  messages: readonly string[],
+  [topic, since, until]: readonly (string | undefined)[]
+): Selection {
+  if (topic === undefined && (since ?? until) !== undefined) {
+    throw new UsageError('--since and --until need --content-topic')
+  }
+  if ((topic === undefined) === (messages.length === 0)) {
+    throw new UsageError(`remove needs either messages or --content-topic: ${USAGE}`)
+  }
+  // Anybody can publish on a topic that only looks like another, so nothing but a line end is taken from it.
+  const contentTopic = topic?.replace(/\r$/, '')
+  try {
+    return toSelection(
+      contentTopic === undefined
+        ? messages
+        : { contentTopic, since: toTime('since', since), until: toTime('until', until) }
+    )
+  } catch (error) {
+    // Here, the option `contentTopic` is not a mistake for the node's `--application`.
+    throw error instanceof InvalidArgumentError
+      ? new UsageError(
+          error.message.replace('contentTopic', '--content-topic').replace(/since|until/g, '--$&')
+        )
+      : error
+  }
+}
+
+function toTime(flag: string, text: string | undefined): Date | undefined {
+  const time = text === undefined ? undefined : parseTime(unwrap(text))
+  if (text !== undefined && time === undefined) {
+    throw new UsageError(
+      `--${flag} must be a time with its zone, such as 2027-01-03T10:00Z or 2027-01-03T11:00+01:00, or a day in UTC, such as 2027-01-03`
+    )
+  }
+  return time
+}
+
+function formatResult(count: number, selection: Selection, dryRun: boolean): string {
+  const messages = `${count} ${count === 1 ? 'message' : 'messages'}`
+  const scope = 'hashes' in selection ? '' : ` on ${quote(selection.contentTopic)}`
+  if (count === 0) {
+    return `nothing matched${scope}, so nothing was removed`
+  }
+  return dryRun
+    ? `would remove ${messages}${scope}. Add --yes to confirm`
+    : `removed ${messages}${scope}`
+}
+
+function formatMessage(message: StoredMessage): string {
+  const { messageHash, timestamp = 0n, contentTopic, payload } = message
+  const content = isUtf8(payload)
+    ? quote(Buffer.from(payload).toString())
+    : `(${payload.length} bytes that are not text)`
+  return `${toDate(timestamp).toISOString()} ${toHex(messageHash)} ${quote(contentTopic)}\n  ${content}`
+}
+
+/** Shortens a stranger's text, and escapes what could move the cursor, start a new line, reorder the text or hide in it. */
+function quote(text: string): string {
+  const start = [...text.slice(0, 2 * MAX_CHARACTERS)].slice(0, MAX_CHARACTERS).join('')
+  const escaped = start.replace(
+    /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
+    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`
+  )
+  return `'${escaped}'${start === text ? '' : '…'}`
+}
