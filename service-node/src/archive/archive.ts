@@ -3,7 +3,7 @@ import type { ArchivedMessage } from './archived-message.ts'
 import type { MessageKey } from './key-reader.ts'
 import type { ArchiveKey } from './order.ts'
 import type { Page, PageQuery } from './page-reader.ts'
-import type { Removals } from './tombstones.ts'
+import type { Removals, Summary } from './tombstones.ts'
 
 /** How long messages are kept. */
 export interface Retention {
@@ -89,6 +89,8 @@ export interface Archive extends Removals {
   readonly isFull: boolean
   /** The current failure of the archive. It lasts until a message can be stored, which the archive tests by itself. */
   readonly lastError: Error | undefined
+  /** What has been removed. On PostgreSQL, it can take a second to learn of another process's removal. */
+  readonly removed: Summary
   /** Returns the timestamp of the oldest message, or 0 without messages. */
   findOldestTimestamp(): Awaitable<bigint>
   /**
@@ -105,8 +107,6 @@ export interface Archive extends Removals {
    * @throws as {@link Archive.insert}
    */
   insertAll(messages: readonly ArchivedMessage[], marks?: Marks): Promise<readonly boolean[]>
-  /** False if it is known without waiting that no message with this timestamp has been removed. On PostgreSQL, that may be a second old. */
-  mayBeRemoved(timestamp: bigint): boolean
   /** The value of a mark; undefined if it is not set. */
   getMark(key: string): Awaitable<Mark>
   /** Calls a listener for new messages after their commit, and ignores its errors. Returns a function that removes it. */

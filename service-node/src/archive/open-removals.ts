@@ -1,4 +1,5 @@
 // Opens a database beside its running nodes. Unlike an archive, this takes no lock, applies no retention and creates no database.
+import { accessSync, constants } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
 import { isPostgresUrl } from '../input/locations.ts'
 import type { Awaitable } from './archive.ts'
@@ -7,7 +8,7 @@ import { PageReader } from './page-reader.ts'
 import { PostgresDatabase } from './postgres-database.ts'
 import { PostgresPages } from './postgres-pages.ts'
 import { assertIsOfNode } from './postgres-source.ts'
-import { addTombstones, findTombstones } from './postgres-tombstones.ts'
+import { PostgresTombstones } from './postgres-tombstones.ts'
 import { findSource } from './sqlite-backup.ts'
 import { removeStaleLog } from './sqlite-file.ts'
 import { MARKS, WRITE_SETTINGS } from './sqlite-schema.ts'
@@ -45,16 +46,18 @@ async function openPostgres(url: string): Promise<OpenRemovals> {
     await database.close()
     throw error
   }
+  const tombstones = new PostgresTombstones(database)
   return {
     pages: new PostgresPages(database),
-    findRemoved: (hashes) => findTombstones(database, hashes),
-    remove: (keys) => addTombstones(database, keys),
+    findRemoved: (hashes) => tombstones.find(hashes),
+    remove: (keys) => tombstones.add(keys),
     finishRemoval() {},
     close: () => database.close()
   }
 }
 
 function openSqlite(path: string): OpenRemovals {
+  accessSync(path, constants.W_OK) // SQLite would open it for reading, and fail later.
   removeStaleLog(path)
   const database = new DatabaseSync(path)
   try {

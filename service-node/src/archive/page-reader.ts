@@ -44,7 +44,21 @@ export class PageReader {
     this.#database = database
   }
 
+  /** Reads in one transaction, because the command `remove` may delete a message whose key has been read. */
   readPage(query: PageQuery): Page {
+    this.#prepare('BEGIN').run()
+    try {
+      return this.#readPage(query)
+    } finally {
+      try {
+        this.#prepare('COMMIT').run()
+      } catch {
+        // Some errors end the transaction by themselves.
+      }
+    }
+  }
+
+  #readPage(query: PageQuery): Page {
     const keys =
       query.hashes === undefined ? this.#filteredKeys(query) : this.#keysOf(query.hashes, query)
     const rows: PageRow[] = []

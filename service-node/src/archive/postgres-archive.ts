@@ -10,11 +10,11 @@ import { PostgresNodes } from './postgres-nodes.ts'
 import { PostgresPages } from './postgres-pages.ts'
 import { prepareSchema, readMark, setMarks } from './postgres-schema.ts'
 import { MAX_DELETED, PostgresSpace } from './postgres-space.ts'
-import { addTombstones, findTombstones, forgetTombstones } from './postgres-tombstones.ts'
+import { PostgresTombstones } from './postgres-tombstones.ts'
 import { DIGEST_PREFIX, toColumn } from './postgres-topics.ts'
 import { createProbe } from './probe.ts'
 import { assertKeepsMessages, findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
-import { decodeSummary, SUMMARY_KEY, TOMBSTONE_PREFIX } from './tombstones.ts'
+import { decodeSummary, SUMMARY_KEY, type Summary, TOMBSTONE_PREFIX } from './tombstones.ts'
 
 const SMALL_PROBE_BYTES = 1_000
 
@@ -58,6 +58,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   readonly pages: PostgresPages
   readonly keys: KeyReader
   readonly #database: PostgresDatabase
+  readonly #tombstones: PostgresTombstones
   readonly #init: ArchiveInit
   /** Undefined without a limit on bytes. */
   readonly #space: PostgresSpace | undefined
@@ -76,6 +77,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   constructor(init: ArchiveInit) {
     super()
     this.#database = new PostgresDatabase(init.database, (cause) => this.#onFailure(cause))
+    this.#tombstones = new PostgresTombstones(this.#database)
     this.#init = init
     const { maxBytes = Infinity } = init.retention
     this.#space = maxBytes === Infinity ? undefined : new PostgresSpace(this.#database, maxBytes)
@@ -144,16 +146,16 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     return await readMark(this.#database, key)
   }
 
-  mayBeRemoved(timestamp: bigint): boolean {
-    return timestamp <= this.#removals.newest && this.#lastError === undefined
+  get removed(): Summary {
+    return this.#removals
   }
 
   findRemoved(hashes: readonly Uint8Array[]): Promise<(bigint | undefined)[]> {
-    return findTombstones(this.#database, hashes)
+    return this.#tombstones.find(hashes)
   }
 
-  remove(keys: readonly Key[]): Promise<number> {
-    return addTombstones(this.#database, keys)
+  remove(keys: readonly Key[], signal?: AbortSignal): Promise<number> {
+    return this.#tombstones.add(keys, signal)
   }
 
   async finishRemoval(): Promise<void> {
@@ -179,7 +181,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     }
     await this.#recount()
     const oldest = this.isFull ? await this.findOldestTimestamp() : undefined
-    await forgetTombstones(this.#database, findKeptSince(this.#init, oldest), this.#closed.signal)
+    await this.#tombstones.forget(findKeptSince(this.#init, oldest), this.#closed.signal)
   }
 
   async close(): Promise<void> {

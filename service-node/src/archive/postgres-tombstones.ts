@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Mark } from './archive.ts'
 import type { Key } from './message-source.ts'
-import { type PostgresDatabase, type Queryable, query } from './postgres-database.ts'
+import { type PostgresDatabase, query } from './postgres-database.ts'
 import { BY_HASH } from './postgres-pages.ts'
 import { setMarks } from './postgres-schema.ts'
 import { MAX_DELETED } from './postgres-space.ts'
@@ -20,67 +20,71 @@ const DELETE = `DELETE FROM messages WHERE ctid = ANY(ARRAY(SELECT ctid FROM mes
 const FORGET = `DELETE FROM marks WHERE ctid = ANY(ARRAY(
   SELECT ctid FROM marks WHERE ${IS_OLDER_TOMBSTONE} LIMIT ${MAX_DELETED})) RETURNING 1`
 
-/** A statement of a node ends within ten seconds. An older transaction is another program's, which ignores tombstones anyway. */
-const WRITERS = `SELECT virtualtransaction AS id FROM pg_locks
-  WHERE relation = 'messages'::regclass AND mode = 'RowExclusiveLock' AND pid NOT IN (
-    SELECT pid FROM pg_stat_activity WHERE xact_start < now() - interval '12 s')`
+const WRITERS = `SELECT virtualtransaction AS id FROM pg_locks WHERE relation = 'messages'::regclass AND mode = 'RowExclusiveLock'`
+
+/** A statement of a node ends within ten seconds. */
 const MAX_WAIT_MS = 12_000
 const WAIT_STEP_MS = 5
 
-/** For each hash, returns the timestamp of its tombstone, or undefined if it has none. */
-export async function findTombstones(
-  database: Queryable,
-  hashes: readonly Uint8Array[]
-): Promise<(bigint | undefined)[]> {
-  const keys = hashes.map(toTombstoneKey)
-  const rows =
-    keys.length === 0 ? [] : await query<{ key: string; value: Buffer }>(database, FIND, [keys])
-  const values = new Map(rows.map(({ key, value }) => [key, value]))
-  return keys.map((key) => decodeTime(values.get(key)))
-}
+/** The tombstones of a PostgreSQL database. */
+export class PostgresTombstones {
+  readonly #database: PostgresDatabase
+  /** Transactions that have outlasted a wait. They belong to other programs, which ignore tombstones anyway. */
+  #stragglers: readonly string[] = []
 
-/**
- * Replaces messages with tombstones, and returns how many it has deleted.
- *
- * An INSERT sees only the tombstones that were committed when it began. So the messages stay until those statements have ended:
- * otherwise one of them could add a message again.
- */
-export async function addTombstones(
-  database: PostgresDatabase,
-  keys: readonly Key[]
-): Promise<number> {
-  const hashes = keys.map(({ hash }) => Buffer.from(hash))
-  const times = keys.map(({ timestamp }) => encodeTime(timestamp))
-  await database.transact((client) => query(client, ADD, [hashes.map(toTombstoneKey), times]))
-  await waitForWriters(database)
-  return await database.transact(async (client) => {
-    const { length: deleted } = await query(client, DELETE, [hashes])
-    const summarize = (mark: Mark): Mark => addToSummary(mark, keys, deleted)
-    await setMarks(client, new Map([[SUMMARY_KEY, summarize]]))
-    return deleted
-  })
-}
-
-/** Deletes the tombstones before a time. */
-export async function forgetTombstones(
-  database: Queryable,
-  before: bigint,
-  signal: AbortSignal
-): Promise<void> {
-  for (let isDone = false; !isDone && !signal.aborted; ) {
-    isDone = (await query(database, FORGET, [encodeTime(before)])).length < MAX_DELETED
+  constructor(database: PostgresDatabase) {
+    this.#database = database
   }
-}
 
-/** Waits for the transactions that are writing messages now. Unlike a lock on the table, this holds up no later ones. */
-async function waitForWriters(database: Queryable): Promise<void> {
-  const list = async (): Promise<string[]> =>
-    (await query<{ id: string }>(database, WRITERS)).map(({ id }) => id)
-  const endsAtMs = performance.now() + MAX_WAIT_MS
-  let writers = await list()
-  while (writers.length > 0 && performance.now() < endsAtMs) {
-    await delay(WAIT_STEP_MS)
-    const current = await list()
-    writers = writers.filter((id) => current.includes(id))
+  /** For each hash, returns the timestamp of its tombstone, or undefined if it has none. */
+  async find(hashes: readonly Uint8Array[]): Promise<(bigint | undefined)[]> {
+    if (hashes.length === 0) {
+      return []
+    }
+    const keys = hashes.map(toTombstoneKey)
+    const rows = await query<{ key: string; value: Buffer }>(this.#database, FIND, [keys])
+    const values = new Map(rows.map(({ key, value }) => [key, value]))
+    return keys.map((key) => decodeTime(values.get(key)))
+  }
+
+  /**
+   * Replaces messages with tombstones, and returns how many it has deleted.
+   *
+   * An INSERT sees only the tombstones that were committed when it began. So the messages stay until those statements have ended:
+   * otherwise one of them could add a message again.
+   */
+  async add(keys: readonly Key[], signal?: AbortSignal): Promise<number> {
+    const hashes = keys.map(({ hash }) => Buffer.from(hash))
+    const marks = [hashes.map(toTombstoneKey), keys.map(({ timestamp }) => encodeTime(timestamp))]
+    await this.#database.transact((client) => query(client, ADD, marks))
+    await this.#waitForWriters(signal)
+    return await this.#database.transact(async (client) => {
+      const { length: deleted } = await query(client, DELETE, [hashes])
+      const summarize = (mark: Mark): Mark => addToSummary(mark, keys, deleted)
+      await setMarks(client, new Map([[SUMMARY_KEY, summarize]]))
+      return deleted
+    })
+  }
+
+  /** Deletes the tombstones before a time. */
+  async forget(before: bigint, signal: AbortSignal): Promise<void> {
+    for (let isDone = false; !isDone && !signal.aborted; ) {
+      isDone = (await query(this.#database, FORGET, [encodeTime(before)])).length < MAX_DELETED
+    }
+  }
+
+  /** Waits for the transactions that are writing messages now. Unlike a lock on the table, this holds up no later ones. */
+  async #waitForWriters(signal: AbortSignal | undefined): Promise<void> {
+    const list = async (): Promise<string[]> =>
+      (await query<{ id: string }>(this.#database, WRITERS)).map(({ id }) => id)
+    const endsAtMs = performance.now() + MAX_WAIT_MS
+    let writers = await list()
+    const isAwaited = (id: string): boolean => !this.#stragglers.includes(id)
+    while (writers.some(isAwaited) && performance.now() < endsAtMs && !signal?.aborted) {
+      await delay(WAIT_STEP_MS)
+      const current = await list()
+      writers = writers.filter((id) => current.includes(id))
+    }
+    this.#stragglers = writers
   }
 }

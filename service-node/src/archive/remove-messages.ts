@@ -24,6 +24,8 @@ export interface RemoveCall {
 /** A node cannot write to SQLite while a batch is deleted, so a batch is small. */
 const BATCH = { limit: 250, maxBytes: 2 ** 21 }
 
+const MAX_PAUSE_MS = 1_000
+
 /** Newest first, so that readers stop seeing the messages soon, and a flood that goes on cannot keep the removal running. */
 const QUERY = { ...BATCH, order: 'timestamp-hash', forward: false, includeData: true } as const
 
@@ -38,21 +40,21 @@ export async function removeMessages(
   { dryRun, signal, onRows }: RemoveCall
 ): Promise<RemoveResult> {
   const notFound = new Set('hashes' in selection ? selection.hashes : [])
-  let count = 0
+  let [count, pauseMs] = [0, 0]
   try {
     for (const query of toQueries(selection)) {
       let page: Page | undefined
       do {
-        signal?.throwIfAborted()
+        await delay(pauseMs, undefined, { signal })
         const startedAtMs = performance.now()
         page = await removals.pages.readPage({ ...query, after: page?.last })
         const keys = page.rows.flatMap(({ hash, time }) =>
           hash ? { hash, timestamp: BigInt(time) } : []
         )
-        count += dryRun || keys.length === 0 ? keys.length : await removals.remove(keys)
+        count += dryRun || keys.length === 0 ? keys.length : await removals.remove(keys, signal)
         keys.forEach(({ hash }) => notFound.delete(toHex(hash)))
         onRows?.(page.rows.toReversed())
-        await delay(performance.now() - startedAtMs)
+        pauseMs = Math.min(performance.now() - startedAtMs, MAX_PAUSE_MS)
       } while (page.next !== undefined)
     }
     if (!dryRun) {

@@ -14,6 +14,7 @@ import { SqliteFile } from './sqlite-file.ts'
 import { toOpenError } from './sqlite-schema.ts'
 import { SqliteSpace } from './sqlite-space.ts'
 import { eraseDeleted, SqliteTombstones } from './sqlite-tombstones.ts'
+import { decodeSummary, type Summary } from './tombstones.ts'
 
 /** Some versions of Node.js read a text only up to its first NUL. */
 const KEYS_SQL = toKeysSql("instr(CAST(content_topic AS BLOB), x'00') > 0")
@@ -90,11 +91,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   }
 
   get count(): number {
-    try {
-      return this.#count - (this.#prepared.tombstones.total - this.#removedTotal)
-    } catch {
-      return this.#count // The database is closed, or fails.
-    }
+    return this.#count - Math.max(this.removed.total - this.#removedTotal, 0)
   }
 
   get isFull(): boolean {
@@ -152,8 +149,12 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     return row?.value as Uint8Array | undefined
   }
 
-  mayBeRemoved(): boolean {
-    return true // A look-up does not have to wait.
+  get removed(): Summary {
+    try {
+      return this.#prepared.tombstones.summary
+    } catch {
+      return decodeSummary(undefined) // The database is closed, or fails.
+    }
   }
 
   findRemoved(hashes: readonly Uint8Array[]): (bigint | undefined)[] {
@@ -245,7 +246,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
   #recount(): void {
     const version = this.#prepared.version.get()?.data_version
     if (version !== this.#version) {
-      const { total } = this.#prepared.tombstones
+      const { total } = this.#prepared.tombstones.summary
       this.#isCountAssumed = this.#version !== undefined && total > this.#removedTotal
       this.#count = this.#isCountAssumed
         ? this.count

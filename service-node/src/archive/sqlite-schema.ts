@@ -33,10 +33,12 @@ export const MARKS = `
 `
 
 /**
- * With FULL, a commit returns only when it is on disk, so acknowledged messages survive a crash or a power failure. `secure_delete`
- * is on for all writes, because any of them can move a message and leave its text behind, where a later removal would miss it.
+ * With FULL, a commit returns only when it is on disk, so acknowledged messages survive a crash or a power failure.
+ *
+ * Any write can move a message and leave its text behind, where a later removal would miss it. FAST overwrites that in the pages that
+ * are written anyway. ON would also put each freed page into the log, so retention would need as much free space as it deletes.
  */
-export const WRITE_SETTINGS = 'PRAGMA synchronous = FULL; PRAGMA secure_delete = ON'
+export const WRITE_SETTINGS = 'PRAGMA synchronous = FULL; PRAGMA secure_delete = FAST'
 
 /** A reader holds up a writer only for a moment: when it repairs the index of the log, or closes as the last connection. So does the command `remove`, for each batch. */
 export const BUSY_TIMEOUT_MS = 1_000

@@ -10,6 +10,7 @@ import {
   encodeTime,
   IS_OLDER_TOMBSTONE,
   SUMMARY_KEY,
+  type Summary,
   toTombstoneKey
 } from './tombstones.ts'
 
@@ -28,9 +29,8 @@ export class SqliteTombstones {
     this.#readMark = database.prepare('SELECT value FROM marks WHERE key = ?')
   }
 
-  /** The number of messages that have ever been removed. */
-  get total(): number {
-    return decodeSummary(this.#read(SUMMARY_KEY)).total
+  get summary(): Summary {
+    return decodeSummary(this.#read(SUMMARY_KEY))
   }
 
   /** Returns the timestamp of a removed message. */
@@ -38,14 +38,19 @@ export class SqliteTombstones {
     return decodeTime(this.#read(toTombstoneKey(hash)))
   }
 
-  /** Replaces messages with tombstones, and returns how many it has deleted. */
+  /** Overwrites messages and adds their tombstones. Returns how many it has deleted. */
   add(keys: readonly Key[]): number {
     const setMark = this.#database.prepare('INSERT OR REPLACE INTO marks VALUES (?, ?)')
     const deleteMessage = this.#database.prepare('DELETE FROM messages WHERE hash = ?')
     let deleted = 0
-    for (const { hash, timestamp } of keys) {
-      deleted += Number(deleteMessage.run(hash).changes)
-      setMark.run(toTombstoneKey(hash), encodeTime(timestamp))
+    this.#database.exec('PRAGMA secure_delete = ON')
+    try {
+      for (const { hash, timestamp } of keys) {
+        deleted += Number(deleteMessage.run(hash).changes)
+        setMark.run(toTombstoneKey(hash), encodeTime(timestamp))
+      }
+    } finally {
+      this.#database.exec('PRAGMA secure_delete = FAST')
     }
     setMark.run(SUMMARY_KEY, addToSummary(this.#read(SUMMARY_KEY), keys, deleted))
     return deleted

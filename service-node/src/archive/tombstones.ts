@@ -9,8 +9,8 @@ export interface Removals {
   readonly pages: Pick<Pages, 'readPage'>
   /** For each hash, returns the timestamp of its tombstone, or undefined if it has none. */
   findRemoved(hashes: readonly Uint8Array[]): Awaitable<(bigint | undefined)[]>
-  /** Replaces messages with tombstones, and returns how many it has deleted. */
-  remove(keys: readonly Key[]): Awaitable<number>
+  /** Replaces messages with tombstones, and returns how many it has deleted. The signal only cuts its waiting short. */
+  remove(keys: readonly Key[], signal?: AbortSignal): Awaitable<number>
   /** Call this once after the last {@link Removals.remove}. */
   finishRemoval(): Awaitable<void>
 }

@@ -123,7 +123,7 @@ export function parseCommandFlags<Options extends ParseArgsOptionsConfig>(
     return parseArgs({ args: cleanFlags(given), options, allowPositionals })
   } catch (error) {
     // A stray argument may be a part of a password.
-    const [problem] = errorMessage(error).split(/\. |\n|(?<=^Unexpected argument)/)
+    const [problem] = errorMessage(error).split(/\. |\.?\n|(?<=^Unexpected argument)/)
     throw new UsageError(`${problem}. Usage: ${usage}`)
   }
 }

@@ -104,7 +104,9 @@ function select(
     throw new UsageError('--since and --until need --content-topic')
   }
   if ((topic === undefined) === (messages.length === 0)) {
-    throw new UsageError(`remove needs either messages or --content-topic: ${USAGE}`)
+    throw new UsageError(
+      `remove needs anchors or hashes, or --content-topic, but not both: ${USAGE}`
+    )
   }
   // Anybody can publish on a topic that only looks like another, so nothing but a line end is taken from it.
   const contentTopic = topic?.replace(/\r$/, '')

@@ -15,7 +15,7 @@ export interface TopicRange {
 }
 
 /**
- * The messages to remove: those of a content topic, or one or more single messages. Name a message by
+ * The messages to remove: those of a content topic, or individual ones. Name a message by
  * its `anchor`, a link that contains the anchor, or its hash as bytes or in hex.
  */
 export type RemoveTarget = TopicRange | string | Uint8Array | readonly (string | Uint8Array)[]
@@ -32,15 +32,18 @@ export type Selection =
   | { readonly contentTopic: string; readonly since?: bigint; readonly until?: bigint }
 
 // The layout of an anchor is in `src/base/message/anchor.ts` of waku-light.
-const ANCHORS = /(?<![\w-])[\w-]{64}(?![\w-])/g
+const ANCHOR_CANDIDATES = /(?=(A[\w-]{63}))/g
 const MESSAGE_VERSION = 2
 const HASH_AT = 9
 const CHECKSUM_AT = 42
 
+/** In nanoseconds, this is in 1973. In microseconds or larger units, it is far in the future. */
+const MIN_TIME = 10n ** 17n
+
 /** @throws {@link InvalidArgumentError} if the target is not valid */
 export function toSelection(target: RemoveTarget): Selection {
-  if (typeof target === 'object' && target && !Array.isArray(target) && !isUint8Array(target)) {
-    return toRange(target as TopicRange)
+  if (typeof target === 'object' && target !== null && 'contentTopic' in target) {
+    return toRange(target)
   }
   const messages: unknown[] = [target].flat()
   const toName = (index: number): string =>
@@ -67,12 +70,18 @@ function toRange({ contentTopic, since, until, ...others }: TopicRange): Selecti
   if (typeof contentTopic !== 'string' || contentTopic === '') {
     throw new InvalidArgumentError('contentTopic', 'must be a topic such as /my-app/1/lobby/json')
   }
-  const from = since === undefined ? undefined : toNanoseconds(since, 'since')
-  const to = until === undefined ? undefined : toNanoseconds(until, 'until')
+  const [from, to] = [toTime(since, 'since'), toTime(until, 'until')]
   if (from !== undefined && to !== undefined && from >= to) {
     throw new InvalidArgumentError('until', 'must be later than since')
   }
   return { contentTopic, since: from, until: to }
+}
+
+function toTime(time: TimeInput | undefined, name: string): bigint | undefined {
+  if (typeof time === 'bigint' && time > 0n && time < MIN_TIME) {
+    throw new InvalidArgumentError(name, 'is too small to be a time in nanoseconds. Pass a Date')
+  }
+  return time === undefined ? undefined : toNanoseconds(time, name)
 }
 
 function toHash(message: unknown, name: string): string {
@@ -83,17 +92,14 @@ function toHash(message: unknown, name: string): string {
   if (/^(0x)?[0-9a-f]{64}$/i.test(text)) {
     return text.slice(-64).toLowerCase()
   }
-  const [anchor, ...others] = [...new Set(text.match(ANCHORS))]
-    .map((digits) => Buffer.from(digits, 'base64url'))
-    .filter(hasChecksum)
+  const candidates = new Set([...text.matchAll(ANCHOR_CANDIDATES)].map(([, digits = '']) => digits))
+  const anchors = [...candidates].map((one) => Buffer.from(one, 'base64url')).filter(hasChecksum)
+  const [anchor, ...others] = anchors.filter(([version]) => version === MESSAGE_VERSION)
   if (anchor === undefined || others.length > 0) {
     const problem =
-      'is not a valid anchor or message hash. Each has 64 characters: check that you have copied exactly one'
-    throw new InvalidArgumentError(name, problem)
-  }
-  if (anchor[0] !== MESSAGE_VERSION) {
-    const problem =
-      "is a page's cursor, which lies between two messages. Pass the anchor of the message itself"
+      anchor === undefined && anchors.length > 0
+        ? "is a page's cursor, which lies between two messages. Pass the anchor of the message itself"
+        : 'is not a valid anchor or message hash. Each has 64 characters: check that you have copied exactly one'
     throw new InvalidArgumentError(name, problem)
   }
   return toHex(anchor.subarray(HASH_AT, HASH_AT + MESSAGE_HASH_BYTES))

@@ -62,6 +62,11 @@ export class Backlog {
     return this.#entries.has(message.key)
   }
 
+  /** The hashes of all messages, in hex. */
+  get keys(): string[] {
+    return [...this.#entries.keys()]
+  }
+
   waiting(): Entry[] {
     return [...this.#entries.values()].filter(({ number }) => number === undefined)
   }
@@ -75,7 +80,7 @@ export class Backlog {
     const oldest = this.#now() - MAX_AGE
     for (const { key, number, at } of this.#entries.values()) {
       if (number !== undefined && (number <= confirmed || at < oldest || this.#bytes > MAX_BYTES)) {
-        this.#delete(key)
+        this.delete(key)
       }
     }
   }
@@ -84,7 +89,7 @@ export class Backlog {
     const { key, encoded } = message
     const known = this.#entries.get(key)
     const at = known !== undefined && known.number === undefined ? known.at : this.#now()
-    this.#delete(key)
+    this.delete(key)
     this.#entries.set(key, { ...message, encoded: compact(encoded), at, number })
     this.#bytes += weigh(message)
     this.#waitingBytes += number === undefined ? weigh(message) : 0
@@ -94,7 +99,7 @@ export class Backlog {
     }
   }
 
-  #delete(key: string): void {
+  delete(key: string): void {
     const entry = this.#entries.get(key)
     if (entry !== undefined) {
       this.#entries.delete(key)

@@ -1,5 +1,5 @@
 import type { PeerId } from '@libp2p/interface'
-import { toHex, type WakuMessage } from 'waku-light/message'
+import { fromHex, toHex, type WakuMessage } from 'waku-light/message'
 import type { StoredMessage } from 'waku-light/store'
 import { decodeWakuMessage } from 'waku-light/wire'
 import type { Access } from '../access/access.ts'
@@ -38,7 +38,7 @@ export interface PublisherComponents {
   readonly access: Pick<Access, 'check' | 'budgetOf' | 'refuse' | 'validator'>
   /** Messages of other applications are relayed between named peers, but not archived. */
   readonly applications: readonly string[] | undefined
-  readonly archive: Pick<Archive, 'insert' | 'pages' | 'findRemoved' | 'mayBeRemoved'>
+  readonly archive: Pick<Archive, 'insert' | 'pages' | 'findRemoved' | 'removed' | 'lastError'>
   readonly backlog: Backlog
   readonly dropped: Pick<Dropped, 'add'>
   readonly fleet: Pick<Fleet, 'stateOf'>
@@ -60,6 +60,8 @@ export class Publisher {
   /** Hashes of relayed messages, oldest first, with the number of peers if it is known. */
   readonly #relayed = new Map<string, number | undefined>()
   readonly #inFlight = new Map<string, Promise<PublishOutcome>>()
+  /** The number of removed messages when the backlog was last checked for them. */
+  #removedTotal = 0
 
   /** @param isStandalone - whether a message counts as published without a relay peer */
   constructor(components: PublisherComponents, isStandalone: boolean) {
@@ -109,7 +111,10 @@ export class Publisher {
 
   /** Sends the peers what they may lack, oldest first. Call it about once a second. */
   async relayBacklog(): Promise<void> {
-    const { backlog, resender } = this.#components
+    const { archive, backlog, resender } = this.#components
+    if (archive.removed.total !== this.#removedTotal && archive.lastError === undefined) {
+      await this.#dropRemoved().catch(() => {}) // The archive reports its failure.
+    }
     resender.resend()
     const blocked = new Set<string>()
     for (const waiting of backlog.waiting()) {
@@ -132,8 +137,7 @@ export class Publisher {
     source: PeerId
   ): Promise<void> {
     const row = this.#toRow(pubsubTopic, message, encoded)
-    // Only these wait for the database, so that live messages flow while it is slow.
-    if (this.#components.archive.mayBeRemoved(row.timestamp) && (await this.#isRemoved(row))) {
+    if (this.#mayBeRemoved(row) && (await this.#isRemoved(row))) {
       return
     }
     const outgoing = { ...toOutgoing(row), source }
@@ -163,12 +167,25 @@ export class Publisher {
     return (await this.#components.archive.pages.findHash(hash)) !== undefined
   }
 
+  /** Keeps a peer that has been away from getting the messages that were removed meanwhile. */
+  async #dropRemoved(): Promise<void> {
+    const { archive, backlog } = this.#components
+    const [{ total }, { keys }] = [archive.removed, backlog]
+    const tombstones = await archive.findRemoved(keys.map((key) => fromHex(key)))
+    keys.filter((_, index) => tombstones[index] !== undefined).forEach((key) => backlog.delete(key))
+    this.#removedTotal = total
+  }
+
+  /** Spares new messages a look-up, so that they reach subscribers even while the database is slow or down. */
+  #mayBeRemoved({ timestamp }: ArchivedMessage): boolean {
+    const { removed, lastError } = this.#components.archive
+    return timestamp !== 0n && timestamp <= removed.newest && lastError === undefined
+  }
+
   /** While the database fails, the answer is no. The archive itself never stores a removed message again. */
-  async #isRemoved({ hash, timestamp }: ArchivedMessage): Promise<boolean> {
+  async #isRemoved({ hash }: ArchivedMessage): Promise<boolean> {
     try {
-      return (
-        timestamp !== 0n && (await this.#components.archive.findRemoved([hash]))[0] !== undefined
-      )
+      return (await this.#components.archive.findRemoved([hash]))[0] !== undefined
     } catch {
       return false
     }
@@ -202,7 +219,7 @@ export class Publisher {
     try {
       // Archive the message even if it was relayed before: it may have been ephemeral then, or too far from the node's clock.
       const isInserted = isKept && (await archive.insert(row))
-      const isSuspect = isKept ? !isInserted : archive.mayBeRemoved(row.timestamp)
+      const isSuspect = isKept ? !isInserted : this.#mayBeRemoved(row)
       if (isSuspect && (await this.#isRemoved(row))) {
         throw access.refuse('removed')
       }
