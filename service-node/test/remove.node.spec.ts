@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { expect } from 'chai'
 import { Client as Connection } from 'pg'
+import { LightPushClient } from 'waku-light/light-push'
 import { text, toHex } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { createFeed, STORE_BETA4, STORE_QUERY_3, StoreClient } from 'waku-light/store'
@@ -30,6 +31,7 @@ import { runRemove } from '../src/cli/remove.ts'
 import { runCli } from './helpers/cli.ts'
 import { failureOf } from './helpers/failure.ts'
 import { askFilter, takePushes } from './helpers/filter.ts'
+import { blocksOf } from './helpers/machine.ts'
 import { CLUSTER, CONTENT_TOPIC, encodeMessage, NOW, TOPIC } from './helpers/messages.ts'
 import { metric } from './helpers/metric.ts'
 import { hasOldRelease, startNodeProcess } from './helpers/node-process.ts'
@@ -202,8 +204,9 @@ function removesFrom(newDatabase: () => string | Promise<string>): void {
         await push(client, peer.multiaddrs[0], encodedOf(post('later')))
         await waitFor('a later message', () => node.messageCount() === 1)
       } else {
+        const role = name === 'sync' ? 'initiator' : 'responder'
         const inSync = () =>
-          metric(node, 'waku_sync_sessions_total\\{role="\\w+",outcome="in-sync"\\}')
+          metric(node, `waku_sync_sessions_total\\{role="${role}",outcome="in-sync"\\}`)
         await waitFor('five quiet sessions', async () => (await inSync()) >= 5)
       }
       expect(await listHashes(node)).not.to.include(hexOf(large))
@@ -274,14 +277,20 @@ function removesFrom(newDatabase: () => string | Promise<string>): void {
   })
 
   it('stops between two batches when the node closes, and removes the rest later', async () => {
-    const database = await fill(await newDatabase(), makeRows(1_000))
+    const rows = makeRows(3_000)
+    const database = await fill(await newDatabase(), rows)
     const node = await start(database)
     const failure = failureOf(node.remove({ contentTopic: CONTENT_TOPIC }))
+    while ((await node.remove(rows.at(-1)!.hash, { dryRun: true })).count > 0) {
+      // The first batch has the newest message.
+    }
     await node.close()
     expect(await failure).to.include({ code: 'ERR_CLOSED' })
     expect(await failureOf(node.remove([]))).to.include({ code: 'ERR_CLOSED' })
     const restarted = await start(database)
-    expect(await restarted.remove({ contentTopic: CONTENT_TOPIC })).to.include({ count: 750 })
+    const left = restarted.messageCount()
+    expect(left).to.be.within(1, 2_750)
+    expect(await restarted.remove({ contentTopic: CONTENT_TOPIC })).to.include({ count: left })
   })
 
   it('serves pushes while the command removes 100,000 messages [slow]', async () => {
@@ -396,8 +405,9 @@ describe('removing messages', () => {
     it('lets a feed go on whose newest and oldest posts were removed', async () => {
       const rows = posts(9, BigInt(Date.now()) * 1_000_000n)
       const node = await resources.node({ database: await fill(newFile(), rows), standalone: true })
-      const store = new StoreClient(await connect(node))
-      const options = { codec: text(), pageSize: 3, pollIntervalMs: 50 }
+      const light = await connect(node)
+      const store = new StoreClient(light)
+      const options = { codec: text(), pageSize: 3 }
       const feed = createFeed(store, { contentTopics: [CONTENT_TOPIC] }, options)
       const errors: unknown[] = []
       let shown: readonly { data: string; anchor: string }[] = []
@@ -409,8 +419,10 @@ describe('removing messages', () => {
       )
       await waitFor('the first page', () => shown.length === 3)
       await node.remove([shown[0]!.anchor, shown[2]!.anchor])
-      const later = post('later', BigInt(Date.now()) * 1_000_000n)
-      await push(await resources.client(), node.multiaddrs[0], encodedOf(later))
+      await new LightPushClient(light).push({
+        contentTopic: CONTENT_TOPIC,
+        payload: Buffer.from('later')
+      })
       await feed.loadOlder()
       await waitFor('the later post', () => shown.at(-1)?.data === 'later')
       expect([shown.map(({ data }) => data).join(), errors]).to.deep.equal([
@@ -537,6 +549,22 @@ describe('removing messages', () => {
       ])
       expect((await remove(database, ...args, '--yes')).at(-1)).to.match(/^removed 25 messages/)
       expect((await open(database)).count).to.equal(5)
+    })
+
+    it('runs the commands of the guide', async () => {
+      const since = BigInt(Date.parse('2027-01-03T10:00Z')) * 1_000_000n
+      const rows = [since - 1n, since].map((time) => post('a', time, '/my-app/1/lobby/json'))
+      const database = await fill(newFile(), rows)
+      const run = async (heading: string) => {
+        const [block] = blocksOf('moderation', heading, 'sh')
+        const args = block!
+          .replace('ANCHOR_OR_HASH', hexOf(rows[0]!))
+          .trim()
+          .split(/[\s\\]+/)
+        return (await remove(database, ...args.slice(args.indexOf('messages.sqlite') + 1))).at(-1)
+      }
+      expect(await run('Remove many messages')).to.match(/^would remove 1 message /)
+      expect(await run('Remove a message')).to.equal('removed 1 message')
     })
 
     it('prints no character that controls a terminal', async () => {
