@@ -483,7 +483,7 @@ describe('removing messages', () => {
       resources.add(() => other.end())
       await other.query('BEGIN; DELETE FROM messages WHERE false')
       const [closing, archive] = [await start(database), await open(database)]
-      const timeOf = async (work: Promise<unknown>) => {
+      const timeOf = async (work: unknown) => {
         const startedAtMs = performance.now()
         await work
         return performance.now() - startedAtMs

@@ -216,6 +216,8 @@ describe('storeQuery3 lookup by hash', () => {
 
   async function ask(request: Partial<StoreQueryRequest>) {
     const service = storeQuery3({
+      findRemoved: async () => undefined,
+      hasRemoved: async () => false,
       open: async () => archive.pages,
       defaultPageLimit: 20,
       maxPageLimit: 100,

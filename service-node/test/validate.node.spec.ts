@@ -111,7 +111,7 @@ describe('the option validate', () => {
   it('passes a copy of the message, and none that was relayed', async () => {
     const seen: string[] = []
     const { node, client, send } = await start(({ pubsubTopic, payload }) => {
-      seen.push(`${pubsubTopic} ${Buffer.from(payload)}`)
+      seen.push(`${pubsubTopic} ${Buffer.from(payload).toString()}`)
       payload.fill(0)
       return true
     })

@@ -3,7 +3,6 @@ import type { ArchivedMessage } from './archived-message.ts'
 import type { MessageKey } from './key-reader.ts'
 import type { ArchiveKey } from './order.ts'
 import type { Page, PageQuery } from './page-reader.ts'
-import type { Removals, Summary } from './tombstones.ts'
 
 /** How long messages are kept. */
 export interface Retention {
@@ -74,6 +73,28 @@ export interface NodeRecords {
   delete(peerId: string): Promise<void>
 }
 
+/** The part of a database that removes messages. A node may be using the database meanwhile. */
+export interface Removals {
+  readonly pages: Pick<Pages, 'readPage'>
+  /** For each hash, returns the timestamp of its tombstone, or undefined if it has none. */
+  findRemoved(hashes: readonly Uint8Array[]): Awaitable<(bigint | undefined)[]>
+  /** Replaces messages with tombstones, and returns how many it has deleted. The signal only cuts its waiting short. */
+  remove(
+    keys: readonly Pick<ArchivedMessage, 'timestamp' | 'hash'>[],
+    signal?: AbortSignal
+  ): Awaitable<number>
+  /** Call this once after the last {@link Removals.remove}. */
+  finishRemoval(): Awaitable<void>
+}
+
+/** What has been removed from a database. */
+export interface Summary {
+  /** The latest timestamp of a removed message. */
+  readonly newest: bigint
+  /** The number of messages that have ever been removed. */
+  readonly total: number
+}
+
 /** The node's message archive: {@link SqliteArchive} or {@link PostgresArchive}. */
 export interface Archive extends Removals {
   readonly pages: Pages
@@ -89,7 +110,7 @@ export interface Archive extends Removals {
   readonly isFull: boolean
   /** The current failure of the archive. It lasts until a message can be stored, which the archive tests by itself. */
   readonly lastError: Error | undefined
-  /** What has been removed. On PostgreSQL, it can take a second to learn of another process's removal. */
+  /** On PostgreSQL, it can take a second to learn of another process's removal. */
   readonly removed: Summary
   /** Returns the timestamp of the oldest message, or 0 without messages. */
   findOldestTimestamp(): Awaitable<bigint>

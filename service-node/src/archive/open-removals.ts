@@ -2,7 +2,7 @@
 import { accessSync, constants } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
 import { isPostgresUrl } from '../input/locations.ts'
-import type { Awaitable } from './archive.ts'
+import type { Awaitable, Removals } from './archive.ts'
 import { toDatabaseError } from './database-errors.ts'
 import { PageReader } from './page-reader.ts'
 import { PostgresDatabase } from './postgres-database.ts'
@@ -14,7 +14,6 @@ import { removeStaleLog } from './sqlite-file.ts'
 import { MARKS, WRITE_SETTINGS } from './sqlite-schema.ts'
 import { assertReadable } from './sqlite-source.ts'
 import { eraseDeleted, SqliteTombstones } from './sqlite-tombstones.ts'
-import type { Removals } from './tombstones.ts'
 
 const BUSY_TIMEOUT_MS = 10_000
 /** The node cannot write while a checkpoint waits for a reader. */

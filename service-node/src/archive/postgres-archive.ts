@@ -1,6 +1,6 @@
 import { setTimeout as delay, setImmediate } from 'node:timers/promises'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { type Archive, type ArchiveInit, type Mark, PROBE } from './archive.ts'
+import { type Archive, type ArchiveInit, type Mark, PROBE, type Summary } from './archive.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isBadValue, isDown, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
@@ -14,7 +14,7 @@ import { PostgresTombstones } from './postgres-tombstones.ts'
 import { DIGEST_PREFIX, toColumn } from './postgres-topics.ts'
 import { createProbe } from './probe.ts'
 import { assertKeepsMessages, findKeptSince, findRetentionStart, isNearLimit } from './retention.ts'
-import { decodeSummary, SUMMARY_KEY, type Summary, TOMBSTONE_PREFIX } from './tombstones.ts'
+import { TOMBSTONE_PREFIX } from './tombstones.ts'
 
 const SMALL_PROBE_BYTES = 1_000
 
@@ -28,8 +28,6 @@ const INSERT = `
 
 /** Time between two attempts to reach a database that is down. */
 const RETRY_MS = 1_000
-/** Time between two checks whether another process has removed messages. */
-const WATCH_REMOVALS_MS = 1_000
 /** Largest number of insertions in a transaction. */
 const MAX_BATCH = 500
 /** Largest number of pending insertions. More are refused, because the database is too slow or down. */
@@ -71,7 +69,6 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   #count = 0
   /** What is left of the limit on bytes. */
   #room = Infinity
-  #removals = decodeSummary(undefined)
   #lastError: Error | undefined
 
   constructor(init: ArchiveInit) {
@@ -83,7 +80,11 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     this.#space = maxBytes === Infinity ? undefined : new PostgresSpace(this.#database, maxBytes)
     this.pages = new PostgresPages(this.#database)
     this.keys = new KeyReader((...values) => query<KeyRow>(this.#database, KEYS_SQL, values))
-    void this.#watchRemovals()
+    this.#tombstones.watch({
+      signal: this.#closed.signal,
+      isWorking: () => this.#isPrepared && this.#lastError === undefined,
+      onRemoved: () => this.#recount()
+    })
   }
 
   /** Creates the tables if they do not exist. If the database is down, tries again until it is back. */
@@ -147,7 +148,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   }
 
   get removed(): Summary {
-    return this.#removals
+    return this.#tombstones.summary
   }
 
   findRemoved(hashes: readonly Uint8Array[]): Promise<(bigint | undefined)[]> {
@@ -159,7 +160,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
   }
 
   async finishRemoval(): Promise<void> {
-    this.#removals = decodeSummary(await this.getMark(SUMMARY_KEY))
+    await this.#tombstones.readSummary()
     await this.#recount()
   }
 
@@ -199,9 +200,9 @@ export class PostgresArchive extends BatchingArchive implements Archive {
         assertKeepsMessages(this.#init.retention)
       }
       await setMarks(client, PROBE)
-      this.#removals = decodeSummary(await readMark(client, SUMMARY_KEY))
     })
     if (!this.#isPrepared) {
+      await this.#tombstones.readSummary()
       await this.#space?.measure()
     }
     this.#isPrepared = true
@@ -238,27 +239,6 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     }
     const [row] = await query<{ count: bigint }>(this.#database, 'SELECT count(*) FROM messages')
     this.#count = Number(row?.count ?? 0)
-  }
-
-  /** Follows the removals of other processes, and counts the messages when one has ended. Never rejects. */
-  async #watchRemovals(): Promise<void> {
-    const { signal } = this.#closed
-    for (let wasRunning = false; !signal.aborted; ) {
-      try {
-        await delay(WATCH_REMOVALS_MS, undefined, { signal, ref: false })
-        if (this.#isPrepared && this.#lastError === undefined) {
-          const { total } = this.#removals
-          this.#removals = decodeSummary(await this.getMark(SUMMARY_KEY))
-          const isRunning = this.#removals.total !== total
-          if (wasRunning && !isRunning) {
-            await this.#recount()
-          }
-          wasRunning = isRunning
-        }
-      } catch {
-        // `lastError` has the reason.
-      }
-    }
   }
 
   async #trim(): Promise<void> {

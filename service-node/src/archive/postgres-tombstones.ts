@@ -1,12 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Mark } from './archive.ts'
+import type { Mark, Summary } from './archive.ts'
 import type { Key } from './message-source.ts'
 import { type PostgresDatabase, query } from './postgres-database.ts'
 import { BY_HASH } from './postgres-pages.ts'
-import { setMarks } from './postgres-schema.ts'
+import { readMark, setMarks } from './postgres-schema.ts'
 import { MAX_DELETED } from './postgres-space.ts'
 import {
   addToSummary,
+  decodeSummary,
   decodeTime,
   encodeTime,
   IS_OLDER_TOMBSTONE,
@@ -26,14 +27,58 @@ const WRITERS = `SELECT virtualtransaction AS id FROM pg_locks WHERE relation = 
 const MAX_WAIT_MS = 12_000
 const WAIT_STEP_MS = 5
 
+/** Time between two checks whether another process has removed messages. */
+const WATCH_INTERVAL_MS = 1_000
+
+interface Watcher {
+  readonly signal: AbortSignal
+  /** While this returns false, the database is left alone. */
+  isWorking(): boolean
+  /** Called when another process has stopped removing messages. */
+  onRemoved(): Promise<void>
+}
+
 /** The tombstones of a PostgreSQL database. */
 export class PostgresTombstones {
   readonly #database: PostgresDatabase
   /** Transactions that have outlasted a wait. They belong to other programs, which ignore tombstones anyway. */
   #stragglers: readonly string[] = []
+  #summary = decodeSummary(undefined)
 
   constructor(database: PostgresDatabase) {
     this.#database = database
+  }
+
+  /** The summary as it was last read. */
+  get summary(): Summary {
+    return this.#summary
+  }
+
+  async readSummary(): Promise<void> {
+    this.#summary = decodeSummary(await readMark(this.#database, SUMMARY_KEY))
+  }
+
+  /** Keeps the summary up to date until the signal is aborted. */
+  watch({ signal, isWorking, onRemoved }: Watcher): void {
+    let wasRemoving = false
+    const check = async (): Promise<void> => {
+      const { total } = this.#summary
+      await this.readSummary()
+      const isRemoving = this.#summary.total !== total
+      if (wasRemoving && !isRemoving) {
+        await onRemoved()
+      }
+      wasRemoving = isRemoving
+    }
+    const run = async (): Promise<never> => {
+      for (;;) {
+        await delay(WATCH_INTERVAL_MS, undefined, { signal, ref: false })
+        if (isWorking()) {
+          await check().catch(() => {}) // The database reports its failures.
+        }
+      }
+    }
+    run().catch(() => {}) // The signal has ended it.
   }
 
   /** For each hash, returns the timestamp of its tombstone, or undefined if it has none. */

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { fromHex, toHex } from 'waku-light/message'
 import type { Selection } from '../input/removal.ts'
+import type { Removals } from './archive.ts'
 import { toDatabaseError } from './database-errors.ts'
 import type { Page, PageQuery, PageRow } from './page-reader.ts'
-import type { Removals } from './tombstones.ts'
 
 /** The result of {@link ServiceNode.remove}. */
 export interface RemoveResult {

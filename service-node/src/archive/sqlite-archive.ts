@@ -1,7 +1,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { setImmediate } from 'node:timers'
 import { warnOnce } from '../input/text.ts'
-import type { Archive, ArchiveInit, Marks } from './archive.ts'
+import type { Archive, ArchiveInit, Marks, Summary } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
@@ -14,7 +14,7 @@ import { SqliteFile } from './sqlite-file.ts'
 import { toOpenError } from './sqlite-schema.ts'
 import { SqliteSpace } from './sqlite-space.ts'
 import { eraseDeleted, SqliteTombstones } from './sqlite-tombstones.ts'
-import { decodeSummary, type Summary } from './tombstones.ts'
+import { decodeSummary } from './tombstones.ts'
 
 /** Some versions of Node.js read a text only up to its first NUL. */
 const KEYS_SQL = toKeysSql("instr(CAST(content_topic AS BLOB), x'00') > 0")

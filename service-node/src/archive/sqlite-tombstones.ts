@@ -1,7 +1,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { setTimeout as delay } from 'node:timers/promises'
 import { warnOnce } from '../input/text.ts'
-import type { Mark } from './archive.ts'
+import type { Mark, Summary } from './archive.ts'
 import type { Key } from './message-source.ts'
 import {
   addToSummary,
@@ -10,7 +10,6 @@ import {
   encodeTime,
   IS_OLDER_TOMBSTONE,
   SUMMARY_KEY,
-  type Summary,
   toTombstoneKey
 } from './tombstones.ts'
 

@@ -1,19 +1,8 @@
 // A removed message leaves a tombstone: a mark whose key has its hash, and whose value is its timestamp. Marks need no further
 // rights in PostgreSQL, and earlier releases ignore those that they do not know.
 import { toHex } from 'waku-light/message'
-import type { Awaitable, Mark, Pages } from './archive.ts'
+import type { Mark, Summary } from './archive.ts'
 import type { Key } from './message-source.ts'
-
-/** The part of a database that removes messages. A node may be using the database meanwhile. */
-export interface Removals {
-  readonly pages: Pick<Pages, 'readPage'>
-  /** For each hash, returns the timestamp of its tombstone, or undefined if it has none. */
-  findRemoved(hashes: readonly Uint8Array[]): Awaitable<(bigint | undefined)[]>
-  /** Replaces messages with tombstones, and returns how many it has deleted. The signal only cuts its waiting short. */
-  remove(keys: readonly Key[], signal?: AbortSignal): Awaitable<number>
-  /** Call this once after the last {@link Removals.remove}. */
-  finishRemoval(): Awaitable<void>
-}
 
 export const TOMBSTONE_PREFIX = 'removed/'
 
@@ -22,13 +11,6 @@ export const IS_OLDER_TOMBSTONE = `key > 'removed' AND key < 'removee' AND value
 
 /** The mark from which a running node learns that another process has removed messages. */
 export const SUMMARY_KEY = 'removals'
-
-export interface Summary {
-  /** The latest timestamp of a removed message. */
-  readonly newest: bigint
-  /** The number of messages that have ever been removed. */
-  readonly total: number
-}
 
 /** With this added, the bytes of timestamps sort as the timestamps do. */
 const TIME_OFFSET = 2n ** 63n
