@@ -367,6 +367,26 @@ describe('removing messages', () => {
       expect(statSync(`${database}-wal`).size).to.be.below(1_000_000)
     })
 
+    it('reads a whole page although another program deletes its messages meanwhile', async () => {
+      const database = await fill(newFile(), posts(3))
+      const [archive, other] = [await open(database), new DatabaseSync(database)]
+      resources.add(() => other.close())
+      const { rows } = await archive.pages.readPage({
+        order: 'timestamp-hash',
+        contentTopics: [],
+        forward: true,
+        limit: 3,
+        includeData: true,
+        // The reader asks for this after each message.
+        get maxBytes() {
+          other.exec('DELETE FROM messages WHERE id = 3')
+          return Infinity
+        },
+        hashes: posts(3).map(({ hash }) => hash)
+      })
+      expect(rows.map(({ message }) => message)).to.deep.equal(posts(3).map(encodedOf))
+    })
+
     it('counts again after a removal, in case another program has deleted messages too', async () => {
       const rows = posts(3)
       const database = await fill(newFile(), rows)

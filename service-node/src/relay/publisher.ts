@@ -294,7 +294,7 @@ export class Publisher {
 
 /** Decodes a copy, so that the operator's code cannot change what is stored. */
 function toCopy({ hash, pubsubTopic, encoded }: ArchivedMessage): StoredMessage {
-  const message = decodeWakuMessage(Uint8Array.from(encoded))
+  const message = decodeWakuMessage(encoded)
   return { ...message, messageHash: Uint8Array.from(hash), pubsubTopic }
 }
 
