@@ -14,7 +14,7 @@ describe('go-waku: the command waku-light', () => {
     const partner = await GoWaku.start('serve', { ...network, peers: [go.tcpAddress] })
     onCleanUp(() => partner.close())
     await Promise.all(
-      network.shards.map((shard) => go.meshed(`/waku/2/rs/${CLUSTER_ID}/${shard}`, partner.peerId))
+      network.shards.map((shard) => go.meshed(`/waku/2/rs/${CLUSTER_ID}/${shard}`, partner))
     )
     env = { WAKU_LIGHT_NODE: go.wsAddress }
   })

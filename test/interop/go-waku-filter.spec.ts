@@ -27,9 +27,7 @@ describe('go-waku: FilterClient', () => {
       await GoWaku.start('serve', { ...NETWORK, pushRate: 0, peers: [go.tcpAddress] })
     )
     await Promise.all(
-      NETWORK.shards.map((shard) =>
-        go.meshed(`/waku/2/rs/${NETWORK.clusterId}/${shard}`, partner.peerId)
-      )
+      NETWORK.shards.map((shard) => go.meshed(`/waku/2/rs/${NETWORK.clusterId}/${shard}`, partner))
     )
     reader = resources.add(await createLightNode({ serviceNodes: [go.wsAddress] }))
     const writer = resources.add(await createLightNode({ serviceNodes: [partner.wsAddress] }))

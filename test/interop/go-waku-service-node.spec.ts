@@ -35,7 +35,7 @@ describe('go-waku: service node', () => {
     raw = resources.add(await RawClient.connect(go.wsAddress, CLUSTER_ID))
     loneRaw = resources.add(await RawClient.connect(lone.wsAddress, CLUSTER_ID))
     await Promise.all(
-      SHARDS.map((shard) => go.meshed(`/waku/2/rs/${CLUSTER_ID}/${shard}`, partner.peerId))
+      SHARDS.map((shard) => go.meshed(`/waku/2/rs/${CLUSTER_ID}/${shard}`, partner))
     )
   })
 

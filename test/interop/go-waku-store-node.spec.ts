@@ -48,7 +48,7 @@ describe('go-waku: service node', () => {
     store = new StoreClient(node)
     raw = resources.add(await RawClient.connect(go.wsAddress, CLUSTER_ID))
     await Promise.all(
-      SHARDS.map((shard) => go.meshed(`/waku/2/rs/${CLUSTER_ID}/${shard}`, partner.peerId))
+      SHARDS.map((shard) => go.meshed(`/waku/2/rs/${CLUSTER_ID}/${shard}`, partner))
     )
     sent = await archive(makeMessages(topic, COUNT, start))
   })

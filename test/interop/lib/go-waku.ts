@@ -96,9 +96,17 @@ export class GoWaku {
     })
   }
 
-  /** Waits until a peer has joined the relay mesh of a topic. */
-  async meshed(pubsubTopic: string, peerId: string): Promise<void> {
+  /**
+   * Waits until a partner has joined the relay mesh of a topic. On a busy machine, two go-waku nodes now and then drop their first
+   * connection and don't dial again, so this reconnects them.
+   */
+  async meshed(pubsubTopic: string, partner: GoWaku): Promise<void> {
+    const { peerId } = partner
     await waitFor(`${peerId} is in the mesh`, async () => {
+      const { peers } = await this.call<{ peers: string[] }>('peers')
+      if (!peers.includes(peerId)) {
+        await partner.call('connect', { addr: this.tcpAddress }).catch(() => {})
+      }
       const { mesh } = await this.call<{ mesh: string[] }>('relayPeers', { pubsubTopic })
       return mesh.includes(peerId)
     })
