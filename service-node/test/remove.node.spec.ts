@@ -8,10 +8,15 @@ import { text, toHex } from 'waku-light/message'
 import { createLightNode } from 'waku-light/node'
 import { createFeed, STORE_BETA4, STORE_QUERY_3, StoreClient } from 'waku-light/store'
 import {
+  decodeHistoryResponse,
   decodeHistoryResponseBeta2,
   decodeWakuMessage,
   decodeWakuMessageKeyValue,
+  encodeHistoryIndex,
+  encodeHistoryIndexBeta2,
+  encodeHistoryQuery,
   encodeHistoryQueryBeta2,
+  HISTORY_ERROR,
   type HistoryQueryBeta2,
   STORE_BETA2_PROTOCOL
 } from 'waku-light/wire'
@@ -267,13 +272,14 @@ function removesFrom(newDatabase: () => string | Promise<string>): void {
       const timestamps = await archive.findRemoved(rows.map(({ hash }) => hash))
       return rows.flatMap(({ timestamp }, nth) => (timestamps[nth] === timestamp ? nth : []))
     }
-    await archive.insertAll(rows.slice(0, 4))
+    await archive.insertAll(rows.slice(0, 4), new Map([['other', new Uint8Array(1)]]))
     await archive.remove([rows[0]!, rows[1]!, rows[3]!])
     expect(await remembered()).to.deep.equal([0, 1, 3])
     now += SECOND
     expect(await remembered()).to.deep.equal([1, 3])
     await archive.insertAll([...rows, post('newest', NOW)].slice(1))
     expect(await remembered()).to.deep.equal([3])
+    expect(await archive.getMark('other')).to.deep.equal(new Uint8Array(1))
   })
 
   it('stops between two batches when the node closes, and removes the rest later', async () => {
@@ -385,6 +391,42 @@ describe('removing messages', () => {
         hashes: posts(3).map(({ hash }) => hash)
       })
       expect(rows.map(({ message }) => message)).to.deep.equal(posts(3).map(encodedOf))
+    })
+
+    it('still refuses the cursor of an expired message in the older store protocols', async () => {
+      const [expired, removed] = [post('old', NOW - 10n * MINUTE), post('new')]
+      const node = await start(await fill(newFile(), [removed]), {
+        retention: { maxAgeMs: 60_000 }
+      })
+      await node.remove(removed.hash)
+      const client = await resources.client()
+      const answers = async ({ digest: bytes, timestamp: time }: ArchivedMessage) => {
+        const digest = Uint8Array.from(bytes)
+        const request = {
+          requestId: 'q',
+          contentTopics: [],
+          topics: [],
+          pageSize: 1n,
+          forward: true
+        }
+        const index = { digest, receiverTime: time, senderTime: time, pubsubTopic: TOPIC }
+        const beta4 = encodeHistoryQuery({ ...request, cursor: encodeHistoryIndex(index) })
+        const cursor = encodeHistoryIndexBeta2({ digest, receivedTime: Number(time / SECOND) })
+        const beta2 = encodeHistoryQueryBeta2({ ...request, cursor })
+        const [address] = node.multiaddrs
+        const { error } = decodeHistoryResponse(
+          await client.request(address, STORE_BETA4.protocol, beta4)
+        )
+        return [
+          error,
+          await client.request(address, STORE_BETA2_PROTOCOL, beta2).then(
+            () => 'page',
+            () => 'reset'
+          )
+        ]
+      }
+      expect(await answers(removed)).to.deep.equal([HISTORY_ERROR.NONE, 'page'])
+      expect(await answers(expired)).to.deep.equal([HISTORY_ERROR.INVALID_CURSOR, 'reset'])
     })
 
     it('counts again after a removal, in case another program has deleted messages too', async () => {

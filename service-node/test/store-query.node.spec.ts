@@ -217,7 +217,7 @@ describe('storeQuery3 lookup by hash', () => {
   async function ask(request: Partial<StoreQueryRequest>) {
     const service = storeQuery3({
       findRemoved: async () => undefined,
-      hasRemoved: async () => false,
+      mayBeRemoved: async () => false,
       open: async () => archive.pages,
       defaultPageLimit: 20,
       maxPageLimit: 100,

@@ -88,7 +88,7 @@ export interface Removals {
 }
 
 /** What has been removed from a database. */
-export interface Summary {
+export interface RemovalSummary {
   /** The latest timestamp of a removed message. */
   readonly newest: bigint
   /** The number of messages that have ever been removed. */
@@ -111,7 +111,7 @@ export interface Archive extends Removals {
   /** The current failure of the archive. It lasts until a message can be stored, which the archive tests by itself. */
   readonly lastError: Error | undefined
   /** On PostgreSQL, it can take a second to learn of another process's removal. */
-  readonly removed: Summary
+  readonly removed: RemovalSummary
   /** Returns the timestamp of the oldest message, or 0 without messages. */
   findOldestTimestamp(): Awaitable<bigint>
   /**

@@ -1,6 +1,6 @@
 import { setTimeout as delay, setImmediate } from 'node:timers/promises'
 import { InvalidArgumentError } from 'waku-light/errors'
-import { type Archive, type ArchiveInit, type Mark, PROBE, type Summary } from './archive.ts'
+import { type Archive, type ArchiveInit, type Mark, PROBE, type RemovalSummary } from './archive.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isBadValue, isDown, toDatabaseError } from './database-errors.ts'
 import { KeyReader, type KeyRow, toKeysSql } from './key-reader.ts'
@@ -147,7 +147,7 @@ export class PostgresArchive extends BatchingArchive implements Archive {
     return await readMark(this.#database, key)
   }
 
-  get removed(): Summary {
+  get removed(): RemovalSummary {
     return this.#tombstones.summary
   }
 

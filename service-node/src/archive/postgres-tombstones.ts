@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Mark, Summary } from './archive.ts'
+import type { Mark, RemovalSummary } from './archive.ts'
 import type { Key } from './message-source.ts'
 import { type PostgresDatabase, query } from './postgres-database.ts'
 import { BY_HASH } from './postgres-pages.ts'
@@ -50,7 +50,7 @@ export class PostgresTombstones {
   }
 
   /** The summary as it was last read. */
-  get summary(): Summary {
+  get summary(): RemovalSummary {
     return this.#summary
   }
 

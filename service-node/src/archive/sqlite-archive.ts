@@ -1,7 +1,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { setImmediate } from 'node:timers'
 import { warnOnce } from '../input/text.ts'
-import type { Archive, ArchiveInit, Marks, Summary } from './archive.ts'
+import type { Archive, ArchiveInit, Marks, RemovalSummary } from './archive.ts'
 import type { ArchivedMessage } from './archived-message.ts'
 import { BatchingArchive, type Insertion } from './batching-archive.ts'
 import { isDiskFull, toDatabaseError } from './database-errors.ts'
@@ -149,7 +149,7 @@ export class SqliteArchive extends BatchingArchive implements Archive {
     return row?.value as Uint8Array | undefined
   }
 
-  get removed(): Summary {
+  get removed(): RemovalSummary {
     try {
       return this.#prepared.tombstones.summary
     } catch {

@@ -1,7 +1,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { setTimeout as delay } from 'node:timers/promises'
 import { warnOnce } from '../input/text.ts'
-import type { Mark, Summary } from './archive.ts'
+import type { Mark, RemovalSummary } from './archive.ts'
 import type { Key } from './message-source.ts'
 import {
   addToSummary,
@@ -28,7 +28,7 @@ export class SqliteTombstones {
     this.#readMark = database.prepare('SELECT value FROM marks WHERE key = ?')
   }
 
-  get summary(): Summary {
+  get summary(): RemovalSummary {
     return decodeSummary(this.#read(SUMMARY_KEY))
   }
 

@@ -1,7 +1,7 @@
 // A removed message leaves a tombstone: a mark whose key has its hash, and whose value is its timestamp. Marks need no further
 // rights in PostgreSQL, and earlier releases ignore those that they do not know.
 import { toHex } from 'waku-light/message'
-import type { Mark, Summary } from './archive.ts'
+import type { Mark, RemovalSummary } from './archive.ts'
 import type { Key } from './message-source.ts'
 
 export const TOMBSTONE_PREFIX = 'removed/'
@@ -30,7 +30,7 @@ export function decodeTime(mark: Mark): bigint | undefined {
 }
 
 /** The mark is the timestamp, followed by the total in decimal digits. */
-export function decodeSummary(mark: Mark): Summary {
+export function decodeSummary(mark: Mark): RemovalSummary {
   const total = Number(Buffer.from(mark?.subarray(8) ?? []).toString())
   return { newest: decodeTime(mark) ?? -TIME_OFFSET, total }
 }

@@ -2,7 +2,8 @@ import type { Access } from '../access/access.ts'
 import { Refusal } from '../access/refusal.ts'
 import type { Archive } from '../archive/archive.ts'
 import { describeForClient } from '../archive/database-errors.ts'
-import { SUMMARY_KEY } from '../archive/tombstones.ts'
+import { findKeptSince } from '../archive/retention.ts'
+import { decodeSummary, SUMMARY_KEY } from '../archive/tombstones.ts'
 import { errorMessage } from '../errors.ts'
 import type { FilterSubscriptions } from '../filter/subscriptions.ts'
 import type { Logger } from '../logger.ts'
@@ -47,7 +48,13 @@ export function createServices(options: ResolvedOptions, init: ServicesInit): re
     ...options,
     rateLimits: rateLimits.store,
     findRemoved: async (hash) => (await archive.findRemoved([hash]))[0],
-    hasRemoved: async () => (await archive.getMark(SUMMARY_KEY)) !== undefined,
+    async mayBeRemoved(time) {
+      // `archive.removed` may be a second old.
+      const { newest, total } = decodeSummary(await archive.getMark(SUMMARY_KEY))
+      const oldest = archive.isFull ? await archive.findOldestTimestamp() : undefined
+      const keptSince = findKeptSince(options, oldest)
+      return total > 0 && newest >= keptSince && time >= keptSince
+    },
     open: (caller, contentTopics, isLookup) =>
       access.openPages(caller, archive.pages, contentTopics, isLookup)
   }

@@ -119,6 +119,11 @@ async function readRows(
   }
 }
 
+/** A received time is rounded by up to 64 s, and a message's timestamp may be 20 s ahead of it. */
+function toLatestTimestamp(receivedTime: number): bigint {
+  return BigInt(Math.ceil(receivedTime) + 84) * 1_000_000_000n
+}
+
 async function findCursor(
   bytes: Uint8Array,
   pages: Pages,
@@ -131,9 +136,10 @@ async function findCursor(
     return 'unknown'
   }
   const { digest, receivedTime: time } = index
-  const key = readCursorDigest(digest)
+  const key = Number.isFinite(time) ? readCursorDigest(digest) : undefined
   return key !== undefined &&
-    ((await pages.hasReceivedDigest(time, key.digest)) || (await config.hasRemoved()))
+    ((await pages.hasReceivedDigest(time, key.digest)) ||
+      (await config.mayBeRemoved(toLatestTimestamp(time))))
     ? { time, ...key }
     : 'unknown'
 }

@@ -123,7 +123,7 @@ async function findCursor(
   const { digest, receiverTime: time } = index
   const key = readCursorDigest(digest)
   return key !== undefined &&
-    ((await pages.hasTimestampDigest(time, key.digest)) || (await config.hasRemoved()))
+    ((await pages.hasTimestampDigest(time, key.digest)) || (await config.mayBeRemoved(time)))
     ? { time, ...key }
     : 'unknown'
 }

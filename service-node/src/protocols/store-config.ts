@@ -13,10 +13,10 @@ export interface StoreConfig {
   /** Returns the timestamp of a removed message. */
   findRemoved(hash: Uint8Array): Promise<bigint | undefined>
   /**
-   * Whether any message has been removed. A cursor of the older protocols has no hash that would tell whether it was that message's,
-   * so the node then continues from the position of any such cursor, as the reference node does.
+   * Whether a message of this time, in nanoseconds, may be missing because it was removed, and not because of retention. The older
+   * protocols need this, because their cursors have no hash to look up.
    */
-  hasRemoved(): Promise<boolean>
+  mayBeRemoved(time: bigint): Promise<boolean>
   /** Number of messages in a page if the query does not specify it. */
   readonly defaultPageLimit: number
   /** Largest number of messages in a page. */

@@ -170,7 +170,8 @@ export class Publisher {
   /** Keeps a peer that has been away from getting the messages that were removed meanwhile. */
   async #dropRemoved(): Promise<void> {
     const { archive, backlog } = this.#components
-    const [{ total }, { keys }] = [archive.removed, backlog]
+    const { total } = archive.removed
+    const { keys } = backlog
     const tombstones = await archive.findRemoved(keys.map((key) => fromHex(key)))
     keys.filter((_, index) => tombstones[index] !== undefined).forEach((key) => backlog.delete(key))
     this.#removedTotal = total
